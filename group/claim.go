@@ -68,7 +68,7 @@ type begun struct {
 func (c *claim) acquire() error {
 	dir := c.g.claimDir(c.number)
 	err := again(func() (err error) {
-		if err = mkdirs(c.g.src.fs, c.g.opts.dirMode(), parents(dir, 3)...); err == nil {
+		if err = mkdirs(c.g.inherit(), c.g.opts.dirMode(), parents(dir, 3)...); err == nil {
 			c.lock, err = lockNamed(c.g.src.fs, dir)
 		}
 		return err
@@ -207,7 +207,7 @@ func (c *claim) sign(id string) error {
 	if err := ifExists(c.g.src.fs.Remove(name)); err != nil {
 		return err
 	}
-	f, err := c.g.src.fs.Open(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, c.g.opts.fileMode())
+	f, err := c.g.inherit().Open(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, c.g.opts.Mode)
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,7 @@ const (
 // is the first one. It is safe for concurrent use.
 type deadLetters struct {
 	dir    string
+	model  string // the file of the log whose owner, group and mode new files get
 	opts   *Options
 	mu     sync.Mutex
 	p      *partition.Partition
@@ -62,7 +63,7 @@ type deadLetters struct {
 }
 
 func (g *Group) deadLetters(number int) *deadLetters {
-	return &deadLetters{dir: g.DeadPath(number), opts: &g.opts}
+	return &deadLetters{dir: g.DeadPath(number), model: g.src.place.Model(), opts: &g.opts}
 }
 
 // letterOf is the dead letter of a message.
@@ -136,11 +137,15 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 		}
 		return d.p, nil
 	}
-	if err := mkdirsDurably(d.opts.FS, d.opts.dirMode(), parents(d.dir, 3)...); err != nil {
+	if err := mkdirsDurably(vfs.Like(d.opts.FS, d.model), d.opts.dirMode(), parents(d.dir, 3)...); err != nil {
+		return nil, err
+	}
+	mode, err := vfs.PermLike(d.opts.FS, d.model, d.opts.Mode)
+	if err != nil {
 		return nil, err
 	}
 	p, err := partition.Open(d.dir, &partition.Options{
-		MaxRecordBytes: maxLetter, Mode: d.opts.Mode, Logger: d.opts.Logger, FS: d.opts.FS,
+		MaxRecordBytes: maxLetter, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
 	})
 	d.p = p
 	return p, err

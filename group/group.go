@@ -33,6 +33,10 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	return &Group{name: name, opts: o, files: vfs.OpenLimit(), src: source{fs: o.FS, path: path, place: place}}, nil
 }
 
+// inherit returns the file system through which the group creates files, so that
+// they get the owner, group and mode of the log.
+func (g *Group) inherit() vfs.FS { return vfs.Like(g.src.fs, g.src.place.Model()) }
+
 // OpenOn is [Open] for a partition that this process has open already, which
 // must stay open for as long as the group is used. Members read it through the
 // writer's memory, and are woken by it.

@@ -92,14 +92,14 @@ func (d *deadLetters) change(do func(*marks)) (err error) {
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(d.opts.FS, d.marksPath(), append(data, '\n'), d.opts.fileMode())
+	return vfs.ReplaceFile(vfs.Like(d.opts.FS, d.model), d.marksPath(), append(data, '\n'), d.opts.Mode)
 }
 
 // lockMarks waits for the lock. Its file is never removed, so that everybody
 // locks the same one.
 func (d *deadLetters) lockMarks() (vfs.Lock, error) {
 	name := d.marksPath() + ".lock"
-	f, err := d.opts.FS.Open(name, os.O_RDWR|os.O_CREATE, d.opts.fileMode())
+	f, err := vfs.Like(d.opts.FS, d.model).Open(name, os.O_RDWR|os.O_CREATE, d.opts.Mode)
 	if err == nil {
 		err = f.Close()
 	}

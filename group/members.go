@@ -71,8 +71,8 @@ func (g *Group) announce() (*membership, error) {
 	var err error
 	for range maxNewMember {
 		info.ID = newID(info.Since)
-		m := &membership{fs: g.src.fs, path: filepath.Join(g.membersDir(), info.ID), info: info}
-		if err = m.create(g.opts.fileMode()); err == nil {
+		m := &membership{fs: g.inherit(), path: filepath.Join(g.membersDir(), info.ID), info: info}
+		if err = m.create(g.opts.Mode); err == nil {
 			return m, nil
 		}
 		// Between creating and locking, another member may have taken it for a dead one's.

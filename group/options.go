@@ -178,14 +178,10 @@ func (o *Options) deliveryDefaults() {
 	}
 }
 
-// fileMode is the permission of new files that hold no offsets.
-func (o *Options) fileMode() fs.FileMode {
+// dirMode is the permission of new directories; 0 means that of the log.
+func (o *Options) dirMode() fs.FileMode {
 	if o.Mode == 0 {
-		return 0o600
+		return 0
 	}
-	return o.Mode
+	return vfs.DirPerm(o.Mode) | 0o300
 }
-
-// dirMode is the permission of new directories: who may read a file's
-// content may look through them.
-func (o *Options) dirMode() fs.FileMode { return o.fileMode() | o.fileMode()&0o444>>2 | 0o300 }

@@ -146,7 +146,11 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 		return r, err
 	}
 	started := false
-	err := vfs.Replace(p.fs, p.indexPath, p.perm(o), func(w io.Writer) error {
+	replace := vfs.Replace
+	if o.Perm != 0 {
+		replace = vfs.ReplaceMode
+	}
+	err := replace(vfs.Like(p.fs, p.indexPath, p.recordPath), p.indexPath, o.Perm, func(w io.Writer) error {
 		started = true
 		b := NewBuilder(w, 0, true)
 		if err := p.scan(ctx, o, b, 0); err != nil {
@@ -160,17 +164,6 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 	}
 	r.Added, r.Rebuilt, r.Reason = r.Records, true, why
 	return r, nil
-}
-
-// perm returns the mode of the index that replaces the present one.
-func (p *pair) perm(o *Options) fs.FileMode {
-	switch {
-	case o.Perm != 0:
-		return o.Perm
-	case p.idx != nil:
-		return p.idxInfo.Mode.Perm()
-	}
-	return p.recsInfo.Mode.Perm() &^ 0o111
 }
 
 // refuseLink returns an error where the index is a symbolic link: renaming

@@ -79,7 +79,7 @@ func (p *Partition) promise(d takenDir, m segment.Meta, a *segment.Active) {
 	}
 	p.pairs = upTo(kept, a.Pair)
 	if p.meta == nil {
-		p.meta = &keeper{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.filePerm()}
+		p.meta = &keeper{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.Mode.Perm()}
 	}
 	p.meta.restart(m)
 }
@@ -156,7 +156,7 @@ func (p *Partition) mode() segment.Meta {
 func (p *Partition) recoverOptions(meta *segment.Meta, mode segment.Meta) segment.RecoverOptions {
 	limit := p.lineLimit(meta)
 	return segment.RecoverOptions{
-		Meta: meta, Mode: mode, MaxLine: limit, Perm: p.opts.filePerm(),
+		Meta: meta, Mode: mode, MaxLine: limit, Perm: p.opts.Mode.Perm(),
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 	}
 }

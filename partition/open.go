@@ -72,6 +72,9 @@ func (p *Partition) open(path string) error {
 	if err != nil {
 		return err
 	}
+	if err := vfs.CheckGroup(p.opts.FS, active.Records); err != nil {
+		p.opts.Logger.Warn(err.Error(), "log", path)
+	}
 	p.live = segment.NewLive(active.Base, next, active.End())
 	if p.log, err = p.attach(); err != nil {
 		return errors.Join(err, active.Close())
@@ -161,7 +164,7 @@ func (p *Partition) make(path string) error {
 		return err
 	}
 	if !p.place.Bare {
-		if err := p.opts.FS.Mkdir(path, p.opts.dirPerm()); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := p.opts.FS.Mkdir(path, vfs.DirPerm(p.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		return nil // recovery makes its name durable

@@ -95,8 +95,8 @@ type Options struct {
 	// as it takes.
 	LockWait time.Duration
 
-	// Mode is the permission of new files; 0 means 0600. New directories get
-	// the search bits that go with it.
+	// Mode is the permission of new files; 0 means that of the log's existing
+	// files, or 0600 for a new log. New directories get the matching search bits.
 	Mode fs.FileMode
 
 	// NoCreate refuses a log that does not exist, with an error that matches
@@ -173,16 +173,10 @@ func (o *Options) reader() *reader.Options {
 	}
 }
 
-// filePerm is the permission of new files.
+// filePerm is the permission of the first file of a new log.
 func (o *Options) filePerm() fs.FileMode {
 	if o.Mode == 0 {
 		return 0o600
 	}
 	return o.Mode.Perm()
-}
-
-// dirPerm is filePerm with a search bit for everyone who may read.
-func (o *Options) dirPerm() fs.FileMode {
-	perm := o.filePerm()
-	return perm | perm&0o444>>2
 }

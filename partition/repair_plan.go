@@ -84,7 +84,7 @@ func (r *repairer) beyond(last segment.Pair, base uint64) (bool, error) {
 func (r *repairer) options(pairs []segment.Pair, i int) segment.RepairOptions {
 	o := segment.RepairOptions{
 		Check: r.check(pairs[i].Base), Complete: jsonl.Complete, MaxLine: r.p.lineLimit(r.meta),
-		Perm: r.p.opts.filePerm(), Step: r.step, AnyLine: r.meta == nil, Bare: r.p.place.Bare, Synced: -1, Torn: &r.torn,
+		Perm: r.p.opts.Mode.Perm(), Step: r.step, AnyLine: r.meta == nil, Bare: r.p.place.Bare, Synced: -1, Torn: &r.torn,
 	}
 	if next, ok := r.nextBase(pairs[i].Base); ok {
 		o.Next = &next

@@ -22,7 +22,7 @@ func (r *repairer) promise() error {
 		return nil
 	}
 	r.report.Begun = true
-	return segment.WriteMeta(r.p.opts.FS, r.p.place.Path, m, r.p.opts.filePerm())
+	return segment.WriteMeta(r.p.opts.FS, r.p.place.Path, m, r.p.opts.Mode.Perm())
 }
 
 // newMeta is what partition.json says after the repair. why says what was
@@ -78,7 +78,7 @@ func (r *repairer) replaceMeta() error {
 	if len(r.plans) > 0 {
 		m.Start = r.plans[0].Base
 	}
-	return segment.WriteMeta(r.p.opts.FS, r.p.place.Path, m, r.p.opts.filePerm())
+	return segment.WriteMeta(r.p.opts.FS, r.p.place.Path, m, r.p.opts.Mode.Perm())
 }
 
 // badSuffix marks a partition.json that could not be read. A name that is taken

@@ -31,10 +31,6 @@ func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 		if n < 1 || n > MaxPartitions-m.Partitions {
 			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("%d more to %d: want at least 1, and at most %d in all", n, m.Partitions, MaxPartitions)}
 		}
-		info, err := o.fs().Stat(dir)
-		if err != nil {
-			return err
-		}
 		from := m.Partitions
 		m.Partitions += n
 		for i := from; i < m.Partitions; i++ {
@@ -42,7 +38,7 @@ func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 				return err
 			}
 		}
-		return makePartitions(&o, dir, from, m.Partitions, info.Mode.Perm())
+		return makePartitions(&o, dir, from, m.Partitions, 0)
 	})
 }
 

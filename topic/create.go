@@ -82,13 +82,17 @@ func fill(dir string, m Meta, o *Options) error {
 // not name one that a power loss takes away. Each is an empty log, so that it
 // can be read before it is written to.
 func makePartitions(o *Options, dir string, from, to int, perm fs.FileMode) error {
+	mode, err := vfs.PermLike(o.fs(), filepath.Join(dir, segment.TopicName), o.Partition.Mode)
+	if err != nil {
+		return err
+	}
 	for i := from; i < to; i++ {
 		path := PartitionPath(dir, i)
-		if err := o.fs().Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := vfs.Like(o.fs(), dir).Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		// Opening makes the name of a new directory durable, too.
-		p, err := partition.Open(path, &partition.Options{Mode: o.filePerm(), FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork})
+		p, err := partition.Open(path, &partition.Options{Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork})
 		if err == nil {
 			err = p.Close()
 		}

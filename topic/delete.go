@@ -43,7 +43,7 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if _, err := ReadMeta(o.fs(), dir); err != nil {
 		return plan, err
 	}
-	locks, err := lockTopic(o.fs(), dir, o.filePerm())
+	locks, err := lockTopic(o.fs(), dir, o.Partition.Mode)
 	if err != nil {
 		return plan, err
 	}
@@ -84,7 +84,7 @@ func (d *deletion) do(locks *segment.Locks) (plan DeletePlan, err error) {
 		m.delete(i)
 	}
 	if !m.equal(&d.meta) {
-		if err := writeMeta(d.o.fs(), d.dir, m, d.o.filePerm()); err != nil {
+		if err := writeMeta(d.o.fs(), d.dir, m, d.o.Partition.Mode); err != nil {
 			return plan, err
 		}
 	}

@@ -23,7 +23,7 @@ const (
 func lockTopic(fsys vfs.FS, dir string, perm fs.FileMode) (*segment.Locks, error) {
 	locks := &segment.Locks{}
 	path := filepath.Join(dir, segment.TopicLock)
-	f, err := fsys.Open(path, os.O_RDONLY|os.O_CREATE, perm)
+	f, err := vfs.Like(fsys, filepath.Join(dir, segment.TopicName)).Open(path, os.O_RDONLY|os.O_CREATE, perm)
 	if err == nil {
 		err = f.Close()
 	}
@@ -66,7 +66,7 @@ func change(dir string, o *Options, do func(*Meta) error) (m Meta, err error) {
 	if _, err := ReadMeta(fsys, dir); err != nil {
 		return Meta{}, err // nothing is made in what is no topic
 	}
-	locks, err := lockTopic(fsys, dir, o.filePerm())
+	locks, err := lockTopic(fsys, dir, o.Partition.Mode)
 	if err != nil {
 		return Meta{}, err
 	}
@@ -85,5 +85,5 @@ func change(dir string, o *Options, do func(*Meta) error) (m Meta, err error) {
 	if err := m.check(); err != nil {
 		return was, &fs.PathError{Op: "change", Path: filepath.Join(dir, segment.TopicName), Err: err}
 	}
-	return m, writeMeta(fsys, dir, m, o.filePerm())
+	return m, writeMeta(fsys, dir, m, o.Partition.Mode)
 }

@@ -175,12 +175,5 @@ func writeMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 		return err
 	}
 	path := filepath.Join(dir, segment.TopicName)
-	info, err := fsys.Lstat(path)
-	switch {
-	case err == nil && info.Mode.IsRegular():
-		perm = info.Mode.Perm() // what an operator has set stays
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return err
-	}
-	return vfs.ReplaceFile(fsys, path, append(data, '\n'), perm)
+	return vfs.ReplaceFile(vfs.Like(fsys), path, append(data, '\n'), perm)
 }

@@ -61,6 +61,5 @@ func (o *Options) filePerm() fs.FileMode {
 
 // dirPerm is filePerm with a search bit for everyone who may read.
 func (o *Options) dirPerm() fs.FileMode {
-	perm := o.filePerm()
-	return perm | perm&0o444>>2
+	return vfs.DirPerm(o.filePerm())
 }

@@ -120,7 +120,7 @@ func (c *appendCommand) addFlags(cmd *cobra.Command) {
 	f.Var(&c.segmentRecords, "segment-records", "begin a new segment before one holds more than `N` records")
 	c.keep.add(cmd)
 	f.Var(&c.segmentAge, "segment-age", "begin a new segment when the first record of one is `AGE` old, such as 24h or 7d")
-	f.StringVar(&c.mode, "mode", "", "permission of new files, `OCTAL` (default 0600; the index of a file that is there gets that of the file); directories get the search bits that go with it")
+	f.StringVar(&c.mode, "mode", "", "permission of new files, `OCTAL` (default: that of the log, or 0600 for a new log); directories get the search bits that go with it")
 	f.BoolVar(&c.network, "allow-network", false, "write on a network file system, where locks and fsync may not hold what they promise")
 }
 

@@ -24,11 +24,8 @@ func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() er
 	if none, err := noGroups(fsys, p); none || err != nil {
 		return nil, release, err
 	}
-	perm, err := permission(fsys, p, 0)
-	if err != nil {
-		return nil, release, err
-	}
-	lock, err := takeLock(fsys, p, perm)
+	fsys = p.inherit(fsys)
+	lock, err := takeLock(fsys, p, 0)
 	if err != nil {
 		return nil, release, err
 	}

@@ -43,6 +43,22 @@ func (p Place) Key(partition int) string {
 // Prev is the file with the version before.
 func (p Place) Prev() string { return p.File + ".prev" }
 
+// Model is the file of the log whose owner, group and mode the files of its
+// consumer groups inherit. The directory is no substitute: it is often readable
+// by users who must not read the records that dead letters contain.
+func (p Place) Model() string {
+	switch {
+	case p.Bare:
+		return p.Path
+	case p.Topic != "":
+		return filepath.Join(p.Dir, topicName)
+	}
+	return filepath.Join(p.Dir, "partition.json")
+}
+
+// inherit returns the view of fsys that creates the offsets file and its lock.
+func (p Place) inherit(fsys vfs.FS) vfs.FS { return vfs.Like(fsys, p.File, p.Model(), p.Path) }
+
 // MembersDir is where the members of a group say that they live.
 func (p Place) MembersDir(group string) string { return filepath.Join(p.Groups, group, "members") }
 

@@ -13,11 +13,8 @@ import (
 // instead of what the last commit added. Where the file cannot be used, it
 // changes nothing.
 func Settle(fsys vfs.FS, p Place) (err error) {
-	perm, err := permission(fsys, p, 0)
-	if err != nil {
-		return err
-	}
-	lock, err := takeLock(fsys, p, perm)
+	fsys = p.inherit(fsys)
+	lock, err := takeLock(fsys, p, 0)
 	if err != nil {
 		return err
 	}
@@ -30,7 +27,7 @@ func Settle(fsys vfs.FS, p Place) (err error) {
 	if err != nil || settled {
 		return err
 	}
-	return vfs.ReplaceFile(fsys, p.Prev(), s.data, perm)
+	return vfs.ReplaceFile(fsys, p.Prev(), s.data, 0)
 }
 
 // copied reports whether the version before holds data in a file of its own:

@@ -21,10 +21,7 @@ const maxBad = 10_000
 // could not be synced: then it holds the new one, and may hold the old again
 // after a power loss.
 func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
-	perm, err = permission(fsys, p, perm)
-	if err != nil {
-		return nil, err
-	}
+	fsys = p.inherit(fsys)
 	lock, err := takeLock(fsys, p, perm)
 	if err != nil {
 		return nil, err
@@ -92,23 +89,4 @@ func freeName(fsys vfs.FS, path string) (string, error) {
 		name = fmt.Sprintf("%s-%d", path, n)
 	}
 	return "", &fs.PathError{Op: "rename", Path: path, Err: fs.ErrExist}
-}
-
-// permission is that of the file that is replaced; else the one that was
-// asked for, or that of what is consumed.
-func permission(fsys vfs.FS, p Place, perm fs.FileMode) (fs.FileMode, error) {
-	info, err := fsys.Lstat(p.File)
-	if err == nil && info.Mode.IsRegular() {
-		return info.Mode.Perm(), nil
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, err
-	}
-	if perm != 0 {
-		return perm, nil
-	}
-	if info, err = fsys.Stat(p.Path); err != nil {
-		return 0, err
-	}
-	return info.Mode.Perm()&0o666 | 0o600, nil
 }

@@ -44,7 +44,7 @@ func setAside(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs
 		if i > 0 {
 			name = fmt.Sprintf("%s-%d", stem, i)
 		}
-		done, err := saveAs(fsys, name, torn, perm)
+		done, err := saveAs(fsys, pair, name, torn, perm)
 		if err != nil {
 			return name, err
 		}
@@ -56,8 +56,8 @@ func setAside(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs
 
 // saveAs writes a copy of src to name. done is false where name is taken by a
 // file of other content.
-func saveAs(fsys vfs.FS, name string, src *io.SectionReader, perm fs.FileMode) (done bool, err error) {
-	f, err := fsys.Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
+func saveAs(fsys vfs.FS, pair Pair, name string, src *io.SectionReader, perm fs.FileMode) (done bool, err error) {
+	f, err := vfs.Like(fsys, pair.Records).Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
 	if errors.Is(err, fs.ErrExist) {
 		return reuse(fsys, name, src)
 	}

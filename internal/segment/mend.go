@@ -70,11 +70,7 @@ func (r *recovery) extendIndex() error {
 }
 
 func (r *recovery) replaceIndex() error {
-	perm, err := keepPerm(r.fsys, r.pair.Index, r.opts.Perm)
-	if err != nil {
-		return err
-	}
-	return vfs.Replace(r.fsys, r.pair.Index, perm, func(w io.Writer) error {
+	return vfs.Replace(vfs.Like(r.fsys, r.pair.Records), r.pair.Index, r.opts.Perm, func(w io.Writer) error {
 		if err := r.copyAgreed(w); err != nil {
 			return err
 		}

@@ -222,26 +222,8 @@ func WriteMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 		return err
 	}
 	path := filepath.Join(dir, MetaName)
-	perm, err = keepPerm(fsys, path, perm)
-	if err != nil {
-		return err
-	}
+	fsys = vfs.Like(fsys, PairAt(dir, m.Synced.Base).Records)
 	return vfs.ReplaceFile(fsys, path, append(data, '\n'), perm)
-}
-
-// keepPerm is the mode of the file that is replaced, or perm where there is
-// none: what an operator has set stays.
-func keepPerm(fsys vfs.FS, path string, perm fs.FileMode) (fs.FileMode, error) {
-	info, err := fsys.Lstat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return perm, nil
-	case err != nil:
-		return 0, err
-	case info.Mode.IsRegular():
-		return info.Mode.Perm(), nil
-	}
-	return perm, nil
 }
 
 // Names of modes in partition.json.

@@ -138,6 +138,7 @@ func TestWrongIndexReplaced(t *testing.T) {
 	s := state{recs: three, idx: []uint64{0, 5, 11, 24}, meta: weak(0)}
 	s.put(t, mem)
 	name := PairAt("p", 0).Index
+	require.NoError(t, mem.Remove(name))
 	require.NoError(t, vfs.ReplaceFile(mem, name, entriesOf(s.idx...), 0o644))
 	h, err := mem.Open(name, os.O_RDONLY, 0)
 	require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
@@ -16,7 +17,7 @@ type RecoverOptions struct {
 	Mode    Meta               // what the next writer promises; Synced is filled in, and Start where there is a Meta
 	Strict  func([]byte) error // the check of a record under the strict validation
 	MaxLine int                // bytes of the largest record
-	Perm    fs.FileMode        // of files that are made
+	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
 }
 
 // Recover makes a pair of dir ready for appending, by data alone: whole lines
@@ -62,10 +63,11 @@ func (r *recovery) create() error {
 	if err := r.refuseLost(); err != nil {
 		return err
 	}
-	if err := createFile(r.fsys, r.pair.Index, r.opts.Perm); err != nil && !errors.Is(err, fs.ErrExist) {
+	fsys := vfs.Like(r.fsys, filepath.Join(r.dir, MetaName))
+	if err := createFile(fsys, r.pair.Index, r.opts.Perm); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := createFile(r.fsys, r.pair.Records, r.opts.Perm); err != nil {
+	if err := createFile(fsys, r.pair.Records, r.opts.Perm); err != nil {
 		return err
 	}
 	r.report.Created = true

@@ -16,7 +16,7 @@ type RepairOptions struct {
 	MaxLine  int               // bytes of the largest record
 	Next     *uint64           // the base of the next segment; nil for the last one
 	Synced   int64             // what lies behind it is written again; -1 for nothing
-	Perm     fs.FileMode       // of files that are made
+	Perm     fs.FileMode       // of new files; 0 means that of the log, so create them through [vfs.Like]
 
 	// AnyLine: nothing says what the lines were checked by, and Check takes
 	// every line that holds no NUL bytes.

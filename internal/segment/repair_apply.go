@@ -157,11 +157,7 @@ func (r *PairRepair) writeIndex(rec vfs.File) error {
 	if err := r.unchanged(rec, r.NewEnd); err != nil {
 		return err
 	}
-	perm, err := keepPerm(r.fsys, r.Index, r.indexPerm())
-	if err != nil {
-		return err
-	}
-	return vfs.Replace(r.fsys, r.Index, perm, func(w io.Writer) error {
+	return vfs.Replace(vfs.Like(r.fsys, r.Records), r.Index, r.opts.Perm, func(w io.Writer) error {
 		b := index.NewBuilder(w, 0, true)
 		src := io.NewSectionReader(&stepped{rec, r.opts.Step}, 0, r.NewEnd)
 		if _, err := io.CopyBuffer(b, src, make([]byte, scanBlock)); err != nil {
@@ -169,12 +165,4 @@ func (r *PairRepair) writeIndex(rec vfs.File) error {
 		}
 		return b.Flush()
 	})
-}
-
-// indexPerm is the mode of an index that was missing.
-func (r *PairRepair) indexPerm() fs.FileMode {
-	if r.opts.Bare {
-		return r.recInfo.Mode.Perm() // whoever reads a bare file reads its index
-	}
-	return r.opts.Perm
 }

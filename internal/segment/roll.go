@@ -56,21 +56,14 @@ func (a *Active) Next(base uint64, locks *Locks) (*Active, error) {
 
 // create makes both files: the index first, so that a records file is never
 // without one.
-func (a *Active) create(old *Active) error {
-	perm, err := keepPerm(a.fsys, old.Index, 0o600)
-	if err != nil {
-		return err
-	}
-	if a.idx, err = makeIndex(a.fsys, a.Pair, perm); err != nil {
+func (a *Active) create(old *Active) (err error) {
+	if a.idx, err = makeIndex(vfs.Like(a.fsys, old.Index), a.Pair); err != nil {
 		return err
 	}
 	if a.idxInfo, err = a.idx.Stat(); err != nil {
 		return err
 	}
-	if perm, err = keepPerm(a.fsys, old.Records, 0o600); err != nil {
-		return err
-	}
-	if a.rec, err = a.fsys.Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, perm); err != nil {
+	if a.rec, err = vfs.Like(a.fsys, old.Records).Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0); err != nil {
 		return err
 	}
 	a.recInfo, err = a.rec.Stat()
@@ -79,8 +72,8 @@ func (a *Active) create(old *Active) error {
 
 // makeIndex creates the index of a pair with entry 0. One that a roll left
 // behind, which says nothing and has no records beside it, is taken over.
-func makeIndex(fsys vfs.FS, pair Pair, perm fs.FileMode) (vfs.File, error) {
-	f, err := fsys.Open(pair.Index, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, perm)
+func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
+	f, err := fsys.Open(pair.Index, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
 	missing := int64(index.EntrySize)
 	if errors.Is(err, fs.ErrExist) {
 		f, missing, err = leftOver(fsys, pair)

@@ -152,10 +152,6 @@ func settleIndex(fsys vfs.FS, name string, from int64, perm fs.FileMode) error {
 	if ok || err != nil {
 		return err
 	}
-	perm, err = keepPerm(fsys, name, perm)
-	if err != nil {
-		return err
-	}
 	return vfs.Replace(fsys, name, perm, func(w io.Writer) error {
 		_, err := io.Copy(w, io.NewSectionReader(f, 0, info.Size))
 		return err

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,7 @@ import (
 // also a [Mapper], and everywhere a [Networker].
 var OS FS = osFS{}
 
-type osFS struct{}
+type osFS struct{ own ownership }
 
 var (
 	_ Networker = osFS{}
@@ -29,12 +30,12 @@ var (
 // opening what is there and creating what is not.
 const openTries = 4
 
-func (osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
+func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&os.O_CREATE == 0 {
 		return openExisting(name, flag)
 	}
 	if flag&os.O_EXCL != 0 {
-		return create(name, flag, perm)
+		return o.create(name, flag, perm)
 	}
 	// Whether this call made the file decides whether perm applies, and only
 	// O_EXCL tells. A symbolic link to nothing fails both ways: a file is
@@ -44,7 +45,7 @@ func (osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return f, err
 		}
-		if f, cerr := create(name, flag|os.O_EXCL, perm); !errors.Is(cerr, fs.ErrExist) {
+		if f, cerr := o.create(name, flag|os.O_EXCL, perm); !errors.Is(cerr, fs.ErrExist) {
 			return f, cerr
 		}
 		if try == openTries {
@@ -83,12 +84,13 @@ func openExisting(name string, flag int) (File, error) {
 
 // create makes a new file; flag holds O_CREATE and O_EXCL. A file that could
 // not be given its permissions is taken away again.
-func create(name string, flag int, perm fs.FileMode) (File, error) {
-	f, err := openHandle(name, flag, perm)
+func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
+	perm = cmp.Or(perm, 0o600)
+	f, err := openHandle(name, flag, o.own.initial(perm))
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(applyOwner(f), applyPerm(f, perm)); err != nil {
+	if err := o.own.apply(f, perm); err != nil {
 		f.Close()
 		os.Remove(name)
 		return nil, err

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,63 +26,27 @@ func openDir(dir string) (*os.File, error) {
 	return os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 }
 
-// applyPerm undoes what the umask took from a file that was just created.
-func applyPerm(f *osFile, perm fs.FileMode) error {
-	info, err := f.Stat()
-	if err != nil || info.Mode.Perm() == perm.Perm() {
-		return err
-	}
-	return ignoreNoModes(f.Chmod(perm.Perm()))
-}
-
-// applyOwner gives a file that root has created to the owner of its directory:
-// an administrator who appends to a service's log, or repairs it, must not
-// leave files behind that the service cannot open.
-func applyOwner(f *osFile) error { return giveAway(f.Name(), f.Chown) }
-
-// giveAway has chown give what root has created to the owner of the directory
-// that it lies in.
-func giveAway(name string, chown func(uid, gid int) error) error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	var dir unix.Stat_t
-	if err := unix.Stat(filepath.Dir(name), &dir); err != nil {
-		return &fs.PathError{Op: "stat", Path: filepath.Dir(name), Err: err}
-	}
-	if dir.Uid == 0 {
-		return nil
-	}
-	err := chown(int(dir.Uid), int(dir.Gid))
-	if errors.Is(err, unix.EINVAL) {
-		return nil // an owner that this user namespace does not know
-	}
-	return ignoreNoModes(err)
-}
-
-// ignoreNoModes accepts that a file system without permissions (FAT) has
-// none to set: the file is our own, so nothing else refuses this.
-func ignoreNoModes(err error) error {
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) {
-		return nil
-	}
-	return err
-}
-
 func (o osFS) Mkdir(name string, perm fs.FileMode) error {
 	if err := os.Mkdir(name, perm.Perm()); err != nil {
 		return err
 	}
-	// So it is with directories: the locks of consumer groups are some.
-	if err := giveAway(name, func(uid, gid int) error { return os.Lchown(name, uid, gid) }); err != nil {
-		return err
+	// O_NOFOLLOW keeps root from changing the target of a link that took the name.
+	const flag = os.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW
+	name = strings.TrimRight(name, "/")
+	d, err := openHandle(name, flag, 0)
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		// The umask removed the owner's read permission.
+		if err = os.Chmod(name, 0o700); err == nil {
+			d, err = openHandle(name, flag, 0)
+		}
 	}
-	info, err := o.Lstat(name)
-	if err != nil || info.Mode.Perm() == perm.Perm() {
-		return err
+	if err == nil {
+		err = errors.Join(o.own.apply(d, perm), d.Close())
 	}
-	// A set-group-id bit that the parent handed down stays.
-	return ignoreNoModes(os.Chmod(name, perm.Perm()|info.Mode&fs.ModeSetgid))
+	if err != nil {
+		return errors.Join(err, os.Remove(name))
+	}
+	return nil
 }
 
 func (osFS) Rename(oldname, newname string) error {
@@ -160,6 +124,8 @@ func infoOf(st *unix.Stat_t) Info {
 		Dev:     uint64(st.Dev),
 		Ino:     st.Ino,
 		Links:   uint64(st.Nlink),
+		UID:     int(st.Uid),
+		GID:     int(st.Gid),
 	}
 }
 

@@ -74,12 +74,12 @@ func openDir(dir string) (*os.File, error) {
 	return f.(*osFile).File, nil
 }
 
-// applyOwner has nothing to do: owners are inherited with the access.
-func applyOwner(*osFile) error { return nil }
+// On Windows there is no umask, and new files inherit access from their directory.
+func (ownership) initial(perm fs.FileMode) fs.FileMode { return perm }
+func (ownership) apply(*osFile, fs.FileMode) error     { return nil }
 
-// applyPerm has nothing to do: there is no umask, and access is inherited
-// from the directory.
-func applyPerm(*osFile, fs.FileMode) error { return nil }
+// CheckGroup returns nil: new files inherit access from their directory.
+func CheckGroup(FS, string) error { return nil }
 
 func (osFS) Mkdir(name string, perm fs.FileMode) error { return os.Mkdir(name, perm) }
 

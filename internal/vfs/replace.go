@@ -45,6 +45,10 @@ const maxTemps = 10_000
 //	                                  who comes removes it
 //	the steps of [Replace]            as there
 func ReplaceFile(fsys FS, name string, data []byte, perm fs.FileMode) error {
+	fsys, perm, err := replacing(fsys, name, perm)
+	if err != nil {
+		return err
+	}
 	temp, err := writeTemp(fsys, name, perm, whole(data), ours)
 	if err != nil {
 		return err
@@ -65,10 +69,23 @@ func whole(data []byte) func(w io.Writer) error {
 // or the new, whole. A symbolic link is replaced itself. The writer given to
 // write is not buffered.
 //
+// The new file keeps the owner, group and mode of the one it replaces, within
+// the limits described at [Like]. perm applies only if there is none.
+//
 // On an error name still holds the old content, unless the directory could
 // not be synced: then it holds the new, and may hold the old again after a
 // power loss.
 func Replace(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error) error {
+	fsys, perm, err := replacing(fsys, name, perm)
+	if err != nil {
+		return err
+	}
+	return ReplaceMode(fsys, name, perm, write)
+}
+
+// ReplaceMode is [Replace] that copies nothing from the replaced file: the new
+// file is created by fsys with perm.
+func ReplaceMode(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error) error {
 	// A crash from here on leaves a temporary file that nobody looks at.
 	temp, err := writeTemp(fsys, name, perm, write, anyones)
 	if err != nil {

@@ -12,6 +12,10 @@ import (
 // version is its own predecessor, in a file of its own. Whoever opens name
 // finds the old content or the new, and once kept is there it stays, whole.
 func ReplaceKeep(fsys FS, name, kept string, data []byte, perm fs.FileMode) error {
+	fsys, perm, err := replacing(fsys, name, perm)
+	if err != nil {
+		return err
+	}
 	temp, err := writeTemp(fsys, name, perm, whole(data), ours)
 	if err != nil {
 		return err

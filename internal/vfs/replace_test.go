@@ -127,7 +127,7 @@ func TestReplaceDoesNotFollowLinks(t *testing.T) {
 func TestReplaceFailing(t *testing.T) {
 	injected := []error{syscall.EIO, ShortWrite{1, syscall.ENOSPC}}
 	steps := len(replaceOps(t))
-	require.Equal(t, 6, steps)
+	require.Equal(t, 7, steps)
 	for n := 1; n <= steps; n++ {
 		for _, fault := range injected {
 			mem := NewMem()

@@ -6,7 +6,7 @@
 // file system in memory that can be crashed; [Fault] makes either of them
 // fail where a test wants it. [Mapper], [Networker], [Director] and, of a file,
 // [Labeler] are optional capabilities that a caller asserts for. [Replace] is the one way to change a
-// small file as a whole.
+// small file as a whole. [Like] gives new files the owner, group and mode of their log.
 package vfs
 
 import (
@@ -102,6 +102,8 @@ type Info struct {
 	Dev     uint64
 	Ino     uint64
 	Links   uint64 // number of names; 1 where that is not known
+
+	UID, GID int // owner and group; 0 on file systems without them
 }
 
 // Same reports whether i and j describe the same file.
