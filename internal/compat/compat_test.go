@@ -1,0 +1,128 @@
+// Package compat checks that the working tree is compatible with earlier
+// releases. It has tests only.
+//
+//	go test ./internal/compat -releases
+//
+// Each file in the releases directory is named after the commit or tag of one
+// release and lists the intended differences from it. The release is built from
+// the git history, and skipped if the checkout does not contain it.
+package compat
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var releases = flag.Bool("releases", false, "build the earlier releases and compare the working tree with them")
+
+const root = "../.."
+
+// difference is one incompatibility. Release files refer to it by name.
+type difference struct{ name, detail string }
+
+func TestReleases(t *testing.T) {
+	if !*releases {
+		t.Skip("needs the -releases flag; .ci/run compat sets it")
+	}
+	files, err := filepath.Glob("releases/*.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		release := strings.TrimSuffix(filepath.Base(file), ".txt")
+		t.Run(release, func(t *testing.T) {
+			intended, err := os.ReadFile(file)
+			require.NoError(t, err)
+			tree := extract(t, release)
+			old, current := build(t, tree), build(t, root)
+
+			found := compareAPI(t, tree, root)
+			found = append(found, compareFlags(t, old, current)...)
+			found = append(found, compareOutput(t, old, current)...)
+			for _, problem := range unexplained(found, string(intended)) {
+				t.Error(problem)
+			}
+			if t.Failed() {
+				t.Logf("restore the earlier behaviour, or list an intended correction in internal/compat/%s", file)
+			}
+		})
+	}
+}
+
+// extract returns a directory with the source of a release.
+func extract(t *testing.T, release string) string {
+	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
+		t.Skipf("release %s is not in the git history of this checkout (%v); use a full clone", release, err)
+	}
+	tree, archive := t.TempDir(), filepath.Join(t.TempDir(), "release.tar")
+	tool(t, root, "git", "archive", "-o", archive, release)
+	tool(t, tree, "tar", "-xf", archive)
+	return tree
+}
+
+// build compiles the command in tree and returns the path of the binary.
+func build(t *testing.T, tree string) string {
+	binary := filepath.Join(t.TempDir(), "jlq")
+	tool(t, tree, "go", "build", "-buildvcs=false", "-o", binary, "./cmd/jlq")
+	return binary
+}
+
+// tool runs a program that must succeed and returns its stdout.
+func tool(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s\n%s", cmd, &stderr)
+	return string(out)
+}
+
+// unexplained describes the differences that the text of a release file does not
+// list. It also reports entries that match nothing, because they would hide a
+// later regression.
+func unexplained(found []difference, intended string) (problems []string) {
+	listed := make([]bool, len(found))
+	for line := range strings.Lines(intended) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		pattern, reason, _ := strings.Cut(line, " => ")
+		re, err := regexp.Compile("^(?:" + pattern + ")$")
+		if err != nil || reason == "" {
+			problems = append(problems, "entry is not REGEXP => REASON: "+line)
+			continue
+		}
+		used := false
+		for i, d := range found {
+			if re.MatchString(d.name) {
+				listed[i], used = true, true
+			}
+		}
+		if !used {
+			problems = append(problems, "entry matches no difference: "+line)
+		}
+	}
+	for i, d := range found {
+		if !listed[i] {
+			problems = append(problems, fmt.Sprintf("%s\n%s", d.name, d.detail))
+		}
+	}
+	return problems
+}
+
+func TestOnlyListedDifferencesPass(t *testing.T) {
+	found := []difference{{"file: cat", "a"}, {"file: cat -r", "b"}}
+	require.Empty(t, unexplained(found, "# comment\n\nfile: cat.* => was wrong\n"))
+	require.Equal(t, []string{"file: cat -r\nb"}, unexplained(found, "file: cat => was wrong"))
+	require.Equal(t, []string{"entry matches no difference: x => y"}, unexplained(nil, "x => y"))
+	require.Len(t, unexplained(found, ".*"), 3, "an entry without a reason allows nothing")
+}
