@@ -38,6 +38,9 @@ func (v *view) inRange(r *resolver) (iter.Seq2[reader.Record, error], error) {
 			return joined(parts, r.log.RecordsAt), err
 		}
 	}
+	if v.location.given() {
+		return r.numberedRecords(v.offsets.offsets)
+	}
 	return r.records(v.offsets.offsets)
 }
 

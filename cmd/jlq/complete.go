@@ -36,7 +36,7 @@ type completer func(args []string, typed string) ([]string, cobra.ShellCompDirec
 // argCompleters are by the word that stands for an argument in a command's use.
 var argCompleters = map[string]completer{
 	"LOG": completeLogs, "LOG…": completeLogs, "FILE": completeLogs, "FILE…": anyFile, "TOPIC": completeDirs, "DIR": completeDirs, "FROM": anyFile,
-	"GROUP": completeGroups, "OFFSET": completeOffsets, "OFFSET…": completeOffsets, "@TIME…": completeMoments, "EXPR": completePaths,
+	"GROUP": completeGroups, "OFFSET": completeOffsets, "OFFSET|@TIME|ID": completeOffsets, "OFFSET…": completeOffsets, "@TIME…": completeMoments, "EXPR": completePaths,
 }
 
 // flagCompleters are by the name of the flag.

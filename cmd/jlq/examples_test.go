@@ -108,7 +108,7 @@ func runExample(bash, bin, dir, script string, args ...string) (string, int) {
 	cmd := exec.CommandContext(ctx, bash, append([]string{"-o", "pipefail", "-c", script, "bash"}, args...)...)
 	var out bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
-	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1")
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1", "VISUAL=true")
 	err := cmd.Run()
 	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
 		return out.String(), exited.ExitCode()

@@ -34,6 +34,10 @@ first ends it. In a bare file every line is checked. Records of a partition were
 when they were stored, unless its writer was told not to: of these, damage is noticed
 only where the filter looks.
 
+` + vimgrepHelp + `
+  :set grepprg=jlq\ filter\ --vimgrep grepformat=%f:%l:%c:%m
+  :grep orders '.total > 1000'
+
 Exit code 1 says that nothing matched, 3 that EXPR does not compile.`
 
 func (a *app) filterCmd() *cobra.Command {
@@ -59,6 +63,7 @@ func (a *app) filterCmd() *cobra.Command {
 		},
 	}
 	c.add(cmd)
+	c.location.add(cmd)
 	return cmd
 }
 

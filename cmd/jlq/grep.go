@@ -34,20 +34,31 @@ back-references), or with -F a text. It sees the line as it is stored: ^ and $ a
 ends, a carriage return at the end belongs to it, and "é" does not match "\u00e9". The
 value of a field is asked for better with --where, which goes with it.
 
-Flags are those of grep, but for -o, which is a RANGE as everywhere here (grep's own is
---only-matching), -n (--offsets; -m N stops after N) and -r (backwards). So -f reads
-patterns from a file and does not follow, for which there is jlq tail -f; and -F is
-about texts: how records are printed says --format.
+The flags are those of grep, except -o, which takes a RANGE (use --only-matching), and -r,
+which reads backwards. Unlike in other commands, -f reads patterns from a file, -F selects
+fixed strings (use --format), and -n prints line numbers (use -m N to stop after N).
 
 With --offsets or --ids each line begins with the offset of its record, which counts from
 0, or its id, as always in a topic, and ":", or "-" where it is context. Of several LOGs
 each line begins with the path. --order, --where, --jq and ranges are as in jlq cat.
+
+-n prints the line of each record in its file, counted from 1. For a partition or topic it
+also prints the segment file, unless -h is given. Line numbers are derived from offsets, so
+they are too high after damage that destroyed newlines in the same segment.
+
+` + vimgrepHelp + `
+  :set grepprg=jlq\ grep\ --vimgrep grepformat=%f:%l:%c:%m
+  :grep timeout orders
+
+Each record is listed once. COLUMN is the byte at which its first match starts, counted
+from 1; with -v or --jq it is 1. --only-matching lists every match.
 
 Exit code 0 says that something was selected, 1 that nothing was, 2 that PATTERN was
 wrong or a LOG could not be read, even if there were matches; others as in jlq help.`,
 		Example: `  jlq grep timeout app.jsonl
   jlq grep -i -C 2 --offsets 'conn(ection)? refused' orders
   jlq grep -c -F '"level":"error"' -o @-3h: orders
+  jlq grep --vimgrep --fields ts,msg timeout orders
   jlq grep -l -e panic -e fatal *.jsonl`,
 		RunE: g.run,
 	}
@@ -80,6 +91,9 @@ func (g *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	}
 	if g.begin(len(logs) > 1); g.before > mostBefore {
 		return &usageError{fmt.Errorf("grep: -B %d: these records are held in memory; want at most %d", g.before, mostBefore), "jlq cat -o RANGE prints any range"}
+	}
+	if g.location.vimgrep && (g.before >= 0 || g.after >= 0) {
+		return errVimgrepContext
 	}
 	if len(logs) == 1 {
 		return g.outcome(g.advise(patterns, logs[0], g.one(cmd, logs[0])))

@@ -53,6 +53,8 @@ func (g *grepCommand) add(cmd *cobra.Command) {
 	flags.VarP(&g.after, "after-context", "A", "print N records behind each selected one")
 	flags.VarP(&g.before, "before-context", "B", "print N records before each selected one")
 	flags.VarP(&g.around, "context", "C", "print N records before and behind")
+	flags.BoolVarP(&g.location.lineNumber, "line-number", "n", false, "print the line number of each record in its file or segment")
+	g.location.add(cmd)
 	g.addShared(cmd)
 	g.addForeign(flags)
 }
@@ -79,7 +81,6 @@ func (g *grepCommand) addShared(cmd *cobra.Command) {
 var foreignFlags = []struct{ short, long, hint string }{
 	{"E", "extended-regexp", ""},
 	{"a", "text", ""},
-	{"n", "line-number", "--offsets prints offsets, which count from 0; -m N stops after N records"},
 	{"P", "perl-regexp", "patterns are RE2: all of Perl's but look-around and back-references"},
 	{"G", "basic-regexp", "patterns are RE2, in which ( ) { } | + ? need no backslash"},
 	{"z", "null-data", "a record ends with a newline; \\x00 is in none"},

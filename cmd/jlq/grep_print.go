@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"strconv"
 
 	"example.com/jlq/internal/format"
@@ -37,8 +38,8 @@ func (g *grepCommand) begin(several bool) {
 	}
 }
 
-// numbers reports whether offsets or ids are printed.
-func (g *grepCommand) numbers() bool { return g.format.offsets || g.format.ids }
+// numbers reports whether offsets, ids or line numbers are printed.
+func (g *grepCommand) numbers() bool { return g.format.offsets || g.format.ids || g.location.given() }
 
 // plain reports whether selected lines are printed as they are stored.
 func (g *grepCommand) plain() bool {
@@ -65,7 +66,7 @@ func (r *grepRun) appendRecord(dst []byte, rec topic.Record, selected bool) []by
 			return dst
 		}
 		r.matcher.Find(rec.Data, func(start, end int) bool {
-			dst = r.appendPrefix(dst, rec, ':')
+			dst = r.appendPrefix(dst, rec, start, ':')
 			dst = append(r.appendMatch(dst, rec.Data[start:end]), '\n')
 			return true
 		})
@@ -75,7 +76,7 @@ func (r *grepRun) appendRecord(dst []byte, rec topic.Record, selected bool) []by
 	if selected {
 		mark = ':'
 	}
-	dst = r.appendPrefix(dst, rec, mark)
+	dst = r.appendPrefix(dst, rec, r.firstMatch(rec), mark)
 	at := 0
 	if r.colors.match != "" && selected != r.Invert {
 		r.matcher.Find(rec.Data, func(start, end int) bool {
@@ -88,15 +89,51 @@ func (r *grepRun) appendRecord(dst []byte, rec topic.Record, selected bool) []by
 	return append(r.appendText(dst, rec.Data[at:]), '\n')
 }
 
-// appendPrefix appends what stands before the line, and mark behind each part of
-// it.
-func (r *grepRun) appendPrefix(dst []byte, rec topic.Record, mark byte) []byte {
-	if r.names {
-		dst = append(dst, r.colors.name...)
-		dst = r.appendText(dst, []byte(r.name))
+// firstMatch returns the position in a record that --vimgrep points to.
+func (r *grepRun) firstMatch(rec topic.Record) (at int) {
+	if r.location.vimgrep && !r.Invert && !r.reshaped() {
+		r.matcher.Find(rec.Data, func(start, _ int) bool {
+			at = start
+			return false
+		})
+	}
+	return at
+}
+
+// appendLocation appends the path, line and column that the flags ask for, each
+// followed by mark. at is the position of the match in the record.
+func (r *grepRun) appendLocation(dst []byte, rec topic.Record, at int, mark byte) []byte {
+	name, named, line := r.name, r.names, uint64(0)
+	if r.location.given() {
+		name, line = r.view.locate(rec)
+		named = named || r.location.vimgrep || !r.bare && !r.noNames
+	}
+	if named {
+		dst = r.appendText(append(dst, r.colors.name...), []byte(name))
 		dst = r.appendMark(append(dst, r.colors.off...), mark)
 	}
-	if !r.numbers() {
+	if r.location.given() {
+		dst = r.appendNumber(dst, line, mark)
+	}
+	if r.location.vimgrep {
+		const bom = "\ufeff" // editors do not count it
+		if line == 1 && bytes.HasPrefix(rec.Data[:at], []byte(bom)) {
+			at -= len(bom)
+		}
+		dst = r.appendNumber(dst, uint64(at)+1, mark)
+	}
+	return dst
+}
+
+func (r *grepRun) appendNumber(dst []byte, n uint64, mark byte) []byte {
+	dst = strconv.AppendUint(append(dst, r.colors.number...), n, 10)
+	return r.appendMark(append(dst, r.colors.off...), mark)
+}
+
+// appendPrefix is like appendLocation, but also appends the offset or id.
+func (r *grepRun) appendPrefix(dst []byte, rec topic.Record, at int, mark byte) []byte {
+	dst = r.appendLocation(dst, rec, at, mark)
+	if !r.format.offsets && !r.format.ids {
 		return dst
 	}
 	dst = append(dst, r.colors.number...)

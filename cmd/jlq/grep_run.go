@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"iter"
 
-	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -13,6 +11,7 @@ type grepRun struct {
 	*grepCommand
 	name     string
 	whole    bool // it is all of a topic
+	bare     bool // it is a plain file
 	view     *view
 	selected uint64
 	around   walking
@@ -23,6 +22,9 @@ type grepRun struct {
 func (r *grepRun) start(v *view) {
 	r.view = v
 	r.around = walking{around: r.size(), limit: -1, gap: r.gap, yield: r.emit}
+	if r.location.given() {
+		v.printer.prefix = func(rec topic.Record) []byte { return r.appendLocation(nil, rec, r.firstMatch(rec), ':') }
+	}
 }
 
 // fromTopic implements [source].
@@ -43,6 +45,7 @@ func (r *grepRun) fromTopic(v *view, t *topicView) error {
 func (r *grepRun) fromLog(v *view, log *resolver) error {
 	defer v.showReading(v.name, &r.pickFlags, log.size, r.tells())()
 	r.start(v)
+	r.bare = log.log.Place().Bare
 	r.complain(named(v.name, log.dropped(r.offsets.offsets)))
 	switch {
 	case r.reverse:
@@ -71,8 +74,8 @@ func (r *grepRun) records(v *view, log *resolver) (stream, error) {
 		records, err := log.records(r.offsets.offsets)
 		return v.rows(records), err
 	}
-	spans, err := log.spans(r.offsets.offsets)
-	return v.rows(joined(spans, func(s span) iter.Seq2[reader.Record, error] { return left(log.log, s) })), err
+	records, err := log.numberedRecords(r.offsets.offsets)
+	return v.rows(records), err
 }
 
 // inBlocks reports whether nothing has to see one record at a time before it is

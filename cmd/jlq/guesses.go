@@ -23,7 +23,7 @@ var otherCommands = map[string]string{
 	"ls": "topic list", "list": "topic list", "wc": "count", "length": "count",
 	"fields": "stat --fields", "headers": "stat --fields", "schema": "stat --fields", "columns": "stat --fields",
 	"produce": "append", "write": "append", "put": "append", "push": "append", "add": "append",
-	"show": "cat", "view": "cat", "print": "cat", "read": "cat", "info": "stat", "describe": "stat", "sort": "",
+	"show": "cat", "print": "cat", "read": "cat", "info": "stat", "describe": "stat", "sort": "",
 }
 
 // guessCommand finds what was meant by what is no command: a log to print, or

@@ -130,7 +130,7 @@ func usageLine(cmd *cobra.Command) string {
 // commandGroups are the parts that the commands are listed in. What is not named
 // comes last.
 var commandGroups = []struct{ title, names string }{
-	{"Reading", " get cat head tail filter grep seek sample count stat "},
+	{"Reading", " get cat head tail filter grep view seek sample count stat "},
 	{"Writing", " append import roll topic "},
 	{"Consumer groups", " consume group dead "},
 	{"Care", " index verify repair trim "},
@@ -186,7 +186,7 @@ func sections() []section {
 	return []section{
 		{title: "Which records", names: []string{"offset", "number", "where", "since", "until", "slack", "time-field", "zone", "reverse", "step", "order",
 			"tag", "tag-field", "before-context", "after-context", "context", "ignore-case", "fixed-strings", "invert-match", "max-count", "seed", "share", "shuffle"}},
-		{title: "What is printed", names: []string{"format", "jq", "raw-output", "fields", "offsets", "ids", "color", "pager", "no-newline", "json", "count", "line-offsets", "ack", "check"}},
+		{title: "What is printed", names: []string{"format", "jq", "raw-output", "fields", "offsets", "ids", "color", "pager", "no-newline", "json", "count", "line-offsets", "line-number", "vimgrep", "ack", "check"}},
 		{title: "Following", names: []string{"follow", "timeout", "idle-timeout", "exit-at-end", "retry", "from", "wait"}},
 		{title: "The group", names: []string{"group", "commit-every", "no-commit", "no-wait"}},
 		{title: "Running a command", names: []string{"exec", "parallel", "max-attempts", "retry-delay"}},

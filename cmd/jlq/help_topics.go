@@ -111,6 +111,7 @@ Others that jlq looks at:
 
   NO_COLOR, TERM=dumb         no colours (--color)
   PAGER, LESS, LESSCHARSET    what shows long output on a terminal (--pager)
+  VISUAL, EDITOR              the editor that jlq view starts
   TZ                          the zone of times that are shown to people
 
 A command of --exec finds JLQ_LOG, JLQ_GROUP, JLQ_PARTITION, JLQ_OFFSET and JLQ_ATTEMPTS

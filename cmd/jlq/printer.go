@@ -23,6 +23,7 @@ type printer struct {
 	buf     []byte
 	bad     int
 	unmet   unmet
+	prefix  func(topic.Record) []byte // starts each line of a record; may be nil
 }
 
 // newPrinter makes a printer; what else there is to say about it than flags is
@@ -43,6 +44,9 @@ func (p *printer) raw() bool { return p.layout.Raw() }
 func (p *printer) print(rec topic.Record) error {
 	if err := p.shape(rec); err != nil {
 		return p.refuse(rec.Record, err)
+	}
+	if p.prefix != nil {
+		return writePrefixed(p.app.out, p.prefix(rec), p.buf)
 	}
 	return p.write()
 }

@@ -117,6 +117,12 @@ func (r *resolver) records(o offsets) (iter.Seq2[reader.Record, error], error) {
 		// Found from the end, so that it does not take a scan.
 		return r.log.Tail(o.from.n).Records(), nil
 	}
+	return r.numberedRecords(o)
+}
+
+// numberedRecords is like records, but every record has its offset, even if an
+// unindexed file must be counted first.
+func (r *resolver) numberedRecords(o offsets) (iter.Seq2[reader.Record, error], error) {
 	spans, err := r.spans(o)
 	if err != nil {
 		return nil, err

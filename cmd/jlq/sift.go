@@ -60,7 +60,7 @@ func (w *where) sifted(ctx context.Context, pieces iter.Seq[reader.Piece], id to
 // piecesIn are the pieces of the range. Where offsets are shown, times are not looked
 // for by position.
 func (v *view) piecesIn(r *resolver) (iter.Seq[reader.Piece], error) {
-	if !v.printer.layout.Offsets() {
+	if !v.printer.layout.Offsets() && !v.location.given() {
 		return r.pieces(v.offsets.offsets)
 	}
 	spans, err := r.spans(v.offsets.offsets)

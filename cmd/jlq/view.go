@@ -72,8 +72,9 @@ type viewFlags struct {
 	jq     jqFlags
 	pager  pagerFlag
 
-	step    stepFlag     // of the commands that add it
-	context contextFlags // the same
+	step     stepFlag      // of the commands that add it
+	context  contextFlags  // the same
+	location locationFlags // the same
 }
 
 // add adds them, but for expr, which is an argument of filter.
@@ -112,6 +113,7 @@ type view struct {
 	id      topic.ID // of the log's partition
 	choose  []stage
 	shape   []stage
+	lines   map[int]*lineFinder // by partition; nil unless locations are printed
 }
 
 // show runs a command that prints records of path.
@@ -127,7 +129,10 @@ func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (e
 	if err != nil {
 		return err
 	}
-	v.printer, err = a.newPrinter(path, &f.format, format.Options{TimeField: string(f.order.field), Zone: f.times.zone.Location, Human: true})
+	v.printer, err = a.newPrinter(path, &f.format, format.Options{TimeField: string(f.order.field), Zone: f.times.zone.Location, Human: !f.location.given()})
+	if err == nil {
+		err = f.location.apply(v)
+	}
 	if err != nil {
 		return err
 	}
@@ -137,9 +142,17 @@ func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (e
 		v.name, v.printer.name = path, path
 	}, func(t *topicView) error {
 		v.trust(t.trusted())
+		if f.location.given() {
+			if v.lines, err = t.lineFinders(); err != nil {
+				return err
+			}
+		}
 		return src.fromTopic(v, t)
 	}, func(r *resolver) error {
 		v.about(r.log)
+		if f.location.given() {
+			v.lines = map[int]*lineFinder{v.id.Partition: newLineFinder(r.ctx, r.log)}
+		}
 		return src.fromLog(v, r)
 	})
 }
@@ -198,7 +211,7 @@ func (v *view) direct() bool {
 
 // plain reports whether nothing stands between the filter and the printer.
 func (v *view) plain() bool {
-	return !v.context.given() && (v.where == nil || v.where.jq == nil) && len(v.choose) == 0 && len(v.shape) == 0
+	return !v.context.given() && !v.location.given() && (v.where == nil || v.where.jq == nil) && len(v.choose) == 0 && len(v.shape) == 0
 }
 
 // numbered reports whether offsets are asked for, by what is printed or by a

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// editors lists the arguments that open FILE at LINE, read-only where the editor
+// has an option for it.
+var editors = []struct {
+	names string
+	args  []string
+}{
+	// -n keeps swap files out of the log's directory. Modelines are off because
+	// they would let the text of a record set options.
+	{"vim nvim gvim mvim vimx", []string{"-R", "-n", "--cmd", "set nomodeline", "+LINE", "FILE"}},
+	{"vi view nvi", []string{"-R", "+LINE", "FILE"}},
+	{"nano pico", []string{"-v", "+LINE", "FILE"}},
+	{"emacs", []string{"+LINE", "FILE", "--eval", "(read-only-mode 1)"}},
+	{"micro", []string{"-readonly", "true", "FILE", "+LINE"}},
+	{"kak", []string{"-ro", "FILE", "+LINE"}},
+	{"less more most emacsclient gedit joe mcedit", []string{"+LINE", "FILE"}},
+	{"code code-insiders codium cursor", []string{"--goto", "FILE:LINE"}},
+	{"hx helix subl zed", []string{"FILE:LINE"}},
+	{"idea goland kate mate", []string{"--line", "LINE", "FILE"}},
+	{"notepad++", []string{"-ro", "-nLINE", "FILE"}},
+}
+
+// editorArgs returns the arguments to append to an editor's command line, or nil
+// for an unknown editor. The first known word decides, so that "env A=b vim" and
+// quoted paths with spaces work.
+func editorArgs(command, file string, line uint64) (args []string) {
+	var programs []string
+	for word := range strings.FieldsSeq(command) {
+		word = strings.Trim(word, `"'`)
+		// On many systems "editor" and "vi" are links to the real program.
+		if path, err := exec.LookPath(word); err == nil {
+			if target, err := filepath.EvalSymlinks(path); err == nil {
+				programs = append(programs, target)
+			}
+		}
+		programs = append(programs, word)
+	}
+	fill := strings.NewReplacer("FILE", file, "LINE", uintText(line))
+	for _, program := range programs {
+		name, _, _ := strings.Cut(strings.ToLower(filepath.Base(program)), ".") // vim.basic, code.cmd
+		for _, editor := range editors {
+			if slices.Contains(strings.Fields(editor.names), name) {
+				for _, arg := range editor.args {
+					args = append(args, fill.Replace(arg))
+				}
+				return args
+			}
+		}
+	}
+	return nil
+}
+
+// openEditor shows a line of a file in the user's editor and waits for it to exit.
+func (a *app) openEditor(file string, line uint64) error {
+	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), defaultPager)
+	if strings.HasPrefix(file, "-") || strings.HasPrefix(file, "+") {
+		file = "./" + file // not an option or an editor command
+	}
+	args := editorArgs(command, file, line)
+	if args == nil {
+		a.report("the options of editor %q are not known; go to line %d, and do not save the file", command, line)
+		args = []string{file}
+	}
+
+	// As in git, the command is a program or a shell command. The file name is
+	// passed as a parameter, so sh does not interpret it.
+	var editor *exec.Cmd
+	if _, err := exec.LookPath(command); err == nil {
+		editor = exec.Command(command, args...)
+	} else if runtime.GOOS == "windows" {
+		editor = shellCommand(command + ` "` + strings.Join(args, `" "`) + `"`)
+	} else {
+		editor = exec.Command("sh", append([]string{"-c", "trap : INT QUIT; " + command + ` "$@"`, "sh"}, args...)...)
+	}
+	editor.Stdin, editor.Stdout, editor.Stderr = a.stdin, a.out.raw, a.stderr
+
+	// Keyboard signals belong to the editor. They are caught, here and in the
+	// shell, because the editor would inherit ignored signals.
+	keys := make(chan os.Signal, 1)
+	signal.Notify(keys, os.Interrupt, syscall.SIGQUIT)
+	defer signal.Stop(keys)
+	if err := editor.Run(); err != nil {
+		return &usageError{fmt.Errorf("view: editor %q: %w", command, err), "set VISUAL or EDITOR to your editor, or use --print to get the file and line"}
+	}
+	return nil
+}
