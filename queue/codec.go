@@ -25,6 +25,8 @@ type Codec[T any] interface {
 // JSON stores a value as what encoding/json makes of it, and is the codec where
 // Options name none. As there, a nil pointer, slice, map or interface is null;
 // invalid UTF-8 in a string becomes U+FFFD (Text refuses it, Bytes keeps it).
+// Marshalers with pointer receivers, such as that of big.Int, are called too;
+// where that is impossible, the value is refused.
 // A record that is not JSON of the right shape does not decode.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 

@@ -3,16 +3,27 @@ package jsonl
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"reflect"
 )
 
 // Marshal encodes v as one line, as encoding/json does but without escaping
 // <, > and &, which people want to read. What it returns passes [CheckStrict],
 // but for size, and is the caller's. Invalid UTF-8 in a Go string becomes
-// U+FFFD.
+// U+FFFD; in the output of a MarshalJSON method it is an error.
+//
+// Unlike encoding/json, Marshal never skips a pointer-receiver marshaler: it
+// calls the method or returns an error.
 func Marshal(v any) ([]byte, error) {
-	rec, err := encode(v)
+	value := v
+	changed, err := addressable(reflect.ValueOf(v), 0)
+	if err != nil {
+		return nil, fmt.Errorf("encode %T: %w", v, err)
+	}
+	if changed.IsValid() {
+		value = changed.Interface()
+	}
+	rec, err := encode(value)
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", v, err)
 	}
@@ -35,20 +46,16 @@ func Unmarshal(rec []byte, v any) error {
 		e.Position += len(rec) - len(text)
 		return e
 	}
-	err := decode(text, v)
-	if err == nil || !isSonicError(err) {
-		return err
-	}
-	// sonic's own errors draw the place over several lines and know no field.
-	return json.Unmarshal(bytes.Clone(text), v)
+	return decode(text, v)
 }
 
-// isSonicError reports whether err is one of sonic's types. They have nothing
-// in common but this method, and another build of sonic has others.
-func isSonicError(err error) bool {
-	_, ok := errors.AsType[interface {
-		error
-		Description() string
-	}](err)
-	return ok
+func encodeStd(v any) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
+
+// decodeStd clones rec, because an UnmarshalJSON method may keep its argument.
+func decodeStd(rec []byte, v any) error { return json.Unmarshal(bytes.Clone(rec), v) }

@@ -2,17 +2,46 @@
 
 package jsonl
 
-import "github.com/bytedance/sonic"
+import (
+	"errors"
+	"reflect"
+	"unicode/utf8"
 
-// codec is sonic.ConfigStd, which agrees with encoding/json and makes no value
-// that refers to its input, but for EscapeHTML.
-var codec = sonic.Config{
-	SortMapKeys:      true,
-	CompactMarshaler: true,
-	CopyString:       true,
-	ValidateString:   true,
-}.Froze()
+	"github.com/bytedance/sonic"
+)
 
-func encode(v any) ([]byte, error) { return codec.Marshal(v) }
+var (
+	// ValidateString is off, because it would also rewrite the output of marshalers.
+	encoder = sonic.Config{SortMapKeys: true, CompactMarshaler: true}.Froze()
+	decoder = sonic.Config{CopyString: true, ValidateString: true}.Froze()
+)
 
-func decode(rec []byte, v any) error { return codec.Unmarshal(rec, v) }
+func encode(v any) ([]byte, error) {
+	rec, err := encoder.Marshal(v)
+	if err == nil && !utf8.Valid(rec) {
+		return encodeStd(v) // replaces invalid UTF-8 in Go strings only
+	}
+	return rec, err
+}
+
+func decode(rec []byte, v any) error {
+	// sonic truncates integer map keys. It also gets zero values only, because
+	// nothing else can be restored for the second attempt.
+	p := reflect.ValueOf(v)
+	if p.Kind() != reflect.Pointer || p.IsNil() || !p.Elem().IsZero() || traitsOf(p.Type()).parsedKeys {
+		return decodeStd(rec, v)
+	}
+	err := decoder.Unmarshal(rec, v)
+	if _, ok := errors.AsType[sonicError](err); !ok {
+		return err
+	}
+	// sonic's errors span several lines and do not name the field.
+	p.Elem().SetZero()
+	return decodeStd(rec, v)
+}
+
+// sonicError is the only method set that sonic's error types have in common.
+type sonicError interface {
+	error
+	Description() string
+}

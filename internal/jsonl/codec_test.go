@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"math/big"
 	"strings"
 	"testing"
 	"time"
@@ -57,8 +58,12 @@ func TestMarshalRefuses(t *testing.T) {
 	type list struct{ Next *list }
 	cycle := &list{}
 	cycle.Next = cycle
+	loop := map[string]any{}
+	loop["a"], loop["b"] = loop, loop
 	for _, v := range []any{
-		math.NaN(), math.Inf(-1), make(chan int), func() {}, cycle,
+		math.NaN(), math.Inf(-1), make(chan int), func() {}, cycle, loop,
+		map[bool]int{true: 1}, []any{struct{ M map[bool]int }{map[bool]int{true: 1}}},
+		json.RawMessage("\"\xff\""), []any{"\xff", custom{[]byte("\"\xff\"")}},
 		json.RawMessage(`{"a"`), json.RawMessage("\"a\nb\""), json.RawMessage(`"\x"`), json.Number("01"),
 		custom{nil}, custom{[]byte("1 2")}, custom{[]byte("\"\x01\"")},
 	} {
@@ -141,4 +146,85 @@ func FuzzUnmarshal(f *testing.F) {
 			require.NoError(t, err)
 		}
 	})
+}
+
+type pointerText struct{ text string }
+
+func (p *pointerText) MarshalText() ([]byte, error) { return []byte(p.text), nil }
+
+func TestMarshalPointerReceivers(t *testing.T) {
+	type sum struct{ N big.Int }
+	type envelope struct {
+		Body   any
+		Hidden any `json:"-"`
+	}
+	n := *big.NewInt(7)
+	cases := func() map[string]any {
+		return map[string]any{
+			`7`:                      n,
+			`"x"`:                    pointerText{"x"},
+			`{"N":7}`:                struct{ sum }{sum{n}},
+			`[{"N":7}]`:              [1]sum{{n}},
+			`[1,7,null]`:             []any{1, n, nil},
+			`{"a":7}`:                map[string]big.Int{"a": n},
+			`{"1":{"N":7}}`:          &map[int]sum{1: {n}},
+			`{"a":{"N":7},"b":null}`: map[string]any{"a": sum{n}, "b": nil},
+			`{"Body":{"N":7}}`:       &envelope{sum{n}, map[bool]int{true: 1}},
+			`[{"Body":{"a":7}}]`:     []*envelope{{Body: map[string]big.Int{"a": n}}},
+			`{"Body":1}`:             struct{ *envelope }{&envelope{Body: 1}},
+		}
+	}
+	values := cases()
+	for want, v := range values {
+		got, err := Marshal(v)
+		require.NoError(t, err, want)
+		require.Equal(t, want, string(got))
+	}
+	require.Equal(t, cases(), values, "Marshal modified its argument")
+
+	for _, v := range []any{
+		struct{ M map[string]big.Int }{map[string]big.Int{"a": n}},
+		map[string]map[string]sum{"a": {"b": {n}}},
+		struct{ envelope }{envelope{Body: n}},
+		struct{ *envelope }{&envelope{Body: n}},
+	} {
+		_, err := Marshal(v)
+		require.ErrorContains(t, err, "store a pointer", "%T", v)
+	}
+}
+
+func TestUnmarshalMapKeys(t *testing.T) {
+	var nested struct{ M []map[uint32]int }
+	require.ErrorContains(t, Unmarshal([]byte(`{"M":[{"4294967297":1}]}`), &nested), "4294967297")
+	var m map[uint32]int
+	require.NoError(t, Unmarshal([]byte(`{"4294967295":1}`), &m))
+	require.Equal(t, map[uint32]int{math.MaxUint32: 1}, m)
+}
+
+// appending shows how often a value was decoded into.
+type appending []string
+
+func (a *appending) UnmarshalJSON(data []byte) error {
+	*a = append(*a, string(data))
+	return nil
+}
+
+func TestUnmarshalDecodesOnce(t *testing.T) {
+	type target struct {
+		A       appending
+		M       map[int]int
+		Default int
+	}
+	type mismatch struct {
+		A appending
+		N int
+	}
+	rec := []byte(`{"A":1,"M":{"01":2},"N":"x"}`)
+	for _, c := range [][2]any{
+		{&target{}, &target{}}, {&target{Default: 5}, &target{Default: 5}},
+		{&mismatch{}, &mismatch{}}, {&mismatch{N: 5}, &mismatch{N: 5}},
+	} {
+		require.Equal(t, json.Unmarshal(rec, c[0]), Unmarshal(rec, c[1]))
+		require.Equal(t, c[0], c[1])
+	}
 }

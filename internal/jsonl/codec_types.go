@@ -1,0 +1,94 @@
+package jsonl
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"sync"
+)
+
+// traits are the properties of a Go type that need special handling by the codec.
+type traits struct {
+	needsAddress bool // it has pointer-receiver marshalers that only an addressable value calls
+	inspect      bool // its values may contain something that [addressable] changes or rejects
+	parsedKeys   bool // it contains a map whose keys are not strings
+}
+
+var (
+	traitsCache   sync.Map // reflect.Type to traits
+	jsonMarshaler = reflect.TypeFor[json.Marshaler]()
+	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
+)
+
+func traitsOf(t reflect.Type) traits {
+	if cached, ok := traitsCache.Load(t); ok {
+		return cached.(traits)
+	}
+	tr := traits{needsAddress: needsAddress(t)}
+	walkType(t, map[reflect.Type]bool{}, func(t reflect.Type) bool {
+		if marshalerOf(t) != nil {
+			return false
+		}
+		tr.inspect = tr.inspect || t.Kind() == reflect.Interface ||
+			t.Kind() == reflect.Map && (!validKey(t.Key()) || needsAddress(t.Elem()))
+		return true
+	})
+	walkType(t, map[reflect.Type]bool{}, func(t reflect.Type) bool {
+		tr.parsedKeys = tr.parsedKeys || t.Kind() == reflect.Map && t.Key().Kind() != reflect.String
+		return true
+	})
+	traitsCache.Store(t, tr)
+	return tr
+}
+
+// walkType visits t and, if visit returns true, the types of its JSON members.
+func walkType(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type) bool) {
+	if seen[t] || !visit(t) {
+		return
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		walkType(t.Elem(), seen, visit)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if encoded(f) {
+				walkType(f.Type, seen, visit)
+			}
+		}
+	}
+}
+
+// encoded reports whether a field, or the fields it embeds, can appear in JSON.
+func encoded(f reflect.StructField) bool {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return (f.IsExported() || f.Anonymous && t.Kind() == reflect.Struct) && f.Tag.Get("json") != "-"
+}
+
+// marshalerOf returns the interface that encodes an addressable t, or nil.
+func marshalerOf(t reflect.Type) reflect.Type {
+	for _, m := range []reflect.Type{jsonMarshaler, textMarshaler} {
+		if t.Implements(m) || reflect.PointerTo(t).Implements(m) {
+			return m
+		}
+	}
+	return nil
+}
+
+func needsAddress(t reflect.Type) (needs bool) {
+	walkType(t, map[reflect.Type]bool{}, func(t reflect.Type) bool {
+		m := marshalerOf(t)
+		needs = needs || m != nil && !t.Implements(m)
+		return m == nil && (t.Kind() == reflect.Struct || t.Kind() == reflect.Array)
+	})
+	return needs
+}
+
+// validKey reports whether encoding/json accepts t as the key type of a map.
+func validKey(t reflect.Type) bool {
+	zero := reflect.Zero(t)
+	return t.Kind() == reflect.String || zero.CanInt() || zero.CanUint() || t.Implements(textMarshaler)
+}
