@@ -14,10 +14,6 @@ builds:
     binary: jlq
     env:
       - CGO_ENABLED=0
-    # jlq starts in half the time; the command line never waits for what the
-    # library that is left out is fast at.
-    tags:
-      - jlq_nosonic
     flags:
       - -trimpath
     ldflags:

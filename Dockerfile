@@ -1,15 +1,19 @@
 # A static jlq and nothing else, run by a user who is not root:
 #
 #   docker build -t jlq .
-#   docker run --rm -v "$PWD:/logs" jlq tail -n 5 app.jsonl
+#   docker run --rm --user "$(id -u):$(id -g)" -v "$PWD:/logs" jlq tail -n 5 app.jsonl
 #   app | docker run --rm -i -v jlq:/logs jlq append orders
+#
+# Logs have mode 0600 by default, so a bind mount needs --user with their owner.
+# On Docker Desktop, write to named volumes only: flock does not exclude a second
+# writer on its bind mounts.
 FROM golang:1.26.0-alpine3.22 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=
-RUN CGO_ENABLED=0 go build -trimpath -tags jlq_nosonic -ldflags "-s -w -buildid= -X main.release=$VERSION" -o /out/jlq ./cmd/jlq \
+RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -buildid= -X main.release=$VERSION" -o /out/jlq ./cmd/jlq \
 	&& mkdir -p /out/logs
 
 FROM scratch

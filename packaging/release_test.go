@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -123,10 +125,48 @@ func TestFormula(t *testing.T) {
 		require.Contains(t, text, blank)
 	}
 	for _, name := range []string{"packaging/homebrew/jlq.rb", ".goreleaser.yaml", "Dockerfile"} {
-		require.Contains(t, read(t, name), "jlq_nosonic", name)
+		require.NotContains(t, read(t, name), "jlq_nosonic", name)
 		require.Contains(t, read(t, name), "main.release=", name)
 	}
 	if ruby, err := exec.LookPath("ruby"); err == nil {
 		require.Contains(t, run(t, ruby, "-c", "packaging/homebrew/jlq.rb"), "Syntax OK")
+	}
+}
+
+// TestFormulaCommands runs the formula's test block without Homebrew.
+func TestFormulaCommands(t *testing.T) {
+	if testing.Short() || runtime.GOOS == "windows" {
+		t.Skip("builds the program and needs sh")
+	}
+	dir := t.TempDir()
+	run(t, "go", "build", "-o", dir, "./cmd/jlq")
+	_, block, found := strings.Cut(read(t, "packaging/homebrew/jlq.rb"), "  test do\n")
+	require.True(t, found)
+	block, _, _ = strings.Cut(block, "  end\n")
+	shell := func(command, stdin string) string {
+		cmd := exec.Command("sh", "-c", strings.ReplaceAll(command, "#{bin}", "."))
+		cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
+		out, err := cmd.Output()
+		require.NoError(t, err, command)
+		return string(out)
+	}
+	for line := range strings.Lines(block) {
+		var args []string
+		for _, quoted := range regexp.MustCompile(`"(\\.|[^"\\])*"`).FindAllString(line, -1) {
+			arg, err := strconv.Unquote(quoted)
+			require.NoError(t, err)
+			args = append(args, arg)
+		}
+		require.Len(t, args, 2, line)
+		switch regexp.MustCompile(`\w+`).FindString(line) {
+		case "pipe_output":
+			shell(args[0], args[1])
+		case "assert_equal":
+			require.Equal(t, args[0], shell(args[1], ""))
+		case "assert_match":
+			require.Contains(t, shell(args[1], ""), args[0])
+		default:
+			t.Fatalf("unknown statement: %s", line)
+		}
 	}
 }

@@ -12,7 +12,7 @@ class Jlq < Formula
 
   def install
     ENV["CGO_ENABLED"] = "0"
-    system "go", "build", *std_go_args(ldflags: "-s -w -X main.release=v#{version}"), "-trimpath", "-tags", "jlq_nosonic", "./cmd/jlq"
+    system "go", "build", *std_go_args(ldflags: "-s -w -X main.release=v#{version}"), "-trimpath", "./cmd/jlq"
     generate_completions_from_executable(bin/"jlq", "completion")
     system bin/"jlq", "man", "--dir", man1
   end
@@ -20,6 +20,6 @@ class Jlq < Formula
   test do
     pipe_output("#{bin}/jlq append demo", "{\"hello\":\"world\"}\n", 0)
     assert_equal "{\"hello\":\"world\"}\n", shell_output("#{bin}/jlq get demo 0")
-    assert_match "verified", shell_output("#{bin}/jlq verify demo 2>&1")
+    assert_match "no problems", shell_output("#{bin}/jlq verify demo 2>&1")
   end
 end
