@@ -47,6 +47,8 @@ var layers = map[string][]string{
 	"bench/cmd/results": {"bench"},
 	"bench/soak":        {"partition"},
 
+	"logsink": {"internal/vfs", "internal/jsonl", "partition"},
+
 	"internal/samplelog": {},
 	"internal/picture":   {},
 

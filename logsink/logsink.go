@@ -1,0 +1,186 @@
+// Package logsink stores the output of a JSON logger in a jlq log. A [Writer]
+// works with log/slog, zap and zerolog:
+//
+//	slog.New(slog.NewJSONHandler(w, nil))
+//	zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(config), w, zap.InfoLevel))
+//	zerolog.New(w)
+//
+// # Failures
+//
+// Loggers handle write errors badly: slog discards them, and a buffered zap
+// logger stops permanently after the first. A Writer therefore passes every
+// failure to [Options.OnError], with the lines that it could not store, and
+// returns the error from the next [Writer.Sync] or [Writer.Close].
+//
+// If the log's writer stops, for example because an editor changed the file,
+// the Writer reports the cause, reopens the log and completes the interrupted
+// write. If the log needs "jlq repair", the Writer releases its lock, reports
+// each write as failed, and resumes after the repair. It never stores a line
+// after passing it to OnError.
+package logsink
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
+)
+
+// ErrUncertain marks reported lines that may be in the log despite the failure.
+// Search the log for them before appending them again.
+var ErrUncertain = errors.New("lines may or may not be stored")
+
+// Options configure a [Writer]. A nil *Options selects the defaults.
+type Options struct {
+	// Log configures the log. By default each write waits for an fsync.
+	// Log.Logger must not write to this Writer.
+	Log partition.Options
+
+	// OnError receives every failure. lines holds the lines that were not stored,
+	// each with its newline, and may be retained. It is empty if the error
+	// concerns the log as a whole. The default prints both to standard error.
+	//
+	// OnError runs with the Writer locked, so it must not use the Writer or a
+	// logger that writes to it.
+	OnError func(err error, lines []byte)
+}
+
+// Writer stores each line written to it as one record. It is safe for concurrent
+// use if every call writes whole lines. It must be closed.
+type Writer struct {
+	path string
+	opts Options
+
+	mu       sync.Mutex
+	closed   bool
+	partial  []byte // the start of a line whose newline has not arrived
+	overlong bool   // the start of the current line was reported as too large
+	failure  error  // the first since the last Sync
+
+	log      *partition.Partition // nil while the log cannot be opened
+	next     uint64               // the offset after the last record known to be stored
+	lastHash uint64               // of that record
+	refused  refusal
+}
+
+// Open opens or creates the log at path. Its errors are those of [partition.Open].
+func Open(path string, opts *Options) (*Writer, error) {
+	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
+	if w.opts.Log.FS == nil {
+		// Reopening must find the same log after a change of working directory.
+		abs, err := filepath.Abs(path)
+		if err != nil {
+			return nil, err
+		}
+		w.path, w.opts.Log.FS = abs, vfs.OS
+	}
+	if w.opts.OnError == nil {
+		w.opts.OnError = func(err error, lines []byte) { fmt.Fprintf(os.Stderr, "jlq: %v\n%s", err, lines) }
+	}
+	if err := w.open(); err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// Write stores the lines in p and does not retain p. It skips blank lines and
+// holds an incomplete line until the rest arrives. A line that is not a valid
+// record does not affect the others.
+//
+// Write returns an error, [fs.ErrClosed], only after Close. All failures go to
+// [Options.OnError].
+func (w *Writer) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		w.report(fs.ErrClosed, bytes.TrimSuffix(p, []byte("\n")))
+		return 0, fs.ErrClosed
+	}
+	w.store(w.split(p))
+	return len(p), nil
+}
+
+// split returns the lines that p completes, without their line endings.
+func (w *Writer) split(p []byte) (lines [][]byte) {
+	limit := w.opts.Log.MaxRecordBytes
+	if limit <= 0 {
+		limit = jsonl.DefaultMaxBytes
+	}
+	for line := range bytes.Lines(p) {
+		line, complete := bytes.CutSuffix(line, []byte("\n"))
+		if len(w.partial) > 0 || !complete {
+			line, w.partial = append(w.partial, line...), nil
+		}
+		record := bytes.TrimSuffix(line, []byte("\r"))
+		switch {
+		case w.overlong || len(record) > limit:
+			// Reporting it in pieces bounds the memory for a line that never ends.
+			w.report(fmt.Errorf("%w: MaxRecordBytes is %d", partition.ErrTooLarge, limit), line)
+			w.overlong = !complete
+		case !complete:
+			w.partial = line
+		case len(bytes.TrimSpace(record)) > 0:
+			lines = append(lines, record)
+		}
+	}
+	return lines
+}
+
+// Sync makes the stored lines durable. It returns the first failure since the
+// previous Sync, so nil means that every complete line written in between is durable.
+func (w *Writer) Sync() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return fs.ErrClosed
+	}
+	if w.log != nil {
+		if err := w.log.Sync(); err != nil {
+			w.release(err)
+		}
+	}
+	err := w.failure
+	w.failure = nil
+	return err
+}
+
+// Close stores a final line that lacks its newline, syncs and closes the log. It
+// returns the first failure since the last Sync. Flush a buffered logger first.
+func (w *Writer) Close() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return fs.ErrClosed
+	}
+	w.closed = true
+	if len(w.partial) > 0 {
+		w.store(w.split([]byte("\n")))
+	}
+	if w.log != nil {
+		w.release(nil)
+	}
+	return w.failure
+}
+
+func (w *Writer) report(err error, lines ...[]byte) {
+	var text []byte
+	for _, line := range lines {
+		text = append(append(text, line...), '\n')
+	}
+	if len(lines) > 0 && !errors.Is(err, ErrUncertain) {
+		err = fmt.Errorf("lines not stored: %w", err)
+	}
+	err = fmt.Errorf("log %s: %w", w.path, err)
+	if w.failure == nil {
+		w.failure = err
+	}
+	w.opts.OnError(err, text)
+}
