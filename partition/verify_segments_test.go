@@ -164,7 +164,7 @@ func TestVerifyPublishedTail(t *testing.T) {
 		got := fs.verify(t, "d")
 		require.Equal(t, []brief{{KindTail, 9, 1, 72, 4, false}, {KindAhead, 9, 1, 76, 0, false}}, briefs(got))
 		require.Contains(t, got[0].Reason, "the record is cut: it has no newline, and the index knows its end")
-		require.Equal(t, "entry 10 is 80; the records end at 72: the index has 1 record more than the file; opening for appending drops them and reports the loss", got[1].Reason)
+		require.Equal(t, "entry 10 is 80; the records end at 72: the index has 1 record more than the file; jlq repair d shows what can be done", got[1].Reason)
 	}
 }
 

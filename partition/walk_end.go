@@ -113,8 +113,12 @@ func (w *walk) ahead() (Problem, error) {
 	if zeros {
 		what = zeroEntries(w.claimed-p.Records+1, w.claimed)
 	}
+	action := w.dropped("drops them and reports the loss")
+	if m := w.v.meta; m != nil && m.Sync == segment.SyncAlwaysName {
+		action = w.v.repair()
+	}
 	p.Reason = fmt.Sprintf("%s; the records end at %d: the index has %s more than the file; %s",
-		what, w.pos, segment.Plural(p.Records, "record"), w.dropped("drops them and reports the loss"))
+		what, w.pos, segment.Plural(p.Records, "record"), action)
 	if zeros && !w.v.p.place.Bare {
 		p.Reason = fmt.Sprintf("%s; they are of no record; %s", what, w.dropped("drops them"))
 	}

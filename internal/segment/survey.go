@@ -18,6 +18,7 @@ var (
 	errTooLong   = errors.New("longer than the largest record")
 	errShort     = errors.New("the file is shorter than what was synced")
 	errNotLine   = errors.New("what was synced does not end in a newline")
+	errLost      = errors.New("acknowledged records are missing from the file; restore it from a copy, or accept the loss with jlq repair")
 )
 
 // survey is what was found in a pair.
@@ -84,6 +85,9 @@ func (s *surveyor) run() error {
 	if err := s.scan(); err != nil {
 		return err
 	}
+	if err := s.checkAcknowledged(); err != nil {
+		return err
+	}
 	return s.checkClaims()
 }
 
@@ -116,7 +120,7 @@ func (s *surveyor) checkSynced() error {
 	}
 	ok, err := s.behindNewline(synced)
 	if err == nil && !ok {
-		err = s.lost(synced, &CorruptError{Path: s.pair.Records, Position: synced, Err: errNotLine})
+		err = s.lost(synced-1, &CorruptError{Path: s.pair.Records, Position: synced, Err: errNotLine})
 	}
 	return err
 }
@@ -265,6 +269,29 @@ func (s *surveyor) compare(entries *EntryReader) error {
 	}
 	s.agreed = s.end
 	return nil
+}
+
+// checkAcknowledged refuses a file that has fewer records than a SyncAlways writer
+// published. That writer syncs a record before it writes the entry, so a crash
+// cannot cause this, and appending would reuse acknowledged offsets.
+func (s *surveyor) checkAcknowledged() error {
+	foreignIndex := s.anchor.pos != s.synced()
+	if s.meta == nil || s.meta.Sync != SyncAlwaysName || s.claimed <= s.end.n || foreignIndex {
+		return nil
+	}
+	start, err := s.entry(s.end.n)
+	if err != nil {
+		return err
+	}
+	end, err := s.entry(s.end.n + 1)
+	if err != nil {
+		return err
+	}
+	// A power loss can leave zeros or garbage in unsynced entries.
+	if (start == 0) != (s.end.n == 0) || end <= start || end-start > uint64(s.meta.Batch) {
+		return nil
+	}
+	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.claimed - s.end.n, Position: s.end.pos, Err: errLost}
 }
 
 // checkClaims: entries behind the good records claim more of them only where
