@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"syscall"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
@@ -91,7 +93,20 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 		return 0, 0, err
 	}
 	from = unvouched(from, end, opts.MaxLine)
-	return end, from, settle(fsys, f, from, end)
+	err = settle(fsys, f, from, end)
+	if !errors.Is(err, syscall.EIO) {
+		return end, from, err
+	}
+	// After a failed fsync, direct reads can fail until the pages are written
+	// again. Doing that only now leaves a healthy file untouched.
+	rw, err := fsys.Open(pair.Records, os.O_RDWR, 0)
+	if err != nil {
+		return 0, 0, err
+	}
+	if err = sameFile(rw, f); err == nil {
+		err = rewrite(fsys, rw, from, end)
+	}
+	return end, from, errors.Join(err, rw.Close())
 }
 
 // lastLine returns the bytes behind the last newline, at most limit of them;

@@ -238,15 +238,21 @@ func (r *recovery) writeAgain() error {
 	defer rec.Close()
 	from := writeAgainFrom(r.opts.Meta, f.promise, f.end.pos, r.opts.MaxLine)
 	r.report.Rewritten = f.end.pos - from
-	src := io.NewSectionReader(rec, from, r.report.Rewritten)
+	r.synced = true
+	return rewrite(r.fsys, rec, from, f.end.pos)
+}
+
+// rewrite writes the bytes [from, end) of a records file over themselves and
+// makes sure that they reach the disk.
+func rewrite(fsys vfs.FS, rec vfs.File, from, end int64) error {
+	src := io.NewSectionReader(rec, from, end-from)
 	if _, err := io.Copy(io.NewOffsetWriter(rec, from), src); err != nil {
 		return err
 	}
-	r.synced = true
 	if err := rec.Sync(); err != nil {
 		return err
 	}
-	return settle(r.fsys, rec, from, f.end.pos)
+	return settle(fsys, rec, from, end)
 }
 
 // MaxUnsynced is how many unsynced bytes let appends wait for the disk: a

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"syscall"
 
 	"example.com/jlq/internal/vfs"
 )
@@ -49,7 +50,11 @@ func settled(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 		return err == nil, err
 	}
 	defer d.Close()
-	return onDisk(d, f, from, to)
+	ok, err := onDisk(d, f, from, to)
+	if errors.Is(err, syscall.EIO) {
+		return false, nil // direct reads can fail after a failed fsync; the caller writes a new file
+	}
+	return ok, err
 }
 
 // openDirect opens the file f once more, past the cache; nil where that cannot

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,10 +17,11 @@ import (
 // that counts them as written: an fsync failed once, and succeeds now.
 type broken struct {
 	*vfs.Mem
-	disk    map[string]string // what the disk holds, where it is not what the cache does
-	deaf    bool              // direct writes do not help
-	refuses error             // of opening directly
-	looked  []int64           // positions that were read directly
+	disk       map[string]string // what the disk holds, where it is not what the cache does
+	deaf       bool              // direct writes do not help
+	refuses    error             // of opening directly
+	looked     []int64           // positions that were read directly
+	unreadable string            // direct reads of this file fail
 }
 
 func (b *broken) OpenDirect(name string) (vfs.File, error) {
@@ -40,6 +42,9 @@ type brokenFile struct {
 
 func (f *brokenFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.looked = append(f.fs.looked, off)
+	if f.Name() == f.fs.unreadable {
+		return 0, syscall.EIO
+	}
 	disk, differs := f.fs.disk[f.Name()]
 	if !differs {
 		return f.File.ReadAt(p, off)
@@ -190,5 +195,26 @@ func TestSettleBare(t *testing.T) {
 			require.NotContains(t, fsys.disk, pair.Records)
 			require.Equal(t, longBare, read(t, fsys, pair.Records))
 		})
+	}
+}
+
+// After a failed fsync, ext4 fails direct reads of a file until it is written again.
+func TestSettleBareUnreadable(t *testing.T) {
+	disk := &broken{Mem: vfs.NewMem()}
+	pair := putBare(t, disk, 1000)
+	fsys := struct {
+		vfs.FS
+		vfs.Director
+	}{vfs.NewFault(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWriteAt && op.Path == disk.unreadable || op.Kind == vfs.OpRename && op.To == disk.unreadable {
+			disk.unreadable = ""
+		}
+		return nil
+	}), disk}
+	for _, name := range []string{pair.Records, pair.Index} {
+		disk.unreadable = name
+		require.NoError(t, recoverBare(t, fsys, pair).Close())
+		require.Empty(t, disk.unreadable)
+		require.Equal(t, longBare, read(t, fsys, pair.Records))
 	}
 }
