@@ -53,6 +53,8 @@ type Partition struct {
 	closed   atomic.Bool
 
 	pairs []segment.Pair // of a directory, while it is opened
+
+	unlistedRolls int // rolls left before the directory is listed again; the writer's turn guards it
 }
 
 // Path is the directory or file that was opened.

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"time"
@@ -73,13 +74,10 @@ func (p *Partition) save(position int64, created time.Time) error {
 // nextSegment does the steps of a roll that package internal/segment numbers 1
 // to 4, and then lets go of the old segment.
 func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
-	if err := p.findLeftovers(old.Base, base); err != nil {
-		return nil, err
-	}
 	if err := p.removeLeftovers(); err != nil {
 		return nil, err
 	}
-	if err := p.refuseWithin(old.Base, base); err != nil {
+	if err := p.clearWithin(old.Base, base); err != nil {
 		return nil, err
 	}
 	next, err := old.Next(base, &p.locks)
@@ -102,21 +100,6 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	return next, nil
 }
 
-// findLeftovers finds those of other processes that append to the log.
-func (p *Partition) findLeftovers(from, next uint64) error {
-	if !p.opts.Shared {
-		return nil
-	}
-	found, err := p.place.Files(p.opts.FS)
-	if err != nil {
-		return err
-	}
-	for i, _ := segment.FindBase(found, from+1); i < len(found) && found[i].Base < next; i++ {
-		p.halfMade = append(p.halfMade, found[i].Pair)
-	}
-	return nil
-}
-
 // removeLeftovers removes what rolls that were put off could not. Behind the
 // next segment nobody would look for it again, and readers would take it for
 // the end of the old one.
@@ -133,25 +116,41 @@ func (p *Partition) removeLeftovers() error {
 // errWithin is about a file of another program that has a segment's name.
 var errWithin = errors.New("the name is that of a segment within the one that is to be sealed; move the file away")
 
-// refuseWithin keeps a segment from being sealed around a file that is named
-// as if a segment began within it: readers would take the records from that
-// base on from there, and a trim would remove it. The segment goes on until it
-// is gone. What has the name of the next segment itself is found when that is
-// made.
-func (p *Partition) refuseWithin(from, next uint64) error {
+// listedPerRoll is the average number of segments that a roll may list. A larger
+// directory is listed only every few rolls, so that n rolls take O(n) time.
+const listedPerRoll = 64
+
+// clearWithin makes sure that no file is named like a segment between the offsets
+// from and next: readers would take the records from that file, and a trim would
+// remove it. Empty files from another process's failed roll are removed. Any other
+// file defers the roll.
+func (p *Partition) clearWithin(from, next uint64) error {
+	if p.unlistedRolls > 0 {
+		p.unlistedRolls--
+		return nil
+	}
 	found, err := p.place.Files(p.opts.FS)
 	if err != nil {
 		return err
 	}
-	i, _ := segment.FindBase(found, from+1)
-	if i == len(found) || found[i].Base >= next {
-		return nil
+	after, _ := segment.FindBase(found, from+1)
+	if after == len(found) {
+		p.unlistedRolls = len(found) / listedPerRoll
 	}
-	name := found[i].Records
-	if !found[i].HasRecords {
-		name = found[i].Index
+	end, _ := segment.FindBase(found, next)
+	for _, f := range found[after:end] {
+		if p.opts.Shared {
+			if err := segment.RemoveEmpty(p.opts.FS, f.Pair); err != nil {
+				return err
+			}
+		}
+		for _, name := range []string{f.Records, f.Index} {
+			if _, err := p.opts.FS.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+				return cmp.Or[error](err, &fs.PathError{Op: "roll", Path: name, Err: errWithin})
+			}
+		}
 	}
-	return &fs.PathError{Op: "roll", Path: name, Err: errWithin}
+	return nil
 }
 
 // promiseNext makes partition.json durable that names the next segment. Where

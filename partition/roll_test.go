@@ -102,3 +102,21 @@ func TestRollByHand(t *testing.T) {
 		})
 	}
 }
+
+func TestRollsListLinearly(t *testing.T) {
+	const rolls = 1000
+	segments, listed := 0, 0
+	p := mustOpen(t, "p", &Options{SegmentRecords: 1, FS: vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+		if op.Kind == vfs.OpList {
+			listed += segments
+		}
+		return nil
+	})})
+	for ; segments <= rolls; segments++ {
+		_, err := p.Append([]byte("1"))
+		require.NoError(t, err)
+	}
+	require.EqualValues(t, rolls, p.Stats().Written.Rolls)
+	require.NoError(t, p.Close())
+	require.Less(t, listed, (rolls+rolls/listedPerRoll)*listedPerRoll)
+}

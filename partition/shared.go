@@ -87,6 +87,7 @@ func (p *Partition) takeIn(now *segment.Active) (t writer.Taken, ok bool, err er
 	}
 	if records > 0 {
 		p.turn.saw()
+		p.unlistedRolls = 0 // the other process may have left the files of a failed roll
 	}
 	t.Next = p.live.Next() + records
 	if p.place.Bare {

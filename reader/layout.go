@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"slices"
 	"sort"
 
 	"example.com/jlq/internal/segment"
@@ -95,7 +94,8 @@ func (l *Log) Rolled(base uint64) {
 	defer l.surveying.Unlock()
 	ly := *l.layout.Load()
 	if s := ly.last(); s == nil || s.Base < base {
-		ly.slots = append(slices.Clip(ly.slots), &slot{Pair: segment.PairAt(l.place.Path, base)})
+		// Older layouts share the array, but none reads past its own length.
+		ly.slots = append(ly.slots, &slot{Pair: segment.PairAt(l.place.Path, base)})
 	}
 	ly.away, ly.synced = nil, segment.Mark{Base: base}
 	l.rolled = base
