@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -44,7 +46,8 @@ func Open(path string, opts *Options) (*Partition, error) {
 		o.Logger.Info(strings.Join(lines, "; "), "log", path)
 	}
 	if o.Retention.any() && !o.rollsAlone() {
-		o.Logger.Warn("retention drops sealed segments only, and nothing says when a segment is sealed: "+
+		// The disk would fill up unnoticed, so this is reported even without a Logger.
+		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
 			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
 	}
 	return p, nil

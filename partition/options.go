@@ -67,8 +67,9 @@ type Options struct {
 	SegmentAge     time.Duration
 
 	// Retention bounds how much the log keeps; the zero value keeps everything.
-	// It drops sealed segments, so it takes rolling, by a limit above or by
-	// [Partition.Roll], for it to find any. A bare file is refused with it.
+	// It drops only sealed segments, so it needs a segment limit or calls to
+	// [Partition.Roll]. Without a limit, Open logs a warning to Logger, or to
+	// [slog.Default] if Logger is nil. A bare file is refused with it.
 	Retention Retention
 
 	// Compact stores JSON of several lines on one line instead of refusing it.
@@ -122,7 +123,8 @@ type Options struct {
 	Skip func(Damage) error
 
 	// Logger is told what was done without being asked: a recovery, a follower
-	// that began again on a replaced file. nil is silent.
+	// that began again on a replaced file. nil is silent, except as described
+	// at Retention.
 	Logger *slog.Logger
 
 	// Progress is called during long work, the building of a missing index at

@@ -1,12 +1,16 @@
 package partition
 
 import (
+	"bytes"
+	"log"
 	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // TestRetentionWithoutRolls: limits that can drop nothing are told.
@@ -20,4 +24,16 @@ func TestRetentionWithoutRolls(t *testing.T) {
 	opts.SegmentRecords = 5
 	require.NoError(t, mustOpen(t, path, opts).Close())
 	require.Empty(t, told.String())
+}
+
+func TestRetentionWithoutSegmentLimitWarns(t *testing.T) {
+	var out bytes.Buffer
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&out)
+	opts := &Options{FS: vfs.NewMem(), Retention: Retention{MaxSegments: 2}, SegmentRecords: 10}
+	require.NoError(t, mustOpen(t, "p", opts).Close())
+	require.Empty(t, out.String())
+	opts.SegmentRecords = 0
+	require.NoError(t, mustOpen(t, "p", opts).Close())
+	require.Contains(t, out.String(), "retention keeps everything")
 }

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"io/fs"
-	"log/slog"
 	"time"
 
 	"example.com/jlq/internal/vfs"
@@ -36,9 +35,6 @@ func (o *Options) withDefaults() Options {
 	}
 	if c.Partition.FS == nil {
 		c.Partition.FS = vfs.OS
-	}
-	if c.Partition.Logger == nil {
-		c.Partition.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Reload <= 0 {
 		c.Reload = time.Second

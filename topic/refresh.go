@@ -1,8 +1,10 @@
 package topic
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"time"
@@ -23,7 +25,7 @@ func (t *Topic) lookOut() {
 			return
 		case <-tick.C:
 			if err := t.Refresh(); err != nil && !errors.Is(err, fs.ErrClosed) {
-				t.opts.Partition.Logger.Warn("topic.json cannot be read; going on as before", "topic", t.dir, "error", err)
+				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("topic.json cannot be read; going on as before", "topic", t.dir, "error", err)
 			}
 		}
 	}
