@@ -66,8 +66,7 @@ func (a *app) withLog(ctx context.Context, path string, flags readFlags, do func
 	if a.skip != nil {
 		a.skip.bare = log.Place().Bare
 	}
-	unindexed := a.noteBehind(log, path)
-	a.noteAhead(log, path)
+	incomplete := a.checkIndexEnd(log, path)
 	stop := context.AfterFunc(ctx, func() { _ = log.Close() }) // it was only read
 	err = hintTime(do(log), func() string { return timeHint(log) })
 	if !stop() && errors.Is(err, reader.ErrClosed) {
@@ -79,8 +78,8 @@ func (a *app) withLog(ctx context.Context, path string, flags readFlags, do func
 	if err == nil {
 		count.tell()
 	}
-	if code := exitCode(err); unindexed && (code == exitOK || code == exitMissing) {
-		err = &codeError{exitIndex, err}
+	if code := exitCode(err); incomplete != exitOK && (code == exitOK || code == exitMissing) {
+		err = &codeError{incomplete, err}
 	}
 	return flags.advise(log, named(path, err))
 }
@@ -147,39 +146,39 @@ func namedFull(path string, err error) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// noteBehind tells that a partition's writer died, or is just writing: there
-// are lines that no index entry has made records of.
-// unindexed says that some of them were records already, so that what is shown
-// is not the whole log.
-func (a *app) noteBehind(log *reader.Log, path string) (unindexed bool) {
+// checkIndexEnd reports a partition whose index and records end at different
+// places. It returns the exit code for a command that otherwise succeeds, which is
+// not exitOK if the output may lack records.
+func (a *app) checkIndexEnd(log *reader.Log, path string) (code int) {
 	lines, size, err := log.Behind()
-	if err != nil || lines == 0 {
-		return false // what is wrong is for the reading itself to find
+	unindexed := false
+	if err == nil && lines > 0 {
+		unindexed, err = log.Unindexed()
+	}
+	ahead, aheadErr := log.Ahead()
+	// Damage and missing files are reported by the read that reaches them.
+	for _, err := range []error{err, aheadErr} {
+		if _, system := errors.AsType[*fs.PathError](err); system && !errors.Is(err, fs.ErrNotExist) {
+			a.report("%s: cannot check that the index covers all records: %v", path, err)
+			return exitUsage
+		}
 	}
 	least := ""
 	if size >= reader.BehindLimit {
 		least = "at least "
 	}
-	if unindexed, err = log.Unindexed(); err == nil && unindexed {
+	switch {
+	case unindexed:
+		code = exitIndex
 		a.report("%s: the index is not whole: %s%s (%s) behind it not shown; opening the log for appending, or jlq repair %s, derives it from the records",
 			path, least, countText(lines, "record"), countText(uint64(size), "byte"), path)
-		return true
+	case lines > 0 && ahead == 0:
+		a.report("%s: %s%s (%s) behind the index not shown; opening the log for appending makes records of those that are valid", path, least, countText(lines, "whole line"), countText(uint64(size), "byte"))
 	}
-	if n, err := log.Ahead(); err == nil && n > 0 {
-		return false // where the index ends begins no line: noteAhead tells of it
+	if ahead > 0 {
+		a.report("%s: at the end of its index, %s no record, which is not counted; run 'jlq repair %s' to preview a repair", path, entriesText(ahead), path)
 	}
-	a.report("%s: %s%s (%s) behind the index not shown; opening the log for appending makes records of those that are valid", path, least, countText(lines, "whole line"), countText(uint64(size), "byte"))
-	return false
-}
-
-// noteAhead tells that the index of a partition ends in something that is no
-// record, which a crash or a broken disk left.
-func (a *app) noteAhead(log *reader.Log, path string) {
-	n, err := log.Ahead()
-	if err != nil || n == 0 {
-		return // what is wrong is for the reading itself to find
-	}
-	a.report("%s: at the end of its index, %s no record, which is not counted; jlq repair %s shows how to mend it", path, entriesText(n), path)
+	return code
 }
 
 // checkPlain refuses what cannot be a log although it may hold records.

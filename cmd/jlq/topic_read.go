@@ -56,7 +56,7 @@ func (a *app) withTopic(ctx context.Context, path string, flags readFlags, order
 		return topicError(path, err)
 	}
 	v.meta = v.t.Meta()
-	unindexed, err := v.look(flags.onBad.value == "skip")
+	incomplete, err := v.look(flags.onBad.value == "skip")
 	if err == nil {
 		err = hintTime(do(v), v.timeHint)
 	}
@@ -68,14 +68,14 @@ func (a *app) withTopic(ctx context.Context, path string, flags readFlags, order
 	if closed := v.t.Close(); err == nil {
 		err = closed
 	}
-	if code := exitCode(err); unindexed && (code == exitOK || code == exitMissing) {
-		err = &codeError{exitIndex, err}
+	if code := exitCode(err); incomplete != exitOK && (code == exitOK || code == exitMissing) {
+		err = &codeError{incomplete, err}
 	}
 	return v.advise(flags, err)
 }
 
-// look opens the partitions and says what is not shown of them.
-func (v *topicView) look(skips bool) (unindexed bool, err error) {
+// look opens the partitions and reports what is not shown. code is as for checkIndexEnd.
+func (v *topicView) look(skips bool) (code int, err error) {
 	hidden := slices.DeleteFunc(v.meta.All(), func(i int) bool { return slices.Contains(v.meta.Consumed(), i) })
 	for _, i := range hidden {
 		v.app.report("%s: partition %d is hidden from consumers and not shown; its ids, %s-%d@OFFSET, show it", v.path, i, v.meta.Name, i)
@@ -83,15 +83,14 @@ func (v *topicView) look(skips bool) (unindexed bool, err error) {
 	for _, i := range v.meta.Consumed() {
 		p, err := v.t.Partition(i)
 		if err != nil {
-			return false, err
+			return exitOK, err
 		}
 		if skips {
 			v.skips[i] = &skipper{app: v.app, name: p.Path()}
 		}
-		unindexed = v.app.noteBehind(p.Log(), p.Path()) || unindexed
-		v.app.noteAhead(p.Log(), p.Path())
+		code = max(code, v.app.checkIndexEnd(p.Log(), p.Path()))
 	}
-	return unindexed, nil
+	return code, nil
 }
 
 func (v *topicView) dropped(i int, gone *partition.RangeError) {
