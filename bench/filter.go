@@ -10,9 +10,9 @@ import (
 )
 
 // sift returns how many records of the log the filter is true of, found on all
-// processors. checked says that the records were checked when they were stored.
-func sift(log *reader.Log, f *filter.Filter, checked bool) (matched int, err error) {
-	s := &filter.Sieve{Filter: f, Checked: checked}
+// processors.
+func sift(log *reader.Log, f *filter.Filter) (matched int, err error) {
+	s := &filter.Sieve{Filter: f}
 	for c := range s.Sift(context.Background(), blocksOf(log)) {
 		matched += c.Matched
 		for _, bad := range c.Bad {
@@ -30,7 +30,7 @@ func blocksOf(log *reader.Log) iter.Seq[iter.Seq2[filter.Block, error]] {
 		for piece := range log.Pieces(context.Background(), 0, reader.UnknownOffset) {
 			blocks := func(yield func(filter.Block, error) bool) {
 				for lines, err := range piece {
-					if !yield(filter.Block{First: lines.First, Data: lines.Data}, err) {
+					if !yield(filter.Block{First: lines.First, Data: lines.Data, Valid: lines.Valid}, err) {
 						return
 					}
 				}

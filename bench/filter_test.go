@@ -34,14 +34,14 @@ func BenchmarkFilter(b *testing.B) {
 		log, bare := openLog(b, dir), openLog(b, RecordsPath(dir))
 		b.Run(f.name+"/read", func(b *testing.B) { runReads(b, set, dir) })
 		b.Run(f.name+"/jlq", func(b *testing.B) {
-			runFilter(b, set, want, func() (int, error) { return sift(log, compiled, true) })
+			runFilter(b, set, want, func() (int, error) { return sift(log, compiled) })
 		})
 		b.Run(f.name+"/jlq-one", func(b *testing.B) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-			runFilter(b, set, want, func() (int, error) { return sift(log, compiled, true) })
+			runFilter(b, set, want, func() (int, error) { return sift(log, compiled) })
 		})
 		b.Run(f.name+"/jlq-bare", func(b *testing.B) {
-			runFilter(b, set, want, func() (int, error) { return sift(bare, compiled, false) })
+			runFilter(b, set, want, func() (int, error) { return sift(bare, compiled) })
 		})
 		b.Run(f.name+"/duckdb", func(b *testing.B) { runDuckDB(b, set, dir, "given", f.sql, want) })
 		b.Run(f.name+"/duckdb-inferred", func(b *testing.B) { runDuckDB(b, set, dir, "inferred", f.sql, want) })
@@ -53,7 +53,7 @@ func BenchmarkFilter(b *testing.B) {
 
 func openLog(t testing.TB, path string) *reader.Log {
 	t.Helper()
-	log, err := reader.Open(path, nil)
+	log, err := reader.Open(path, &reader.Options{Checksums: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, log.Close()) })
 	return log
@@ -85,8 +85,8 @@ func TestFiltersAgree(t *testing.T) {
 		require.NoError(t, err)
 		counts := map[string]func() (int, error){
 			"naive": func() (int, error) { return NaiveFilter(dir, f.keep) },
-			"jlq":   func() (int, error) { return sift(log, compiled, true) },
-			"bare":  func() (int, error) { return sift(bare, compiled, false) },
+			"jlq":   func() (int, error) { return sift(log, compiled) },
+			"bare":  func() (int, error) { return sift(bare, compiled) },
 		}
 		want, err := counts["naive"]()
 		require.NoError(t, err)

@@ -154,13 +154,13 @@ func filtering(records int) func(*testing.T, string, *countingFS) func() error {
 				want++
 			}
 		}
-		log, err := reader.Open(dir, &reader.Options{FS: fs})
+		log, err := reader.Open(dir, &reader.Options{FS: fs, Checksums: true})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, log.Close()) })
 		f, err := filter.Compile(`.level == "error" && .amount >= 0`)
 		require.NoError(t, err)
 		return func() error {
-			n, err := sift(log, f, true)
+			n, err := sift(log, f)
 			return firstError(err, mustBe(n, want))
 		}
 	}

@@ -56,6 +56,9 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	if err := p.lockRecovered(d.chain, a); err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
 	}
+	if err := a.SaveChecksums(true); err != nil {
+		p.warn(err.Error())
+	}
 	report.Created = report.Created && d.meta == nil
 	p.promise(d, mode.Following(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
 	report.Trimmed = p.dropTrimmed(d.found)
@@ -124,7 +127,7 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ours := segment.ParseName(name); ours || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
+		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,

@@ -15,6 +15,7 @@
 //
 //	orders/00000000000000000000.jsonl    records
 //	orders/00000000000000000000.index    where each of them begins
+//	orders/00000000000000000000.crc      checksums, which Verify compares
 //	orders/partition.json                what the writer promised
 //
 // The index is an array of big-endian uint64 positions, one more than there

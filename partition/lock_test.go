@@ -196,7 +196,7 @@ func TestDamagedMeta(t *testing.T) {
 		names, err := vfs.OS.List(dir)
 		require.NoError(t, err)
 		names = slices.DeleteFunc(names, func(n string) bool { return n == "lock" }) // on Windows
-		require.Len(t, names, 3)
+		require.Len(t, names, 4)
 	}
 }
 

@@ -16,6 +16,10 @@ type RepairOptions struct {
 	// where nothing proves how many were lost before them. Without it such a
 	// log is left as it is.
 	Renumber bool
+
+	// AddChecksums computes checksums for the records of a partition that have
+	// none, such as those written by an earlier version.
+	AddChecksums bool
 }
 
 // RepairReport says what [Repair] found to do.
@@ -37,7 +41,8 @@ type RepairReport struct {
 // behind it keep their positions and, as far as the index or the next segment
 // proves how many were lost, their offsets. Damage that reaches the end of the
 // last segment is cut off. An index that is not that of the records is derived
-// again. It is safe to be interrupted, and to be run again.
+// again. Valid records that do not match their checksums are accepted and get new
+// ones. It is safe to be interrupted, and to be run again.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	r := repairer{ctx: ctx, p: &Partition{opts: opts.withDefaults()}, how: how}
 	err = r.run(path)

@@ -31,6 +31,8 @@ const (
 	ActionIndex   = "index"   // the index is derived from the records
 	ActionPromise = "promise" // partition.json says how far the records are synced
 	ActionMeta    = "meta"    // partition.json is written anew
+
+	ActionChecksum = "checksum" // checksums are computed from the records as they are now
 )
 
 // String says the action in one line: what is done, or is to be done.
@@ -48,6 +50,8 @@ func (a RepairAction) String() string {
 		return text + fmt.Sprintf("record %d, position %d: %s the newline that is missing at its end", a.Offset, a.Position, a.tense("write", "wrote"))
 	case ActionIndex:
 		return text + fmt.Sprintf("%s from %s: %s", a.tense("derive it", "derived"), segment.Plural(a.Records, "record"), a.Reason)
+	case ActionChecksum:
+		return text + fmt.Sprintf("%s: %s: %s", a.span(), a.Reason, a.tense("accept the current content", "accepted the current content"))
 	case ActionMeta:
 		return text + fmt.Sprintf("%s %s and %s a new one: %s",
 			a.tense("keep it as", "kept as"), filepath.Base(a.Saved), a.tense("write", "wrote"), a.Reason)

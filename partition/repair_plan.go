@@ -85,6 +85,7 @@ func (r *repairer) options(pairs []segment.Pair, i int) segment.RepairOptions {
 	o := segment.RepairOptions{
 		Check: r.check(pairs[i].Base), Complete: jsonl.Complete, MaxLine: r.p.lineLimit(r.meta),
 		Perm: r.p.opts.Mode.Perm(), Step: r.step, AnyLine: r.meta == nil, Bare: r.p.place.Bare, Synced: -1, Torn: &r.torn,
+		AddChecksums: r.how.AddChecksums,
 	}
 	if next, ok := r.nextBase(pairs[i].Base); ok {
 		o.Next = &next

@@ -32,6 +32,14 @@ func (r *repairer) tellPair(plan *segment.PairRepair) {
 	if plan.IndexWhy != "" {
 		r.act(RepairAction{Action: ActionIndex, Path: plan.Index, Offset: plan.Base, Records: plan.NewRecords, Reason: plan.IndexWhy})
 	}
+	for _, b := range plan.Changed {
+		r.act(RepairAction{Action: ActionChecksum, Path: plan.Checksums(), Offset: plan.Base + b.First, Records: b.Next - b.First,
+			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
+	}
+	if plan.Unchecksummed > 0 {
+		r.act(RepairAction{Action: ActionChecksum, Path: plan.Checksums(), Offset: plan.Base, Records: plan.NewRecords,
+			Length: plan.NewEnd, Reason: bytesText(plan.Unchecksummed) + " without a checksum"})
+	}
 	if plan.Shift != "" {
 		r.report.Shifts = append(r.report.Shifts, fmt.Sprintf("%s: the records from offset %d on may %s other offsets than they had: %s",
 			plan.Records, plan.Base+plan.ShiftFrom, r.tense("get", "have got"), plan.Shift))

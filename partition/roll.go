@@ -49,7 +49,7 @@ func (p *Partition) refuseLimits() error {
 
 // owner is what the writer asks of the partition.
 func (p *Partition) owner() writer.Owner {
-	var o writer.Owner
+	o := writer.Owner{Warn: p.warn}
 	if p.opts.Shared {
 		o.Enter, o.Leave, o.Retire = p.enter, p.leave, p.retire
 	}
@@ -59,6 +59,9 @@ func (p *Partition) owner() writer.Owner {
 	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.rollPutOff, p.retain.wake, p.meta.now().Created
 	return o
 }
+
+// warn logs an event that fails no call.
+func (p *Partition) warn(message string) { p.opts.Logger.Warn(message, "log", p.place.Path) }
 
 // save makes it durable how far the active segment is synced, and since when
 // it holds records, where that is known.

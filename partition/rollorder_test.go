@@ -40,7 +40,7 @@ func TestRollOrder(t *testing.T) {
 				b = b2
 			}
 			want := []string{
-				"sync " + a + ".jsonl", "sync " + a + ".index",
+				"sync " + a + ".jsonl", "open " + a + ".crc", "writeat " + a + ".crc", "sync " + a + ".crc", "close " + a + ".crc", "sync " + a + ".index",
 				"open " + b + ".index", "write " + b + ".index", "open " + b + ".jsonl",
 				"lock " + b + ".jsonl", "syncdir p",
 				"open partition.json.tmp", "write partition.json.tmp", "sync partition.json.tmp", "close partition.json.tmp",

@@ -40,6 +40,13 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 		if t, ok, err = p.takeIn(now); err != nil || ok {
 			return err
 		}
+		// Recovery replaces the segment and the checksums that it holds in memory.
+		if p.opts.Sync == SyncAlways && now.CheckIndexName() == nil {
+			now.StageChecksums(p.live.Next())
+			if err := now.SaveChecksums(false); err != nil {
+				p.warn(err.Error())
+			}
+		}
 		// Recovering takes the locks itself, and looks at everything anew.
 		if err := p.locks.Release(); err != nil {
 			return err

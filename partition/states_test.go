@@ -106,7 +106,8 @@ func outcome(t *testing.T, files map[string]string) map[string]string {
 		}
 	}
 	for name, content := range after {
-		if before, ok := files[name]; !ok || before != content {
+		// The second verification checks the checksum file.
+		if before, ok := files[name]; (!ok || before != content) && !segment.IsChecksumName(name) {
 			got[name] = showFile(name, content)
 		}
 	}

@@ -39,12 +39,18 @@ const (
 	KindSegment = "segment" // segments that do not join up, or are away
 	KindMeta    = "meta"    // partition.json, and what does not agree with it
 	KindBOM     = "bom"     // a byte order mark
+
+	KindChecksum = "checksum" // records that do not match their checksum
 )
 
 // Verified counts what a run of Verify has read.
 type Verified struct {
 	Records uint64 // lines that are records or stand in their place; in a bare file a complete last one without newline too
 	Bytes   int64  // of the records files
+
+	// Unchecksummed is how many bytes of a partition have no checksum. An edit that
+	// keeps them valid is not detected. It is 0 for a bare file, which never has any.
+	Unchecksummed int64
 }
 
 // Verify reads the whole log and yields every problem, in the order of the
@@ -61,6 +67,8 @@ type Verified struct {
 // What was done to a log by one edit is one problem: when an index disagrees
 // with the lines, Verify looks for what explains all that follows. So such a
 // problem is yielded some lines late, behind those of at most 1,024 others.
+// Checksum mismatches follow the other problems of their segment, and are omitted
+// for blocks that have another problem.
 func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 	return p.VerifyCount(ctx, new(Verified))
 }
@@ -98,6 +106,7 @@ type verifier struct {
 	halfMade []segment.Files // and those that a roll was making
 	widows   []widow         // and those of which the index alone is there
 	dropped  Problem         // those that a trim dropped meanwhile: a note
+	damaged  []byteRange     // in the current segment
 
 	block    int64         // bytes that are examined at a time
 	patience time.Duration // how long a live writer is waited for, without a sync
@@ -184,11 +193,19 @@ func (v *verifier) pair(h *segment.Handle, i int, end segmentEnd, n int) (segmen
 	if err != nil {
 		return segmentEnd{}, err
 	}
+	if !v.p.place.Bare {
+		if w.sums, err = h.OpenChecker(v.p.opts.FS, func(int64) error { return context.Cause(v.ctx) }); err != nil {
+			return segmentEnd{}, err
+		}
+		defer w.sums.Close() // it was only read
+	}
+	v.damaged = nil
 	return w.run()
 }
 
 // report hands a problem on. A gap that continues the last is joined to it.
 func (v *verifier) report(p Problem) error {
+	v.noteDamage(p)
 	if h := v.held; h != nil && p.extends(h) {
 		h.Records += p.Records
 		h.Length += p.Length

@@ -156,7 +156,7 @@ func TestVerifyPromise(t *testing.T) {
 // TestVerifyPublishedTail: bytes that the index has a record of were published
 // once, so they are no harmless tail, under whatever mode.
 func TestVerifyPublishedTail(t *testing.T) {
-	for _, sync := range []string{"always", "os"} {
+	for sync, advice := range map[string]string{"always": "jlq repair d shows what can be done", "os": "opening for appending drops them and reports the loss"} {
 		fs := files{}
 		fs.segment(0, 10)
 		fs[recordsName] = fs[recordsName][:76]
@@ -164,7 +164,7 @@ func TestVerifyPublishedTail(t *testing.T) {
 		got := fs.verify(t, "d")
 		require.Equal(t, []brief{{KindTail, 9, 1, 72, 4, false}, {KindAhead, 9, 1, 76, 0, false}}, briefs(got))
 		require.Contains(t, got[0].Reason, "the record is cut: it has no newline, and the index knows its end")
-		require.Equal(t, "entry 10 is 80; the records end at 72: the index has 1 record more than the file; jlq repair d shows what can be done", got[1].Reason)
+		require.Equal(t, "entry 10 is 80; the records end at 72: the index has 1 record more than the file; "+advice, got[1].Reason)
 	}
 }
 

@@ -135,7 +135,7 @@ func TestVerifyReadsOnce(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, problem.Note, "%+v", problem)
 	}
-	require.Equal(t, Verified{300_000, 2_400_000}, n)
+	require.Equal(t, Verified{Unchecksummed: 2_400_000, Records: 300_000, Bytes: 2_400_000}, n)
 	require.Less(t, c.read.Load(), int64(4_800_000*105/100))
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/checksum"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 )
@@ -23,9 +24,10 @@ type walk struct {
 	idxSize int64
 	claimed uint64 // records that the index describes
 
-	align *aligner // nil where there is no entry
-	lines uint64   // whole lines so far
-	pos   int64    // where the next one begins
+	sums  *checksum.Checker // nil for a bare file
+	align *aligner          // nil where there is no entry
+	lines uint64            // whole lines so far
+	pos   int64             // where the next one begins
 
 	// extra is how many of the lines are none of their own to the index: as
 	// long as entries and lines are at the same positions, records have the
@@ -71,6 +73,9 @@ func (w *walk) run() (segmentEnd, error) {
 		return segmentEnd{}, err
 	}
 	if err := w.end(); err != nil {
+		return segmentEnd{}, err
+	}
+	if err := w.reportChecksums(); err != nil {
 		return segmentEnd{}, err
 	}
 	n := uint64(int64(w.lines) - w.extra)
@@ -129,6 +134,11 @@ func (w *walk) examine() error {
 	for k := range count {
 		if err := lanes.block(k, w.take); err != nil {
 			return err
+		}
+		if w.sums != nil { // while these bytes are in the page cache
+			if err := w.sums.Advance((k + 1) * w.v.block); err != nil {
+				return err
+			}
 		}
 		w.v.advance(min(w.v.block, w.size-k*w.v.block))
 	}

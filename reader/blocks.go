@@ -13,6 +13,11 @@ type Lines struct {
 	Count int    // how many there are, at least one
 	Data  []byte // the lines with their newlines; the last line of a bare file may lack its own
 	Large *Damage
+
+	// Valid reports that every line is known to be valid JSON: the lines were
+	// validated when they were stored and still match their checksum. It is set only
+	// with Options.Checksums. If it is false, the lines may or may not be valid.
+	Valid bool
 }
 
 // Blocks returns the records of [from, to) as [Log.Range] does, but many at a
@@ -26,6 +31,7 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 		r := l.borrow()
 		defer r.giveBack()
 		r.next, r.clamp, r.ranging = from, true, true
+		r.checksums = l.opts.Checksums && !l.place.Bare
 		r.blocks(r.bound(to), yield)
 	}
 }
@@ -42,8 +48,10 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 		})
 	}
 	for err == nil {
-		if r.block.n > 0 && !yield(r.takeBlock(), nil) {
-			return
+		for r.i < r.block.n {
+			if !yield(r.takeChecked(), nil) {
+				return
+			}
 		}
 		if err = r.fill(); err != nil {
 			err = r.passOver(err)

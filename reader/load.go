@@ -154,7 +154,7 @@ func (r *Reader) load(final bool) error {
 	if final {
 		posts = rising(posts)
 	}
-	posts = posts[:fit(posts)+1]
+	posts = posts[:r.alignToChecksums(fit(posts))+1]
 	return r.readBlock(posts, r.next, final)
 }
 

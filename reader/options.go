@@ -50,6 +50,10 @@ type Options struct {
 	// in any case. Every line of a bare file stays a record.
 	RejectNUL bool
 
+	// Checksums makes Blocks and Pieces compare the lines of a partition with their
+	// checksums and set [Lines].Valid. A mismatch is not an error.
+	Checksums bool
+
 	// Skip, where it is not nil, is told of each run of records that Records,
 	// Range, Backward, Follow or WriteTo comes to and that cannot be read,
 	// because they are damaged or larger than they may be. Where it returns

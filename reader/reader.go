@@ -46,8 +46,9 @@ type Reader struct {
 	skip func(Damage) error
 	ctx  context.Context // stops the counting of lines
 
-	single  bool // it reads one record, and is asked where that lies
-	ranging bool // it belongs to a range over the log: what it reads may be read again
+	checksums bool // it sets Lines.Valid
+	single    bool // it reads one record, and is asked where that lies
+	ranging   bool // it belongs to a range over the log: what it reads may be read again
 }
 
 var readers = sync.Pool{New: func() any { return &Reader{lease: new(lease)} }}

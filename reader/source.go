@@ -18,16 +18,17 @@ type source struct {
 	slot   *slot
 	counts *segmentCounts // those of the slot
 
-	believed bool          // the index is there and may be used
-	bare     bool          // a bare file, whose index is used as a whole or not at all
-	count    atomic.Uint64 // records that the index described when last looked at
-	judged   atomic.Uint64 // records by its size then, where the last entry is above the one before
-	held     atomic.Int64  // size of a bare file whose lines were where the index says
-	proven   atomic.Uint64 // so many have been found to end in a line
-	compared atomic.Bool   // its count with the names of the segments
-	used     atomic.Bool   // since the clock of the pool last came by
-	random   random
-	lines    lineTable // bare files
+	believed  bool          // the index is there and may be used
+	bare      bool          // a bare file, whose index is used as a whole or not at all
+	count     atomic.Uint64 // records that the index described when last looked at
+	judged    atomic.Uint64 // records by its size then, where the last entry is above the one before
+	held      atomic.Int64  // size of a bare file whose lines were where the index says
+	proven    atomic.Uint64 // so many have been found to end in a line
+	compared  atomic.Bool   // its count with the names of the segments
+	used      atomic.Bool   // since the clock of the pool last came by
+	checksums atomic.Pointer[checksumPage]
+	random    random
+	lines     lineTable // bare files
 
 	pool  *pool
 	refs  int           // who reads it; belongs to the pool, as does gone

@@ -62,6 +62,7 @@ func (w *Writer) writeBatch(data [][]byte) result {
 			return w.writeFailed(first, err)
 		}
 		w.active.Accept(size)
+		w.active.AddChecksums(first, buf, w.ends, w.opts.Validate == Strict)
 		w.live.Extend(w.ends, buf)
 	}
 	w.stats.batch(len(data), len(buf))
@@ -154,7 +155,10 @@ func (w *Writer) flush() error {
 			return w.poison(err)
 		}
 		w.active.Accept(int64(len(lines)))
+		first, published := w.live.Written(), w.live.Published()
 		w.live.Flushed()
+		ends := w.live.Pending()[first-published : w.live.Written()-published]
+		w.active.AddChecksums(first, lines, ends, w.opts.Validate == Strict)
 	}
 	return nil
 }

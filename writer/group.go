@@ -180,6 +180,8 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	n := ends[len(ends)-1] - start
 	w.begun()
 	w.active.Accept(n)
+	w.active.AddChecksums(w.live.Next(), lines[:n], ends, w.opts.Validate == Strict)
+	signal(w.tasks.checksums)
 	w.live.Extend(ends, lines[:n])
 	w.live.SetPublished(len(ends))
 	if w.opts.Sync == SyncAlways {

@@ -28,6 +28,10 @@ type Owner struct {
 	// for anything.
 	Rolled func()
 
+	// Warn receives events that fail no append. It may be nil, and it may be called
+	// concurrently with the other functions.
+	Warn func(message string)
+
 	// Created is since when the active segment holds records; zero where that
 	// is not known.
 	Created time.Time

@@ -189,6 +189,7 @@ func (w *Writer) sealFiles(to target) error {
 		return err
 	}
 	w.raiseDurable(to.next)
+	w.saveChecksums(true)
 	return w.active.SyncIndex()
 }
 

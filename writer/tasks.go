@@ -17,11 +17,12 @@ const (
 	retryDelay = 100 * time.Millisecond
 )
 
-// tasks are the writer's two goroutines: one publishes index entries, one
-// syncs. They live from New to Close.
+// tasks are the writer's goroutines, which publish index entries, sync and save
+// checksums. They live from New to Close.
 type tasks struct {
 	publish   chan struct{}
 	sync      chan struct{}
+	checksums chan struct{} // nil without a checksummer
 	quit      chan struct{}
 	once      sync.Once // of closing it
 	running   sync.WaitGroup
@@ -37,6 +38,11 @@ func (w *Writer) start() {
 	if w.opts.Sync != SyncAlways && !w.shared() {
 		t.running.Go(w.publisher)
 	}
+	// A shared writer does not take the lock for checksums alone.
+	if w.opts.Sync == SyncAlways && !w.shared() {
+		t.checksums = make(chan struct{}, 1)
+		t.running.Go(w.checksummer)
+	}
 }
 
 func (t *tasks) stop() {
@@ -51,16 +57,16 @@ func (t *tasks) wantPublish() {
 		return
 	}
 	t.publishOn = true
-	select {
-	case t.publish <- struct{}{}:
-	default:
-	}
+	signal(t.publish)
 }
 
 // wantSync makes sure that a sync is on its way.
-func (t *tasks) wantSync() {
+func (t *tasks) wantSync() { signal(t.sync) }
+
+// signal wakes the goroutine that receives from c, without blocking.
+func signal(c chan<- struct{}) {
 	select {
-	case t.sync <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -153,7 +159,7 @@ type target struct {
 }
 
 // syncNow makes everything durable that is accepted when it begins, in an
-// order that makes no promise before it holds: records, then the index, then
+// order that makes no promise before it holds: records, index, checksums,
 // partition.json. Appends go on meanwhile.
 func (w *Writer) syncNow() error {
 	w.tasks.syncMu.Lock()
@@ -208,6 +214,7 @@ func (w *Writer) beginSync() (to target, unpublished, err error) {
 		return target{}, nil, w.err
 	}
 	w.dirty.syncing, w.dirty.since = w.dirty.since, time.Time{}
+	w.active.StageChecksums(w.live.Next())
 	return target{w.active.End(), w.live.Next()}, w.publishErr, nil
 }
 
@@ -237,6 +244,7 @@ func (w *Writer) syncFiles(to target, published bool) error {
 		w.active.Vouch(to.position)
 		return nil
 	}
+	w.saveChecksums(true)
 	return w.owner.Save(to.position, w.createdAt())
 }
 

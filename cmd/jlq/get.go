@@ -143,7 +143,7 @@ func (g *getCommand) log(ctx context.Context, path string, o offsets) error {
 	}
 	if err == nil {
 		return g.withLog(ctx, log, g.readFlags, func(l *reader.Log) error {
-			g.printer.name, g.printer.checked = log, trusted(l)
+			g.printer.name = log
 			g.id = partitionOf(l)
 			return g.print(&resolver{ctx: ctx, log: l, times: reader.TimeRange{Field: g.field}}, o)
 		})

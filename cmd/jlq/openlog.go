@@ -49,7 +49,7 @@ func (a *app) withLog(ctx context.Context, path string, flags readFlags, do func
 	if err := checkPlain(path); err != nil {
 		return err
 	}
-	opts := &reader.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), RejectNUL: true}
+	opts := &reader.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), RejectNUL: true, Checksums: flags.lenient != nil}
 	if flags.onBad.value == "skip" {
 		a.skip = &skipper{app: a, name: path}
 		opts.Skip = a.skip.damage

@@ -21,6 +21,11 @@ Damage at the end is cut off. An index that is wrong or missing is derived from 
 records. In a file that is no partition every line stays, whatever it says; only NUL
 bytes and an unfinished last line are damage there.
 
+Records that are valid but do not match their checksum were changed after they were
+written. repair cannot bring back the original: it accepts the current content and
+computes new checksums for the segment. To undo the change, restore the file from a copy.
+Repairing damage also accepts the rest of its checksum block, about 64 KiB.
+
 Of a topic it repairs each partition by itself.
 
 To bring a record back by hand, stop the writer and write its line over the blank one,
@@ -58,6 +63,7 @@ func (a *app) repairCmd() *cobra.Command {
 	c.readFlags.add(cmd)
 	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "do it; without it nothing is changed")
 	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "let records behind damage change their offsets where they cannot be proved")
+	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object a line")
 	return cmd
 }

@@ -14,7 +14,7 @@ import (
 // and in order, with their offsets where numbered says so; it works on all cores.
 // An error of each ends it and is returned.
 func (w *where) sift(ctx context.Context, pieces iter.Seq[reader.Piece], numbered bool, each func(*filter.Chosen) error) error {
-	sieve := filter.Sieve{Filter: w.filter, Checked: w.checked, Stop: w.onBad == "fail", Number: numbered}
+	sieve := filter.Sieve{Filter: w.filter, Stop: w.onBad == "fail", Number: numbered}
 	for c := range sieve.Sift(ctx, w.app.reading.pieces(filtered(pieces))) {
 		if w.jq == nil {
 			w.matched += uint64(c.Matched)
@@ -103,7 +103,7 @@ func piecesOf(ctx context.Context, log *reader.Log, spans []span) iter.Seq[reade
 func blocks(piece reader.Piece) iter.Seq2[filter.Block, error] {
 	return func(yield func(filter.Block, error) bool) {
 		for lines, err := range piece {
-			block := filter.Block{First: lines.First, Data: lines.Data}
+			block := filter.Block{First: lines.First, Data: lines.Data, Valid: lines.Valid}
 			if d := lines.Large; d != nil {
 				block.Bad = &filter.Bad{Offset: d.Offset, Size: max(-1, int(d.End-d.Position)-1), Err: d.Err}
 			}

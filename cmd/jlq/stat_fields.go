@@ -87,7 +87,6 @@ func (c *statCommand) showFields(cmd *cobra.Command, path string) (err error) {
 }
 
 func (f *fieldsCommand) readLog(r *resolver) error {
-	f.where.checked = trusted(r.log)
 	f.bytes = -1
 	if !f.offsets.given && r.want == nil {
 		f.bytes = sizeOf(r.log)
@@ -100,7 +99,6 @@ func (f *fieldsCommand) readLog(r *resolver) error {
 }
 
 func (f *fieldsCommand) readTopic(t *topicView) error {
-	f.where.checked = t.trusted()
 	spans, err := t.spans(f.offsets.offsets)
 	if err != nil {
 		return err
@@ -188,7 +186,7 @@ func (f *fieldsCommand) block(p *fieldsPart, block filter.Block) {
 	}
 	var matched int
 	known := len(p.bad)
-	p.lines, matched, p.bad = f.where.filter.Select(p.lines[:0], p.bad, block.Data, f.where.checked)
+	p.lines, matched, p.bad = f.where.filter.Select(p.lines[:0], p.bad, block.Data, block.Valid)
 	p.matched += matched
 	p.bytes += int64(len(block.Data))
 	for i := known; i < len(p.bad); i++ {

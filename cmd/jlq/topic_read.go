@@ -231,12 +231,6 @@ func (v *topicView) print(to *view, backward bool) error {
 	return to.print(v.ctx, v.rows(v.t.Records(&opts)))
 }
 
-// trusted reports whether the records of all partitions were checked when they
-// were stored.
-func (v *topicView) trusted() bool {
-	return !slices.ContainsFunc(v.meta.Consumed(), func(i int) bool { return !trustedAt(topic.PartitionPath(v.path, i)) })
-}
-
 // count adds up the records of a range, those that w chooses where it is not
 // nil.
 func (v *topicView) count(w *where, o offsets) (n uint64, err error) {

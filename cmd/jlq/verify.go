@@ -39,7 +39,11 @@ Of a topic it reads every partition, hidden ones too.
 
 An edit by hand is one problem, however many records lie behind it. Records are
 checked as their writer checked them (partition.json), those of bare files strictly.
-An edit that leaves valid lines of the same lengths cannot be seen.
+
+A partition has a checksum for each block of about 64 KiB, so verify also finds an edit
+that leaves valid JSON, and names the block's records. The summary says how many bytes
+have no checksum: the latest records of a running writer, or those of an earlier version
+of jlq (see jlq repair --add-checksums). A plain file has no checksums.
 
 The summary goes to stderr. With --json each problem is an object on a line of its
 own: kind, path, offset, records, position, length, reason; note is true of notes,
@@ -166,6 +170,9 @@ func (c *verifyCommand) verdict(p *partition.Partition, read partition.Verified)
 	advice := ""
 	if c.nul || c.invalid && !p.Log().Place().Bare {
 		advice = "; jlq repair " + p.Path() + " shows what can be done"
+	}
+	if read.Unchecksummed > 0 {
+		advice = " (" + bytesText(read.Unchecksummed) + " without a checksum)" + advice
 	}
 	c.report("%s: %s in %s, %s%s", p.Path(), problems, recordsText(read.Records), bytesText(read.Bytes), advice)
 	if c.problems == 0 {

@@ -136,12 +136,13 @@ func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (e
 	if err != nil {
 		return err
 	}
+	// A filter passes on only valid JSON, and so does a program unless it prints text.
+	v.printer.checked = v.where != nil && !v.jq.plain
 	v.printer.halts = cmd.Flags().Changed("on-bad") && f.onBad.value == "fail"
 	a.paginate(string(f.pager))
 	return a.pick(cmd, &f.pickFlags, path, func(path string) {
 		v.name, v.printer.name = path, path
 	}, func(t *topicView) error {
-		v.trust(t.trusted())
 		if f.location.given() {
 			if v.lines, err = t.lineFinders(); err != nil {
 				return err
@@ -149,7 +150,7 @@ func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (e
 		}
 		return src.fromTopic(v, t)
 	}, func(r *resolver) error {
-		v.about(r.log)
+		v.id = partitionOf(r.log)
 		if f.location.given() {
 			v.lines = map[int]*lineFinder{v.id.Partition: newLineFinder(r.ctx, r.log)}
 		}
@@ -176,21 +177,6 @@ func (a *app) pick(cmd *cobra.Command, f *pickFlags, path string, named func(str
 	return a.withLog(cmd.Context(), path, f.readFlags, func(log *reader.Log) error {
 		return one(f.resolver(cmd.Context(), log))
 	})
-}
-
-// about takes what is to be known of the one log that is read.
-func (v *view) about(log *reader.Log) {
-	v.trust(trusted(log))
-	v.id = partitionOf(log)
-}
-
-// trust takes whether all records were checked when they were stored.
-func (v *view) trust(checked bool) {
-	// What a filter is true of is JSON, what a program says is none.
-	v.printer.checked = (checked || v.where != nil) && !v.jq.plain
-	if v.where != nil {
-		v.where.checked = checked
-	}
 }
 
 // partitionOf names the partition that a log is. One that is in no topic, or

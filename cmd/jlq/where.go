@@ -11,8 +11,6 @@ import (
 
 	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -59,7 +57,6 @@ type where struct {
 	name    string         // of the log
 	filter  *filter.Filter // nil: every record
 	jq      *jqRun         // nil: the records themselves are printed
-	checked bool           // all records were checked when they were stored
 	onBad   string
 	matched uint64
 	invalid gaps        // lines that are not JSON and were not told yet
@@ -94,33 +91,13 @@ func (a *app) everything(cmd *cobra.Command, name string) *where {
 	return w
 }
 
-// trusted reports whether the records of a log were checked when they were
-// stored: then only what is looked at is read of them.
-func trusted(log *reader.Log) bool {
-	if log.Place().Bare {
-		return false
-	}
-	return trustedAt(log.Place().Path)
-}
-
-// trustedAt is trusted for the partition at path.
-func trustedAt(path string) bool {
-	// Without a partition.json that can be read, nothing is known.
-	meta, ok, err := segment.ReadMeta(vfs.OS, path)
-	return err == nil && ok && meta.Strict(meta.Start, 0)
-}
-
 // wants reports whether a record is chosen. The error is about a line that is
 // not JSON and ends the command.
 func (w *where) wants(rec reader.Record) (bool, error) {
 	if w.filter == nil {
 		return true, nil // it is the program that reads it
 	}
-	match := w.filter.Match
-	if w.checked {
-		match = w.filter.MatchChecked
-	}
-	ok, err := match(rec.Data)
+	ok, err := w.filter.Match(rec.Data)
 	if err != nil {
 		return false, w.refuse(rec, int64(len(rec.Data)), err)
 	}

@@ -46,8 +46,8 @@
 //
 // [Filter.Match] checks the whole line and refuses what is not one JSON value,
 // whether the filter looks at that place or not. A byte order mark and white
-// space around the value are fine. [Filter.MatchChecked] is for the records of a log
-// whose writer checked them: it reads no more than it must to decide, and so
+// space around the value are fine. [Filter.MatchChecked] is for lines that are
+// known to be valid: it reads no more than it must to decide, and so
 // notices damage only where it looks. [Filter.Select] passes over such lines many
 // at a time: one in which no member called amount has a value above 990 is not
 // read for .amount > 990, and neither is one without "error" for .level == "error".

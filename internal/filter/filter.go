@@ -49,8 +49,8 @@ func (f *Filter) Match(line []byte) (bool, error) {
 	return f.MatchChecked(line)
 }
 
-// MatchChecked is Match for a line that was checked before, as those of a
-// partition are whose writer checks them. What is not looked at to decide may
+// MatchChecked is Match for a line that is known to be valid JSON.
+// What is not looked at to decide may
 // be broken; what is, is an error.
 func (f *Filter) MatchChecked(line []byte) (bool, error) {
 	if !f.May(line) {

@@ -15,6 +15,7 @@ import (
 type Block struct {
 	First uint64 // offset of the first, or UnknownOffset
 	Data  []byte
+	Valid bool // every line is known to be JSON
 	Bad   *Bad // what is known of one that cannot be read: its Size and Err
 }
 
@@ -23,10 +24,9 @@ const UnknownOffset = 1<<64 - 1
 
 // Sieve says how lines are chosen on several cores.
 type Sieve struct {
-	Filter  *Filter
-	Checked bool // the lines were checked before, see [Filter.MatchChecked]
-	Stop    bool // a piece ends with the first line that is not JSON
-	Number  bool // the numbers of the lines are wanted
+	Filter *Filter
+	Stop   bool // a piece ends with the first line that is not JSON
+	Number bool // the numbers of the lines are wanted
 }
 
 // Chosen is what came of one piece. It is valid until the next step.
@@ -73,7 +73,7 @@ func (s *Sieve) choose(ctx context.Context, piece iter.Seq2[Block, error], c *Ch
 }
 
 func (s *Sieve) selectFrom(c *Chosen, block Block) ([]byte, int, []Bad) {
-	work := selection{f: s.Filter, block: block.Data, checked: s.Checked, dst: c.Lines, bad: c.Bad, stop: s.Stop, numbered: s.Number, numbers: c.numbers[:0]}
+	work := selection{f: s.Filter, block: block.Data, checked: block.Valid, dst: c.Lines, bad: c.Bad, stop: s.Stop, numbered: s.Number, numbers: c.numbers[:0]}
 	work.run()
 	c.numbers = work.numbers
 	for _, n := range work.numbers {

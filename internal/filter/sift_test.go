@@ -14,14 +14,14 @@ import (
 
 // cut makes pieces of so many lines each, in blocks of at most three; fail is
 // the piece that ends with an error.
-func cut(lines []string, n, fail int, err error) iter.Seq[iter.Seq2[Block, error]] {
+func cut(lines []string, n, fail int, err error, valid bool) iter.Seq[iter.Seq2[Block, error]] {
 	return func(yield func(iter.Seq2[Block, error]) bool) {
 		for number, at := 0, 0; at < len(lines); number, at = number+1, at+n {
 			part := lines[at:min(at+n, len(lines))]
 			piece := func(yield func(Block, error) bool) {
 				for i := 0; i < len(part); i += 3 {
 					block := strings.Join(part[i:min(i+3, len(part))], "\n") + "\n"
-					if !yield(Block{First: uint64(at + i), Data: []byte(block)}, nil) {
+					if !yield(Block{First: uint64(at + i), Data: []byte(block), Valid: valid}, nil) {
 						return
 					}
 				}
@@ -49,11 +49,11 @@ func TestSift(t *testing.T) {
 	lines[7], lines[500], lines[999] = "text", strings.Repeat("x", 2*keptBytes), ""
 	for _, checked := range []bool{false, true} {
 		for _, n := range []int{1, 10, 5000} {
-			s := &Sieve{Filter: compile(t, `.even == true || !(.n != 11)`), Checked: checked}
+			s := &Sieve{Filter: compile(t, `.even == true || !(.n != 11)`)}
 			var got bytes.Buffer
 			var bad []Bad
 			matched := 0
-			for c := range s.Sift(t.Context(), cut(lines, n, -1, nil)) {
+			for c := range s.Sift(t.Context(), cut(lines, n, -1, nil, checked)) {
 				require.NoError(t, c.Err)
 				got.Write(c.Lines)
 				matched += c.Matched
@@ -85,7 +85,7 @@ func TestSiftEnds(t *testing.T) {
 	all := compile(t, `exists(.n)`)
 	failure := errors.New("cannot be read")
 	matched := 0
-	for c := range (&Sieve{Filter: all}).Sift(t.Context(), cut(lines, 10, 30, failure)) {
+	for c := range (&Sieve{Filter: all}).Sift(t.Context(), cut(lines, 10, 30, failure, false)) {
 		matched += c.Matched
 		if c.Err != nil {
 			require.Equal(t, failure, c.Err)
@@ -96,7 +96,7 @@ func TestSiftEnds(t *testing.T) {
 
 	lines[444] = "text"
 	matched = 0
-	for c := range (&Sieve{Filter: all, Stop: true}).Sift(t.Context(), cut(lines, 10, -1, nil)) {
+	for c := range (&Sieve{Filter: all, Stop: true}).Sift(t.Context(), cut(lines, 10, -1, nil, false)) {
 		if matched += c.Matched; len(c.Bad) > 0 {
 			require.Len(t, c.Bad, 1)
 			require.Equal(t, uint64(444), c.Bad[0].Offset)
@@ -120,7 +120,7 @@ func TestSiftEnds(t *testing.T) {
 func forever(lines []string) iter.Seq[iter.Seq2[Block, error]] {
 	return func(yield func(iter.Seq2[Block, error]) bool) {
 		for {
-			for piece := range cut(lines, 100, -1, nil) {
+			for piece := range cut(lines, 100, -1, nil, false) {
 				if !yield(piece) {
 					return
 				}

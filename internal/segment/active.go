@@ -32,9 +32,10 @@ type Active struct {
 	idx     vfs.File
 	recInfo vfs.Info
 	idxInfo vfs.Info
-	end     int64  // of the records that were accepted
-	idxEnd  int64  // of the entries that were written
-	scratch []byte // entries on their way to the index file
+	end     int64        // of the records that were accepted
+	idxEnd  int64        // of the entries that were written
+	scratch []byte       // entries on their way to the index file
+	sums    *unsavedSums // nil for a bare file
 }
 
 // openActive opens a pair whose files exist and are recovered: the records
@@ -161,8 +162,12 @@ func (a *Active) CheckNames() error {
 	if err := a.checkName(a.Records, a.recInfo); err != nil {
 		return err
 	}
-	return a.checkName(a.Index, a.idxInfo)
+	return a.CheckIndexName()
 }
+
+// CheckIndexName is CheckNames for the index alone. That is enough to show that
+// the directory is still the log's.
+func (a *Active) CheckIndexName() error { return a.checkName(a.Index, a.idxInfo) }
 
 func (a *Active) checkName(name string, opened vfs.Info) error {
 	now, err := a.fsys.Lstat(name)

@@ -53,7 +53,17 @@ func RecoverChain(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (
 	}
 	last := c.last()
 	a, err := openActive(fsys, last.pair, last.found.end.pos, last.found.end.n)
-	return a, last.next(), report, err
+	if err != nil {
+		return nil, 0, Report{}, err
+	}
+	// Stage the records that the previous writer may have left without a checksum.
+	// An index that had to be rebuilt suggests an edit, which only repair may accept.
+	f := &last.found
+	a.sums = &unsavedSums{maxLine: opts.MaxLine, from: f.end, to: f.end}
+	if opts.Meta != nil && f.rebuild == "" && f.anchor.pos == f.checkFrom {
+		a.sums.from = f.anchor
+	}
+	return a, last.next(), report, nil
 }
 
 func (c *chain) last() *recovery { return c.links[len(c.links)-1] }
@@ -226,9 +236,13 @@ func foreignIndex(fsys vfs.FS, name string) (bool, error) {
 	return info.Size > index.EntrySize || !allNUL(entry), err
 }
 
-// RemoveFiles removes the files of a segment, the records first: an index
-// alone is no segment to those who read.
+// RemoveFiles removes the files of a segment, in an order that is safe to
+// interrupt: no listing would find a checksum file alone, and readers ignore an
+// index without records.
 func RemoveFiles(fsys vfs.FS, f Files) error {
+	if err := removeChecksums(fsys, f.Pair); err != nil {
+		return err
+	}
 	if f.HasRecords {
 		if err := ignoreMissing(fsys.Remove(f.Records)); err != nil {
 			return err

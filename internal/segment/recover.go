@@ -63,6 +63,9 @@ func (r *recovery) create() error {
 	if err := r.refuseLost(); err != nil {
 		return err
 	}
+	if err := removeChecksums(r.fsys, r.pair); err != nil {
+		return err
+	}
 	fsys := vfs.Like(r.fsys, filepath.Join(r.dir, MetaName))
 	if err := createFile(fsys, r.pair.Index, r.opts.Perm); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

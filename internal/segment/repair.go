@@ -4,6 +4,7 @@ import (
 	"io"
 	"io/fs"
 
+	"example.com/jlq/internal/checksum"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -26,6 +27,9 @@ type RepairOptions struct {
 	// complete counts without its newline.
 	Bare bool
 
+	// AddChecksums gives a checksum to the records that have none.
+	AddChecksums bool
+
 	// Torn, where it is not nil, is shared by the pairs of one directory.
 	// What Apply sets aside of one pair is no concern of the others.
 	Torn *Torn
@@ -47,6 +51,10 @@ type PairRepair struct {
 	LostTail uint64  // records that the index claims behind the new end
 	Newline  bool    // the last record gets its newline
 	IndexWhy string  // why the index is written anew; "" where it stays
+
+	Changed       checksum.Blocks // ranges that do not match their checksums and have no other damage
+	Unchecksummed int64           // bytes that get their first checksum
+	newChecksums  bool
 
 	Longest    int64  // bytes of the longest line that is there
 	NewRecords uint64 // how many there will be
@@ -98,7 +106,10 @@ func PlanRepair(fsys vfs.FS, pair Pair, opts RepairOptions) (*PairRepair, error)
 		return nil, err
 	}
 	s := damageSurvey{PairRepair: r, rec: &stepped{h.Rec, opts.Step}, old: old, asides: asides}
-	return r, s.run()
+	if err := s.run(); err != nil || opts.Bare {
+		return r, err
+	}
+	return r, r.planChecksums(h)
 }
 
 func (r *PairRepair) oldIndex(h *Handle) (*oldIndex, error) {
@@ -113,7 +124,7 @@ func (r *PairRepair) oldIndex(h *Handle) (*oldIndex, error) {
 
 // Needed reports whether there is anything to do.
 func (r *PairRepair) Needed() bool {
-	return len(r.Damages) > 0 || r.Tail != nil || r.Newline || r.IndexWhy != ""
+	return len(r.Damages) > 0 || r.Tail != nil || r.Newline || r.IndexWhy != "" || r.newChecksums
 }
 
 // touches reports whether the records file is written to.

@@ -17,6 +17,7 @@ import (
 //	fill, newline, cut, sync    what was filled is a known gap, the rest is damaged as before
 //	write again, sync           as before
 //	index                       derived data: derived again
+//	checksums                   the old ones still report the change
 //
 // The caller makes the new end the promise of partition.json when all pairs
 // are repaired.
@@ -43,10 +44,15 @@ func (r *PairRepair) apply(rec vfs.File) error {
 	if err := r.writeAgain(rec); err != nil {
 		return err
 	}
-	if r.IndexWhy == "" {
+	if r.IndexWhy != "" {
+		if err := r.writeIndex(rec); err != nil {
+			return err
+		}
+	}
+	if !r.newChecksums {
 		return nil
 	}
-	return r.writeIndex(rec)
+	return r.writeChecksums(rec)
 }
 
 // unchanged makes sure that no other program has replaced the file or written

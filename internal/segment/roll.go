@@ -34,7 +34,7 @@ var errTaken = errors.New("the name that the next segment needs is taken by a fi
 // done, and a is as it was.
 func (a *Active) Next(base uint64, locks *Locks) (*Active, error) {
 	dir := filepath.Dir(a.Records)
-	b := &Active{Pair: PairAt(dir, base), fsys: a.fsys, idxEnd: index.EntrySize}
+	b := &Active{Pair: PairAt(dir, base), fsys: a.fsys, idxEnd: index.EntrySize, sums: &unsavedSums{maxLine: a.sums.maxLine}}
 	err := b.create(a)
 	if err == nil {
 		err = locks.Take(b.fsys, b.Records)
@@ -61,6 +61,9 @@ func (a *Active) create(old *Active) (err error) {
 		return err
 	}
 	if a.idxInfo, err = a.idx.Stat(); err != nil {
+		return err
+	}
+	if err := removeChecksums(a.fsys, a.Pair); err != nil {
 		return err
 	}
 	if a.rec, err = vfs.Like(a.fsys, old.Records).Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0); err != nil {

@@ -10,6 +10,7 @@
 //	partition.json                 what was promised, see [Meta]
 //	00000000000000000000.jsonl     records, one JSON value a line
 //	00000000000000000000.index     big-endian uint64 positions, see package index
+//	00000000000000000000.crc       optional checksums, see package checksum
 //
 // The 20 digits are the segment's base offset. A partition that was rolled
 // has one pair for each segment; the last is active, the others sealed.
@@ -67,7 +68,7 @@ func BarePair(records string) Pair {
 func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	return own || shared || name == MetaName
+	return own || shared || IsChecksumName(name) || name == MetaName
 }
 
 // ParseName is the inverse of the names that [PairAt] gives: it splits a file

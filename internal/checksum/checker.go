@@ -1,0 +1,107 @@
+package checksum
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"example.com/jlq/internal/vfs"
+)
+
+// Checker compares a records file with its checksums, from front to back.
+//
+// An edit that changes the length of one block moves all later blocks. After a
+// mismatch the Checker therefore also tries other positions, so that it reports
+// the edited block and not the rest of the file.
+type Checker struct {
+	Changed Blocks // the blocks that do not match
+
+	file    *File
+	records io.ReaderAt
+	locate  func(n uint64) (int64, error)
+	growth  int64 // how far the records file extends past the last block
+
+	read    int64  // entries read from the file
+	queue   Blocks // blocks read but not yet checked
+	covered int64  // bytes of the blocks checked
+	end     int64  // where the previous block ended when it was written
+	shift   int64  // how far the last matching block has moved
+	search  bool   // the previous block did not match
+	buf     []byte
+}
+
+// OpenChecker opens the checksum file at path for a records file of the given size.
+// locate returns the position of record n according to the index, or -1.
+func OpenChecker(fsys vfs.FS, path string, records io.ReaderAt, size int64, locate func(n uint64) (int64, error)) (*Checker, error) {
+	f, err := Open(fsys, path)
+	if err != nil {
+		return nil, err
+	}
+	last, err := f.Last()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &Checker{file: f, records: records, locate: locate, growth: size - last.End}, nil
+}
+
+// Close closes the checksum file.
+func (c *Checker) Close() error { return c.file.Close() }
+
+// Uncovered returns how many of size bytes are in none of the blocks checked so far.
+func (c *Checker) Uncovered(size int64) int64 { return max(0, size-c.covered-c.shift) }
+
+// Advance checks the remaining blocks that start before position.
+func (c *Checker) Advance(position int64) (err error) {
+	for {
+		for ; len(c.queue) == 0 && c.read < c.file.entries; c.read += pageEntries {
+			if c.queue, err = c.file.read(c.read, pageEntries); err != nil {
+				return err
+			}
+		}
+		if len(c.queue) == 0 || c.queue[0].Start >= position {
+			return nil
+		}
+		b := c.queue[0]
+		found, err := c.find(b)
+		if err != nil {
+			return err
+		}
+		if !found {
+			c.Changed = append(c.Changed, b)
+		}
+		c.queue, c.end, c.search = c.queue[1:], b.End, !found
+		c.covered += b.Len()
+	}
+}
+
+// find reports whether the records file contains the block. A block that followed
+// a matching block must still follow it, or an insertion between them would pass.
+func (c *Checker) find(b Block) (bool, error) {
+	starts := []int64{b.Start + c.shift}
+	if c.search || b.Start != c.end {
+		indexed, err := c.locate(b.First)
+		if err != nil {
+			return false, err
+		}
+		starts = append(starts, b.Start, indexed, b.Start+c.growth)
+	}
+	if need := min(b.Len(), 2*BlockBytes); int64(len(c.buf)) < need {
+		c.buf = make([]byte, need)
+	}
+	for i, start := range starts {
+		if start < 0 || slices.Contains(starts[:i], start) {
+			continue
+		}
+		sum := crc32.New(castagnoli)
+		n, err := io.CopyBuffer(sum, io.NewSectionReader(c.records, start, b.Len()), c.buf)
+		if err != nil {
+			return false, err
+		}
+		if n == b.Len() && sum.Sum32() == b.CRC {
+			c.shift = start - b.Start
+			return true, nil
+		}
+	}
+	return false, nil
+}

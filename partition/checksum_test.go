@@ -1,0 +1,260 @@
+package partition
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/checksum"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+)
+
+var (
+	firstPair = segment.PairAt("p", 0)
+	everyMode = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
+)
+
+// payments returns the lines of the records [from, to), about 100 bytes each.
+func payments(from, to int) string {
+	var b strings.Builder
+	for i := from; i < to; i++ {
+		fmt.Fprintf(&b, `{"n":%d,"amount":128.80,"pad":"%s"}`+"\n", i, strings.Repeat("x", 60+i%7))
+	}
+	return b.String()
+}
+
+func appendPayments(t *testing.T, p *Partition, from, to int) {
+	t.Helper()
+	_, err := p.ReadFrom(strings.NewReader(payments(from, to)))
+	require.NoError(t, err)
+}
+
+func fileText(t *testing.T, fsys vfs.FS, name string) string {
+	t.Helper()
+	data, err := vfs.ReadFile(fsys, name, 1<<30)
+	require.NoError(t, err)
+	return string(data)
+}
+
+// saveInPlace rewrites a file as vim does with backupcopy=yes.
+func saveInPlace(t *testing.T, fsys vfs.FS, name, text string) {
+	f, err := fsys.Open(name, os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(0))
+	_, err = f.WriteAt([]byte(text), 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+}
+
+// changeAmount edits record n of the first segment.
+func changeAmount(t *testing.T, fsys vfs.FS, n int, amount string) {
+	prefix := fmt.Sprintf(`{"n":%d,"amount":`, n)
+	saveInPlace(t, fsys, firstPair.Records, strings.Replace(fileText(t, fsys, firstPair.Records), prefix+"128.80", prefix+amount, 1))
+}
+
+// requireClean verifies the log and returns how many bytes have no checksum.
+func requireClean(t *testing.T, fsys vfs.FS, path string) int64 {
+	t.Helper()
+	p, err := OpenReader(path, &Options{FS: fsys})
+	require.NoError(t, err)
+	found, n, err := verifyAs(t, p, how{})
+	require.NoError(t, err)
+	require.Empty(t, found)
+	require.NoError(t, p.Close())
+	return n.Unchecksummed
+}
+
+// requireChanged checks that the only problem is the block of record n.
+func requireChanged(t *testing.T, fsys vfs.FS, n uint64) {
+	t.Helper()
+	found := problemsOn(t, fsys, "p")
+	require.Len(t, found, 1)
+	p := found[0]
+	require.Equal(t, KindChecksum, p.Kind)
+	require.True(t, p.Offset <= n && n < p.Offset+p.Records && p.Length < 2*checksum.BlockBytes, "%+v", p)
+}
+
+func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
+	for _, mode := range everyMode {
+		for _, n := range []int{0, 1000, 1999} {
+			opts := &Options{FS: vfs.NewMem(), Sync: mode}
+			p := mustOpen(t, "p", opts)
+			appendPayments(t, p, 0, 2000)
+			require.NoError(t, p.Close())
+			require.Zero(t, requireClean(t, opts.FS, "p"))
+			changeAmount(t, opts.FS, n, "928.80")
+			requireChanged(t, opts.FS, uint64(n))
+
+			p = mustOpen(t, "p", opts)
+			appendPayments(t, p, 2000, 2001)
+			require.Len(t, read(t, p, 0), 2001)
+			require.NoError(t, p.Roll())
+			require.NoError(t, p.Close())
+			for _, execute := range []bool{false, true} {
+				requireChanged(t, opts.FS, uint64(n))
+				report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: execute})
+				require.NoError(t, err)
+				require.Len(t, report.Actions, 1)
+				require.Equal(t, ActionChecksum, report.Actions[0].Action)
+			}
+			require.Zero(t, requireClean(t, opts.FS, "p"))
+		}
+	}
+}
+
+func TestEditBeforeChecksumsAreSaved(t *testing.T) {
+	mem := vfs.NewMem()
+	p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncOS})
+	appendPayments(t, p, 0, 10)
+	changeAmount(t, mem, 3, "928.80")
+	require.NoError(t, p.Close())
+	requireChanged(t, mem, 3)
+}
+
+func TestRebuiltIndexHidesNoEdit(t *testing.T) {
+	for _, amount := range []string{"99928.80", "1"} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfs.NewMem()
+			p := mustOpen(t, "p", &Options{FS: mem})
+			appendPayments(t, p, 0, 3000)
+			time.Sleep(time.Second)
+			mem = mem.Kill()
+			require.Error(t, p.Close())
+			changeAmount(t, mem, 1000, amount)
+			p = mustOpen(t, "p", &Options{FS: mem})
+			require.True(t, p.Recovery().IndexRebuilt)
+			appendPayments(t, p, 3000, 3010)
+			require.NoError(t, p.Close())
+			requireChanged(t, mem, 1000)
+		})
+	}
+}
+
+func TestCrashCausesNoChecksumMismatch(t *testing.T) {
+	for _, mode := range everyMode {
+		synctest.Test(t, func(t *testing.T) {
+			for step, crashed := 1, true; crashed; step++ {
+				mem := vfs.NewMem()
+				fsys := vfs.NewFault(mem, vfs.CrashAt(step))
+				if p, err := Open("p", &Options{FS: fsys, Sync: mode, SegmentRecords: 18}); err == nil {
+					for i := 0; i < 4 && err == nil; i++ {
+						if _, err = p.ReadFrom(strings.NewReader(payments(6*i, 6*i+6))); err == nil && i == 1 {
+							err = p.Sync()
+						}
+						time.Sleep(200 * time.Millisecond)
+					}
+					crashed = p.Close() != nil
+				}
+				if crashed && !fsys.Ops()[step-1].Kind.Changes() {
+					continue
+				}
+				for _, records := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataSubset} {
+					for sums := vfs.DataLost; sums <= vfs.DataSubset; sums++ {
+						after := mem.Crash(vfs.CrashConfig{Names: vfs.NamesKept, Seed: uint64(step), File: func(name string) vfs.DataLoss {
+							if strings.HasSuffix(name, ".crc") {
+								return sums
+							}
+							return records
+						}})
+						p := mustOpen(t, "p", &Options{FS: after})
+						appendPayments(t, p, 100, 101)
+						require.NoError(t, p.Close())
+						if missing := requireClean(t, after, "p"); !p.Recovery().IndexRebuilt {
+							require.Zero(t, missing, "%v, step %d", mode, step)
+						}
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestSharedWritersChecksumEverything(t *testing.T) {
+	opts := &Options{FS: vfs.NewMem(), Shared: true, SegmentRecords: 1500}
+	writers := []*Partition{mustOpen(t, "p", opts), mustOpen(t, "p", opts)}
+	for i := range 40 {
+		appendPayments(t, writers[i%3%2], 100*i, 100*i+100)
+		if i%7 == 0 {
+			require.NoError(t, writers[i%2].Sync())
+		}
+	}
+	require.NoError(t, writers[0].Close())
+	require.NoError(t, writers[1].Close())
+	require.Zero(t, requireClean(t, opts.FS, "p"))
+	changeAmount(t, opts.FS, 150, "928.80")
+	requireChanged(t, opts.FS, 150)
+}
+
+func TestMissingChecksums(t *testing.T) {
+	mem := vfs.NewMem()
+	var logged bytes.Buffer
+	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfs.NewFault(mem, func(op vfs.Op) error {
+		if op.Kind == vfs.OpOpen && op.Path == firstPair.Checksums() {
+			return syscall.ENOSPC
+		}
+		return nil
+	})})
+	appendPayments(t, p, 0, 10)
+	require.NoError(t, p.Close())
+	require.Contains(t, logged.String(), "cannot save checksums")
+
+	opts := &Options{FS: mem}
+	p = mustOpen(t, "p", opts)
+	appendPayments(t, p, 10, 20)
+	require.NoError(t, p.Close())
+	report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: true})
+	require.NoError(t, err)
+	require.Empty(t, report.Actions)
+	require.EqualValues(t, len(payments(0, 10)), requireClean(t, mem, "p"))
+	_, err = Repair(t.Context(), "p", opts, RepairOptions{Execute: true, AddChecksums: true})
+	require.NoError(t, err)
+	require.Zero(t, requireClean(t, mem, "p"))
+}
+
+func TestOnlyMatchingBlocksAreValid(t *testing.T) {
+	mem := vfs.NewMem()
+	for i, validate := range []Validate{Strict, Frame} {
+		p := mustOpen(t, "p", &Options{FS: mem, Validate: validate})
+		appendPayments(t, p, 8000*i, 8000*i+8000)
+		require.NoError(t, p.Close())
+	}
+	changeAmount(t, mem, 4000, "12x.80")
+	log, err := reader.Open("p", &reader.Options{FS: mem, Checksums: true})
+	require.NoError(t, err)
+	all, next, valid := []byte(payments(0, 5)), uint64(5), 0
+	for lines, err := range log.Blocks(next, reader.UnknownOffset) {
+		require.NoError(t, err)
+		require.Equal(t, next, lines.First)
+		all, next = append(all, lines.Data...), next+uint64(lines.Count)
+		if lines.Valid {
+			require.False(t, next > 8000 || bytes.Contains(lines.Data, []byte("12x")))
+			valid += lines.Count
+		}
+	}
+	require.Equal(t, fileText(t, mem, firstPair.Records), string(all))
+	require.Greater(t, valid, 8000-2*700, "all but the partly read block and the changed one")
+	require.NoError(t, log.Close())
+}
+
+// testdata/checksums-v1 holds a strict block and a framed block.
+func TestGoldenChecksums(t *testing.T) {
+	const golden = "../testdata/checksums-v1"
+	require.Zero(t, requireClean(t, vfs.OS, golden))
+	mem := vfs.NewMem()
+	for i, validate := range []Validate{Strict, Frame} {
+		p := mustOpen(t, "p", &Options{FS: mem, Validate: validate})
+		require.NoError(t, p.AppendAt(uint64(2*i), []byte(`{"n":1}`), []byte(`"two"`)))
+		require.NoError(t, p.Close())
+	}
+	require.Equal(t, fileText(t, vfs.OS, segment.PairAt(golden, 0).Checksums()), fileText(t, mem, firstPair.Checksums()))
+}

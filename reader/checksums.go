@@ -1,0 +1,73 @@
+package reader
+
+import (
+	"errors"
+	"sort"
+
+	"example.com/jlq/internal/checksum"
+)
+
+// checksumPage caches the checksum blocks for the records [from, to) of a segment.
+// A stale page is harmless, because a block counts only if the bytes match it.
+type checksumPage struct {
+	from, to uint64
+	blocks   checksum.Blocks
+}
+
+// checksumsAhead returns checksum blocks, starting with the first that ends after
+// the reader's next record, and the number of that record within its segment.
+func (r *Reader) checksumsAhead() (blocks checksum.Blocks, n uint64) {
+	src := r.lease.src
+	if !r.checksums || src == nil {
+		return nil, 0
+	}
+	n = r.next - src.Base
+	page := src.checksums.Load()
+	if page == nil || n < page.from || n >= page.to {
+		page = &checksumPage{from: n, to: src.count.Load()}
+		f, err := checksum.Open(r.log.fs, src.Checksums())
+		if err == nil {
+			page.blocks, err = f.Page(n)
+			err = errors.Join(err, f.Close())
+		}
+		if err != nil {
+			r.log.log.Warn("cannot read the checksums; reading without them", "path", src.Records, "error", err)
+		}
+		if last := len(page.blocks) - 1; last >= 0 && page.blocks[last].Next > n {
+			page.from, page.to = min(n, page.blocks[0].First), page.blocks[last].Next
+		}
+		src.checksums.Store(page)
+	}
+	return page.blocks[sort.Search(len(page.blocks), func(i int) bool { return page.blocks[i].Next > n }):], n
+}
+
+// alignToChecksums shortens a read of count records so that it ends with a checksum
+// block, if one ends within it. A block that is split cannot be checked.
+func (r *Reader) alignToChecksums(count int) int {
+	blocks, n := r.checksumsAhead()
+	aligned := count
+	for _, b := range blocks {
+		if b.Next <= n || b.Next-n > uint64(count) {
+			break
+		}
+		aligned = int(b.Next - n)
+	}
+	return aligned
+}
+
+// takeChecked is takeBlock up to the next boundary of a checksum block.
+func (r *Reader) takeChecked() Lines {
+	blocks, n := r.checksumsAhead()
+	if len(blocks) == 0 || blocks[0].Next-n > uint64(r.block.n-r.i) {
+		return r.takeBlock()
+	}
+	b := blocks[0]
+	count := int(b.Next - n)
+	if b.First > n {
+		count = int(b.First - n)
+	}
+	data := r.block.lines(r.i)[:r.block.posts[r.i+count]-r.block.posts[r.i]]
+	lines := Lines{First: r.next, Count: count, Data: data, Valid: b.JSON && b.First == n && b.Matches(data)}
+	r.next, r.i = r.next+uint64(count), r.i+count
+	return lines
+}
