@@ -88,7 +88,9 @@ func TestEditorSave(t *testing.T) {
 }
 
 func checkSave(t *testing.T, log, content string, inPlace bool) {
-	s := openSink(t, filepath.Join(t.TempDir(), log), partition.Options{})
+	// On vfs.OS itself the writer waits for the editor while it holds a mutex, which
+	// would stop the fake clock.
+	s := openSink(t, filepath.Join(t.TempDir(), log), partition.Options{FS: vfs.NewFault(vfs.OS, nil)})
 	s.write("1\n2\n3\n")
 	require.NoError(t, s.Sync())
 	file := s.path
@@ -99,7 +101,7 @@ func checkSave(t *testing.T, log, content string, inPlace bool) {
 	s.write("40\n50\n")
 	time.Sleep(time.Second)
 	s.write("60\n")
-	if content == "1\n2\n3\n" {
+	if strings.HasPrefix("1\n2\n3\n", content) {
 		require.Empty(t, slices.Concat(s.failed, s.uncertain))
 	}
 	if len(s.failed) > 0 {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -19,10 +20,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-var (
-	firstPair = segment.PairAt("p", 0)
-	everyMode = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
-)
+var firstPair = segment.PairAt("p", 0)
 
 // payments returns the lines of the records [from, to), about 100 bytes each.
 func payments(from, to int) string {
@@ -85,7 +83,7 @@ func requireChanged(t *testing.T, fsys vfs.FS, n uint64) {
 }
 
 func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
-	for _, mode := range everyMode {
+	for _, mode := range syncModes {
 		for _, n := range []int{0, 1000, 1999} {
 			opts := &Options{FS: vfs.NewMem(), Sync: mode}
 			p := mustOpen(t, "p", opts)
@@ -123,25 +121,30 @@ func TestEditBeforeChecksumsAreSaved(t *testing.T) {
 
 func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 	for _, amount := range []string{"99928.80", "1"} {
-		synctest.Test(t, func(t *testing.T) {
-			mem := vfs.NewMem()
-			p := mustOpen(t, "p", &Options{FS: mem})
-			appendPayments(t, p, 0, 3000)
-			time.Sleep(time.Second)
-			mem = mem.Kill()
-			require.Error(t, p.Close())
-			changeAmount(t, mem, 1000, amount)
-			p = mustOpen(t, "p", &Options{FS: mem})
-			require.True(t, p.Recovery().IndexRebuilt)
-			appendPayments(t, p, 3000, 3010)
-			require.NoError(t, p.Close())
-			requireChanged(t, mem, 1000)
-		})
+		for _, opts := range []Options{{}, {Sync: SyncOS}, {Shared: true}} {
+			synctest.Test(t, func(t *testing.T) {
+				opts.FS = vfs.NewMem()
+				p := mustOpen(t, "p", &opts)
+				appendPayments(t, p, 0, 3000)
+				time.Sleep(time.Second) // the records are published
+				changeAmount(t, opts.FS, 1000, amount)
+				_, err := p.Append([]byte("1"))
+				if err = errors.Join(err, p.Close()); opts.Shared {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, ErrForeignWrite)
+				}
+				p = mustOpen(t, "p", &opts)
+				appendPayments(t, p, 3000, 3010)
+				require.NoError(t, p.Close())
+				requireChanged(t, opts.FS, 1000)
+			})
+		}
 	}
 }
 
 func TestCrashCausesNoChecksumMismatch(t *testing.T) {
-	for _, mode := range everyMode {
+	for _, mode := range syncModes {
 		synctest.Test(t, func(t *testing.T) {
 			for step, crashed := 1, true; crashed; step++ {
 				mem := vfs.NewMem()

@@ -49,7 +49,7 @@ func (p *Partition) refuseLimits() error {
 
 // owner is what the writer asks of the partition.
 func (p *Partition) owner() writer.Owner {
-	o := writer.Owner{Warn: p.warn}
+	o := writer.Owner{Warn: p.warn, Relock: p.relock}
 	if p.opts.Shared {
 		o.Enter, o.Leave, o.Retire = p.enter, p.leave, p.retire
 	}
@@ -58,6 +58,21 @@ func (p *Partition) owner() writer.Owner {
 	}
 	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.rollPutOff, p.retain.wake, p.meta.now().Created
 	return o
+}
+
+// relock locks the file that has replaced the records file. A writer that waits for
+// a bare file can hold that lock for a moment, until it fails to lock the index.
+func (p *Partition) relock(records string) error {
+	if err := p.locks.GiveUp(records); err != nil {
+		return err
+	}
+	for range 100 {
+		if err := p.locks.Take(p.opts.FS, records); !errors.Is(err, ErrLocked) {
+			return err
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return p.locks.Take(p.opts.FS, records)
 }
 
 // warn logs an event that fails no call.

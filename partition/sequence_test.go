@@ -181,12 +181,11 @@ func TestSyncedIndexOfLostRecords(t *testing.T) {
 	}
 }
 
-// TestCutUnderWriter: a records file that is truncated, emptied or grown under
+// TestCutUnderWriter: a records file that is emptied or grown under
 // a writer stops it; what it acknowledged before is not touched further.
 func TestCutUnderWriter(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for name, change := range map[string]func(f vfs.File) error{
-			"truncated":            func(f vfs.File) error { return f.Truncate(12) },
 			"emptied":              func(f vfs.File) error { return f.Truncate(0) },
 			"line added by hand":   func(f vfs.File) error { _, err := f.WriteAt([]byte("[]\n"), 16); return err },
 			"line without newline": func(f vfs.File) error { _, err := f.WriteAt([]byte("[]"), 16); return err },

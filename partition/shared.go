@@ -47,6 +47,14 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 				p.warn(err.Error())
 			}
 		}
+		// A file that differs from the log is left to recovery, as at opening.
+		if report, err := now.ReconcileShared(); errors.Is(err, ErrReplaced) {
+			p.warn(err.Error())
+		} else if err != nil {
+			return err
+		} else if report != "" {
+			p.warn(report)
+		}
 		// Recovering takes the locks itself, and looks at everything anew.
 		if err := p.locks.Release(); err != nil {
 			return err
@@ -108,7 +116,7 @@ func (p *Partition) takeIn(now *segment.Active) (t writer.Taken, ok bool, err er
 
 // lockBare locks a bare file, where it is the one that is open.
 func (p *Partition) lockBare(now *segment.Active) (ok bool, err error) {
-	for _, name := range []string{now.Records, now.Index} {
+	for _, name := range []string{now.Index, now.Records} { // the records may be missing during a save
 		if ok, err := p.lockFile(name); err != nil || !ok {
 			return false, err
 		}

@@ -69,7 +69,7 @@ func (l *Log) newFollower(ctx context.Context) *follower {
 	stop := context.AfterFunc(l.life, func() { cancel(context.Cause(l.life)) })
 	f := &follower{log: l, r: l.borrow(), ctx: ctx}
 	f.stop = func() { stop(); cancel(nil) }
-	f.r.whole, f.r.ctx = true, ctx
+	f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
 	return f
 }
 

@@ -12,9 +12,8 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// fill reads the next block. It returns io.EOF where there is nothing more to
-// be read now.
-func (r *Reader) fill() error {
+// fillOnce is fill without waiting for an editor.
+func (r *Reader) fillOnce() error {
 	r.finish()
 	if err := r.begin(); err != nil {
 		return err
@@ -102,7 +101,7 @@ func (r *Reader) renew(offset uint64) error {
 	if err != nil || fresh {
 		return err
 	}
-	if r.log.place.Bare {
+	if !r.log.indexed() {
 		// Offsets of the file that was replaced mean nothing in the new
 		// one, so what was begun with the old one ends with it.
 		return nil

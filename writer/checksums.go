@@ -27,8 +27,8 @@ func (w *Writer) checksummer() {
 	}
 }
 
-// saveChecksums saves the checksums of the records that beginSync selected, which
-// must be durable by now. A failure loses no record, so it does not stop the writer.
+// saveChecksums saves the checksums of the staged records, which must be durable.
+// A failure loses no record, so it does not stop the writer.
 func (w *Writer) saveChecksums(sync bool) {
 	if err := w.active.SaveChecksums(sync); err != nil {
 		w.warn(err.Error())

@@ -176,7 +176,7 @@ func (w *Writer) publish() {
 	if len(pending) == 0 {
 		return
 	}
-	if err := w.active.Check(0); err != nil {
+	if err := w.reconcile(w.active.Check(0), nil); err != nil {
 		w.poison(err)
 		return
 	}

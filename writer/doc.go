@@ -37,4 +37,11 @@
 // have dropped the pages and marked them clean. The writer is poisoned then,
 // as it is when cutting back fails or the files are not what they should be:
 // see [ErrPoisoned].
+//
+// # Editors
+//
+// If an editor saves the records file unchanged, or saves an older version of it,
+// the writer restores the missing records and continues. After any other save that
+// it notices, it copies the original records to <base>.unsaved-<offset> and is
+// poisoned. Appends wait while it decides.
 package writer

@@ -142,8 +142,13 @@ func (w *Writer) commit(g *group) {
 		g.result = result{err: err}
 		return
 	}
-	stored, err := w.store(g.buf, g.ends)
+	w.committing.Lock()
+	stored, err := 0, w.Err() // checkFiles may have stopped the writer meanwhile
+	if err == nil {
+		stored, err = w.store(g.buf, g.ends)
+	}
 	w.outcome(g, stored, err)
+	w.committing.Unlock()
 	if err := w.saveAge(); err != nil && g.result.err == nil {
 		// They are stored, and the writer is poisoned: the caller learns of it.
 		g.result.unknown, g.result.err = true, err
@@ -202,13 +207,12 @@ func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	if err := a.Write(buf); err != nil {
 		return 0, w.afterCut(err)
 	}
-	size := int64(len(buf))
-	if err := w.syncBatch(size); err != nil {
+	if err := w.syncBatch(buf); err != nil {
 		return 0, err
 	}
 	// From here the batch survives a power loss, but no other process sees
 	// it. Another program may have replaced the file meanwhile.
-	if err := a.Check(size); err != nil {
+	if err := w.reconcile(a.Check(int64(len(buf))), buf); err != nil {
 		return 0, err
 	}
 	k, err := a.Publish(ends)
@@ -218,13 +222,12 @@ func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	return k, w.cutUnpublished(ends, k, err)
 }
 
-// syncBatch makes a batch of size bytes durable that was written, where its
-// callers are promised that.
-func (w *Writer) syncBatch(size int64) error {
+// syncBatch makes a written batch durable under SyncAlways.
+func (w *Writer) syncBatch(buf []byte) error {
 	if w.opts.Sync != SyncAlways {
 		return nil
 	}
-	if err := w.active.CheckRecords(size); err != nil {
+	if err := w.reconcile(w.active.CheckRecords(int64(len(buf))), buf); err != nil {
 		return err
 	}
 	if err := w.fsync(); err != nil {

@@ -143,7 +143,7 @@ func TestForeignWriteDuringFsync(t *testing.T) {
 		segment.ErrForeignWrite: func(mem *vfs.Mem) { grow(t, mem, pair.Records) },
 		segment.ErrReplaced: func(mem *vfs.Mem) {
 			data := readFile(t, mem, pair.Records)
-			require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte(data), 0o600))
+			require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte(" "+data), 0o600))
 		},
 	} {
 		w, s, mem := openFaulty(t, Options{})

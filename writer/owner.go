@@ -28,6 +28,10 @@ type Owner struct {
 	// for anything.
 	Rolled func()
 
+	// Relock moves the lock of the records file to the file that has replaced it.
+	// It may be nil.
+	Relock func(records string) error
+
 	// Warn receives events that fail no append. It may be nil, and it may be called
 	// concurrently with the other functions.
 	Warn func(message string)

@@ -182,7 +182,7 @@ func (w *Writer) seal() error {
 }
 
 func (w *Writer) sealFiles(to target) error {
-	if err := w.active.Check(0); err != nil {
+	if err := w.checkFiles(); err != nil {
 		return err
 	}
 	if err := w.fsync(); err != nil {

@@ -17,8 +17,8 @@ const (
 	retryDelay = 100 * time.Millisecond
 )
 
-// tasks are the writer's goroutines, which publish index entries, sync and save
-// checksums. They live from New to Close.
+// tasks are the writer's goroutines, which publish index entries, sync, save
+// checksums and watch for editors. They live from New to Close.
 type tasks struct {
 	publish   chan struct{}
 	sync      chan struct{}
@@ -33,15 +33,18 @@ type tasks struct {
 func (w *Writer) start() {
 	t := &w.tasks
 	t.publish, t.sync, t.quit = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
+	if w.active.Editable() {
+		t.running.Go(w.watcher)
+		// A shared writer does not take the lock for checksums alone.
+		if w.opts.Sync == SyncAlways && !w.shared() {
+			t.checksums = make(chan struct{}, 1)
+			t.running.Go(w.checksummer)
+		}
+	}
 	w.startRoller()
 	t.running.Go(w.syncer)
 	if w.opts.Sync != SyncAlways && !w.shared() {
 		t.running.Go(w.publisher)
-	}
-	// A shared writer does not take the lock for checksums alone.
-	if w.opts.Sync == SyncAlways && !w.shared() {
-		t.checksums = make(chan struct{}, 1)
-		t.running.Go(w.checksummer)
 	}
 }
 
@@ -164,6 +167,11 @@ type target struct {
 func (w *Writer) syncNow() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
+	if _, edited := w.edited(); edited {
+		if err := w.checkFiles(); err != nil {
+			return err
+		}
+	}
 	to, unpublished, err := w.beginSync()
 	if err != nil || to == w.syncedTo() {
 		return err
@@ -237,8 +245,10 @@ func (w *Writer) syncFiles(to target, published bool) error {
 	}
 	// Another directory may have the name by now, and its partition.json must
 	// not be told how far these files are synced.
-	if err := w.active.CheckNames(); err != nil {
-		return err
+	if w.active.CheckNames() != nil {
+		if err := w.checkFiles(); err != nil {
+			return err
+		}
 	}
 	if w.owner.Save == nil {
 		w.active.Vouch(to.position)

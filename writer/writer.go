@@ -22,6 +22,10 @@ type Writer struct {
 	durable atomic.Uint64 // offset below which records survive a power loss
 	due     atomic.Bool   // a publication is: the next append does it
 
+	// committing is held while a group is written and accepted. It is taken after
+	// tasks.syncMu and before mu.
+	committing sync.Mutex
+
 	mu         sync.Mutex // guards what follows, and the active segment
 	changed    *sync.Cond // a wait for turn, space, sync or an end is over
 	active     *segment.Active

@@ -289,8 +289,8 @@ func TestForeignWrite(t *testing.T) {
 	}{
 		"records grow": {func(t *testing.T, fsys vfs.FS) { grow(t, fsys, pair.Records) }, segment.ErrForeignWrite},
 		"index grows":  {func(t *testing.T, fsys vfs.FS) { grow(t, fsys, pair.Index) }, segment.ErrForeignWrite},
-		"saved by an editor": {func(t *testing.T, fsys vfs.FS) {
-			require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, rec(0), 0o600))
+		"changed by an editor": {func(t *testing.T, fsys vfs.FS) {
+			require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, rec(9), 0o600))
 		}, segment.ErrReplaced},
 		"removed": {func(t *testing.T, fsys vfs.FS) { require.NoError(t, fsys.Remove(pair.Records)) }, segment.ErrReplaced},
 	} {

@@ -300,7 +300,7 @@ func checkPair(pair segment.Pair, want []string) error {
 }
 
 // known are the names of the files of a log; a crash may leave temporary ones.
-var known = regexp.MustCompile(`^(f\.jsonl|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.tmp(-\d+)?)?)$`)
+var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.tmp(-\d+)?)?)$`)
 
 // pairOf names the files of a log whose name ends in .jsonl if it is a bare
 // file; of a partition, those of its first segment as it was made.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
@@ -28,6 +29,7 @@ func (u uncertain) Is(target error) bool { return target == ErrUncertain }
 type Active struct {
 	Pair
 	fsys    vfs.FS
+	recMu   sync.RWMutex // guards rec and recInfo against Reconcile, in the methods that run concurrently
 	rec     vfs.File
 	idx     vfs.File
 	recInfo vfs.Info
@@ -36,6 +38,10 @@ type Active struct {
 	idxEnd  int64        // of the entries that were written
 	scratch []byte       // entries on their way to the index file
 	sums    *unsavedSums // nil for a bare file
+
+	// The last overlapBytes of the file, and its size, when it was opened.
+	openedTail []byte
+	openedAt   int64
 }
 
 // openActive opens a pair whose files exist and are recovered: the records
@@ -50,6 +56,10 @@ func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 		return nil, errors.Join(err, a.rec.Close())
 	}
 	if err := a.Check(0); err != nil {
+		return nil, errors.Join(err, a.Close())
+	}
+	a.openedTail, a.openedAt = make([]byte, min(end, overlapBytes)), end
+	if err := readFull(a.rec, a.openedTail, end-int64(len(a.openedTail))); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}
 	return a, nil
@@ -159,6 +169,8 @@ func (a *Active) CheckRecords(ahead int64) error {
 // comes before what is said of the files under their names, and not of the
 // open ones.
 func (a *Active) CheckNames() error {
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
 	if err := a.checkName(a.Records, a.recInfo); err != nil {
 		return err
 	}
@@ -223,7 +235,11 @@ func (a *Active) Publish(ends []int64) (k int, err error) {
 }
 
 // SyncRecords makes the written records durable.
-func (a *Active) SyncRecords() error { return a.rec.Sync() }
+func (a *Active) SyncRecords() error {
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
+	return a.rec.Sync()
+}
 
 // SyncIndex makes the published entries durable. The index is derived data:
 // this only saves recovery work, and comes after the records.

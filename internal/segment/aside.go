@@ -22,12 +22,15 @@ import (
 // name that is taken by other bytes gets the next free "-n" behind it.
 
 // tornStem is what the names of such files begin with.
-func (p Pair) tornStem() string {
+func (p Pair) tornStem() string { return p.stem() + tornInfix }
+
+// stem is the path to which the files that belong to a segment add their suffix.
+func (p Pair) stem() string {
 	stem := p.Records
 	if base, ext, ok := ParseName(filepath.Base(stem)); ok && base == p.Base && ext == recordsExt {
 		stem = strings.TrimSuffix(stem, recordsExt)
 	}
-	return stem + tornInfix
+	return stem
 }
 
 // tornAt is the name for the bytes at position.
@@ -37,14 +40,18 @@ func (p Pair) tornAt(position int64) string { return p.tornStem() + fmt.Sprint(p
 // their own and makes it durable. Only after that may they be cut or
 // overwritten. A copy that a crash left is used again.
 func setAside(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs.FileMode) (string, error) {
-	torn := io.NewSectionReader(rec, start, end-start)
-	stem := pair.tornAt(start)
+	return saveCopy(fsys, pair.Records, pair.tornAt(start), io.NewSectionReader(rec, start, end-start), perm)
+}
+
+// saveCopy durably copies src to the first free name that begins with stem, and
+// returns that name. The copy gets the owner and group of the file model.
+func saveCopy(fsys vfs.FS, model, stem string, src *io.SectionReader, perm fs.FileMode) (string, error) {
 	for i := 0; ; i++ {
 		name := stem
 		if i > 0 {
 			name = fmt.Sprintf("%s-%d", stem, i)
 		}
-		done, err := saveAs(fsys, pair, name, torn, perm)
+		done, err := saveAs(fsys, model, name, src, perm)
 		if err != nil {
 			return name, err
 		}
@@ -56,8 +63,8 @@ func setAside(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs
 
 // saveAs writes a copy of src to name. done is false where name is taken by a
 // file of other content.
-func saveAs(fsys vfs.FS, pair Pair, name string, src *io.SectionReader, perm fs.FileMode) (done bool, err error) {
-	f, err := vfs.Like(fsys, pair.Records).Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
+func saveAs(fsys vfs.FS, model, name string, src *io.SectionReader, perm fs.FileMode) (done bool, err error) {
+	f, err := vfs.Like(fsys, model).Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
 	if errors.Is(err, fs.ErrExist) {
 		return reuse(fsys, name, src)
 	}
@@ -88,8 +95,8 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	if err != nil || info.Size != src.Size() {
 		return false, err
 	}
-	same, err := sameBytes(f, src, info.Size)
-	if err != nil || !same {
+	same, err := firstDifference(f, src, 0, info.Size)
+	if err != nil || same < info.Size {
 		return false, err
 	}
 	if err := f.Sync(); err != nil {

@@ -3,6 +3,7 @@ package segment
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -125,7 +126,7 @@ func lastLine(f vfs.File, size int64, limit int) ([]byte, error) {
 
 // lastLineStart searches backwards for the position behind the last newline,
 // not further than to lowest.
-func lastLineStart(f vfs.File, size, lowest int64) (int64, error) {
+func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 	buf := make([]byte, 4096)
 	for end := size; end > max(0, lowest); {
 		n := min(int64(len(buf)), end)

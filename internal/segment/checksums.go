@@ -22,7 +22,7 @@ const checksumExt = ".crc"
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
-func (p Pair) Checksums() string { return strings.TrimSuffix(p.Records, recordsExt) + checksumExt }
+func (p Pair) Checksums() string { return p.stem() + checksumExt }
 
 // IsChecksumName reports whether name is that of a segment's checksum file.
 func IsChecksumName(name string) bool {
@@ -115,6 +115,8 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 		}
 	}
 	// Records between the staged blocks were appended by other writers.
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
 	var blocks checksum.Blocks
 	for _, b := range staged {
 		if b.Start < at.pos {

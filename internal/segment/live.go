@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -85,6 +86,22 @@ func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 		return Held{}, false
 	}
 	return Held{c, uint64(c.lines.Load())}, true
+}
+
+// recent returns a copy of the last lines of the active segment, as far back as the
+// ring holds them without a gap.
+func (l *Live) recent() []byte {
+	var parts [][]byte
+	for next := l.Next(); next > l.Base(); {
+		h, ok := l.Hold(next - 1)
+		if !ok {
+			break
+		}
+		defer h.Release()
+		parts, next = append(parts, h.c.bytes[:h.Size(h.c.first, next)]), h.c.first
+	}
+	slices.Reverse(parts)
+	return slices.Concat(parts...)
 }
 
 // Tail is how many bytes of memory the ring takes, and how many it may.

@@ -108,25 +108,30 @@ func (r *recovery) derive(w io.Writer, withFirst bool) error {
 	return b.Flush()
 }
 
-// sameBytes compares the first size bytes of two files.
-func sameBytes(a, b io.ReaderAt, size int64) (bool, error) {
+// firstDifference returns the first position in [from, to) at which two files
+// differ, or the end of the range.
+func firstDifference(a, b io.ReaderAt, from, to int64) (int64, error) {
 	bufA, bufB := make([]byte, scanBlock), make([]byte, scanBlock)
-	for pos := int64(0); pos < size; pos += scanBlock {
-		n := min(scanBlock, size-pos)
-		if err := readFull(a, bufA[:n], pos); err != nil {
-			return false, err
-		}
-		if err := readFull(b, bufB[:n], pos); err != nil {
-			return false, err
+	for from < to {
+		n := min(scanBlock, to-from)
+		if err := errors.Join(readFull(a, bufA[:n], from), readFull(b, bufB[:n], from)); err != nil {
+			return from, err
 		}
 		if !bytes.Equal(bufA[:n], bufB[:n]) {
-			return false, nil
+			for i := 0; bufA[i] == bufB[i]; i++ {
+				from++
+			}
+			break
 		}
+		from += n
 	}
-	return true, nil
+	return from, nil
 }
 
 func readFull(r io.ReaderAt, p []byte, pos int64) error {
+	if len(p) == 0 {
+		return nil
+	}
 	n, err := r.ReadAt(p, pos)
 	if n == len(p) {
 		return nil

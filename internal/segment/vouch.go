@@ -29,6 +29,8 @@ func (a *Active) Vouch(position int64) {
 	if !ok {
 		return
 	}
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
 	if text, err := vouchText(a.rec, a.recInfo, position); err == nil {
 		_ = labeler.SetLabel(text)
 	}

@@ -1,0 +1,231 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// saveByRename replaces a file without syncing anything.
+func saveByRename(t *testing.T, fsys vfs.FS, name, text string) {
+	f, err := fsys.Open(name+"~", os.O_RDWR|os.O_CREATE, 0o600)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte(text), 0)
+	require.NoError(t, errors.Join(err, f.Close(), fsys.Rename(name+"~", name)))
+}
+
+var saves = map[string]func(*testing.T, vfs.FS, string, string){"rename": saveByRename, "in place": saveInPlace}
+
+// editedLog is a log with 100 records from an earlier writer and 100 from a live one.
+type editedLog struct {
+	*Partition
+	mem     *vfs.Mem
+	records string
+	logged  *bytes.Buffer
+	save    func(text string)
+}
+
+// eachEdit runs a test for every kind of log, sync mode and way of saving.
+func eachEdit(t *testing.T, name string, test func(*testing.T, editedLog)) {
+	for path, records := range map[string]string{"p": firstPair.Records, "f.jsonl": "f.jsonl"} {
+		for _, mode := range syncModes {
+			for way, save := range saves {
+				t.Run(fmt.Sprintf("%s,%s,%v,%s", name, path, mode, way), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						l := editedLog{mem: vfs.NewMem(), records: records, logged: new(bytes.Buffer)}
+						l.save = func(text string) { save(t, l.mem, records, text) }
+						opts := &Options{FS: l.mem, Sync: mode, Logger: slog.New(slog.NewTextHandler(l.logged, nil))}
+						earlier := mustOpen(t, path, opts)
+						appendPayments(t, earlier, 0, 100)
+						require.NoError(t, earlier.Close())
+						l.Partition = mustOpen(t, path, opts)
+						defer l.Close() // ends its goroutines if the test fails
+						appendPayments(t, l.Partition, 100, 200)
+						time.Sleep(100 * time.Millisecond) // the records are published
+						test(t, l)
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestStaleSaveLosesNothing(t *testing.T) {
+	for _, kept := range []int{100, 150, 200} {
+		for _, total := range []int{200, 210} {
+			eachEdit(t, fmt.Sprintf("%d of %d", kept, total), func(t *testing.T, l editedLog) {
+				l.save(payments(0, kept))
+				appendPayments(t, l.Partition, 200, total)
+				require.NoError(t, l.Sync())
+				if kept < 200 {
+					require.Contains(t, l.logged.String(), fmt.Sprintf("restored records %d to ", kept))
+				}
+				_, err := l.mem.Lock(l.records)
+				require.ErrorIs(t, err, ErrLocked)
+				require.Equal(t, strings.Fields(payments(0, total)), read(t, l.Partition, 0))
+				after := l.mem.Crash(vfs.CrashConfig{})
+				require.Equal(t, payments(0, total), fileText(t, after, l.records))
+				require.Zero(t, requireClean(t, after, l.Path()))
+			})
+		}
+	}
+}
+
+func TestChangedSaveKeepsTheOriginals(t *testing.T) {
+	for name, text := range map[string]string{
+		"changed": payments(0, 120) + "{}\n" + payments(121, 150),
+		"deleted": payments(0, 120) + payments(121, 200),
+	} {
+		eachEdit(t, name, func(t *testing.T, l editedLog) {
+			l.save(text)
+			acknowledged := 200
+			if _, err := l.ReadFrom(strings.NewReader(payments(200, 201))); err == nil {
+				acknowledged++
+			}
+			unsaved := strings.Replace(l.records, "0.jsonl", "0", 1) + ".unsaved-120"
+			err := l.Close()
+			require.ErrorIs(t, err, ErrPoisoned)
+			require.ErrorContains(t, err, fmt.Sprintf("%s holds records 120 to %d", unsaved, acknowledged-1))
+			require.True(t, strings.HasPrefix(fileText(t, l.mem, l.records), text), "the edit stays")
+			require.Equal(t, payments(120, acknowledged), fileText(t, l.mem.Crash(vfs.CrashConfig{}), unsaved))
+		})
+	}
+}
+
+func TestFileCutWithinALineIsRestored(t *testing.T) {
+	eachEdit(t, "cut", func(t *testing.T, l editedLog) {
+		l.save(payments(0, 150) + `{"n":15`)
+		appendPayments(t, l.Partition, 200, 201)
+		require.NoError(t, l.Close())
+		require.Equal(t, payments(0, 201), fileText(t, l.mem, l.records))
+	})
+}
+
+func TestRotationIsNotUndone(t *testing.T) {
+	mem := vfs.NewMem()
+	p := mustOpen(t, "f.jsonl", &Options{FS: mem})
+	appendPayments(t, p, 0, 3)
+	require.NoError(t, mem.Rename("f.jsonl", "f.jsonl.1"))
+	saveByRename(t, mem, "f.jsonl", "")
+	require.ErrorIs(t, p.Close(), ErrReplaced)
+	require.Empty(t, fileText(t, mem, "f.jsonl"))
+}
+
+func TestReadersMoveToTheRestoredFile(t *testing.T) {
+	for path, records := range map[string]string{"p": firstPair.Records, "f.jsonl": "f.jsonl"} {
+		mem := vfs.NewMem()
+		p := mustOpen(t, path, &Options{FS: mem, TailCache: -1})
+		for n := 3; n < 12; n += 3 {
+			appendPayments(t, p, n-3, n)
+			last, err := p.Get(uint64(n - 1))
+			require.NoError(t, err)
+			require.Equal(t, payments(n-1, n), string(last)+"\n")
+			saveByRename(t, mem, records, payments(0, 1))
+		}
+		require.NoError(t, p.Close())
+	}
+}
+
+func TestStaleSaveBetweenSharedTurns(t *testing.T) {
+	for path, records := range map[string]string{"p": firstPair.Records, "f.jsonl": "f.jsonl"} {
+		opts := &Options{FS: vfs.NewMem(), Shared: true, Sync: SyncOS}
+		a, b := mustOpen(t, path, opts), mustOpen(t, path, opts)
+		appendPayments(t, a, 0, 3)
+		appendPayments(t, b, 3, 6)
+		saveByRename(t, opts.FS, records, payments(0, 2))
+		appendPayments(t, a, 6, 7)
+		appendPayments(t, b, 7, 8)
+		require.NoError(t, errors.Join(a.Close(), b.Close()))
+		require.Equal(t, payments(0, 8), fileText(t, opts.FS, records))
+		require.Zero(t, requireClean(t, opts.FS, path))
+	}
+}
+
+// After a crash at any step of a restore, the log is whole or refuses appends.
+func TestCrashWhileRestoring(t *testing.T) {
+	for _, save := range saves {
+		for step, done := int64(1), false; !done; step++ {
+			mem := vfs.NewMem()
+			var left atomic.Int64
+			left.Store(1 << 30)
+			p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(vfs.Op) error {
+				if left.Add(-1) < 0 {
+					return vfs.ErrCrashed
+				}
+				return nil
+			})})
+			appendPayments(t, p, 0, 6)
+			require.NoError(t, p.Sync())
+			save(t, mem, firstPair.Records, payments(0, 3))
+			left.Store(step)
+			_, err := p.ReadFrom(strings.NewReader(payments(6, 7)))
+			done = err == nil
+			for _, loss := range []vfs.CrashConfig{{}, {Names: vfs.NamesKept}, {Names: vfs.NamesKept, Data: vfs.DataKept}} {
+				reopened, err := Open("p", &Options{FS: mem.Crash(loss)})
+				if err != nil && !done {
+					require.ErrorAs(t, err, new(*CorruptError))
+					continue
+				}
+				require.NoError(t, err)
+				got := strings.Join(read(t, reopened, 0), "\n") + "\n"
+				require.True(t, got == payments(0, 7) || got == payments(0, 6) && !done, "step %d: %s", step, got)
+				require.NoError(t, reopened.Close())
+			}
+			require.Error(t, p.Close())
+		}
+	}
+}
+
+func TestNoRoomToRestore(t *testing.T) {
+	mem := vfs.NewMem()
+	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && op.Path == firstPair.Records+".tmp" {
+			return syscall.ENOSPC
+		}
+		return nil
+	})})
+	appendPayments(t, p, 0, 6)
+	saveByRename(t, mem, firstPair.Records, payments(0, 4))
+	require.ErrorIs(t, p.Close(), syscall.ENOSPC)
+	require.Equal(t, payments(4, 6), fileText(t, mem, "p/00000000000000000000.unsaved-4"))
+}
+
+func TestFollowerWaitsForASave(t *testing.T) {
+	for _, finished := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			opts := &Options{FS: vfs.NewMem()}
+			p := mustOpen(t, "p", opts)
+			other, err := OpenReader("p", opts)
+			require.NoError(t, err)
+			r := other.Reader(0)
+			_, err = r.Next()
+			require.Equal(t, io.EOF, err)
+			appendPayments(t, p, 0, 1)
+			require.NoError(t, p.Close())
+
+			saveInPlace(t, opts.FS, firstPair.Records, "")
+			want := segment.ErrIndexMismatch
+			if finished {
+				want = nil
+				time.AfterFunc(time.Second, func() { saveInPlace(t, opts.FS, firstPair.Records, payments(0, 1)) })
+			}
+			_, err = r.Next()
+			require.ErrorIs(t, err, want)
+			require.NoError(t, other.Close())
+		})
+	}
+}

@@ -1,0 +1,51 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"example.com/jlq/internal/segment"
+)
+
+// While an editor saves a records file, the file is missing or too short. After the
+// save of a stale buffer it stays too short until the writer restores it.
+const (
+	saveRetry   = 20 * time.Millisecond
+	saveRetries = 150 // 3 seconds
+)
+
+// fill reads the next block. It returns io.EOF if there is nothing to read now. A
+// reader that follows a log waits for a save in progress before it reports damage.
+func (r *Reader) fill() error {
+	for {
+		err := r.fillOnce()
+		if err == io.EOF {
+			// A damaged log uses up the retries once, not at every damaged record.
+			r.retries = saveRetries
+		}
+		if err == nil || r.retries == 0 || !r.mayBeSaving(err) {
+			return err
+		}
+		r.retries--
+		select {
+		case <-time.After(saveRetry):
+		case <-r.ctx.Done():
+			r.bad = badRange{}
+			return context.Cause(r.ctx)
+		}
+	}
+}
+
+// mayBeSaving reports whether a save in progress could have caused err.
+func (r *Reader) mayBeSaving(err error) bool {
+	if err == io.EOF {
+		return false
+	}
+	ly := r.log.layout.Load()
+	if e, ok := errors.AsType[*segment.RangeError](err); ok {
+		return e.Gone() == 0 && ly.last() == nil // the only records file is missing
+	}
+	return errors.Is(err, segment.ErrIndexMismatch) || isAway(err)
+}
