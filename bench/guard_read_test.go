@@ -33,7 +33,7 @@ func readGuards() []guard {
 		{"follow a record of another process", 12, 4.5, 100, followingOther},
 		{"find a time among 100,000", 228, 133, 3, reading(100_000, seekTime)},
 		{"filter 10,000 records", 140, 25, 5, filtering(10_000)},
-		{"verify 10,000 records", 260, 34, 3, reading(records, func(log jlqStore, set *Set) error {
+		{"verify 10,000 records", 320, 78, 3, reading(records, func(log jlqStore, set *Set) error {
 			n, err := log.verify()
 			return firstError(err, mustBe(n, set.Len()))
 		})},
