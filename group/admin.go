@@ -25,30 +25,31 @@ type Moved struct {
 
 // Reset sets the group's committed offsets, of the partitions named or, where
 // none is, of all that consumers see. It is refused with a [*HeldError] while a
-// member has one of them. All are changed, or none.
+// member has one of them. All are changed, or none. Acks and attempt counts at
+// and above the new offset are discarded, even if the offset stays the same.
 func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
-	return g.move(ctx, to, partitions, func(Moved) bool { return true })
+	return g.move(ctx, to, partitions, false)
 }
 
-// Commit says that the group has consumed everything before a place: it is for
-// who reads by other means than a [Member]. It is [Group.Reset] but for two
-// things: a group that is not registered becomes so, beginning at Options.Start,
-// and one that is further than the place stays where it is.
+// Commit marks every record before a position as consumed, for callers that read
+// without a [Member]. Unlike [Group.Reset], it never moves the group back, keeps
+// later acks, and always registers a new group, at Options.Start.
 func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
 	if err := g.Register(ctx); err != nil {
 		return nil, err
 	}
-	return g.move(ctx, to, partitions, func(m Moved) bool { return m.To > m.From })
+	return g.move(ctx, to, partitions, true)
 }
 
-// move sets the offsets of those partitions for which allowed is true.
-func (g *Group) move(ctx context.Context, to To, partitions []int, allowed func(Moved) bool) (moved []Moved, err error) {
+// move sets the committed offsets. With forwardOnly, every finished record stays
+// finished.
+func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
 	err = g.administer(ctx, partitions, func(claims []*claim) error {
 		if moved, err = g.plan(ctx, to, claims); err != nil {
 			return err
 		}
 		for i, m := range moved {
-			if !allowed(m) {
+			if forwardOnly && m.To < m.From {
 				moved[i].To = m.From
 			}
 		}
@@ -58,9 +59,13 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, allowed func(
 		}
 		return g.update(func(f *offsets.File) error {
 			for i, c := range claims {
-				// A new generation: a member that had it before cannot undo this.
 				e, _ := f.Lookup(g.name, c.key)
-				f.Set(g.name, c.key, offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1})
+				var kept offsets.Progress
+				if forwardOnly {
+					kept = e.Progress.From(moved[i].To)
+				}
+				// The new generation keeps an earlier holder from undoing this.
+				f.Set(g.name, c.key, offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, Progress: kept})
 			}
 			return nil
 		})

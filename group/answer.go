@@ -39,6 +39,9 @@ func (s *stream) nack(m *Message, err error) {
 		s.bury(m, err)
 		return
 	}
+	if _, redriven := m.letter(); !redriven {
+		s.nacks[m.Offset]++
+	}
 	s.wait(m, time.Now().Add(s.backoff().delay(m.Attempts-s.attemptsBefore(m))), m.Attempts+1)
 	s.mu.Unlock()
 	poke(s.m.wake)

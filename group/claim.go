@@ -39,11 +39,11 @@ type claim struct {
 	attempts int
 	suspect  bool
 
-	// committed, check and marked are what the offsets file holds of this claim:
-	// the next offset, what the record before it is, and whether records may be in
-	// flight. They belong to who has Member.saving.
+	// These fields mirror the claim's entry in the offsets file; marked is its
+	// Held. Member.saving guards them.
 	committed uint64
 	check     string
+	progress  offsets.Progress
 	marked    bool
 
 	// held: records may be in flight, and the offsets file says so. See
@@ -122,12 +122,22 @@ func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	return e, nil
 }
 
-// compare holds the committed offset against the log.
+// compare validates an entry against the log and sets where delivery resumes.
 func (c *claim) compare(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	start, next, err := c.log.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
+	lost, err := c.compareOffset(e, start, next)
+	if err != nil {
+		return nil, err
+	}
+	return lost, c.restore(e.Progress, next)
+}
+
+// compareOffset validates the committed offset against a log that holds
+// [start, next).
+func (c *claim) compareOffset(e offsets.Entry, start, next uint64) (*LostError, error) {
 	truncated := c.truncated(e.Next, next)
 	if e.Next > next {
 		return nil, truncated
@@ -178,6 +188,7 @@ func (c *claim) raise(f *offsets.File) error {
 		return err
 	}
 	e.Gen++
+	e.Progress = c.progress // without what restore rejected
 	c.suspect = e.Held || e.Attempts > 0
 	if e.Held {
 		e.Held = false

@@ -3,17 +3,31 @@ package group
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/offsets"
 )
 
 // saving is what a commit writes of one partition.
 type saving struct {
-	s      *stream
-	next   uint64
-	check  string
-	marked bool
-	ended  error // why the claim is over: it is another's, or the log is another one
+	s        *stream
+	next     uint64
+	check    string
+	progress offsets.Progress
+	marked   bool
+	ended    error // why the claim is over: it is another's, or the log is another one
+}
+
+// advances reports whether v has acks or nacks that are not committed yet.
+func (v *saving) advances() bool {
+	c := v.s.claim
+	return v.next > c.committed || !slices.Equal(v.progress.Acked, c.progress.Acked) || !slices.Equal(v.progress.Nacks, c.progress.Nacks)
+}
+
+// revert makes v store only the acks and nacks that are already committed.
+func (v *saving) revert() {
+	c := v.s.claim
+	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
 // hold makes durable that records of s are about to be in flight. Who delivers
@@ -113,7 +127,7 @@ func (m *Member) ready(all []saving) error {
 		return nil
 	}
 	for i := range all {
-		all[i].next, all[i].check = all[i].s.claim.committed, ""
+		all[i].revert()
 	}
 	return err
 }
@@ -144,23 +158,28 @@ func (m *Member) gather(streams []*stream) (all []saving, err error) {
 func gatherOne(s *stream) (v saving, ok bool, err error) {
 	c := s.claim
 	held := c.held.Swap(false) // before looking whether anything is in flight: see Member.hold
-	next, idle := s.progress()
+	next, progress, idle := s.progress()
 	if held && !idle {
 		c.held.Store(true)
 	}
 	v = saving{s: s, next: max(next, c.committed), marked: c.marked && !idle}
-	if v.next > c.committed {
-		v.check, err = s.vouch(v.next)
+	v.progress = progress.From(v.next)
+	if v.advances() {
+		v.check, v.progress.Check, err = s.checksums(v.next, v.progress.End())
 	}
-	if err != nil {
-		v.next = c.committed
+	if errors.Is(err, errReplaced) && v.next == c.committed {
+		v.revert()
+		err = nil // the stream moves to the new file when it reaches the end
+	}
+	if err != nil || !v.advances() {
+		v.revert()
 	}
 	if otherLog(err) {
 		// What is in hands is of the old one. Nobody died of it.
 		s.void()
 		v.marked, v.ended, err = false, err, nil
 	}
-	return v, v.next != c.committed || v.marked != c.marked || v.ended != nil, err
+	return v, v.advances() || v.marked != c.marked || v.ended != nil, err
 }
 
 // write commits them. Its error is about all of them.
@@ -182,7 +201,7 @@ func (m *Member) write(all []saving) error {
 			if v.next > c.committed {
 				c.committed, c.check = v.next, v.check
 			}
-			c.marked = v.marked
+			c.progress, c.marked = v.progress, v.marked
 		} else {
 			c.marked = c.marked && v.marked // it is the one or the other
 		}
@@ -203,6 +222,7 @@ func (v *saving) put(f *offsets.File) error {
 			return fmt.Errorf("group %s, partition %d: %w", c.g.name, c.number, err)
 		}
 	}
+	e.Progress = v.progress.From(e.Next)
 	e.Held = v.marked
 	f.Set(c.g.name, c.key, e)
 	return nil

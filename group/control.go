@@ -17,7 +17,8 @@ func (m *Member) Resume(partitions ...int) { m.each(partitions, func(s *stream) 
 // flight are void: answers that come late do nothing. The commits that follow
 // never move the group backwards, so a Seek to an offset before the committed one
 // has records delivered again, and no more; [Group.Reset] moves the group. One
-// beyond the end is a [*RangeError], and nothing changes.
+// beyond the end is a [*RangeError], and nothing changes. Seek discards the acks
+// and nack counts above the committed offset.
 func (m *Member) Seek(partition int, offset uint64) error {
 	var found *stream
 	m.each([]int{partition}, func(s *stream) { found = s })

@@ -40,8 +40,8 @@
 // log; durably add one to its generation, and one to its attempts where the
 // last holder died with records in its hands. Before the first record is
 // delivered, the entry is durably marked as held, and with it those of other
-// partitions whose first record is about to be; a commit that finds nothing
-// in flight takes the mark away again. Giving up: no more deliveries; wait for
+// partitions whose first record is about to be; a commit that finds no
+// unanswered message takes the mark away again. Giving up: no more deliveries; wait for
 // those in flight, for a bounded time; commit; unlock.
 //
 // A commit compares the generation under the lock of the offsets: a member that
@@ -66,6 +66,18 @@
 // before it is delivered, and as settled when it is acked or a new letter is on
 // the disk.
 //
+// # Restarts
+//
+// The committed offset is that of the first unfinished record. A commit also
+// stores the acknowledged ranges above it and the nack count of each unfinished
+// record. The next holder skips those ranges and continues the counts.
+//
+// A commit stores the lowest 1,024 ranges and 1,024 counts of a partition, which
+// is all of them at the default MaxInFlight. One offsets file holds 262,144 in
+// total. Beyond these limits, records are delivered again and counts restart.
+// The same happens, with a warning to Options.Logger, if the last record that
+// they describe is missing or has changed.
+//
 // # Crashes
 //
 //	died after                           the next holder
@@ -75,6 +87,8 @@
 //	marking it as held                   delivers again from the committed offset, one record at a time,
 //	                                     and counts an attempt: the record may be what killed it
 //	delivering, before the commit        the same: at least once
+//	a commit of acks and nacks above     skips the acked records and continues the nack counts; counts no
+//	the committed offset                 attempt if all unfinished records were waiting for a retry
 //	writing a dead letter, before the    the same; a second letter may come of it, which counts instead
 //	commit
 //	acking a redriven letter, before     delivers it once more

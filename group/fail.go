@@ -55,8 +55,7 @@ func (s *stream) skipDamage(why error) (work func() (*Message, error), err error
 	m := &Message{Attempts: 1, session: s.now, own: true, more: &more{lost: to - from}}
 	m.Offset = from
 	m.state.Store(answered)
-	s.w.deliver(from, 0)
-	s.w.pass(to)
+	s.w.deliverRange(from, to)
 	s.hands++
 	reason := fmt.Errorf("%s cannot be read: %w", segment.Plural(to-from, "record"), why)
 	return func() (*Message, error) { s.bury(m, reason); return nil, nil }, nil

@@ -22,6 +22,9 @@ type PartitionLag struct {
 	Lag       uint64 `json:"lag"`       // records that are there and not consumed
 	Lost      uint64 `json:"lost"`      // records that were dropped before they were consumed
 
+	// Acked counts the finished records above Committed. Lag excludes them.
+	Acked uint64 `json:"acked,omitempty"`
+
 	// Oldest is the time of the first record that is not consumed: the one it
 	// has in it, or, where Estimated, when its segment was last written to. Zero
 	// where there is no such record.
@@ -92,10 +95,12 @@ func (g *Group) lagOf(ctx context.Context, number int, e offsets.Entry) (l Parti
 	}
 	_, l.Err = c.compare(ctx, e)
 	from := max(e.Next, l.Start)
-	l.Lost = from - e.Next
-	if from < l.Next {
-		l.Lag = l.Next - from
-		l.Oldest, l.Estimated = timeOf(c.log, from)
+	l.Lost = ranges(e.Progress.Acked).missing(e.Next, from)
+	acked := ranges(c.progress.Acked)
+	l.Lag = acked.missing(from, l.Next)
+	l.Acked = l.Next - min(from, l.Next) - l.Lag
+	if l.Lag > 0 {
+		l.Oldest, l.Estimated = timeOf(c.log, acked.skip(from, 0))
 	}
 	return l
 }

@@ -149,7 +149,7 @@ func (p *pump) round() (*Message, error) {
 		case err == errMore:
 			busy = true
 		case err == errEnd:
-			p.at = append(p.at, reader.Place{Log: s.claim.log, Next: s.r.Offset()})
+			p.at = append(p.at, reader.Place{Log: s.claim.log, Next: s.position()})
 		}
 		p.due = s.due(p.due)
 		if !s.ended(p.finish) {

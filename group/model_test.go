@@ -38,6 +38,7 @@ type modelPartition struct {
 	from        uint64          // the group began, or was reset to begin, there
 	done        map[uint64]bool // acked, or a dead letter, since
 	committed   uint64
+	acked       ranges // as committed
 }
 
 const modelAttempts = 3
@@ -181,6 +182,7 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	msg.Keep()
 	p := &m.parts[msg.Partition()]
 	require.GreaterOrEqual(t, msg.Offset, p.committed, "what is committed does not come again")
+	require.False(t, p.acked.has(msg.Offset), "a committed ack is delivered again")
 	require.Less(t, msg.Offset, p.next)
 	require.Equal(t, fmt.Sprintf(`{"n":%d}`, msg.Offset), string(msg.Data))
 	require.LessOrEqual(t, msg.Attempts, modelAttempts)
@@ -243,7 +245,10 @@ func (m *groupModel) check(t *rapid.T) {
 		require.NoError(t, err)
 		p := &m.parts[number]
 		require.GreaterOrEqual(t, e.Next, p.committed, "it never goes back")
-		p.committed = e.Next
+		p.committed, p.acked = e.Next, e.Progress.Acked
+		for _, o := range p.acked.all() {
+			require.True(t, o < p.start || p.done[o], "partition %d: unfinished record %d is stored as acked", number, o)
+		}
 		for o := max(p.from, p.start); o < e.Next; o++ {
 			require.True(t, p.done[o], "partition %d is committed to %d, and %d is not finished", number, e.Next, o)
 		}

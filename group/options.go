@@ -46,12 +46,13 @@ type Options struct {
 
 	// MaxAttempts is how often a record is delivered before it becomes a dead
 	// letter; 0 means 5, a negative number without end. Consumers that died
-	// with it count.
+	// with it count. The count is committed, so it survives a restart.
 	MaxAttempts int
 
 	// RetryDelay is how long a record that failed waits, and RetryMax what that
 	// grows to, twice as long with each attempt, less a random part of up to
-	// half; 0 means 200 ms and 30 s.
+	// half; 0 means 200 ms and 30 s. The wait is not stored: after a restart the
+	// record is due at once.
 	RetryDelay, RetryMax time.Duration
 
 	// MaxInFlight and MaxInFlightBytes are how many records of one partition may

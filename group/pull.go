@@ -142,6 +142,8 @@ func (s *stream) retry(m *Message) (*Message, func() (*Message, error)) {
 	case x != nil && x.raw:
 		x.raw = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.bad) }
+	case !s.claim.held.Load(): // a commit cleared the mark while m waited
+		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.give(m)
 	return m, nil
@@ -153,6 +155,9 @@ func (s *stream) give(m *Message) { s.cur = m }
 // fresh returns the next record of the log that is wanted.
 func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 	for range skipBatch {
+		if len(s.acked) > 0 {
+			s.skipAcked()
+		}
 		if s.w.next >= s.until {
 			return nil, nil, errEnd
 		}
@@ -221,14 +226,14 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 	if s.spare = nil; m == nil {
 		m = new(Message)
 	}
-	m.Record, m.session, m.Attempts = rec, s.now, 1
+	m.Record, m.session, m.Attempts = rec, s.now, 1+s.nacks[rec.Offset]
 	m.state.Store(current)
 	s.w.deliver(rec.Offset, int64(len(rec.Data)))
 	s.hands++
 	if s.attempts > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.attempts
-		if limit := s.opts.MaxAttempts; limit > 0 && s.attempts >= limit {
-			m.Attempts = s.attempts
+		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit {
+			m.Attempts--
 			bad = deathsError(s.attempts)
 		}
 	}
@@ -263,7 +268,7 @@ func (s *stream) prepare(m *Message, bad error) (*Message, error) {
 // decode makes the value of a message, or a dead letter of what cannot become
 // one: no attempt would change that.
 func (s *stream) decode(m *Message, bad error) *Message {
-	if bad == nil && s.opts.Decode != nil {
+	if bad == nil && s.opts.Decode != nil && m.Value == nil {
 		if m.Value, bad = s.opts.Decode(m.Data); bad != nil {
 			bad = fmt.Errorf("it does not decode: %w", bad)
 		}

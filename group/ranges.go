@@ -64,3 +64,39 @@ func (r ranges) all() (out []uint64) {
 	}
 	return out
 }
+
+// extend adds [from, to), which must not begin before the end of the last
+// range. It ignores an empty range.
+func (r *ranges) extend(from, to uint64) {
+	switch last := len(*r) - 1; {
+	case from >= to:
+	case last >= 0 && (*r)[last][1] == from:
+		(*r)[last][1] = to
+	default:
+		*r = append(*r, [2]uint64{from, to})
+	}
+}
+
+// missing counts the numbers in [from, to) that are not in the set.
+func (r ranges) missing(from, to uint64) uint64 {
+	n := to - min(from, to)
+	for _, x := range r {
+		if low, high := max(x[0], from), min(x[1], to); low < high {
+			n -= high - low
+		}
+	}
+	return n
+}
+
+// skip returns the nth number, counted from 0, that is at least from and is not
+// in the set.
+func (r ranges) skip(from, n uint64) uint64 {
+	to := from + n
+	for _, x := range r[r.at(from):] {
+		if x[0] > to {
+			break
+		}
+		to += x[1] - max(x[0], from)
+	}
+	return to
+}

@@ -14,7 +14,7 @@ func (s *stream) routine() bool {
 func (s *stream) plain() bool {
 	return !s.stopped && !s.paused && !s.reading && !s.moving && !s.filters && s.opts.Decode == nil &&
 		s.failures == 0 && s.attempts == 0 && len(s.untold) == 0 && len(s.retries) == 0 && len(s.redo.wanted) == 0 &&
-		s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load()
+		len(s.acked) == 0 && len(s.nacks) == 0 && s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load()
 }
 
 // step settles the message that the loop was at, and makes it the one of the

@@ -48,6 +48,9 @@ type stream struct {
 	single   uint64 // records below it are given out alone, each committed before the next
 	saved    uint64 // what was committed for that
 
+	acked ranges         // finished records that the window has not reached
+	nacks map[uint64]int // nack counts of unfinished records, by offset
+
 	stuckAt uint64    // the frontier when progress was last asked for
 	stuck   time.Time // and since when it is that
 
@@ -66,25 +69,23 @@ func newStream(m *Member, c *claim) *stream {
 		changed: make(chan struct{}, 1), r: c.log.Reader(c.next), w: newWindow(c.next),
 		filters:  m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
 		attempts: c.attempts, saved: c.committed, until: math.MaxUint64,
+		acked: c.progress.Acked, nacks: map[uint64]int{},
+	}
+	for _, n := range c.progress.Nacks {
+		s.nacks[n[0]] = int(n[1])
 	}
 	s.now = newSession(s)
 	if c.suspect {
-		s.single = c.next + uint64(s.opts.MaxInFlight)
+		s.single = s.acked.skip(c.next, uint64(s.opts.MaxInFlight))
 	}
 	return s
 }
 
-// progress returns the offset below which everything is finished, for a
-// commit, and whether nothing is in flight that the next holder has to be
-// careful with.
-func (s *stream) progress() (next uint64, idle bool) {
+// position returns the offset of the next record to read.
+func (s *stream) position() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notice()
-	if s.w.open > 0 {
-		s.stuckSince(s.w.frontier(), time.Now())
-	}
-	return s.w.frontier(), s.w.open == 0 && s.redo.open == 0 && !s.crashed
+	return s.w.next
 }
 
 // notice settles the current message where it was acked.
@@ -106,6 +107,7 @@ func (s *stream) settle(m *Message) {
 		s.redo.finish(letter)
 	} else {
 		s.w.finish(m.Offset)
+		delete(s.nacks, m.Offset)
 	}
 	s.answered()
 }
@@ -128,7 +130,8 @@ var (
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
 	s.forgetAll(errMovedOn)
-	s.attempts = 0
+	s.attempts, s.acked = 0, nil
+	clear(s.nacks)
 	s.target, s.moving = offset, true
 	s.w = newWindow(offset)
 	s.single = 0
@@ -143,6 +146,7 @@ func (s *stream) seek(offset uint64) {
 func (s *stream) forgetAll(why error) {
 	s.reading, s.retries, s.hands = false, nil, 0
 	s.redo.void()
+	s.acked = s.finished() // for the last commit
 	s.w = newWindow(s.w.frontier())
 	s.now.cancel(why)
 	s.now = newSession(s)

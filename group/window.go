@@ -20,6 +20,7 @@ type window struct {
 // slot is one record that was delivered.
 type slot struct {
 	offset uint64
+	extra  uint64 // following records that finish with it
 	size   int64
 	done   bool
 }
@@ -54,6 +55,27 @@ func (w *window) deliver(offset uint64, size int64) {
 	w.next = offset + 1
 	w.open++
 	w.bytes += size
+}
+
+// deliverRange adds the unreadable records [from, to), which finish together
+// under the offset from.
+func (w *window) deliverRange(from, to uint64) {
+	w.deliver(from, 0)
+	w.slots[len(w.slots)-1].extra = to - from - 1
+	w.pass(to)
+}
+
+// finished returns the finished and skipped records above the frontier.
+func (w *window) finished() (all ranges) {
+	from := w.frontier()
+	for _, s := range w.slots[w.head:] {
+		if !s.done {
+			all.extend(from, s.offset)
+			from = s.offset + s.extra + 1
+		}
+	}
+	all.extend(from, w.next)
+	return all
 }
 
 // finish says that a record is finished. It reports false where that is not
@@ -99,7 +121,6 @@ func (w *window) admits(size int64, records int, bytes int64) bool {
 	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.span() < records*spanFactor
 }
 
-// spanFactor bounds how far the window reaches behind a record that nobody
-// finishes: so many times the records in flight are remembered, and delivered
-// again after a crash.
+// spanFactor bounds the window's memory: delivery waits once it is this many
+// times Options.MaxInFlight records past an unfinished record.
 const spanFactor = 64

@@ -50,6 +50,11 @@ func TestWindowModel(t *testing.T) {
 				require.Equal(t, frontier, w.frontier())
 				require.Equal(t, len(open), w.open)
 				require.Equal(t, bytes, w.bytes)
+				finished := w.finished()
+				for offset := frontier; offset <= next; offset++ {
+					_, unfinished := open[offset]
+					require.Equal(t, !unfinished && offset < next, finished.has(offset))
+				}
 				oldest, ok := w.oldest()
 				require.Equal(t, len(open) > 0, ok)
 				require.True(t, !ok || oldest == frontier)
@@ -82,4 +87,13 @@ func TestWindowSpanIsBounded(t *testing.T) {
 	}
 	require.Equal(t, uint64(4*spanFactor), n)
 	require.Zero(t, w.frontier())
+}
+
+func TestDamagedRangeFinishesAsAWhole(t *testing.T) {
+	w := newWindow(0)
+	w.deliver(0, 1)
+	w.deliverRange(1, 5)
+	require.Empty(t, w.finished())
+	w.finish(1)
+	require.Equal(t, ranges{{1, 5}}, w.finished())
 }

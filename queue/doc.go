@@ -41,6 +41,10 @@
 // made once a second while answers come in, by Sync and by Close. So an Ack costs
 // no system call.
 //
+// A commit includes attempt counts, and acks of values after an unfinished one.
+// After a restart only the unfinished values are delivered, without waiting for
+// their retry delay. The limit is 1,024 unfinished values; see [group].
+//
 // A Dequeue whose context ends returns the context's cause and has taken
 // nothing. Waiting costs no processor time. An empty value is a value.
 //

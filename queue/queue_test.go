@@ -193,7 +193,7 @@ func TestLenCountsWhatWaits(t *testing.T) {
 	require.NoError(t, q.Close())
 
 	q = texts(t, path)
-	require.Equal(t, 3, length(t, q), "b was answered before a, and comes again")
+	require.Equal(t, 2, length(t, q), "b was acknowledged and does not come again")
 }
 
 // quick has failed values come again at once.

@@ -41,12 +41,16 @@ order; with --parallel N up to N at once, in any order. For a bound on its time,
 "timeout 10 CMD"; a partition is given to a consumer that comes when its command has
 ended, at the latest after 30 s.
 
-With --jq a record that the program fails on goes to the dead letters at once, behind
-what it printed of it; halt_error ends consume without taking the record.
+A restart does not repeat the records that succeeded after a failing one, and attempt
+counts continue, for up to 1,024 unfinished records per partition. The retry delay is
+not stored. After a kill, the work since the last commit (--commit-every) is repeated.
 
-Records that go to the dead letters so are told and leave the exit code 0. Records that
-retention dropped before the group consumed them are told, too, and make it 2: it goes on
-behind them.`
+With --jq, a record on which the program fails becomes a dead letter at once, after any
+output it produced. halt_error ends consume without consuming the record.
+
+Dead letters are reported on stderr. The exit code is 4 if --jq, --where or -F failed on
+a record; dead letters from --exec leave it 0. If retention dropped records before the
+group consumed them, consume reports them, continues, and exits with 2.`
 
 // commandDrain is how long the command that runs may keep a partition that
 // another consumer is to have.

@@ -96,10 +96,10 @@ func (a *app) groupShowCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show LOG [GROUP]",
 		Short: "show how far groups are, partition by partition",
-		Long: `show prints, for each partition that a group reads, the next offset that it reads
-(committed), the next offset of the log, how many records lie between (lag), how old the
-oldest of these is, by its time field or else by when its segment was last appended to,
-and the process that consumes it. Without GROUP it shows all groups.
+		Long: `show prints, for each partition of a group, the offset of the first unfinished record
+(committed), the next offset of the log, the number of unfinished records (lag), the age
+of the oldest one, and the consuming process. The age comes from the record's time field,
+or else from the last append to its segment. Without GROUP it shows all groups.
 
 With --watch it prints that again each interval, until it is interrupted or -n.`,
 		Example: `  jlq group show orders billing

@@ -17,7 +17,10 @@ the last N, @TIME), or --by so many records from where it is, back where negativ
 does so for all partitions, or for the one of --partition or of a record's id (orders-0@42),
 and prints what it changed: the last column is what that means for the group. Nothing is
 changed where a consumer of the group lives (exit code 6, with its process): its place is
-its own.`
+its own.
+
+Every record from the new offset on is delivered as new: its acknowledgement and attempt
+count are discarded, even if the offset stays the same.`
 
 type groupResetCommand struct {
 	*app

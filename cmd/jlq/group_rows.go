@@ -57,8 +57,12 @@ func (r *groupRow) cells() []string {
 	if r.pid() > 0 {
 		pid = strconv.Itoa(r.pid())
 	}
+	note := r.Problem
+	if note == "" && r.Acked > 0 {
+		note = recordsText(r.Acked) + " acknowledged above the committed offset"
+	}
 	return []string{
-		r.Group, strconv.Itoa(r.Partition), uintText(r.Committed), uintText(r.Next), uintText(r.Lag), age, pid, r.Problem,
+		r.Group, strconv.Itoa(r.Partition), uintText(r.Committed), uintText(r.Next), uintText(r.Lag), age, pid, note,
 	}
 }
 

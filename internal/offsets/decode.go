@@ -50,6 +50,7 @@ func encode(f *File) ([]byte, error) {
 	if f.Groups == nil {
 		f.Groups = map[string]map[string]Entry{}
 	}
+	f.limitProgress()
 	data, err := json.Marshal(f)
 	if err != nil {
 		return nil, err
@@ -132,6 +133,8 @@ func (d decoder) entry() (e Entry, err error) {
 			e.Held, err = value[bool](d)
 		case "attempts":
 			e.Attempts, err = number[int](d, 0, maxAttempts)
+		case "progress":
+			e.Progress, err = d.progress()
 		default:
 			err = d.skip()
 		}

@@ -20,6 +20,14 @@
 // format is refused. A field that comes twice, a number that is none, a name
 // that is none or an entry without next is damage: nothing is guessed.
 //
+// An entry has one more field while records at or above next are acknowledged
+// or have failed. Here record 0 was nacked twice and 1 to 4999 are finished:
+//
+//	"progress":{"acked":[[1,5000]],"nacks":[[0,2]],"check":"9f86d081884c7d65"}
+//
+// A version that does not know [Progress] delivers those records again. It drops
+// the field whenever it writes the file, so the field is never stale.
+//
 // # Changing it
 //
 // [Update] changes the file under the lock of offsets.json.lock, which is made

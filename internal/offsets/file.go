@@ -26,6 +26,8 @@ type Entry struct {
 	Gen      uint64 `json:"gen"`      // generation of the claim
 	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
 	Attempts int    `json:"attempts"` // attempts at Next that ended in a crash
+
+	Progress Progress `json:"progress,omitzero"`
 }
 
 // Commit moves e to next on behalf of the claim of generation gen. The record
@@ -39,6 +41,7 @@ func (e *Entry) Commit(gen, next uint64, check string) error {
 		return fmt.Errorf("%w: commit of %d, it is at %d", ErrBackwards, next, e.Next)
 	case next > e.Next:
 		e.Next, e.Check, e.Attempts = next, check, 0
+		e.Progress = e.Progress.From(next)
 	}
 	return nil
 }

@@ -7,22 +7,23 @@ import (
 	"example.com/jlq/partition"
 )
 
-// vouch returns the check of the record before next, for a commit. Where the
-// log was cut or written anew meanwhile, it is an error that [otherLog] knows:
-// committed with a check of the new log, or with none, what was consumed of the
-// old one would count in the new one, and its records would be passed over.
-func (s *stream) vouch(next uint64) (string, error) {
+// checksums returns the checks of the records before next and before end, for a
+// commit. If the log was truncated or rewritten since the last commit, it
+// returns an error that [otherLog] recognizes: a check taken from the new log
+// would mark its records as consumed.
+func (s *stream) checksums(next, end uint64) (check, endCheck string, err error) {
 	c := s.claim
-	before, err := c.checkAt(c.committed)
-	if err != nil {
-		return "", err
+	if err := c.unchanged(c.committed, c.check); err != nil {
+		return "", "", err
 	}
-	if c.check != "" && before != "" && before != c.check {
-		return "", c.truncated(c.committed, c.committed)
+	if err := c.unchanged(c.progress.End(), c.progress.Check); err != nil {
+		return "", "", err
 	}
-	check, err := c.checkAt(next)
-	if err != nil {
-		return "", err
+	if check, err = c.checkAt(next); err != nil {
+		return "", "", err
+	}
+	if endCheck, err = c.checkAt(end); err != nil {
+		return "", "", err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,7 +31,17 @@ func (s *stream) vouch(next uint64) (string, error) {
 	if replaced {
 		err = s.replaced()
 	}
-	return check, err
+	return check, endCheck, err
+}
+
+// unchanged returns an error if the record before next no longer has the
+// stored check.
+func (c *claim) unchanged(next uint64, stored string) error {
+	now, err := c.checkAt(next)
+	if stored != "" && now != "" && now != stored {
+		return c.truncated(next, next)
+	}
+	return err
 }
 
 // checkAt is checkBefore, but an error where the log ends before.

@@ -1,0 +1,72 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/offsets"
+)
+
+// progress returns what a commit stores: the offset below which every record is
+// finished, and the state of the later records, without its check. idle reports
+// that no record is being processed, so that none could cause a crash.
+func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.notice()
+	if s.w.open > 0 {
+		s.stuckSince(s.w.frontier(), time.Now())
+	}
+	acked := s.finished()
+	next = acked.skip(s.w.frontier(), 0)
+	acked = acked[acked.at(next):]
+	p.Acked = acked[:min(len(acked), offsets.MaxPairs)]
+	for _, offset := range slices.Sorted(maps.Keys(s.nacks)) {
+		if offset < next || acked.has(offset) {
+			delete(s.nacks, offset) // a filter skipped the record, or retention dropped it
+		} else if len(p.Nacks) < offsets.MaxPairs {
+			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.nacks[offset], offsets.MaxNacks))})
+		}
+	}
+	return next, p, s.hands == 0 && s.redo.open == 0 && !s.crashed
+}
+
+// finished returns the finished records from the window's frontier on,
+// including those that earlier holders of the partition finished.
+func (s *stream) finished() ranges {
+	all := s.w.finished()
+	for _, r := range s.acked {
+		all.extend(max(r[0], s.w.next), r[1])
+	}
+	return all
+}
+
+// skipAcked moves the stream past records that an earlier holder finished.
+func (s *stream) skipAcked() {
+	if to := s.acked.skip(s.w.next, 0); to > s.w.next {
+		s.w.pass(to)
+		s.target, s.moving = to, true
+	}
+	s.acked = s.acked[s.acked.at(s.w.next):]
+}
+
+// restore adopts stored progress if the log, which ends at next, still holds the
+// records that it describes. Otherwise new records at the same offsets would be
+// skipped.
+func (c *claim) restore(p offsets.Progress, next uint64) error {
+	if p = p.From(c.next); p.End() == 0 {
+		return nil
+	}
+	check, err := checkBefore(c.log, p.End())
+	if err != nil {
+		return err
+	}
+	if p.End() > next || check != p.Check {
+		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
+			"path", c.path, "group", c.g.name, "committed", c.next)
+		return nil
+	}
+	c.progress = p
+	return nil
+}
