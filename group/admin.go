@@ -35,17 +35,23 @@ func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Mo
 // without a [Member]. Unlike [Group.Reset], it never moves the group back, keeps
 // later acks, and always registers a new group, at Options.Start.
 func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
-	if err := g.Register(ctx); err != nil {
-		return nil, err
-	}
 	return g.move(ctx, to, partitions, true)
 }
 
 // move sets the committed offsets. With forwardOnly, every finished record stays
 // finished.
 func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
+	if forwardOnly || g.opts.CreateOnReset {
+		// Validate first: a group left by a refused move would block retention.
+		if _, err := g.preview(ctx, to, partitions, true); err != nil {
+			return nil, err
+		}
+		if err := g.Register(ctx); err != nil {
+			return nil, err
+		}
+	}
 	err = g.administer(ctx, partitions, func(claims []*claim) error {
-		if moved, err = g.plan(ctx, to, claims); err != nil {
+		if moved, err = g.plan(ctx, to, claims, false); err != nil {
 			return err
 		}
 		for i, m := range moved {
@@ -75,29 +81,41 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 
 // PlanReset says what Reset would do, and does nothing. Members are not asked.
 func (g *Group) PlanReset(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
+	return g.preview(ctx, to, partitions, g.opts.CreateOnReset)
+}
+
+// preview plans a move without claiming the partitions.
+func (g *Group) preview(ctx context.Context, to To, partitions []int, create bool) (moved []Moved, err error) {
 	numbers, err := g.chosen(partitions)
 	if err != nil {
 		return nil, err
 	}
 	claims, err := g.openAll(numbers)
 	if err == nil {
-		moved, err = g.plan(ctx, to, claims)
+		moved, err = g.plan(ctx, to, claims, create)
 	}
 	return moved, errors.Join(err, closeAll(claims))
 }
 
-// plan resolves to in each partition.
-func (g *Group) plan(ctx context.Context, to To, claims []*claim) ([]Moved, error) {
+// plan resolves to in each partition. With create, an unknown group is taken to
+// be at Options.Start.
+func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) ([]Moved, error) {
 	file, err := g.read()
 	if err != nil {
 		return nil, err
 	}
-	if file.Groups[g.name] == nil {
+	known := file.Groups[g.name] != nil
+	if !known && !create {
 		return nil, g.unknown()
 	}
 	moved := make([]Moved, len(claims))
 	for i, c := range claims {
 		e, _ := file.Lookup(g.name, c.key)
+		if !known {
+			if e.Next, err = g.opts.Start.resolve(ctx, c.log, 0); err != nil {
+				return nil, &PartitionError{Partition: c.number, Err: err}
+			}
+		}
 		next, err := to.resolve(ctx, c.log, e.Next)
 		if err != nil {
 			return nil, &PartitionError{Partition: c.number, Err: err}

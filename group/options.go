@@ -18,6 +18,11 @@ type Options struct {
 	// value is the first record. One that is registered goes on where it was.
 	Start To
 
+	// CreateOnReset makes [Group.Reset] register an unknown group at Start before
+	// moving it, instead of returning [ErrNotRegistered]. [Group.PlanReset] plans
+	// accordingly.
+	CreateOnReset bool
+
 	// CommitEvery is how often what was finished is committed while consuming;
 	// 0 means one second, a negative number never: only on request and on Close.
 	CommitEvery time.Duration

@@ -228,7 +228,7 @@ func (c *consumeCommand) oneOfMany(path string) error {
 	}
 	return &usageError{
 		err:  fmt.Errorf("consume: -o: %s is in one partition, and a new group begins in all of them", c.start.text),
-		hint: fmt.Sprintf("jlq consume -g %s -n 0 %s; jlq group reset %s %s %s", c.name, path, path, c.name, c.start.text),
+		hint: fmt.Sprintf("jlq group reset --create %s %s %s", path, c.name, c.start.text),
 	}
 }
 

@@ -20,12 +20,16 @@ changed where a consumer of the group lives (exit code 6, with its process): its
 its own.
 
 Every record from the new offset on is delivered as new: its acknowledgement and attempt
-count are discarded, even if the offset stays the same.`
+count are discarded, even if the offset stays the same.
+
+An unknown group is an error (exit code 1) unless --create is given. A created group
+begins at the first record of any partition that the command does not move.`
 
 type groupResetCommand struct {
 	*app
 	by        int64
 	partition int
+	create    bool
 	dry       bool
 	json      bool
 }
@@ -38,6 +42,7 @@ func (a *app) groupResetCmd() *cobra.Command {
 		Long:  groupResetLong,
 		Example: `  jlq group reset orders billing @-1h
   jlq group reset orders billing orders-3@89055
+  jlq group reset --create app.jsonl audit 8000
   jlq group reset --partition 3 --by -100 orders billing
   jlq group reset --dry-run orders billing end`,
 		Args: wantArgs(2, 3, "a LOG, a GROUP and an OFFSET (or --by N)"),
@@ -53,6 +58,7 @@ func (a *app) groupResetCmd() *cobra.Command {
 	f.Int64Var(&c.by, "by", 0, "go on `N` records from where it is; -N goes back")
 	partitionFlag(cmd, &c.partition)
 	addTimePlace(cmd)
+	f.BoolVar(&c.create, "create", false, "create the group if it does not exist")
 	f.BoolVar(&c.dry, "dry-run", false, "say what would change and change nothing")
 	f.BoolVar(&c.json, "json", false, "print one JSON object a line")
 	return cmd
@@ -128,9 +134,9 @@ func onePartition(partition int) []int {
 }
 
 func (c *groupResetCommand) run(ctx context.Context, path, name string, to group.To) error {
-	g, err := c.openGroup(path, name)
+	g, err := group.Open(path, name, &group.Options{CreateOnReset: c.create, Logger: c.warner()})
 	if err != nil {
-		return err
+		return noLog(path, err)
 	}
 	do := g.Reset
 	if c.dry {
@@ -138,7 +144,12 @@ func (c *groupResetCommand) run(ctx context.Context, path, name string, to group
 	}
 	moved, err := do(ctx, to, onePartition(c.partition)...)
 	if err != nil {
-		return namedFull(path, noGroup(path, name, err))
+		unknown := errors.Is(err, group.ErrNotRegistered)
+		err = noGroup(path, name, err)
+		if usage, ok := errors.AsType[*usageError](err); ok && unknown && usage.hint == "" {
+			usage.hint = "use --create to create it"
+		}
+		return namedFull(path, err)
 	}
 	if err := printRows(c.out, c.json, resetRows(name, moved), resetTable); err != nil {
 		return err
