@@ -229,6 +229,9 @@ func (c *claim) sign(id string) error {
 // holder is the member, among those that live, that has partition number. A
 // zero PID says that it is not known.
 func (g *Group) holder(number int, members []MemberInfo) MemberInfo {
+	if len(members) == 0 {
+		return MemberInfo{}
+	}
 	data, err := vfs.ReadFile(g.src.fs, filepath.Join(g.claimDir(number), holderName), maxMemberBytes)
 	if err != nil {
 		return MemberInfo{}

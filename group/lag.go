@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"sort"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/jsonl"
@@ -53,10 +55,6 @@ func (l PartitionLag) Age(now time.Time) time.Duration {
 // takes no claim and writes nothing. Who has a partition is not said to a user who
 // may not look at the group's locks.
 func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
-	numbers, err := g.src.numbers()
-	if err != nil {
-		return nil, err
-	}
 	file, err := g.read()
 	if err != nil {
 		return nil, err
@@ -64,60 +62,96 @@ func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
 	if file.Groups[g.name] == nil {
 		return nil, g.unknown()
 	}
-	members, err := newRoster(g, nil).live()
-	if errors.Is(err, fs.ErrPermission) {
-		err = nil // who may not look at the locks of others is told the rest
+	lags, err := g.src.lags(ctx, file, []*Group{g})
+	return lags[g.name], err
+}
+
+// Lags returns the result of [Group.Lag] for every group of the log at path, by
+// name. It reads the offsets file and opens each partition only once.
+func Lags(ctx context.Context, path string, opts *Options) (map[string][]PartitionLag, error) {
+	o := opts.withDefaults()
+	src, file, err := readGroups(path, &o)
+	if err != nil || len(file.Groups) == 0 {
+		return nil, err
 	}
+	var groups []*Group
+	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
+		groups = append(groups, &Group{name: name, opts: o, src: src})
+	}
+	return src.lags(ctx, file, groups)
+}
+
+// lags computes the lag of one or more groups that have the same options.
+func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (map[string][]PartitionLag, error) {
+	numbers, err := s.numbers()
 	if err != nil {
 		return nil, err
 	}
-	lags := make([]PartitionLag, len(numbers))
+	all := make(map[string][]PartitionLag, len(groups))
+	for _, g := range groups {
+		members, err := g.Members()
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			return nil, err
+		}
+		lags := make([]PartitionLag, len(numbers))
+		for i, n := range numbers {
+			e, _ := file.Lookup(g.name, s.key(n))
+			lags[i] = PartitionLag{Partition: n, Committed: e.Next, Attempts: e.Attempts, Held: e.Held}
+			if h := g.holder(n, members); h.ID != "" {
+				lags[i].Member = &h
+			}
+		}
+		all[g.name] = lags
+	}
 	for i, n := range numbers {
-		e, _ := file.Lookup(g.name, g.src.key(n))
-		lags[i] = g.lagOf(ctx, n, e)
-		if h := g.holder(n, members); h.ID != "" {
-			lags[i].Member = &h
+		var start, next uint64
+		log, own, err := s.open(n, &groups[0].opts)
+		opened := err == nil
+		if opened {
+			start, next, err = log.Bounds(ctx)
+		}
+		info := sync.OnceValue(log.Info) // it stats every segment
+		for _, g := range groups {
+			l := &all[g.name][i]
+			if l.Start, l.Next, l.Err = start, next, err; err == nil {
+				c := g.newClaim(n)
+				c.log = log
+				l.measure(c, file.Groups[g.name][c.key], info)
+			}
+		}
+		if opened && own {
+			if err := log.Close(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return lags, nil
+	return all, nil
 }
 
-// lagOf says it of one partition, where that can be opened.
-func (g *Group) lagOf(ctx context.Context, number int, e offsets.Entry) (l PartitionLag) {
-	l = PartitionLag{Partition: number, Committed: e.Next, Attempts: e.Attempts, Held: e.Held}
-	c := g.newClaim(number)
-	if l.Err = c.openLog(); l.Err != nil {
-		return l
+// measure fills in the fields that depend on the records in [l.Start, l.Next).
+func (l *PartitionLag) measure(c *claim, e offsets.Entry, info func() reader.Info) {
+	if _, l.Err = c.compareOffset(e, l.Start, l.Next); l.Err == nil {
+		l.Err = c.restore(e.Progress, l.Next)
 	}
-	defer func() { l.Err = errors.Join(l.Err, c.close()) }()
-	if l.Start, l.Next, l.Err = c.log.Bounds(ctx); l.Err != nil {
-		return l
-	}
-	_, l.Err = c.compare(ctx, e)
-	from := max(e.Next, l.Start)
+	from, acked := max(e.Next, l.Start), ranges(c.progress.Acked)
 	l.Lost = ranges(e.Progress.Acked).missing(e.Next, from)
-	acked := ranges(c.progress.Acked)
 	l.Lag = acked.missing(from, l.Next)
 	l.Acked = l.Next - min(from, l.Next) - l.Lag
-	if l.Lag > 0 {
-		l.Oldest, l.Estimated = timeOf(c.log, acked.skip(from, 0))
+	if l.Lag == 0 {
+		return
 	}
-	return l
-}
-
-// timeOf is the time of a record: the one in it, or that of its file.
-func timeOf(log *reader.Log, offset uint64) (t time.Time, estimated bool) {
-	if data, err := log.Get(offset); err == nil {
+	oldest := acked.skip(from, 0)
+	if data, err := c.log.Get(oldest); err == nil {
 		if t, ok := jsonl.Time(data, ""); ok {
-			return t, false
+			l.Oldest = t
+			return
 		}
 	}
-	for _, s := range log.Info().Segments {
-		if s.Base <= offset {
-			t = s.ModTime
-		}
+	l.Estimated = true
+	segments := info().Segments
+	if i := sort.Search(len(segments), func(i int) bool { return segments[i].Base > oldest }); i > 0 {
+		l.Oldest = segments[i-1].ModTime
 	}
-	return t, true
 }
 
 // Members are those of the group that live, the oldest first, also when they
@@ -128,13 +162,19 @@ func (g *Group) Members() ([]MemberInfo, error) { return newRoster(g, nil).live(
 // denotes, in order.
 func List(path string, opts *Options) ([]string, error) {
 	o := opts.withDefaults()
+	_, file, err := readGroups(path, &o)
+	return slices.Sorted(maps.Keys(file.Groups)), err
+}
+
+// readGroups locates and reads the offsets file of the log at path.
+func readGroups(path string, o *Options) (source, offsets.File, error) {
 	place, err := offsets.Locate(o.FS, path)
 	if err != nil {
-		return nil, err
+		return source{}, offsets.File{}, err
 	}
 	file, fallback, err := offsets.Read(o.FS, place)
 	if fallback != nil {
 		o.Logger.Warn(fallback.String())
 	}
-	return slices.Sorted(maps.Keys(file.Groups)), err
+	return source{fs: o.FS, path: path, place: place}, file, err
 }

@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"errors"
+
+	"example.com/jlq/internal/offsets"
 )
 
 // joinUnsaved opens every partition where the group is, and claims nothing.
@@ -11,8 +13,13 @@ func (m *Member) joinUnsaved(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	file, unread := m.g.read()
 	for _, n := range numbers {
-		c, lost, err := m.g.peek(ctx, n)
+		if unread != nil {
+			m.report(&PartitionError{Partition: n, Err: unread})
+			continue
+		}
+		c, lost, err := m.g.peek(ctx, file, n)
 		if err != nil {
 			m.report(&PartitionError{Partition: n, Err: err})
 			continue
@@ -34,7 +41,7 @@ func (m *Member) addUnsaved(c *claim, lost *LostError) {
 
 // peek is take without a claim: of a group that is not registered it begins
 // at the start position.
-func (g *Group) peek(ctx context.Context, number int) (c *claim, lost *LostError, err error) {
+func (g *Group) peek(ctx context.Context, file offsets.File, number int) (c *claim, lost *LostError, err error) {
 	c = g.newClaim(number)
 	defer func() {
 		if err != nil {
@@ -42,10 +49,6 @@ func (g *Group) peek(ctx context.Context, number int) (c *claim, lost *LostError
 		}
 	}()
 	if err = c.openLog(); err != nil {
-		return c, nil, err
-	}
-	file, err := g.read()
-	if err != nil {
 		return c, nil, err
 	}
 	e, ok := file.Lookup(g.name, c.key)

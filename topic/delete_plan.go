@@ -131,8 +131,12 @@ func (d *deletion) plan() (DeletePlan, error) {
 	if err != nil {
 		return plan, err
 	}
+	groups, _, unreadable := offsets.Read(d.o.fs(), d.place)
+	if unreadable != nil && !errors.Is(unreadable, offsets.ErrDamaged) && !errors.Is(unreadable, offsets.ErrNewerFormat) {
+		return plan, unreadable
+	}
 	for _, i := range list {
-		part, err := d.part(i)
+		part, err := d.part(i, &groups, unreadable)
 		if err != nil {
 			return plan, err
 		}
@@ -157,8 +161,9 @@ func (d *deletion) plan() (DeletePlan, error) {
 }
 
 // part looks at one partition. What cannot be found out speaks against its
-// deletion; only what the system refuses is an error.
-func (d *deletion) part(i int) (DeletedPart, error) {
+// deletion; only what the system refuses is an error. unreadable is the error
+// from reading groups.
+func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedPart, error) {
 	part := DeletedPart{Partition: i}
 	against := func(format string, args ...any) { part.Against = append(part.Against, fmt.Sprintf(format, args...)) }
 	if !slices.Contains(d.meta.Hidden.Producers, i) {
@@ -177,14 +182,10 @@ func (d *deletion) part(i int) (DeletedPart, error) {
 	if lines > 0 {
 		against("has %s behind its index, which nobody has read", segment.Plural(lines, "line"))
 	}
-	holds, err := offsets.Peek(d.o.fs(), d.place, i)
-	if err != nil {
-		if !errors.Is(err, offsets.ErrDamaged) && !errors.Is(err, offsets.ErrNewerFormat) {
-			return part, err
-		}
-		against("may not have been consumed: %v", err)
+	if unreadable != nil {
+		against("may not have been consumed: %v", unreadable)
 	}
-	for _, h := range holds {
+	for _, h := range groups.Holds(d.place.Key(i)) {
 		if h.Next < part.Next {
 			against("was not consumed by group %s, which is at offset %d of %d", h.Group, h.Next, part.Next)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"example.com/jlq/group"
@@ -29,25 +31,28 @@ func (a *app) groupNames(path string) ([]string, error) {
 
 // lagOf is how far the group of args is, or all of the log are: LOG [GROUP].
 func (a *app) lagOf(ctx context.Context, args []string) ([]groupRow, error) {
-	names := args[1:]
-	if len(names) == 0 {
+	path := args[0]
+	lags := map[string][]group.PartitionLag{}
+	if len(args) == 1 {
 		var err error
-		if names, err = a.groupNames(args[0]); err != nil {
+		if lags, err = group.Lags(ctx, path, &group.Options{Logger: a.warner()}); err != nil {
+			return nil, placesHint(path, noLog(path, err))
+		}
+	}
+	for _, name := range args[1:] {
+		g, err := a.openGroup(path, name)
+		if err != nil {
 			return nil, err
+		}
+		if lags[name], err = g.Lag(ctx); err != nil {
+			return nil, noGroup(path, name, err)
 		}
 	}
 	var rows []groupRow
-	for _, name := range names {
-		g, err := a.openGroup(args[0], name)
-		if err != nil {
-			return nil, err
-		}
-		lags, err := g.Lag(ctx)
-		if err != nil {
-			return nil, noGroup(args[0], name, err)
-		}
-		for _, l := range lags {
-			rows = append(rows, rowOf(name, l, time.Now()))
+	now := time.Now()
+	for _, name := range slices.Sorted(maps.Keys(lags)) {
+		for _, l := range lags[name] {
+			rows = append(rows, rowOf(name, l, now))
 		}
 	}
 	return rows, nil

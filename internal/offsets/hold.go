@@ -42,13 +42,17 @@ func Peek(fsys vfs.FS, p Place, partition int) ([]Hold, error) {
 	if err != nil {
 		return nil, err
 	}
-	var holds []Hold
+	return f.Holds(p.Key(partition)), nil
+}
+
+// Holds returns the hold of each group on the partition with that key.
+func (f *File) Holds(key string) (holds []Hold) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		// A registered group without an entry has consumed nothing.
-		e := f.Groups[group][p.Key(partition)]
+		e := f.Groups[group][key]
 		holds = append(holds, Hold{Group: group, Next: e.Next})
 	}
-	return holds, nil
+	return holds
 }
 
 // noGroups reports whether no group was ever registered.
