@@ -269,3 +269,14 @@ func TestDeleteClaimed(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+func TestDeleteRemovesSidecars(t *testing.T) {
+	mem, opts := filled(t)
+	hideAll(t, opts, 0, 1)
+	for _, suffix := range []string{".crc", ".unsaved-3"} {
+		require.NoError(t, vfs.ReplaceFile(mem, "orders/1/00000000000000000000"+suffix, []byte("1\n"), 0o600))
+	}
+	_, err := Delete("orders", Deletion{}, opts)
+	require.NoError(t, err)
+	requireGone(t, mem, "orders")
+}

@@ -102,8 +102,11 @@ func PartitionPath(dir string, i int) string { return filepath.Join(dir, strconv
 
 // ReadMeta reads the topic.json of dir. Where there is none, the error matches
 // [ErrNotTopic]; one that does not parse is a [*partition.CorruptError], and a
-// newer format matches [ErrNewerFormat].
+// newer format matches [ErrNewerFormat]. A nil fsys means the operating system.
 func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
+	if fsys == nil {
+		fsys = vfs.OS
+	}
 	path := filepath.Join(dir, segment.TopicName)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	if err != nil {

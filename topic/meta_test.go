@@ -2,6 +2,7 @@ package topic
 
 import (
 	"io/fs"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -193,4 +194,12 @@ func TestList(t *testing.T) {
 		{Dir: "bills", Meta: Meta{Format: 1, Name: "named", Partitions: 1}},
 		{Dir: "orders", Meta: Meta{Format: 1, Name: "orders", Partitions: 2}},
 	}, found)
+}
+
+func TestReadMetaWithNilFS(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "orders")
+	require.NoError(t, Create(dir, 3, nil))
+	m, err := ReadMeta(nil, dir)
+	require.NoError(t, err)
+	require.Equal(t, 3, m.Partitions)
 }
