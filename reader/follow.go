@@ -56,7 +56,7 @@ type follower struct {
 	r     *Reader
 	ctx   context.Context
 	stop  func()
-	watch *watch
+	files Waiter
 
 	again   bool      // the file is to be followed from its beginning, once it can be opened
 	leaving time.Time // the file was replaced: when to go over to the new one
@@ -75,7 +75,9 @@ func (l *Log) newFollower(ctx context.Context) *follower {
 
 func (f *follower) close() {
 	f.stop()
-	f.watch.close()
+	if err := f.files.Close(); err != nil {
+		f.log.log.Debug("cannot close the file watcher", "error", err)
+	}
 	f.r.giveBack()
 }
 
@@ -219,16 +221,13 @@ func (f *follower) wait() error {
 	if l.live != nil {
 		return l.live.Wait(f.ctx, f.r.next)
 	}
-	if f.watch == nil {
-		f.watch = l.newWatch()
-		return nil // what came before the watch began is seen by looking again
-	}
 	if l.place.Bare && !f.again {
 		if err := f.compareName(); err != nil || f.again {
 			return err
 		}
 	}
-	return f.watch.wait(f.ctx, l.opts.Poll)
+	f.files.watch(Place{Log: l})
+	return f.files.sleep(f.ctx, nil, l.opts.Poll)
 }
 
 // compareName looks whether the name of a bare file denotes another one. Who

@@ -1,98 +1,176 @@
 package reader
 
 import (
-	"context"
 	"path/filepath"
-	"time"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/fsnotify/fsnotify"
 )
 
-// watch wakes a follower when files change in the directory that holds the
-// log. It only saves time: the follower looks by itself after each interval,
-// because notification may be missing (no more watches to be had, a network
-// file system), may be lost, and does not tell what is in memory only.
-type watch struct {
-	watcher *fsnotify.Watcher
-	events  <-chan fsnotify.Event
-	errors  <-chan error
-	name    string // of a bare file within the directory; "" for all
+// watchFiles is set on systems with kqueue. Watching a directory there opens
+// every file in it, so only the file that grows is watched.
+var watchFiles = slices.Contains([]string{"darwin", "ios", "freebsd", "openbsd", "netbsd", "dragonfly"}, runtime.GOOS)
+
+// target is what has to be watched to see a log grow.
+type target struct {
+	path string // a directory, or a file with watchFiles
+	name string // the plain file within that directory; "" for a partition
 }
 
-// newWatch begins to watch. It always returns a watch; one that could not
-// begin lets the intervals do the work.
-func (l *Log) newWatch() *watch {
-	w := &watch{}
-	dir := l.place.Path
-	if l.place.Bare {
-		dir, w.name = filepath.Dir(l.place.Path), filepath.Base(l.place.Path)
+func (l *Log) watchTarget() target {
+	switch last := l.layout.Load().last(); {
+	case l.place.Bare && !watchFiles:
+		return target{filepath.Dir(l.place.Path), filepath.Base(l.place.Path)}
+	case !l.place.Bare && watchFiles && last != nil:
+		return target{path: last.Index}
 	}
-	watcher, err := fsnotify.NewWatcher()
-	if err == nil {
-		if err = watcher.Add(dir); err != nil {
-			watcher.Close()
+	return target{path: l.place.Path}
+}
+
+// notifications serves all followers and waiters of the process, because Linux
+// allows a user only 128 inotify instances by default.
+var notifications notifier
+
+// notifier distributes the events of one fsnotify.Watcher. The watcher and its
+// goroutines exist from the first acquire to the last release.
+type notifier struct {
+	// control serializes calls to the watcher. They can block until an event is
+	// received, so dispatch must not take it.
+	control sync.Mutex
+	users   int
+	watcher *fsnotify.Watcher
+	running sync.WaitGroup
+
+	mu   sync.Mutex
+	subs map[string][]*subscription // by resolved path
+}
+
+// subscription signals a channel when its target changes.
+type subscription struct {
+	target
+	changed chan<- struct{}
+	stale   atomic.Bool // the path was removed or renamed, which ends its watch
+}
+
+func (n *notifier) acquire() error {
+	n.control.Lock()
+	defer n.control.Unlock()
+	if n.users == 0 {
+		watcher, err := fsnotify.NewWatcher()
+		if err != nil {
+			return err
 		}
+		n.watcher, n.subs = watcher, map[string][]*subscription{}
+		n.running.Go(func() { n.dispatch(watcher) })
+	}
+	n.users++
+	return nil
+}
+
+func (n *notifier) release() error {
+	n.control.Lock()
+	defer n.control.Unlock()
+	if n.users--; n.users > 0 {
+		return nil
+	}
+	err := n.watcher.Close()
+	n.running.Wait()
+	return err
+}
+
+// subscribe watches t. The caller has acquired n.
+func (n *notifier) subscribe(t target, changed chan<- struct{}) (*subscription, error) {
+	// The kernel keeps one watch per file, however it is named.
+	path, err := filepath.Abs(t.path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
 	}
 	if err != nil {
-		l.log.Debug("no file notification; polling", "path", dir, "interval", l.opts.Poll, "error", err)
-		return w
+		return nil, err
 	}
-	w.watcher, w.events, w.errors = watcher, watcher.Events, watcher.Errors
-	return w
+	n.control.Lock()
+	defer n.control.Unlock()
+	if err := n.watcher.Add(path); err != nil {
+		return nil, err
+	}
+	s := &subscription{target: target{path, t.name}, changed: changed}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.subs[path] = append(n.subs[path], s)
+	return s, nil
 }
 
-// wait returns when something changed, or after the interval; with the cause
-// of ctx when that ends.
-func (w *watch) wait(ctx context.Context, interval time.Duration) error {
-	timer := time.NewTimer(interval)
-	defer timer.Stop()
+// unsubscribe ends s, which may be nil.
+func (n *notifier) unsubscribe(s *subscription) {
+	if s == nil {
+		return
+	}
+	n.control.Lock()
+	defer n.control.Unlock()
+	n.mu.Lock()
+	rest := slices.DeleteFunc(n.subs[s.path], func(o *subscription) bool { return o == s })
+	if n.subs[s.path] = rest; len(rest) == 0 {
+		delete(n.subs, s.path)
+	}
+	n.mu.Unlock()
+	if len(rest) == 0 {
+		_ = n.watcher.Remove(s.path) // fails if the watch ended with its file
+	}
+}
+
+// dispatch forwards events until the watcher is closed. It never blocks on a
+// subscriber.
+func (n *notifier) dispatch(watcher *fsnotify.Watcher) {
 	for {
 		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-timer.C:
-			return nil
-		case ev, ok := <-w.events:
+		case ev, ok := <-watcher.Events:
 			if !ok {
-				w.events = nil
-			} else if w.concerns(ev) {
-				w.drain()
-				return nil
+				return
 			}
-		case _, ok := <-w.errors:
-			if ok {
-				return nil // events were lost
+			if ev.Op != fsnotify.Chmod {
+				n.forward(ev)
 			}
-			w.errors = nil
+		case _, ok := <-watcher.Errors: // events may have been lost
+			if !ok {
+				return
+			}
+			n.mu.Lock()
+			for _, subs := range n.subs {
+				for _, s := range subs {
+					signal(s.changed)
+				}
+			}
+			n.mu.Unlock()
 		}
 	}
 }
 
-// concerns reports whether an event may mean that there is more to read.
-func (w *watch) concerns(ev fsnotify.Event) bool {
-	if ev.Op == fsnotify.Chmod {
-		return false
+func (n *notifier) forward(ev fsnotify.Event) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, s := range n.subs[ev.Name] {
+		if ev.Has(fsnotify.Remove | fsnotify.Rename) {
+			s.stale.Store(true)
+		}
+		signal(s.changed)
 	}
-	return w.name == "" || filepath.Base(ev.Name) == w.name
-}
-
-// drain takes the events that are there already: one look serves them all.
-func (w *watch) drain() {
-	for range 1024 {
-		select {
-		case _, ok := <-w.events:
-			if !ok {
-				w.events = nil
-			}
-		default:
-			return
+	name := filepath.Base(ev.Name)
+	records, isIndex := strings.CutSuffix(name, ".index")
+	for _, s := range n.subs[filepath.Dir(ev.Name)] {
+		if s.name == records || s.name == "" && (isIndex || strings.HasSuffix(name, ".jsonl")) {
+			signal(s.changed)
 		}
 	}
 }
 
-// close ends watching. It may be called on nil.
-func (w *watch) close() {
-	if w != nil && w.watcher != nil {
-		w.watcher.Close()
+// signal makes a channel with a buffer of one ready.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

@@ -2,12 +2,8 @@ package reader
 
 import (
 	"context"
-	"path/filepath"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/fsnotify/fsnotify"
 
 	"example.com/jlq/internal/vfs"
 )
@@ -23,56 +19,42 @@ type Place struct {
 // watched: notification may be lost without a sign.
 const watchedPoll = time.Second
 
-// Waiter waits at the ends of several logs at once, for who reads them in turn.
-// It belongs to one goroutine, and its zero value is ready for use. Close
-// ends what it began.
+// Waiter blocks until any of several logs may have new records. It belongs to
+// one goroutine. The zero value is ready for use; call Close when done.
 type Waiter struct {
-	watcher *fsnotify.Watcher
-	broken  bool // there is no notification to be had
-	dirs    map[string]bool
+	changed  chan struct{}
+	subs     map[target]*subscription // nil for a target that could not be watched
+	retry    time.Time                // when to try those targets again
+	acquired bool                     // notifications must be released
 }
 
-// Wait returns nil when there may be more behind one of the places, when wake
-// can be received from (it is, then), or after limit; and with the cause of ctx
-// when that ends. It may return too early, never too late: what is appended
-// after a cursor came to the end and before Wait was called ends it as well.
-// Logs of this process's writers wake it at once. For others their directories
-// are watched, with one look a second behind that, or every Options.Poll where
-// watching is not to be had.
+// Wait returns nil when there may be records after one of the places, when it
+// has received from wake, or after limit. It returns the cause of ctx when that
+// ends. It may return early. Records appended between the caller's last read and
+// the call also end the wait.
+//
+// Writers in this process wake it directly. Other logs are watched and also
+// checked once a second. They are checked every Options.Poll if they cannot be
+// watched, and on macOS and the BSDs, where a new segment raises no event.
 func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Duration, at ...Place) error {
-	if fresh, poll := w.watch(at); fresh {
-		return context.Cause(ctx) // what came before the watch began is seen by looking again
-	} else if poll > 0 {
+	if poll := w.watch(at...); poll > 0 {
 		limit = min(limit, poll)
 	}
-	timer := time.NewTimer(max(limit, 0))
+	defer awaitLive(ctx, at, w.changed)()
+	return w.sleep(ctx, wake, limit)
+}
+
+// sleep blocks until a watched log changes, wake is ready or limit has passed.
+func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Duration) error {
+	timer := time.NewTimer(limit)
 	defer timer.Stop()
-	moved := make(chan struct{}, 1)
-	defer awaitLive(ctx, at, moved)()
-	for {
-		var events <-chan fsnotify.Event
-		var lost <-chan error
-		if w.watcher != nil {
-			events, lost = w.watcher.Events, w.watcher.Errors
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-wake:
-			return nil
-		case <-moved:
-			return nil
-		case <-timer.C:
-			return nil
-		case <-lost:
-			return nil
-		case ev := <-events:
-			if w.concerns(ev, at) {
-				w.drain()
-				return nil
-			}
-		}
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-w.changed:
+	case <-timer.C:
 	}
+	return context.Cause(ctx)
 }
 
 // awaitLive waits for the writers of this process; the function that it
@@ -89,114 +71,80 @@ func awaitLive(ctx context.Context, at []Place, moved chan<- struct{}) func() {
 			if err != nil && ctx.Err() != nil {
 				return
 			}
-			select { // a closed one is told by reading it
-			case moved <- struct{}{}:
-			default:
-			}
+			signal(moved) // the next read reports a closed log
 		})
 	}
 	return func() { cancel(); wg.Wait() }
 }
 
-// watch watches the directories of the places and no others. fresh says that
-// one is new; poll is how often to look all the same, 0 where no files are
-// concerned.
-func (w *Waiter) watch(at []Place) (fresh bool, poll time.Duration) {
-	wanted := make(map[string]bool, len(at))
+// watch subscribes to the logs of the places and to no others. It returns how
+// often to check them regardless of events, or 0 if there is no need.
+func (w *Waiter) watch(at ...Place) (poll time.Duration) {
+	if w.subs == nil {
+		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
+	}
+	retry := time.Now().After(w.retry)
+	wanted := make(map[target]bool, len(at))
 	for _, p := range at {
 		if p.Log.live != nil {
 			continue
 		}
+		t := p.Log.watchTarget()
+		wanted[t] = true
+		s, tried := w.subs[t]
+		if !tried || s == nil && retry || s != nil && s.stale.Load() {
+			notifications.unsubscribe(s)
+			s = w.subscribe(p.Log, t)
+			w.subs[t] = s
+		}
 		interval := watchedPoll
-		dir := p.Log.watchDir()
-		wanted[dir] = true
-		switch {
-		case w.dirs[dir]:
-		case w.add(p.Log, dir):
-			fresh = true
-		default:
+		if s == nil || watchFiles {
 			interval = p.Log.opts.Poll
 		}
 		if poll == 0 || interval < poll {
 			poll = interval
 		}
 	}
-	for dir := range w.dirs {
-		if !wanted[dir] {
-			delete(w.dirs, dir)
-			// A directory that is gone is not watched any more as it is.
-			_ = w.watcher.Remove(dir)
+	for t, s := range w.subs {
+		if !wanted[t] {
+			notifications.unsubscribe(s)
+			delete(w.subs, t)
 		}
 	}
-	return fresh, poll
+	return poll
 }
 
-// add begins to watch a directory, and reports whether that could be done.
-func (w *Waiter) add(l *Log, dir string) bool {
-	if w.broken || l.fs != vfs.OS {
-		return false // another file system tells nobody
+// subscribe watches the target of l. It returns nil if l has to be polled.
+func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
+	if l.fs != vfs.OS {
+		return nil
 	}
 	var err error
-	if w.watcher == nil {
-		if w.watcher, err = fsnotify.NewWatcher(); err != nil {
-			w.broken = true
-		}
+	if !w.acquired {
+		err = notifications.acquire()
+		w.acquired = err == nil
 	}
 	if err == nil {
-		err = w.watcher.Add(dir)
+		s, err = notifications.subscribe(t, w.changed)
 	}
 	if err != nil {
-		l.log.Debug("no file notification; polling", "path", dir, "interval", l.opts.Poll, "error", err)
-		return false
+		l.log.Debug("no file notification; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
+		w.retry = time.Now().Add(watchedPoll)
+		return nil
 	}
-	if w.dirs == nil {
-		w.dirs = map[string]bool{}
-	}
-	w.dirs[dir] = true
-	return true
-}
-
-func (l *Log) watchDir() string {
-	if l.place.Bare {
-		return filepath.Dir(l.place.Path)
-	}
-	return l.place.Path
-}
-
-// concerns reports whether an event is about a file of one of the logs, and not
-// about what lies beside it.
-func (w *Waiter) concerns(ev fsnotify.Event, at []Place) bool {
-	if ev.Op == fsnotify.Chmod {
-		return false
-	}
-	if strings.HasSuffix(ev.Name, ".index") || strings.HasSuffix(ev.Name, ".jsonl") {
-		return true
-	}
-	for _, p := range at {
-		if p.Log.place.Bare && filepath.Base(ev.Name) == filepath.Base(p.Log.place.Path) {
-			return true
-		}
-	}
-	return false
-}
-
-// drain takes the events that are there already: one look serves them all.
-func (w *Waiter) drain() {
-	for range 1024 {
-		select {
-		case <-w.watcher.Events:
-		default:
-			return
-		}
-	}
+	signal(w.changed) // the log may have grown before the watch began
+	return s
 }
 
 // Close ends watching. The Waiter may be used again.
 func (w *Waiter) Close() error {
-	watcher := w.watcher
-	w.watcher, w.dirs = nil, nil
-	if watcher == nil {
+	for _, s := range w.subs {
+		notifications.unsubscribe(s)
+	}
+	acquired := w.acquired
+	*w = Waiter{}
+	if !acquired {
 		return nil
 	}
-	return watcher.Close()
+	return notifications.release()
 }
