@@ -45,11 +45,12 @@ func groupsText(rows []groupRow) string {
 	if len(rows) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%-9s %d\n", "groups", len(summaries(rows)))
+	var text strings.Builder
+	fmt.Fprintf(&text, "%-9s %d\n", "groups", len(summaries(rows)))
 	for row := range strings.Lines(groupTable(rows)) {
-		text += "  " + row
+		text.WriteString("  " + row)
 	}
-	return text
+	return text.String()
 }
 
 func (s *sizeStat) text() string {
