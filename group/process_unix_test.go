@@ -207,7 +207,13 @@ func TestStoppedProcessIsFenced(t *testing.T) {
 	require.Equal(t, []int{0}, m.Partitions())
 	gen := entry(t, g).Gen
 	require.NoError(t, old.cmd.Process.Signal(syscall.SIGCONT))
-	until(t, "the old one knows", func() bool { return len(old.said("error")) > 0 })
+	// If its rebalance runs before its next read, it rejoins without an error.
+	until(t, "the old one knows", func() bool {
+		members, err := g.Members()
+		require.NoError(t, err)
+		return len(old.said("error")) > 0 || len(members) == 2
+	})
+	require.Len(t, old.said("got"), 5)
 	require.Equal(t, gen, entry(t, g).Gen)
 	require.Equal(t, uint64(5), place(t, g))
 	require.NoError(t, m.Close())
