@@ -1,13 +1,5 @@
 package main
 
-import (
-	"bytes"
-	"io"
-	"strings"
-
-	"github.com/spf13/cobra"
-)
-
 // bashWords stands in for two functions of the package bash-completion, which
 // many containers and servers do not have. The words are those of bash, joined
 // again where it broke them at = and : and so without a blank between.
@@ -55,15 +47,15 @@ __jlq_filedir()
 
 `
 
-// bashCompletion is cobra's, but for the @ of times and ids, where bash would
-// break words, and for what it needs of the package bash-completion.
-func bashCompletion(root *cobra.Command, w io.Writer) error {
-	var script bytes.Buffer
-	if err := root.GenBashCompletionV2(&script, true); err != nil {
-		return err
-	}
-	head, rest, _ := strings.Cut(script.String(), "\n\n")
-	own := strings.NewReplacer("_get_comp_words_by_ref", "__jlq_words", "_filedir", "__jlq_filedir")
-	_, err := io.WriteString(w, head+"\n\nCOMP_WORDBREAKS=${COMP_WORDBREAKS//@/}\n\n"+bashWords+own.Replace(rest))
-	return err
+// bashEdits are applied to cobra's script in order.
+var bashEdits = []scriptEdit{
+	{"_get_comp_words_by_ref", "__jlq_words"},
+	{"_filedir", "__jlq_filedir"},
+	// Times and ids contain @, where bash would break words.
+	{"__jlq_debug()", "COMP_WORDBREAKS=${COMP_WORDBREAKS//@/}\n\n" + bashWords + "__jlq_debug()"},
+	// Candidates repeat the typed part of an expression, which must stay quoted.
+	{`COMPREPLY[0]=$(printf "%q" "${COMPREPLY[0]}")`, `COMPREPLY[0]=$(printf "%q" "${COMPREPLY[0]}")
+        elif (( ${#COMPREPLY[@]} > 1 && COMP_TYPE != 63 )); then
+            # Unless bash only lists them, it inserts their common prefix.
+            IFS=$'\n' read -ra COMPREPLY -d '' < <(printf "%q\n" "${COMPREPLY[@]}")`},
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +31,16 @@ const (
 var completeTime = 300 * time.Millisecond
 
 const noFiles = cobra.ShellCompDirectiveNoFileComp
+
+// shellInert matches text that no shell expands, splits or runs.
+var shellInert = regexp.MustCompile(`^[\w.-]+$`)
+
+// withoutShellSyntax removes the names that are unsafe to offer. A shell may
+// insert a candidate without quoting it, and the completion scripts evaluate the
+// command line on the next Tab.
+func withoutShellSyntax(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !shellInert.MatchString(name) })
+}
 
 // completer answers what may stand at one place of a command line.
 type completer func(args []string, typed string) ([]string, cobra.ShellCompDirective)
@@ -125,7 +137,7 @@ func completeGroups(args []string, _ string) ([]string, cobra.ShellCompDirective
 	}
 	// Without any there is nothing to offer.
 	names, _ := group.List(args[0], nil)
-	return names, noFiles
+	return withoutShellSyntax(names), noFiles
 }
 
 // completeTimes offers ways to write a time.
@@ -157,6 +169,7 @@ func completeOffsets(args []string, _ string) ([]string, cobra.ShellCompDirectiv
 		return offered, noFiles
 	}
 	if meta, err := topic.ReadMeta(vfs.OS, args[0]); err == nil {
+		// ReadMeta rejects a topic name that holds shell syntax.
 		for _, n := range meta.All() {
 			offered = append(offered, meta.Name+"-"+uintText(uint64(n))+"@\tin partition "+uintText(uint64(n)))
 		}
@@ -189,9 +202,7 @@ func completePaths(args []string, typed string) (offered []string, _ cobra.Shell
 func completeFields(args []string, typed string) (offered []string, _ cobra.ShellCompDirective) {
 	before := typed[:strings.LastIndexByte(typed, ',')+1]
 	for _, path := range fieldPaths(args) {
-		if name := path[1:]; !strings.ContainsAny(name, `"[`) {
-			offered = append(offered, before+name)
-		}
+		offered = append(offered, before+path[1:])
 	}
 	return offered, noFiles | cobra.ShellCompDirectiveNoSpace
 }
@@ -217,11 +228,11 @@ func fieldPaths(args []string) (paths []string) {
 		}
 	})
 	for _, f := range p.Fields() {
-		if len(f.Path) > 1 && !strings.Contains(f.Path, "[") {
+		if len(f.Path) > 1 {
 			paths = append(paths, f.Path)
 		}
 	}
-	return paths
+	return withoutShellSyntax(paths)
 }
 
 // eachLog opens a log, or the partitions of a topic, for as long as a key press
