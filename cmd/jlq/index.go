@@ -134,7 +134,7 @@ func (c *indexCommand) compare(ctx context.Context, path, name string) error {
 		return err
 	}
 	for _, p := range problems {
-		if _, err := fmt.Fprintf(c.out, "%s: %v\n", name, p); err != nil {
+		if err := c.out.WriteText(fmt.Sprintf("%s: %v\n", name, p)); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"example.com/jlq/internal/format"
 )
 
 const (
@@ -32,14 +34,15 @@ type output struct {
 	raw io.Writer
 	tty bool // a terminal: what is printed must not drive it
 
-	mu     sync.Mutex
-	buf    *bufio.Writer
-	err    error
-	live   bool
-	timer  *time.Timer
-	failed func(error)
-	first  func() // called before the first byte is written; nil
-	pager  *pager // what the buffer goes to on a terminal; nil without one
+	mu      sync.Mutex
+	buf     *bufio.Writer
+	escaped []byte // scratch space for writes to a terminal
+	err     error
+	live    bool
+	timer   *time.Timer
+	failed  func(error)
+	first   func() // called before the first byte is written; nil
+	pager   *pager // what the buffer goes to on a terminal; nil without one
 }
 
 func newOutput(w io.Writer) *output {
@@ -52,19 +55,21 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. On a terminal, p must hold whole UTF-8 characters.
 func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.write(p, "")
+	if err := o.write(p, ""); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // WriteLine writes p and then end, which is a newline or nothing.
 func (o *output) WriteLine(p []byte, end string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	_, err := o.write(p, end)
-	return err
+	return o.write(p, end)
 }
 
 // WriteJSON writes a value as JSON, on a line.
@@ -87,23 +92,29 @@ func (o *output) WriteText(text string) error {
 	return nil
 }
 
-func (o *output) write(p []byte, end string) (int, error) {
+func (o *output) write(p []byte, end string) error {
 	if o.err != nil {
-		return 0, o.err
+		return o.err
+	}
+	if o.tty {
+		// JSON encoders leave C1 and bidirectional controls unescaped. Escaping
+		// them here covers every command.
+		o.escaped = format.AppendVisibleKeepC0(o.escaped[:0], p)
+		p = o.escaped
 	}
 	if o.first != nil && len(p) > 0 {
 		o.first()
 		o.first = nil
 	}
 	idle := o.buf.Buffered() == 0
-	n, err := o.buf.Write(p)
+	_, err := o.buf.Write(p)
 	if err == nil {
 		_, err = o.buf.WriteString(end)
 	}
 	if o.live && idle {
 		o.timer.Reset(flushDelay)
 	}
-	return n, o.setErr(err)
+	return o.setErr(err)
 }
 
 // Flush writes what is buffered.

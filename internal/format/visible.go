@@ -23,6 +23,20 @@ func AppendVisible(dst, src []byte) []byte {
 	return dst
 }
 
+// AppendVisibleKeepC0 is [AppendVisible] for text that is already laid out: it
+// keeps the bytes below 0x20, which form lines, columns and colours. Valid JSON
+// stays valid and keeps its value.
+func AppendVisibleKeepC0(dst, src []byte) []byte {
+	start := 0
+	for i, c := range src {
+		if c < 0x20 {
+			dst = append(AppendVisible(dst, src[start:i]), c)
+			start = i + 1
+		}
+	}
+	return AppendVisible(dst, src[start:])
+}
+
 // plainPrefix counts the leading bytes that are printable ASCII.
 func plainPrefix(src []byte) int {
 	for i, c := range src {
