@@ -26,8 +26,13 @@ and others are told once.
 In csv and tsv a string is what it says, a number as it was written, an array or object
 compact JSON; null and what is missing are empty. csv is that of RFC 4180 with \n
 ends, and quotes the empty string ("") to tell it from null. tsv writes tab, newline,
-carriage return and backslash as \t \n \r \\. A cell that begins with = may be run by a
-spreadsheet.
+carriage return and backslash as \t \n \r \\.
+
+A string or heading that a spreadsheet could run as a formula gets a leading '. This
+applies if it starts with =, tab or carriage return. It also applies if it starts with
++, - or @, unless the rest is empty, a number or a word: -5 and @timestamp are unchanged.
+A tsv cell that starts with " is quoted as in csv. --raw-cells turns both rules off; use
+it when a program reads the output. Templates and jq's @csv and @tsv apply neither rule.
 
 Of a record that is not JSON all but raw tell and go on; the exit code is 4. --on-bad
 skip counts them instead, and it stays 0; --on-bad fail, where given, ends at the first.

@@ -21,6 +21,7 @@
 // how readers that care tell it from null; lines end in a newline alone. In tsv a
 // tab, newline, carriage return and backslash are written \t \n \r \\.
 //
-// Spreadsheets run what begins with = + - or @ in a cell; values are written as
-// they are all the same, since every guard against that changes data.
+// Unless [Options.RawCells] is set, a string or heading that a spreadsheet could
+// run as a formula gets a leading apostrophe, and a tsv cell that starts with a
+// double quote is quoted as in csv.
 package format

@@ -47,6 +47,7 @@ type Options struct {
 	Visible   bool           // what would act on a terminal is escaped
 	Human     bool           // records that look like those of a service's log are laid out as log where no format is given
 	Palette   Palette
+	RawCells  bool         // csv and tsv cells are not made safe for spreadsheets
 	NoNewline bool         // nothing stands behind a record
 	Extra     func(string) // told once of the members that have no column
 }

@@ -27,6 +27,7 @@ type table struct {
 	told    bool
 	row     []byte
 	cell    []byte
+	safe    []byte // a cell that was changed for spreadsheets
 }
 
 func newTable(o *Options, columns []column) (*table, error) {
@@ -225,10 +226,19 @@ func (t *table) value(raw []byte) {
 
 // text appends the cell of a text.
 func (t *table) text(text []byte) {
-	if t.comma == '\t' {
-		t.row = appendTSV(t.row, text)
-	} else {
+	if !t.opts.RawCells && isFormula(text) {
+		t.safe = append(append(t.safe[:0], '\''), text...)
+		text = t.safe
+	}
+	switch {
+	case t.comma == ',':
 		t.row = appendCSV(t.row, text)
+	case !t.opts.RawCells && len(text) > 0 && text[0] == '"':
+		// Spreadsheets read a leading quote in TSV as they do in CSV.
+		t.safe = appendTSV(t.safe[:0], text)
+		t.row = appendCSV(t.row, t.safe)
+	default:
+		t.row = appendTSV(t.row, text)
 	}
 }
 
