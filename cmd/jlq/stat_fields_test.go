@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -103,4 +104,12 @@ func TestFieldsOfSampleData(t *testing.T) {
 		}
 		require.Equal(t, want, got, path)
 	}
+}
+
+// TestFieldsLongKey checks that a skipped field is reported even if it is the only one.
+func TestFieldsLongKey(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(`{"`+strings.Repeat("k", 200_000)+`":{"a":1}}`+"\n"), 0o600))
+	text, _ := jlq(t, 0, "stat", "--fields", path)
+	require.Contains(t, text, "1 value not shown: the limits are 10000 fields and 1024 bytes per path")
 }

@@ -16,7 +16,7 @@ type fieldsReport struct {
 	Log      string        `json:"log"`
 	Records  uint64        `json:"records"`
 	Invalid  uint64        `json:"invalid,omitempty"`  // lines that are not JSON, which are no records here
-	Unpathed uint64        `json:"unpathed,omitempty"` // values of fields beyond the most
+	Unpathed uint64        `json:"unpathed,omitempty"` // values skipped at the limits on paths
 	Fields   []fieldReport `json:"fields"`
 }
 
@@ -107,13 +107,12 @@ func (r *fieldsReport) text() string {
 		f := &r.Fields[i]
 		t.add(cutText(f.Path, shownPath), uintText(f.Records), shareText(f.Records, r.Records), f.typesText(), f.distinctText(), f.valuesText())
 	}
-	head := fmt.Sprintf("%s: %s, %s\n", r.Log, recordsText(r.Records), countText(uint64(max(0, len(r.Fields)-1)), "field"))
-	if len(r.Fields) < 2 {
-		return head
+	text := fmt.Sprintf("%s: %s, %s\n", r.Log, recordsText(r.Records), countText(uint64(max(0, len(r.Fields)-1)), "field"))
+	if len(r.Fields) > 1 {
+		text += t.text("")
 	}
-	text := head + t.text("")
 	if r.Unpathed > 0 {
-		text += fmt.Sprintf("and %s of fields beyond the first %d, which are not told\n", countText(r.Unpathed, "value"), profile.MaxPaths)
+		text += fmt.Sprintf("%s not shown: the limits are %d fields and %d bytes per path\n", countText(r.Unpathed, "value"), profile.MaxPaths, profile.MaxPathBytes)
 	}
 	return text
 }

@@ -40,6 +40,7 @@ const (
 // node is one path: what was seen of it.
 type node struct {
 	key      []byte // without escapes
+	pathLen  int    // bytes in the path, as Fields spells it
 	records  uint64
 	last     uint64 // the record it was seen in last
 	values   uint64
@@ -90,7 +91,7 @@ func (n *node) reset() {
 		n.elements.reset()
 	}
 	n.sketch.reset()
-	*n = node{key: n.key, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch}
+	*n = node{key: n.key, pathLen: n.pathLen, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch}
 }
 
 // total is how many values it and those below it have.
@@ -105,8 +106,8 @@ func (n *node) total() uint64 {
 	return sum
 }
 
-// child returns the path of a member; nil where there are too many paths. Records
-// mostly have their members in the same order, so that is looked at first.
+// child returns the path of a member, or nil if it would exceed a limit. Most
+// records have their members in the same order, so position turn is tried first.
 func (n *node) child(p *Profile, key []byte, turn int) *node {
 	if turn < len(n.children) && bytes.Equal(n.children[turn].key, key) {
 		return n.children[turn].ifRoom(p)
@@ -115,10 +116,14 @@ func (n *node) child(p *Profile, key []byte, turn int) *node {
 	if c := n.named[string(key)]; c != nil {
 		return c.ifRoom(p)
 	}
-	if !p.room() {
+	if !p.room() || len(key) > MaxPathBytes {
 		return nil
 	}
-	c := &node{key: bytes.Clone(key)}
+	pathLen := n.pathLen + len(step(key))
+	if pathLen > MaxPathBytes {
+		return nil
+	}
+	c := &node{key: bytes.Clone(key), pathLen: pathLen}
 	if n.named == nil {
 		n.named = map[string]*node{}
 	}
@@ -128,13 +133,14 @@ func (n *node) child(p *Profile, key []byte, turn int) *node {
 	return c
 }
 
-// each returns the path of the elements; nil where there are too many paths.
+// each returns the path of the elements, or nil if it would exceed a limit.
 func (n *node) each(p *Profile) *node {
 	if n.elements == nil {
-		if !p.room() {
+		pathLen := n.pathLen + len("[]")
+		if !p.room() || pathLen > MaxPathBytes {
 			return nil
 		}
-		n.elements = &node{}
+		n.elements = &node{pathLen: pathLen}
 		p.kept++
 	}
 	return n.elements.ifRoom(p)
@@ -228,8 +234,8 @@ func (n *node) text(text, raw []byte) {
 	if n.untimed {
 		return
 	}
-	// Digits alone are many things.
-	if at, timed := jsonl.ValueTime(raw); timed && bytes.ContainsAny(text, "-:/") {
+	// Digits alone need not be a time. A time is kept whole, so its length is limited.
+	if at, timed := jsonl.ValueTime(raw); timed && len(text) <= shownBytes && bytes.ContainsAny(text, "-:/") {
 		n.moment(text, at)
 	} else {
 		n.untimed = true

@@ -16,6 +16,10 @@ import (
 // MaxPaths is how many paths a profile tells of unless it is told otherwise.
 const MaxPaths = 10_000
 
+// MaxPathBytes is the length of the longest path in a profile. Each path repeats
+// the keys of its parents, so limiting the number of paths does not bound memory.
+const MaxPathBytes = 1 << 10
+
 // Profile is what was seen of records. Profiles of parts of a log make one of the
 // whole: the result of [Profile.Merge], in the order of the parts, is the same as
 // of one pass, but for the estimate of how many different values there are, which
@@ -39,8 +43,8 @@ func New(maxPaths int) *Profile {
 // Records is how many records were added.
 func (p *Profile) Records() uint64 { return p.records }
 
-// Unpathed is how many values were not looked at because they, or what they lie
-// in, have a path beyond the most.
+// Unpathed is the number of values that were skipped because the profile was full
+// or their path was longer than [MaxPathBytes].
 func (p *Profile) Unpathed() uint64 { return p.unpathed }
 
 // Reset makes it a profile of no records. It keeps its memory.

@@ -208,3 +208,28 @@ func BenchmarkAdd(b *testing.B) {
 		p.Add(line)
 	}
 }
+
+// TestLongPaths checks that long keys, deep nesting and long times cannot inflate a profile.
+func TestLongPaths(t *testing.T) {
+	longest := strings.Repeat("k", MaxPathBytes-1)
+	for _, c := range []struct {
+		record string
+		fields int
+	}{
+		{`{"` + strings.Repeat("k", 200_000) + `":{"a":1,"b":2},"c":3}`, 2},
+		{`{"` + longest + `":{"a":1}}`, 2},
+		{`{"` + longest + `":[1]}`, 2},
+		{`{"` + strings.Repeat(`\u0001`, MaxPathBytes/2) + `":1}`, 1},
+		{strings.Repeat(`{"a":`, 900) + "1" + strings.Repeat("}", 900), 1 + MaxPathBytes/2},
+	} {
+		part, whole := of(c.record), of()
+		part.Reset()
+		part.Add([]byte(c.record))
+		whole.Merge(part)
+		for _, p := range []*Profile{part, whole} {
+			require.Equal(t, c.fields, len(p.Fields()))
+			require.EqualValues(t, 1, p.Unpathed())
+		}
+	}
+	require.Empty(t, field(t, of(`"2026-03-02T08:00:00.`+strings.Repeat("0", 1000)+`Z"`), ".").Early)
+}
