@@ -28,6 +28,13 @@ A program sees one record and nothing else: no environment, no files, no further
 What debug and stderr say goes to stderr with the offset. halt ends the command with exit
 code 0, halt_error with 4, halt_error(N) with N.
 
+For each record a program may use 256 MiB of memory (--jq-memory), plus 100 times the size
+of the largest record. Recursion counts as memory. A program that grows past the limit
+ends the command with exit code 4, possibly before all earlier results are printed;
+consume leaves the record unacknowledged. Memory is sampled, so the process can briefly
+use several times the limit. An array index or a repeated string that cannot fit fails
+only that record. There is no time limit: a loop that does not grow runs until Ctrl-C.
+
   jlq cat --jq '{ts, user: .user.id, n: (.items | length)}' orders
   jlq cat --jq '.items[] | {sku, price}' -F csv orders > items.csv
   jlq tail -f --jq 'select(.ms > 500) | "\(.ts) \(.path)"' --raw-output app.jsonl

@@ -10,12 +10,18 @@ import (
 
 // jqFlags are --jq and what goes with it.
 type jqFlags struct {
-	text  jqFlag
-	plain bool // strings are printed as what they say
+	text   jqFlag
+	plain  bool // strings are printed as what they say
+	memory diskSizeFlag
 }
+
+// minJQMemory keeps the limit well above what the rest of the process allocates.
+const minJQMemory = 16 << 20
 
 func (f *jqFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&f.text, "jq", "print what the jq PROGRAM makes of each record, such as '{ts, msg}' or '.items[] | select(.n > 2)' (jlq help jq)")
+	f.memory = program.DefaultMemory
+	cmd.Flags().Var(&f.memory, "jq-memory", "with --jq: the memory that the program may use for one record")
 	cmd.Flags().BoolVar(&f.plain, "raw-output", false, "with --jq: print a result that is a string as what it says, without quotes and escapes")
 }
 
@@ -35,8 +41,8 @@ func (f *jqFlag) Set(text string) error {
 
 // compileProgram compiles a program; what is wrong with one is shown with the
 // place.
-func compileProgram(text string) (*program.Program, error) {
-	p, err := program.Compile(text)
+func compileProgram(text string, memory int64) (*program.Program, error) {
+	p, err := program.Compile(text, memory)
 	if wrong, ok := errors.AsType[*program.Error](err); ok {
 		return nil, &codeError{exitFilter, &usageError{errors.New(wrong.String()), "jlq help jq shows what programs may do"}}
 	}
@@ -50,13 +56,15 @@ func (f *jqFlags) compiled(format *formatFlags) (*program.Program, error) {
 		return nil, errors.New("--raw-output belongs to --jq")
 	case f.text == "":
 		return nil, nil
+	case f.memory < minJQMemory:
+		return nil, errors.New("--jq-memory: want at least " + sizeText(minJQMemory))
 	case f.plain && format.format != "" && format.format != "raw":
 		return nil, errors.New("--raw-output goes with -F raw: other formats print JSON")
 	}
 	if f.plain {
 		format.format = "raw" // nothing else, not on a terminal either
 	}
-	return compileProgram(string(f.text))
+	return compileProgram(string(f.text), int64(f.memory))
 }
 
 // checked is compiled, with a hint about flags that do not go together.

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"iter"
 
 	"example.com/jlq/internal/program"
@@ -61,6 +62,7 @@ func (b *jqBatch) take(w jqWork) {
 	if b.runner == nil {
 		b.runner = w.run.program.Runner()
 		b.runner.Raw = w.run.plain
+		b.runner.Abort = w.run.app.jqAbort(w.run.where.name)
 		b.runner.Note = func(kind, text string) {
 			b.run.app.report("%s: %s: %s: %s", b.run.where.name, recordText(b.rows[b.next-1]), kind, text)
 		}
@@ -98,6 +100,9 @@ func (b *jqBatch) ends(err error) {
 	b.begun = false
 	if err != nil {
 		b.events = append(b.events, jqEvent{row: b.next - 1, err: err})
+	}
+	if _, ok := errors.AsType[*program.LimitError](err); ok {
+		b.next = len(b.rows) // the command ends at this row
 	}
 }
 

@@ -12,11 +12,17 @@ import (
 // of the program or of stdout. A result that the format refuses is one on which
 // the program fails.
 func (a *app) printResults(ctx context.Context, runner *program.Runner, p *printer, rec topic.Record) error {
+	if runner.Abort == nil {
+		runner.Abort = a.jqAbort(p.name)
+	}
 	if err := runner.Start(ctx, jqRecord(rec)); err != nil {
 		return err
 	}
 	for {
 		result, err := runner.Next()
+		if limit, ok := errors.AsType[*program.LimitError](err); ok {
+			return jqLimitError(p.name, limit)
+		}
 		if err != nil || result == nil {
 			return err
 		}
@@ -42,7 +48,10 @@ func (g *getCommand) show(ctx context.Context, p *printer, rec topic.Record) err
 	err := g.printResults(ctx, g.runner, p, rec)
 	var halt *program.Halt
 	var failure *program.Failure
+	var limit *program.LimitError
 	switch {
+	case errors.As(err, &limit):
+		g.halts = true
 	case errors.As(err, &halt):
 		g.halts = true
 		return g.halted(p.name, rec, halt)

@@ -142,6 +142,9 @@ func (j *jqRun) tell(b *jqBatch, e jqEvent, yield func(topic.Record, error) bool
 		return true, j.fails(rec, failure)
 	default:
 		err = e.err
+		if limit, ok := errors.AsType[*program.LimitError](err); ok {
+			return false, jqLimitError(j.where.name, limit)
+		}
 		if refused(err) {
 			err = j.where.refuse(rec.Record, int64(len(rec.Data)), err)
 		}
@@ -199,11 +202,15 @@ func (j *jqRun) outcome() error {
 func (j *jqRun) gives(ctx context.Context, rec topic.Record) (given bool, err error) {
 	if j.finder == nil {
 		j.finder = j.program.Runner()
+		j.finder.Abort = j.app.jqAbort(j.where.name)
 	}
 	err = j.finder.Run(ctx, jqRecord(rec), func([]byte) bool {
 		given = true
 		return false
 	})
+	if limit, ok := errors.AsType[*program.LimitError](err); ok {
+		return false, jqLimitError(j.where.name, limit)
+	}
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return given, err

@@ -34,6 +34,14 @@
 // [jsonl.MaxDepth] deep, as records are. A program that does not end is ended
 // by its context.
 //
-// A Program is immutable and may be used by many goroutines, each with its own
-// [Runner].
+// # Memory
+//
+// While a program runs on a record, the live heap may grow by the limit given to
+// [Compile] plus 100 times the size of the largest record so far. This also
+// limits recursion, because gojq keeps its call stack on the heap. Growth beyond
+// the limit is a [LimitError]. The heap is sampled, so the limit is approximate.
+// An array index or string repetition that cannot fit is a [Failure] instead,
+// and allocates nothing.
+//
+// A Program may be used by many goroutines, each with its own [Runner].
 package program

@@ -11,31 +11,28 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// maxResult is how long a result may get, which is otherwise for the program to
-// decide.
-const maxResult = 256 << 20
-
 // encoder writes results as compact JSON.
 type encoder struct {
 	doc   *document
 	uses  *uses
 	order order
 	dst   []byte
-	start int // of this result
+	meter *meter // a small value with shared parts can have a huge text
 }
 
 // append appends v to dst. A Failure says that it cannot be a record.
 func (e *encoder) append(dst []byte, v any) (out []byte, err error) {
-	e.dst, e.start = dst, len(dst)
+	e.dst = dst
 	if err := e.value(v, 0); err != nil {
-		return e.dst[:e.start], err
+		e.dst = nil
+		return dst, err
 	}
 	return e.dst, nil
 }
 
 func (e *encoder) value(v any, depth int) error {
-	if len(e.dst)-e.start > maxResult {
-		return &Failure{fmt.Sprintf("the result is larger than %d MiB", maxResult>>20)}
+	if err := e.meter.Err(); err != nil {
+		return err
 	}
 	switch v := v.(type) {
 	case string:

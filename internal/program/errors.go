@@ -44,6 +44,16 @@ type Failure struct{ Reason string }
 // Error is the reason.
 func (f *Failure) Error() string { return f.Reason }
 
+// LimitError reports that a program used too much memory. The caller should stop
+// running the program: other runners may return the same error for later records.
+type LimitError struct {
+	Record Record // that exceeded the limit, without its Data
+	limit  string
+}
+
+// Error names the limit.
+func (e *LimitError) Error() string { return "the program exceeds " + e.limit }
+
 // Halt says that a program ended everything, with halt or halt_error.
 type Halt struct {
 	Code int    // the exit code that it asked for; 5 where halt_error named none

@@ -45,7 +45,7 @@ func FuzzCompile(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := Compile(text); err != nil {
+		if _, err := Compile(text, DefaultMemory); err != nil {
 			wrong, ok := errors.AsType[*Error](err)
 			require.True(t, ok, "%v", err)
 			require.GreaterOrEqual(t, wrong.Position, 0)

@@ -131,7 +131,7 @@ func TestLikeGojq(t *testing.T) {
 			t.Skip()
 		}
 		record := randomRecord(t)
-		p, err := Compile(text)
+		p, err := Compile(text, DefaultMemory)
 		require.NoError(t, err)
 		results, failure := run(t, p.Runner(), record)
 

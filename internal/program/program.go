@@ -8,21 +8,23 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// Program is a compiled program. It is immutable.
+// Program is a compiled program. It is safe for concurrent use.
 type Program struct {
-	text  string
-	query *gojq.Query
-	code  *gojq.Code
-	uses  uses
-	needs *needs
-	path  []string // of a program that is a path only
+	text   string
+	query  *gojq.Query
+	code   *gojq.Code
+	uses   uses
+	needs  *needs
+	budget *budget
+	path   []string // of a program that is a path only
 }
 
 // variables are those that a program is given, in the order of their values.
 var variables = []string{"$offset", "$partition", "$id"}
 
-// Compile compiles a program. What does not compile is an [*Error].
-func Compile(text string) (*Program, error) {
+// Compile compiles a program that may use memory bytes per record; see the
+// package comment. A mistake in the program is an [*Error].
+func Compile(text string, memory int64) (*Program, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, &Error{Text: text, Position: len(text), Reason: "want a program; . is the whole record"}
 	}
@@ -32,6 +34,10 @@ func Compile(text string) (*Program, error) {
 	}
 	p := &Program{text: text, query: query, uses: usesOf(query), needs: needsOf(query), path: pathOf(query)}
 	if err := p.uses.refused(text); err != nil {
+		return nil, err
+	}
+	p.budget = &budget{bytes: memory, turn: make(chan struct{}, 1)}
+	if err := addSizeChecks(query, p.uses.called); err != nil {
 		return nil, err
 	}
 	if p.code, err = p.compile(func(string, any) {}); err != nil {
@@ -59,7 +65,8 @@ func (p *Program) compile(note func(kind string, v any)) (*gojq.Code, error) {
 			return v
 		})
 	}
-	return gojq.Compile(p.query, gojq.WithVariables(p.uses.variables), speak("debug"), speak("stderr"))
+	return gojq.Compile(p.query, gojq.WithVariables(p.uses.variables), speak("debug"), speak("stderr"),
+		gojq.WithFunction("_check_path", 0, 0, p.budget.checkPath), gojq.WithFunction("_check_repeat", 1, 1, p.budget.checkRepeat))
 }
 
 // parseError finds the place of an error in the program's form.

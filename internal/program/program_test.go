@@ -26,7 +26,7 @@ func TestCompileRefuses(t *testing.T) {
 		{`include "a"; .`, "jq: include: programs load no modules, column 1\n    include \"a\"; .\n    ^"},
 		{`"\(foo)"`, "jq: function not defined: foo/0, column 4\n    \"\\(foo)\"\n       ^"},
 	} {
-		_, err := Compile(c.program)
+		_, err := Compile(c.program, DefaultMemory)
 		wrong, ok := errors.AsType[*Error](err)
 		require.True(t, ok, "%q: %v", c.program, err)
 		require.Equal(t, c.want, wrong.String(), "%q", c.program)
@@ -35,7 +35,7 @@ func TestCompileRefuses(t *testing.T) {
 
 func TestCompileOwnNames(t *testing.T) {
 	for _, text := range []string{`def env: 1; env`, `. as $ENV | $ENV`, `def f(input): input; f(.)`, `"env"`, `.env`, `{env:1}`, `{"$id":1}`} {
-		_, err := Compile(text)
+		_, err := Compile(text, DefaultMemory)
 		require.NoError(t, err, text)
 	}
 }

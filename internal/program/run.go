@@ -30,6 +30,10 @@ type Runner struct {
 	// Raw says that a result that is a string is printed as what it says, as by
 	// jq --raw-output.
 	Raw bool
+	// Abort is called on another goroutine if the program exceeds a limit inside
+	// a built-in function, which cannot be interrupted. It should exit the
+	// process. It may be nil, and must not change after the first Start.
+	Abort func(*LimitError)
 
 	program *Program
 	code    *gojq.Code
@@ -39,7 +43,7 @@ type Runner struct {
 	result  []byte
 	values  []any
 
-	ctx     context.Context // of the record
+	meter   meter
 	results gojq.Iter
 	direct  bool // the result is there without
 }
@@ -48,7 +52,8 @@ type Runner struct {
 func (p *Program) Runner() *Runner {
 	r := &Runner{program: p, code: p.code}
 	r.doc.needs = p.needs
-	r.encoder = encoder{doc: &r.doc, uses: &p.uses}
+	r.encoder = encoder{doc: &r.doc, uses: &p.uses, meter: &r.meter}
+	r.meter.budget, r.meter.abort = p.budget, &r.Abort
 	if p.uses.speaks || p.uses.patterns {
 		r.code = nil
 	}
@@ -87,15 +92,16 @@ func (r *Runner) Start(ctx context.Context, rec Record) error {
 	if err := r.prepare(len(line)); err != nil {
 		return err
 	}
-	r.ctx = ctx
-	r.results = r.code.RunWithContext(ctx, r.doc.decode(line), r.variables(rec)...)
+	r.meter.start(ctx, rec)
+	r.results = r.code.RunWithContext(&r.meter, r.doc.decode(line), r.variables(rec)...)
 	r.encoder.order.reset()
 	return nil
 }
 
 // Next returns the next result, compact and without a newline, and valid until
 // Next or Start is called again; nil when there are no more. An error is the last
-// that comes of a record: a [*Failure], a [*Halt], or the cause of the context.
+// that comes of a record: a [*Failure], a [*Halt], a [*LimitError], or the cause
+// of the context.
 func (r *Runner) Next() (result []byte, err error) {
 	if r.results == nil {
 		if r.direct {
@@ -104,6 +110,13 @@ func (r *Runner) Next() (result []byte, err error) {
 		}
 		return nil, nil
 	}
+	r.meter.resume()
+	defer func() {
+		if result == nil {
+			r.results = nil // frees the program's values
+		}
+		r.meter.pause()
+	}()
 	v, ok := r.results.Next()
 	if !ok {
 		return nil, nil
@@ -139,7 +152,7 @@ func (r *Runner) note(kind string, v any) {
 	if r.Note == nil {
 		return
 	}
-	text, err := (&encoder{doc: &r.doc, uses: &r.program.uses}).append(nil, v)
+	text, err := (&encoder{doc: &r.doc, uses: &r.program.uses, meter: &r.meter}).append(nil, v)
 	if err != nil {
 		text = []byte(err.Error())
 	}
@@ -174,8 +187,8 @@ func number(n uint64) any {
 
 // failure is what an error of gojq means.
 func (r *Runner) failure(err error) error {
-	if r.ctx.Err() != nil {
-		return context.Cause(r.ctx)
+	if r.meter.err != nil {
+		return r.meter.err
 	}
 	halt, ok := errors.AsType[*gojq.HaltError](err)
 	if !ok {

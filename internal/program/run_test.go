@@ -11,7 +11,7 @@ import (
 
 func compile(t testing.TB, text string) *Program {
 	t.Helper()
-	p, err := Compile(text)
+	p, err := Compile(text, DefaultMemory)
 	require.NoError(t, err)
 	return p
 }

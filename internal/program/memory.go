@@ -1,0 +1,204 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// DefaultMemory is the usual memory limit of a program, in bytes.
+const DefaultMemory = 256 << 20
+
+const (
+	// recordFactor is the memory allowed on top of the limit for each byte of the
+	// largest record. Decoded values are many times larger than their text.
+	recordFactor = 100
+	// maxStack limits built-in functions that recurse into a value. It is far
+	// enough below Go's limit, which is fatal, to be noticed in time.
+	maxStack = 64 << 20
+	// samplePeriod is how often memory is measured while a program runs.
+	samplePeriod = 5 * time.Millisecond
+)
+
+// budget is the memory limit that the runners of a program share.
+//
+// Go measures memory per process. So that runners are not charged for each other,
+// one that sees growth of a quarter of the limit continues only in its turn.
+type budget struct {
+	bytes    int64
+	largest  atomic.Int64  // record so far, in bytes
+	turn     chan struct{} // full while a runner has the turn
+	exceeded *LimitError   // the last one; guarded by turn
+}
+
+func (b *budget) limit() int64 { return b.bytes + recordFactor*b.largest.Load() }
+
+func (b *budget) String() string { return fmt.Sprintf("the memory limit of %d MiB", b.limit()>>20) }
+
+// meter enforces the budget for one runner. gojq has no limits and no hooks, but
+// it calls Done on its context before each instruction, so a meter is that
+// context. A timer asks for a measurement, and the next call of Done makes it.
+// The timer stops while the runner is idle.
+type meter struct {
+	context.Context // of the caller
+
+	budget *budget
+	abort  *func(*LimitError) // Runner.Abort
+	due    atomic.Bool        // a measurement was requested and has not started
+
+	// These belong to the runner's goroutine.
+	err     error
+	fresh   bool  // nothing has run on this record yet
+	last    int64 // heap size at the last measurement
+	base    int64 // the part of the heap that is not charged to this record
+	slack   int64 // garbage that is tolerated before the next forced collection
+	hasTurn bool
+
+	mu        sync.Mutex // guards the rest, which the timer uses
+	record    Record
+	running   bool
+	armed     bool
+	stuckBase int64 // heap size when the pending measurement was requested
+}
+
+// start begins a record.
+func (m *meter) start(ctx context.Context, rec Record) {
+	size, largest := int64(len(rec.Data)), &m.budget.largest
+	for old := largest.Load(); size > old && !largest.CompareAndSwap(old, size); {
+		old = largest.Load()
+	}
+	m.Context, m.err, m.fresh, m.slack = ctx, nil, true, 0
+	rec.Data = nil
+	m.mu.Lock()
+	m.record = rec
+	m.mu.Unlock()
+}
+
+// resume is called before the program runs.
+func (m *meter) resume() {
+	m.mu.Lock()
+	m.running = true
+	if !m.armed {
+		m.armed = true
+		m.last, _ = memoryInUse()
+		m.stuckBase = m.last
+		m.due.Store(true)
+		time.AfterFunc(samplePeriod, m.tick)
+	}
+	m.mu.Unlock()
+	if m.fresh {
+		m.base, m.fresh = m.last, false
+	}
+	m.err = context.Cause(m.Context)
+}
+
+// pause is called when the program stops running. It gives up the turn.
+func (m *meter) pause() {
+	m.mu.Lock()
+	m.running = false
+	m.mu.Unlock()
+	if !m.hasTurn {
+		return
+	}
+	if m.err != nil {
+		runtime.GC() // or the next runner would start on top of this one's garbage
+	}
+	m.hasTurn = false
+	<-m.budget.turn
+}
+
+var closed = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// Done returns a closed channel if the program must stop. Unlike that of other
+// contexts, its result can only be polled.
+func (m *meter) Done() <-chan struct{} {
+	if m.Err() != nil {
+		return closed
+	}
+	return nil
+}
+
+// Err returns the reason why the program must stop, or nil.
+func (m *meter) Err() error {
+	if m.due.Load() && m.err == nil {
+		m.err = m.measure()
+	}
+	return m.err
+}
+
+func (m *meter) measure() error {
+	m.due.Store(false)
+	b := m.budget
+	m.last, _ = memoryInUse()
+	if m.last-m.base <= b.limit()/4 {
+		return context.Cause(m.Context)
+	}
+	if !m.hasTurn {
+		before := m.last
+		m.pause()
+		select {
+		case b.turn <- struct{}{}:
+		case <-m.Context.Done():
+			return context.Cause(m.Context)
+		}
+		m.hasTurn = true
+		m.resume()
+		m.last, _ = memoryInUse()
+		m.base += max(0, m.last-before) // other runners allocated this
+	}
+	if b.exceeded != nil && b.exceeded.Record.Offset < m.record.Offset {
+		return b.exceeded // an earlier record already ends the command
+	}
+	if m.last-m.base > b.limit()+m.slack {
+		runtime.GC() // garbage does not count
+		m.last, _ = memoryInUse()
+		m.slack = b.limit() / 4
+		if m.last-m.base > b.limit() {
+			b.exceeded = &LimitError{m.record, b.String()}
+			return b.exceeded
+		}
+	}
+	return context.Cause(m.Context)
+}
+
+// tick requests a measurement. If the last request is still pending, the program
+// is inside a built-in function, and only abort can stop its growth.
+func (m *meter) tick() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.armed = m.running; !m.armed {
+		return
+	}
+	defer time.AfterFunc(samplePeriod, m.tick)
+	heap, stack := memoryInUse()
+	switch most := 2 * m.budget.limit(); {
+	case !m.due.Swap(true), *m.abort == nil:
+		m.stuckBase = heap
+	case stack > maxStack:
+		(*m.abort)(&LimitError{m.record, fmt.Sprintf("the stack limit of %d MiB on a deeply nested value", maxStack>>20)})
+	case heap-m.stuckBase > most:
+		// Garbage can double the heap. Beyond that, do not wait for a collection.
+		if heap/2-m.stuckBase <= most {
+			runtime.GC()
+		}
+		if heap, _ = memoryInUse(); m.due.Load() && heap-m.stuckBase > most {
+			(*m.abort)(&LimitError{m.record, m.budget.String()})
+		}
+	}
+}
+
+// memoryInUse returns the bytes of the process in heap objects, including
+// garbage, and in goroutine stacks.
+func memoryInUse() (heap, stack int64) {
+	samples := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64()), int64(samples[1].Value.Uint64())
+}
