@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"example.com/jlq/internal/workload"
 )
 
 // Appender is what a contestant of the append workloads offers.
@@ -59,12 +61,7 @@ func oneAppend(b *testing.B, m *Meter, set *Set, open Opener, work func(Appender
 }
 
 func appendAll(log Appender, set *Set, size int) error {
-	for from := 0; from < set.Len(); from += size {
-		if err := log.Append(set.Batch(from, from+size)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return workload.Write(log, set.records, size)
 }
 
 func appendTogether(log Appender, set *Set, goroutines int) error {

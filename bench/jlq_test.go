@@ -1,12 +1,12 @@
 package bench
 
 import (
-	"context"
 	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/workload"
 	"example.com/jlq/partition"
 )
 
@@ -32,39 +32,9 @@ func openStoreBuffered(dir string) (Store, error) {
 	return openJLQStore(dir, partition.SyncBuffered, partition.Frame)
 }
 
-// Append implements Appender. One record goes through the call for one.
-func (s jlqStore) Append(batch [][]byte) (err error) {
-	if len(batch) == 1 {
-		_, err = s.Partition.Append(batch[0])
-	} else {
-		_, err = s.AppendBatch(batch)
-	}
-	return err
-}
-
-// Scan implements Store.
-func (s jlqStore) Scan(each func([]byte)) error {
-	for record, err := range s.Records(0) {
-		if err != nil {
-			return err
-		}
-		each(record.Data)
-	}
-	return nil
-}
-
-// Follow implements Store.
-func (s jlqStore) Follow(n int, each func([]byte)) error {
-	for record, err := range s.Partition.Follow(context.Background(), 0) {
-		if err != nil {
-			return err
-		}
-		if each(record.Data); record.Offset+1 >= uint64(n) {
-			break
-		}
-	}
-	return nil
-}
+func (s jlqStore) Append(batch [][]byte) error           { return workload.Log(s).Append(batch) }
+func (s jlqStore) Scan(each func([]byte)) error          { return workload.Log(s).Scan(each) }
+func (s jlqStore) Follow(n int, each func([]byte)) error { return workload.Log(s).Follow(n, each) }
 
 // tally reads the log in the way of the documentation's examples.
 func (s jlqStore) tally() (t Tally, err error) {

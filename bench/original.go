@@ -1,11 +1,13 @@
 package bench
 
+import "example.com/jlq/internal/workload"
+
 // OriginalCount and OriginalBytes are the shape of the original's workload:
 // the Haskell queue that jlq descends from was measured with 10,000 records of
 // 11 bytes.
 const (
-	OriginalCount = 10_000
-	OriginalBytes = 11
+	OriginalCount = workload.Count
+	OriginalBytes = workload.RecordBytes
 )
 
 // SHA-256 of the files that a log of the original's records consists of.
@@ -14,28 +16,14 @@ const (
 	OriginalIndexSum   = "d5c02eb958f5787afa86eca512c3ff9ff5463a8edc157e1134e2f57c98e20a2f"
 )
 
-// Original returns the original's records: record 0 is "lorem ipsum", and in
-// each next one every character is shifted up by one, '#' following DEL. They
-// are no JSON, so a log takes them with framing checks only.
+// Original returns the records of the original workloads. They are not JSON, so a
+// log accepts them only with framing checks.
 func Original() *Set {
 	lines := make([]byte, 0, OriginalCount*(OriginalBytes+1))
 	ends := make([]int64, 0, OriginalCount)
-	record := []byte("lorem ipsum")
-	for range OriginalCount {
+	for _, record := range workload.Records() {
 		lines = append(append(lines, record...), '\n')
 		ends = append(ends, int64(len(lines)))
-		shift(record)
 	}
 	return newSet(lines, ends)
-}
-
-func shift(record []byte) {
-	const last, first = 0x7f, '#'
-	for i, c := range record {
-		if c == last {
-			record[i] = first
-		} else {
-			record[i] = c + 1
-		}
-	}
 }

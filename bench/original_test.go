@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/workload"
 	"example.com/jlq/partition"
 )
 
@@ -33,7 +34,7 @@ func BenchmarkOriginalWrite(b *testing.B) {
 func BenchmarkOriginalRead(b *testing.B) { benchmarkReaders(b, 1) }
 
 // BenchmarkOriginalRead3 has three readers read all of it at the same time.
-func BenchmarkOriginalRead3(b *testing.B) { benchmarkReaders(b, 3) }
+func BenchmarkOriginalRead3(b *testing.B) { benchmarkReaders(b, workload.Readers) }
 
 func benchmarkReaders(b *testing.B, readers int) {
 	set := Original()

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"testing"
+
+	"example.com/jlq/internal/workload"
 )
 
 // Store is what a contestant of the original's five workloads offers.
@@ -23,16 +25,14 @@ func RunReaders(b *testing.B, set *Set, readers int, store Store) {
 	var m Meter
 	for b.Loop() {
 		tallies := make([]Tally, readers)
-		errs := make([]error, readers)
-		m.Measure(readers*set.Len(), func() {
-			var wg sync.WaitGroup
-			for i := range readers {
-				wg.Go(func() { errs[i] = store.Scan(tallies[i].Add) })
-			}
-			wg.Wait()
-		})
-		for i, t := range tallies {
-			must(b, errs[i])
+		each := make([]func([]byte), readers)
+		for i := range each {
+			each[i] = tallies[i].Add
+		}
+		var err error
+		m.Measure(readers*set.Len(), func() { err = workload.Read(store, each...) })
+		must(b, err)
+		for _, t := range tallies {
 			must(b, t.Check(set))
 		}
 	}
@@ -43,35 +43,23 @@ func RunReaders(b *testing.B, set *Set, readers int, store Store) {
 // it.
 func RunSeries(b *testing.B, set *Set, open func(dir string) (Store, error)) {
 	b.Helper()
-	runBoth(b, set, open, func(s Store, t *Tally) error {
-		if err := appendAll(s, set, 1); err != nil {
-			return err
-		}
-		return s.Scan(t.Add)
-	})
+	runBoth(b, set, open, workload.Series)
 }
 
 // RunParallel measures appending the set one record at a time while another
 // goroutine reads it, until the reader has the last record.
 func RunParallel(b *testing.B, set *Set, open func(dir string) (Store, error)) {
 	b.Helper()
-	runBoth(b, set, open, func(s Store, t *Tally) error {
-		followed := make(chan error, 1)
-		go func() { followed <- s.Follow(set.Len(), t.Add) }()
-		if err := appendAll(s, set, 1); err != nil {
-			return err
-		}
-		return <-followed
-	})
+	runBoth(b, set, open, workload.Parallel)
 }
 
-func runBoth(b *testing.B, set *Set, open func(string) (Store, error), work func(Store, *Tally) error) {
+func runBoth(b *testing.B, set *Set, open func(string) (Store, error), work func(workload.Store, [][]byte, func([]byte)) error) {
 	b.Helper()
 	var m Meter
 	for b.Loop() {
 		var t Tally
 		oneAppend(b, &m, set, func(dir string) (Appender, error) { return open(dir) }, func(log Appender) error {
-			return work(log.(Store), &t)
+			return work(log.(Store), set.records, t.Add)
 		})
 		must(b, t.Check(set))
 	}

@@ -42,10 +42,11 @@ var layers = map[string][]string{
 	"partition":         {"index", "internal/checksum", "internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "writer"},
 	"topic":             {"internal/offsets", "internal/jsonl", "internal/segment", "internal/vfs", "internal/jsonl", "reader", "partition"},
 	"group":             {"internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "partition", "topic"},
-	"cmd/jlq":           {"index", "internal/program", "internal/filter", "internal/format", "internal/grep", "internal/inorder", "internal/profile", "internal/sample", "internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "writer", "partition", "topic", "group"},
+	"cmd/jlq":           {"index", "internal/workload", "internal/program", "internal/filter", "internal/format", "internal/grep", "internal/inorder", "internal/profile", "internal/sample", "internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "writer", "partition", "topic", "group"},
 	"queue":             {"internal/vfs", "internal/jsonl", "internal/offsets", "partition", "group"},
-	"bench":             {"index", "internal/filter", "internal/vfs", "internal/jsonl", "reader", "writer", "partition", "topic", "group", "queue"},
+	"bench":             {"index", "internal/workload", "internal/filter", "internal/vfs", "internal/jsonl", "reader", "writer", "partition", "topic", "group", "queue"},
 	"bench/cmd/results": {"bench"},
+	"internal/workload": {"partition"},
 	"bench/soak":        {"partition"},
 
 	"logsink": {"internal/vfs", "internal/jsonl", "partition"},
