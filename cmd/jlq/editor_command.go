@@ -104,7 +104,7 @@ func (c *editorCommand) findInLog(r *resolver) error {
 		return err
 	}
 	if start == next {
-		return missing("%s: the log is empty", r.log.Path())
+		return missing("%s: the log holds no complete record", r.log.Path())
 	}
 	offset, err := r.exactly(c.offsets.offsets)
 	if err != nil || offset >= next && c.offsets.from.kind == atTime {
