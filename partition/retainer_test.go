@@ -231,7 +231,10 @@ func TestRetentionGoesOn(t *testing.T) {
 		})
 		var logged strings.Builder
 		p := mustOpen(t, "p", &Options{FS: fsys, SegmentRecords: 10, Retention: Retention{MaxSegments: 1}, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-		appendLines(t, p, 0, 35)
+		for i := range 35 {
+			synctest.Wait() // a round that overlaps a roll can fail with another text
+			appendLines(t, p, i, i+1)
+		}
 		time.Sleep(time.Minute)
 		require.NotEmpty(t, p.Stats().Retention.Error)
 		start, _ := p.Bounds()
