@@ -187,7 +187,7 @@ func runProgram(t *testing.T, b block) {
 func requireFiles(t *testing.T, b block, dir string) {
 	entries, err := os.ReadDir(filepath.Join(dir, "shop"))
 	require.NoError(t, err)
-	require.Len(t, entries, 3)
+	require.Len(t, entries, 4)
 	for _, e := range entries {
 		require.Contains(t, b.text, "  "+e.Name()+" ")
 	}
