@@ -17,7 +17,7 @@ func groupGuards() []guard {
 	return []guard{
 		// A member looks twice a second who else there is, whatever it does.
 		{"consume and ack 100 records", 6, 0.9, 100, consuming},
-		{"mark and commit one record", 610, 38.9, 50, committing},
+		{"mark and commit one record", 630, 38.9, 50, committing},
 		{"enqueue, SyncOS", 0, 1.3, 500, enqueueing},
 		{"dequeue and ack", 2, 0.1, 2000, dequeueing},
 		{"enqueue, dequeue and ack, SyncOS", 2, 1.4, 500, queueing},

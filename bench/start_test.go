@@ -15,7 +15,7 @@ import (
 func BenchmarkStart(b *testing.B) {
 	dir := b.TempDir()
 	require.NoError(b, shortLog(dir, 10))
-	released := buildProgram(b, "../cmd/jlq", "-tags", "jlq_nosonic", "-trimpath", "-ldflags", "-s -w")
+	released := buildProgram(b, "../cmd/jlq", "-trimpath", "-ldflags", "-s -w")
 	for _, contestant := range []struct {
 		name, program string
 		args          []string
@@ -23,7 +23,7 @@ func BenchmarkStart(b *testing.B) {
 		{"empty", buildProgram(b, emptyProgram(b)), nil},
 		{"jlq", released, []string{"get", dir, "5"}},
 		{"jlq-version", released, []string{"version"}},
-		{"jlq-sonic", buildProgram(b, "../cmd/jlq"), []string{"get", dir, "5"}},
+		{"jlq-nosonic", buildProgram(b, "../cmd/jlq", "-tags", "jlq_nosonic"), []string{"get", dir, "5"}},
 	} {
 		b.Run(contestant.name, func(b *testing.B) { runJLQ(b, contestant.program, contestant.args, nil) })
 	}

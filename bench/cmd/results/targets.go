@@ -22,6 +22,8 @@ const few = 0.001
 var targets = []target{
 	above("AppendBatch/write", ratio("append in batches of 100, frame check", "AppendBatch/jlq-frame", "AppendBatch/naive", 0.8)),
 	above("AppendBatch/write", ratio("the same, strict JSON check", "AppendBatch/jlq-strict", "AppendBatch/naive", 1.75)),
+	ratio("cost of checksums, strict JSON check", "AppendBatch/jlq-strict", "AppendBatch/jlq-strict-file", 1.05),
+	ratio("cost of checksums, frame check", "AppendBatch/jlq-frame", "AppendBatch/jlq-frame-file", 1.05),
 	above("AppendLarge/write", ratio("append in batches of 10,000, strict, against checking them on one processor", "AppendLarge/jlq-strict", "AppendLarge/check", 1.25)),
 	above("Stream/copy", ratio("stream, strict, against checking it on one processor", "Stream/jlq-strict", "Stream/check", 1.25)),
 	above("AppendOne/write", ratio("append one, SyncOS", "AppendOne/jlq-frame", "AppendOne/wlog", 1.1)),

@@ -10,24 +10,26 @@ const (
 )
 
 var appendTerms = map[string]terms{
-	"write":          {processDeath, "–", "the floor: no index, no check, no copy of the records", false},
-	"jlq-frame":      {processDeath, ownProcess, "SyncOS, Validate: Frame", false},
-	"jlq-strict":     {processDeath, ownProcess, "SyncOS, every record checked to be JSON", false},
-	"jlq-os":         {processDeath, ownProcess, "SyncOS, Validate: Frame", false},
-	"jlq-buffered":   {nothingYet + " (256 KiB or 10 ms)", "this process at once", "SyncBuffered, Validate: Frame", false},
-	"jlq-strict-one": {processDeath, ownProcess, "the same with GOMAXPROCS=1", false},
-	"check":          {"–", "–", "jlq's strict check of each record on one goroutine; nothing is stored", false},
-	"naive":          {processDeath, everyone, "two files through bufio, flushed after each call; frame check; no lock, no rollback, no recovery", false},
-	"naive-64k":      {processDeath, everyone, "the same with buffers of 64 KiB, larger than a batch", false},
-	"naive-json":     {processDeath, everyone, "the same as naive with json.Valid and utf8.Valid", false},
-	"naive-buffered": {nothingYet, "nobody until flushed", "the same as naive, flushed by its buffers of 4 KiB only", false},
-	"tidwall":        {processDeath, onlyProcess, "NoSync, binary format; no check of the records, no checksum", false},
-	"tidwall-json":   {processDeath, onlyProcess, "NoSync, JSON format: each record is an escaped string in an object; nothing is checked", false},
-	"wlog":           {processDeath, everyone, "no numbers, so no random access; CRC of each record, pages of 32 KiB", true},
-	"bbolt":          {processDeath, onlyProcess, "NoSync; one transaction for each call; a B+tree keeps any keys in order, a log need not", true},
-	"badger":         {processDeath, onlyProcess, "no sync, no compression, no search for conflicts; one transaction for each call; keeps any keys in order, a log need not", true},
-	"etcd-wal":       {processDeath, everyone, "SetUnsafeNoFsync; CRC of each record; no record is found by its number, and reading is all of it into memory", true},
-	"jetstream":      {processDeath, "every client of the server", "a NATS server in the process and its client, connected in memory; a batch is published without waiting between; routes by subject, numbers, stamps, removes duplicates", true},
+	"write":           {processDeath, "–", "the floor: no index, no check, no copy of the records", false},
+	"jlq-frame-file":  {processDeath, ownProcess, "jlq-frame on a plain file, which has no checksums", false},
+	"jlq-strict-file": {processDeath, ownProcess, "jlq-strict on a plain file, which has no checksums", false},
+	"jlq-frame":       {processDeath, ownProcess, "SyncOS, Validate: Frame", false},
+	"jlq-strict":      {processDeath, ownProcess, "SyncOS, every record checked to be JSON", false},
+	"jlq-os":          {processDeath, ownProcess, "SyncOS, Validate: Frame", false},
+	"jlq-buffered":    {nothingYet + " (256 KiB or 10 ms)", "this process at once", "SyncBuffered, Validate: Frame", false},
+	"jlq-strict-one":  {processDeath, ownProcess, "the same with GOMAXPROCS=1", false},
+	"check":           {"–", "–", "jlq's strict check of each record on one goroutine; nothing is stored", false},
+	"naive":           {processDeath, everyone, "two files through bufio, flushed after each call; frame check; no lock, no rollback, no recovery", false},
+	"naive-64k":       {processDeath, everyone, "the same with buffers of 64 KiB, larger than a batch", false},
+	"naive-json":      {processDeath, everyone, "the same as naive with json.Valid and utf8.Valid", false},
+	"naive-buffered":  {nothingYet, "nobody until flushed", "the same as naive, flushed by its buffers of 4 KiB only", false},
+	"tidwall":         {processDeath, onlyProcess, "NoSync, binary format; no check of the records, no checksum", false},
+	"tidwall-json":    {processDeath, onlyProcess, "NoSync, JSON format: each record is an escaped string in an object; nothing is checked", false},
+	"wlog":            {processDeath, everyone, "no numbers, so no random access; CRC of each record, pages of 32 KiB", true},
+	"bbolt":           {processDeath, onlyProcess, "NoSync; one transaction for each call; a B+tree keeps any keys in order, a log need not", true},
+	"badger":          {processDeath, onlyProcess, "no sync, no compression, no search for conflicts; one transaction for each call; keeps any keys in order, a log need not", true},
+	"etcd-wal":        {processDeath, everyone, "SetUnsafeNoFsync; CRC of each record; no record is found by its number, and reading is all of it into memory", true},
+	"jetstream":       {processDeath, "every client of the server", "a NATS server in the process and its client, connected in memory; a batch is published without waiting between; routes by subject, numbers, stamps, removes duplicates", true},
 }
 
 var streamTerms = map[string]terms{
@@ -120,9 +122,9 @@ var segmentTerms = map[string]terms{
 
 var startTerms = map[string]terms{
 	"empty":       {note: "the floor: a Go program whose main does nothing"},
-	"jlq":         {note: "`get LOG 5`, built as releases are, with the tag jlq_nosonic"},
+	"jlq":         {note: "`get LOG 5`, built as releases are; sonic prepares its native code at every start"},
 	"jlq-version": {note: "`version`, the same program: what is not the log's"},
-	"jlq-sonic":   {note: "`get LOG 5`, built without the tag: sonic prepares its native code at every start"},
+	"jlq-nosonic": {note: "`get LOG 5`, built with the tag jlq_nosonic"},
 }
 
 var commandTerms = map[string]terms{
