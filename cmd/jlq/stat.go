@@ -64,8 +64,8 @@ field how many have it, the types of its values, how many different ones there a
 256 on about: 6 %), and its values where they are few, else the least and the largest:
 numbers exactly, strings by their beginning, times where all strings of the field are
 times. .a.b[] is each element of an array. Values count as they are spelt. Lines that are
-not JSON are left out, counted, and make the exit code 4. Memory is bounded: of more than
-10,000 fields it tells the first, and how many values the others have.
+not JSON are left out, counted, and make the exit code 4. Memory is bounded: it shows the
+first 10,000 fields with paths of up to 1,024 bytes, and counts the values it skips.
 
 Of a damaged log it prints what can be known, says what is wrong, and exits 4; verify
 is what looks at every byte.
