@@ -146,7 +146,8 @@ func TestSecondWriterAfterSave(t *testing.T) {
 }
 
 // TestCopiedWhileWritten copies a partition again and again while it is
-// appended to. Each copy opens, and holds the first records of the log.
+// appended to. A copy that takes the records last opens as it is, and any other
+// after a repair. Each holds the first records of the log.
 func TestCopiedWhileWritten(t *testing.T) {
 	for _, mode := range []string{"always", "interval", "os"} {
 		t.Run(mode, func(t *testing.T) {
@@ -160,7 +161,8 @@ func TestCopiedWhileWritten(t *testing.T) {
 			require.Eventually(t, func() bool { return storedBytes(t, path) > before }, runLimit, time.Millisecond)
 			for i := range copies {
 				time.Sleep(time.Duration(30+i*7) * time.Millisecond)
-				out, err := exec.Command("cp", "-r", path, filepath.Join(dir, strconv.Itoa(i))).CombinedOutput()
+				script := []string{`mkdir "$1" && cp "$0"/partition.json "$0"/*.crc "$0"/*.index "$0"/*.jsonl "$1"`, `cp -r "$0" "$1"`}[i%2]
+				out, err := exec.Command("sh", "-c", script, path, filepath.Join(dir, strconv.Itoa(i))).CombinedOutput()
 				if err != nil { // a file that came and went, or was replaced, while the promise was renewed
 					require.Contains(t, string(out), "partition.json")
 				}
@@ -170,6 +172,10 @@ func TestCopiedWhileWritten(t *testing.T) {
 			most := 0
 			for i := range copies {
 				copied := filepath.Join(dir, strconv.Itoa(i))
+				if i%2 == 1 {
+					_, err := partition.Repair(t.Context(), copied, nil, partition.RepairOptions{Execute: true})
+					require.NoError(t, err)
+				}
 				n, err := checkCopy(copied, a.prior)
 				require.NoError(t, err, "copy %d", i)
 				most = max(most, n)

@@ -99,10 +99,11 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 	return r.wantFailure(f, s)
 }
 
-// putOff reports whether it was told that a roll or a drop did not come about,
-// and why.
+// putOff reports whether the process warned that a roll, a trim or saving
+// checksums failed, and why.
 func (r *traced) putOff(f *fault) bool {
-	told := strings.Contains(r.stderr, "appends go on in the old one") || strings.Contains(r.stderr, "it is tried again")
+	told := strings.Contains(r.stderr, "appends go on in the old one") || strings.Contains(r.stderr, "it is tried again") ||
+		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }
 
