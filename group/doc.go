@@ -41,7 +41,7 @@
 // last holder died with records in its hands. Before the first record is
 // delivered, the entry is durably marked as held, and with it those of other
 // partitions whose first record is about to be; a commit that finds no
-// unanswered message takes the mark away again. Giving up: no more deliveries; wait for
+// message awaiting an ack or nack clears the mark. Giving up: no more deliveries; wait for
 // those in flight, for a bounded time; commit; unlock.
 //
 // A commit compares the generation under the lock of the offsets: a member that

@@ -185,3 +185,16 @@ func TestProgressBeyondTheLimitIsDeliveredAgain(t *testing.T) {
 		require.Equal(t, []string{"2046/2", "2048/1", "2049/1"}, runOnce(t, g)[offsets.MaxPairs-1:])
 	})
 }
+
+func TestCrashSparesARecordThatWaitsForARetry(t *testing.T) {
+	opts := slowRetry
+	opts.MaxAttempts = 2
+	bubble(t, 2, opts, func(t *testing.T, _ *vfs.Mem, g *Group) {
+		m := join(t, g)
+		take(t, m, 2)[0].Nack(errors.New("failed"))
+		require.NoError(t, m.CommitSync())
+		die(t, m)
+		require.Equal(t, []string{"0/3", "1/1"}, runOnce(t, g))
+		require.Empty(t, listed(t, g))
+	})
+}

@@ -232,7 +232,9 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 	s.hands++
 	if s.attempts > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.attempts
-		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit {
+		// Another record may have caused the first crash. Only later crashes happen
+		// with this record alone in flight.
+		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.attempts >= min(limit, 2) {
 			m.Attempts--
 			bad = deathsError(s.attempts)
 		}
