@@ -40,7 +40,9 @@ func (p *Partition) drop(plan *TrimPlan) error {
 }
 
 func (p *Partition) promiseDrop(plan *TrimPlan) error {
-	return p.meta.change(func(m *segment.Meta) { *m = m.Drops(plan.Segments[0].Base, plan.NewStart) })
+	// The plan starts later than m if an earlier trim replaced partition.json and
+	// then failed. The segments of that trim still have to be removed.
+	return p.meta.change(func(m *segment.Meta) { *m = m.Drops(min(m.Start, plan.Segments[0].Base), plan.NewStart) })
 }
 
 // roomLacked reports whether err says that there was no room for a file that was

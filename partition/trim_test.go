@@ -615,3 +615,20 @@ func TestGetOfUnlinkedMapping(t *testing.T) {
 	requireLine(22)
 	require.NoError(t, errors.Join(r.Close(), p.Close()))
 }
+
+func TestTrimAfterAFailedDirectorySync(t *testing.T) {
+	mem := trimFiles(t)
+	var failure error
+	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSyncDir {
+			return failure
+		}
+		return nil
+	})})
+	failure = syscall.EIO
+	require.ErrorIs(t, p.Trim(10), syscall.EIO)
+	failure = nil
+	require.NoError(t, p.Trim(20))
+	require.NoError(t, p.Close())
+	require.Equal(t, []uint64{20}, bases(t, mem, "p"))
+}
