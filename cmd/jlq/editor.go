@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -93,7 +94,15 @@ func (a *app) openEditor(file string, line uint64) error {
 	keys := make(chan os.Signal, 1)
 	signal.Notify(keys, os.Interrupt, syscall.SIGQUIT)
 	defer signal.Stop(keys)
-	if err := editor.Run(); err != nil {
+	// A hangup or SIGTERM may reach only jlq, and must end the editor too.
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGHUP, syscall.SIGTERM)
+	defer stop()
+	err := editor.Start()
+	if err == nil {
+		defer context.AfterFunc(ctx, func() { _ = editor.Process.Signal(syscall.SIGTERM) })() // it may have exited
+		err = editor.Wait()
+	}
+	if err != nil {
 		return &usageError{fmt.Errorf("view: editor %q: %w", command, err), "set VISUAL or EDITOR to your editor, or use --print to get the file and line"}
 	}
 	return nil
