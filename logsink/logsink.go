@@ -25,6 +25,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -41,7 +42,8 @@ var ErrUncertain = errors.New("lines may or may not be stored")
 // Options configure a [Writer]. A nil *Options selects the defaults.
 type Options struct {
 	// Log configures the log. By default each write waits for an fsync.
-	// Log.Logger must not write to this Writer.
+	// Log.Logger must not write to this Writer. If it is nil, warnings such as a
+	// restore after an editor's save go to standard error.
 	Log partition.Options
 
 	// OnError receives every failure. lines holds the lines that were not stored,
@@ -81,6 +83,9 @@ func Open(path string, opts *Options) (*Writer, error) {
 			return nil, err
 		}
 		w.path, w.opts.Log.FS = abs, vfs.OS
+	}
+	if w.opts.Log.Logger == nil {
+		w.opts.Log.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
 	if w.opts.OnError == nil {
 		w.opts.OnError = func(err error, lines []byte) { fmt.Fprintf(os.Stderr, "jlq: %v\n%s", err, lines) }

@@ -136,7 +136,7 @@ func (w *Writer) reopen() error {
 	w.refused = refusal{}
 	err := w.open()
 	if _, damaged := errors.AsType[*partition.CorruptError](err); damaged {
-		err = fmt.Errorf("%w; logging resumes after 'jlq repair --execute'", err)
+		err = fmt.Errorf("%w; logging resumes after a repair; run 'jlq repair' to preview it", err)
 		w.refused = refusal{err, time.Now(), modified}
 	}
 	if err != nil {
