@@ -22,7 +22,8 @@ const traced = "read,pread64,readv,preadv,write,pwrite64,writev,pwritev,fsync,fd
 // is more often on a busy machine: the limit of append-one leaves room for
 // that, where a second call a record would still show, and that of append-close
 // grows with the time. That of sync-one leaves it for the write by which Go's
-// runtime wakes its poller now and then.
+// runtime wakes its poller now and then, and grows with the time too: saving
+// checksums takes up to 20 calls every 100 ms.
 func TestSystemCalls(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of another process")
@@ -31,22 +32,22 @@ func TestSystemCalls(t *testing.T) {
 	for _, c := range []struct {
 		job       string
 		few, many int
-		limit     float64 // calls for each further record
-		clock     bool    // what is written every 2 ms counts apart
+		limit     float64       // calls for each further record
+		clock     time.Duration // background work may add one call in this time
 	}{
-		{"append-one", 2000, 6000, 1.75, false},
-		{"append-close", 20_000, 100_000, 0.02, true},
-		{"sync-one", 100, 300, 6.05, false},
-		{"scan", 10_000, 100_000, 0.0015, false},
-		{"get", 1000, 20_000, 0.001, false},
+		{"append-one", 2000, 6000, 1.75, 0},
+		{"append-close", 20_000, 100_000, 0.02, 2 * time.Millisecond},
+		{"sync-one", 100, 300, 6.05, 5 * time.Millisecond},
+		{"scan", 10_000, 100_000, 0.0015, 0},
+		{"get", 1000, 20_000, 0.001, 0},
 	} {
 		t.Run(c.job, func(t *testing.T) {
 			few, _ := countCalls(t, strace, c.job, c.few)
 			many, took := countCalls(t, strace, c.job, c.many)
 			got := float64(many-few) / float64(c.many-c.few)
 			limit := c.limit
-			if c.clock {
-				limit += float64(took/(2*time.Millisecond)) / float64(c.many-c.few)
+			if c.clock > 0 {
+				limit += float64(took/c.clock) / float64(c.many-c.few)
 			}
 			t.Logf("%.4f system calls for each record, at most %.4f", got, limit)
 			require.LessOrEqual(t, got, limit)
