@@ -190,5 +190,5 @@ func (r *resetRow) means() string {
 	case r.To > r.From:
 		return recordsText(r.To-r.From) + " passed over"
 	}
-	return "as it was"
+	return "same offset; any later acks are discarded"
 }
