@@ -121,7 +121,7 @@ func TestEditBeforeChecksumsAreSaved(t *testing.T) {
 
 func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 	for _, amount := range []string{"99928.80", "1"} {
-		for _, opts := range []Options{{}, {Sync: SyncOS}, {Shared: true}} {
+		for _, opts := range []Options{{}, {Sync: SyncOS}, {Shared: true}, {Shared: true, Sync: SyncOS}} {
 			synctest.Test(t, func(t *testing.T) {
 				opts.FS = vfs.NewMem()
 				p := mustOpen(t, "p", &opts)
@@ -260,4 +260,18 @@ func TestGoldenChecksums(t *testing.T) {
 		require.NoError(t, p.Close())
 	}
 	require.Equal(t, fileText(t, vfs.OS, segment.PairAt(golden, 0).Checksums()), fileText(t, mem, firstPair.Checksums()))
+}
+
+func TestRepairBesideASharedWriter(t *testing.T) {
+	opts := &Options{FS: vfs.NewMem(), Shared: true}
+	p := mustOpen(t, "p", opts)
+	appendPayments(t, p, 0, 6)
+	changeAmount(t, opts.FS, 2, "12x.80")
+	_, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: true})
+	require.NoError(t, err)
+	appendPayments(t, p, 6, 7)
+	require.NoError(t, p.Close())
+	found := problemsOn(t, opts.FS, "p")
+	require.Len(t, found, 1)
+	require.Equal(t, KindGap, found[0].Kind)
 }

@@ -99,7 +99,7 @@ func TestChangedSaveKeepsTheOriginals(t *testing.T) {
 			unsaved := strings.Replace(l.records, "0.jsonl", "0", 1) + ".unsaved-120"
 			err := l.Close()
 			require.ErrorIs(t, err, ErrPoisoned)
-			require.ErrorContains(t, err, fmt.Sprintf("%s holds records 120 to %d", unsaved, acknowledged-1))
+			require.ErrorContains(t, err, fmt.Sprintf("%s holds the original records 120 to %d", unsaved, acknowledged-1))
 			require.True(t, strings.HasPrefix(fileText(t, l.mem, l.records), text), "the edit stays")
 			require.Equal(t, payments(120, acknowledged), fileText(t, l.mem.Crash(vfs.CrashConfig{}), unsaved))
 		})
@@ -116,13 +116,18 @@ func TestFileCutWithinALineIsRestored(t *testing.T) {
 }
 
 func TestRotationIsNotUndone(t *testing.T) {
-	mem := vfs.NewMem()
-	p := mustOpen(t, "f.jsonl", &Options{FS: mem})
-	appendPayments(t, p, 0, 3)
-	require.NoError(t, mem.Rename("f.jsonl", "f.jsonl.1"))
-	saveByRename(t, mem, "f.jsonl", "")
-	require.ErrorIs(t, p.Close(), ErrReplaced)
-	require.Empty(t, fileText(t, mem, "f.jsonl"))
+	for _, compressed := range []bool{false, true} {
+		mem := vfs.NewMem()
+		p := mustOpen(t, "f.jsonl", &Options{FS: mem})
+		appendPayments(t, p, 0, 3)
+		require.NoError(t, mem.Rename("f.jsonl", "f.jsonl.1"))
+		saveByRename(t, mem, "f.jsonl", "")
+		if compressed {
+			require.NoError(t, mem.Remove("f.jsonl.1"))
+		}
+		require.ErrorIs(t, p.Close(), ErrReplaced)
+		require.Empty(t, fileText(t, mem, "f.jsonl"))
+	}
 }
 
 func TestReadersMoveToTheRestoredFile(t *testing.T) {
@@ -228,4 +233,24 @@ func TestFollowerWaitsForASave(t *testing.T) {
 			require.NoError(t, other.Close())
 		})
 	}
+}
+
+func TestSharedWriterWaitsForASaveInPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := mustOpen(t, t.TempDir(), &Options{Shared: true, Sync: SyncOS})
+		records := segment.PairAt(p.Path(), 0).Records
+		appendPayments(t, p, 0, 6)
+		saveInPlace(t, vfs.OS, records, "")
+		time.AfterFunc(210*time.Millisecond, func() { saveInPlace(t, vfs.OS, records, payments(0, 6)) })
+		appendPayments(t, p, 6, 7)
+		require.NoError(t, p.Close())
+		require.Equal(t, payments(0, 7), fileText(t, vfs.OS, records))
+	})
+}
+
+func TestLongerSaveIsFoundWithoutAnAppend(t *testing.T) {
+	eachEdit(t, "longer", func(t *testing.T, l editedLog) {
+		l.save(payments(0, 120) + " " + payments(120, 200))
+		require.ErrorContains(t, l.Close(), "holds the original records 120 to 199")
+	})
 }

@@ -35,6 +35,7 @@ func (r *repairer) plan() error {
 		if err != nil {
 			return err
 		}
+		r.p.warnUncheckable(plan.Base, plan.Uncheckable)
 		r.done += plan.Size()
 		r.plans = append(r.plans, plan)
 	}

@@ -40,13 +40,6 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 		if t, ok, err = p.takeIn(now); err != nil || ok {
 			return err
 		}
-		// Recovery replaces the segment and the checksums that it holds in memory.
-		if p.opts.Sync == SyncAlways && now.CheckIndexName() == nil {
-			now.StageChecksums(p.live.Next())
-			if err := now.SaveChecksums(false); err != nil {
-				p.warn(err.Error())
-			}
-		}
 		// A file that differs from the log is left to recovery, as at opening.
 		if report, err := now.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			p.warn(err.Error())
@@ -54,6 +47,10 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 			return err
 		} else if report != "" {
 			p.warn(report)
+		}
+		// Recovery replaces the segment and the checksums that it holds in memory.
+		if err := p.saveChecksums(now); err != nil {
+			return err
 		}
 		// Recovering takes the locks itself, and looks at everything anew.
 		if err := p.locks.Release(); err != nil {
@@ -63,6 +60,27 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 		return err
 	}))
 	return t, err
+}
+
+// saveChecksums saves the checksums that a shared writer holds in memory, unless
+// another process has sealed or repaired the segment.
+func (p *Partition) saveChecksums(now *segment.Active) error {
+	if p.place.Bare || now.End() == 0 || now.CheckIndexName() != nil {
+		return nil
+	}
+	if meta, err := p.readMeta(); meta == nil || meta.Synced.Base != now.Base {
+		return err
+	}
+	if p.opts.Sync != SyncAlways {
+		if err := now.SyncRecords(); err != nil {
+			return err // the next attempt recovers, which writes these bytes again
+		}
+	}
+	now.StageChecksums(p.live.Next())
+	if err := now.SaveChecksums(false); err != nil {
+		p.warn(err.Error())
+	}
+	return nil
 }
 
 // leave ends a turn.

@@ -67,8 +67,8 @@ type Verified struct {
 // What was done to a log by one edit is one problem: when an index disagrees
 // with the lines, Verify looks for what explains all that follows. So such a
 // problem is yielded some lines late, behind those of at most 1,024 others.
-// Checksum mismatches follow the other problems of their segment, and are omitted
-// for blocks that have another problem.
+// Checksum mismatches follow the other problems of their segment, except that those
+// of blocks with another problem go to Options.Logger.
 func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 	return p.VerifyCount(ctx, new(Verified))
 }

@@ -37,10 +37,11 @@ func (w *walk) reportChecksums() error {
 		return err
 	}
 	w.v.read.Unchecksummed += w.sums.Uncovered(w.size)
-	changed := slices.DeleteFunc(w.sums.Changed, func(b checksum.Block) bool {
+	damaged, changed := w.sums.Changed.Ranges(func(b checksum.Block) bool {
 		return slices.ContainsFunc(w.v.damaged, func(r byteRange) bool { return r.start < b.End && b.Start < r.end })
 	})
-	for _, b := range changed.Runs() {
+	w.v.p.warnUncheckable(w.h.Base, damaged)
+	for _, b := range changed {
 		err := w.v.report(Problem{
 			Kind: KindChecksum, Path: w.h.Records, Offset: w.h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
 			Reason: "checksum mismatch: this range was changed after it was written; restore the file from a copy, or accept the change with jlq repair " + w.v.p.place.Path,
@@ -50,4 +51,12 @@ func (w *walk) reportChecksums() error {
 		}
 	}
 	return nil
+}
+
+// warnUncheckable logs the ranges of a segment whose checksums fail because of
+// damage that is reported separately.
+func (p *Partition) warnUncheckable(base uint64, ranges checksum.Blocks) {
+	for _, b := range ranges {
+		p.warn("checksum mismatch in " + recordsText(base+b.First, b.Next-b.First) + ": the damage may hide other changes there, which repair would accept")
+	}
 }

@@ -15,11 +15,11 @@ const watchInterval = 500 * time.Millisecond
 // reconcile handles the result of a file check. It returns nil if the check passed, or
 // if an editor's save changed nothing and the file is whole again; see
 // [segment.Active.Reconcile]. The caller keeps all others from writing.
-func (w *Writer) reconcile(checked error, unaccepted []byte) error {
-	if !errors.Is(checked, segment.ErrReplaced) && !errors.Is(checked, segment.ErrForeignWrite) {
-		return checked
+func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
+	if !errors.Is(checkErr, segment.ErrReplaced) && !errors.Is(checkErr, segment.ErrForeignWrite) {
+		return checkErr
 	}
-	report, err := w.active.Reconcile(checked, w.live, unaccepted)
+	report, err := w.active.Reconcile(checkErr, w.live, unaccepted)
 	if err != nil {
 		// The checksums of the original records let Verify find the edit.
 		if w.opts.Sync != SyncAlways {

@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/jsonl"
@@ -48,4 +50,14 @@ func endOfFirst(pair segment.Pair) int64 {
 		return -1
 	}
 	return end
+}
+
+// hintUnsaved names the files in which a writer kept the records from before an edit.
+func (a *app) hintUnsaved(path string) {
+	entries, _ := os.ReadDir(path) // fails for a plain file, which then gets no hint
+	for _, entry := range entries {
+		if strings.Contains(entry.Name(), segment.UnsavedInfix) {
+			a.hint(filepath.Join(path, entry.Name()) + " holds original records from before an edit; 'jlq help repair' shows how to restore them")
+		}
+	}
 }

@@ -26,6 +26,17 @@ written. repair cannot bring back the original: it accepts the current content a
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
 
+If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
+up to the save. To undo the edit, stop the writer and run this in the log's directory:
+
+  cp BASE.jsonl edited
+  head -n $((N - BASE)) edited | cat - BASE.unsaved-N >BASE.jsonl
+
+Omit the leading zeros of BASE in the subtraction. If the writer continued after the save,
+its later records are at the end of "edited": add these lines to BASE.jsonl too. Then run
+verify and repair. To keep the edit instead, repair the log and append only the missing
+records from BASE.unsaved-N.
+
 Of a topic it repairs each partition by itself.
 
 To bring a record back by hand, stop the writer and write its line over the blank one,
@@ -143,6 +154,9 @@ func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
 		c.hint(withoutAway(path))
 	}
 	c.hintEdited(path, r)
+	if n > 0 {
+		c.hintUnsaved(path)
+	}
 	switch {
 	case n == 0 && len(r.Left) == 0 && len(r.Shifts) == 0:
 		c.report("%s: nothing to repair", path)

@@ -178,6 +178,7 @@ func (c *verifyCommand) verdict(p *partition.Partition, read partition.Verified)
 	if c.problems == 0 {
 		return nil
 	}
+	c.hintUnsaved(p.Path())
 	if c.away != nil {
 		if _, err := os.Stat(c.away.Path); errors.Is(err, fs.ErrNotExist) {
 			c.hint(awayHint(p.Path(), c.away.Offset))

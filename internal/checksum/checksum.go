@@ -101,16 +101,21 @@ func (bs *Blocks) merge(next Block) {
 
 var zeros [BlockBytes]byte
 
-// Runs joins adjacent blocks into ranges for a report. The ranges have no CRC.
-func (bs Blocks) Runs() (runs Blocks) {
+// Ranges separates the blocks that contain known damage from the others, and joins
+// adjacent ones for a report. The results have no CRC.
+func (bs Blocks) Ranges(isDamaged func(Block) bool) (damaged, others Blocks) {
 	for _, b := range bs {
-		if n := len(runs) - 1; n >= 0 && runs[n].Next == b.First && runs[n].End == b.Start {
-			runs[n].Next, runs[n].End = b.Next, b.End
+		to := &others
+		if isDamaged(b) {
+			to = &damaged
+		}
+		if n := len(*to) - 1; n >= 0 && (*to)[n].Next == b.First && (*to)[n].End == b.Start {
+			(*to)[n].Next, (*to)[n].End = b.Next, b.End
 		} else {
-			runs = append(runs, Block{First: b.First, Next: b.Next, Start: b.Start, End: b.End})
+			*to = append(*to, Block{First: b.First, Next: b.Next, Start: b.Start, End: b.End})
 		}
 	}
-	return runs
+	return damaged, others
 }
 
 // Encode returns the entries of the blocks.

@@ -18,7 +18,7 @@ import (
 const checksumExt = ".crc"
 
 // maxUnsavedBlocks bounds the checksums held in memory. Only a shared writer with
-// many short turns reaches it. The rest is then computed from the file.
+// many lock handoffs reaches it. The rest is then computed from the file.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.

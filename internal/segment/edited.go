@@ -34,23 +34,30 @@ const (
 	// overlapBytes of a file that was saved in place must match what the writer has in
 	// memory. Otherwise a deleted line could pass for a stale buffer.
 	overlapBytes = 4 << 10
-
-	unsavedInfix = ".unsaved-"
 )
+
+// UnsavedInfix is part of the name of every file that holds records from before an edit.
+const UnsavedInfix = ".unsaved-"
 
 var errStillSaving = errors.New("the file changed again while it was being restored")
 
 // Editable reports whether other programs can reach the segment's files.
 func (a *Active) Editable() bool { return a.fsys == vfs.OS }
 
-// Edited returns the records file that the name denotes now, and reports whether it
-// is a different file or shorter than end. It may run concurrently with Write.
-// Errors and other changes are left to the Check of the next append.
+// Edited returns the records file that is now at the path. It reports whether that
+// is a different file, or one in which no line ends at position end. It may run
+// concurrently with Write. Errors and other changes are left to the next Check.
 func (a *Active) Edited(end int64) (vfs.Info, bool) {
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
 	now, err := a.fsys.Lstat(a.Records)
-	return now, err == nil && (!now.Same(a.recInfo) || now.Size < end) && a.CheckIndexName() == nil
+	edited := !now.Same(a.recInfo) || now.Size < end
+	if !edited && now.Size > end && end > 0 {
+		var last [1]byte
+		err = readFull(a.rec, last[:], end-1)
+		edited = last[0] != '\n'
+	}
+	return now, err == nil && edited && a.CheckIndexName() == nil
 }
 
 // Reconcile handles cause, an [ErrReplaced] or [ErrForeignWrite] from Check.
@@ -88,24 +95,37 @@ func (a *Active) Reconcile(cause error, live *Live, unaccepted []byte) (report s
 }
 
 // ReconcileShared is Reconcile for a shared writer whose records file may have been
-// replaced between its turns. It leaves a unchanged: the caller recovers the log
-// next. It returns nothing if the old file is no longer the one the index describes.
+// saved while it did not hold the lock. It does not modify the receiver: the caller
+// recovers the log next.
 func (a *Active) ReconcileShared() (report string, err error) {
-	if _, same, err := a.sameFile(a.Records, a.recInfo); same || err != nil {
-		return "", err
-	}
 	idx, same, err := a.sameFile(a.Index, a.idxInfo)
-	if err != nil || !same || idx.Size < a.idxEnd {
+	if err != nil || !same {
 		return "", err
 	}
-	old, err := a.rec.Stat()
-	if err != nil || old.Size == 0 {
+	records := index.Count(idx.Size)
+	end, err := indexedAt(a.idx, records)
+	if err != nil || end <= 0 {
 		return "", err
 	}
-	if ok, err := a.joins(old.Size, idx.Size); !ok || err != nil {
+	// A save in place cannot be undone, but recovery must not see it half done.
+	var old vfs.Info
+	for changed := time.Now(); ; time.Sleep(savePoll) {
+		before := old.Size
+		if old, err = a.rec.Stat(); err != nil {
+			return "", err
+		}
+		if old.Size > before {
+			changed = time.Now()
+		}
+		if old.Size >= end || old.Links == 0 || !a.Editable() || time.Since(changed) >= saveQuiet {
+			break
+		}
+	}
+	// If the sizes differ, another writer has already continued in the new file.
+	if _, same, err := a.sameFile(a.Records, a.recInfo); same || err != nil || old.Size != end {
 		return "", err
 	}
-	e := edit{a: a, end: old.Size, size: old.Size, next: a.Base + index.Count(idx.Size), recentAt: old.Size}
+	e := edit{a: a, end: end, size: end, next: a.Base + records, recentAt: end}
 	return e.resolve(&fs.PathError{Op: "append", Path: a.Records, Err: ErrReplaced})
 }
 
@@ -163,11 +183,11 @@ func (e *edit) resolve(cause error) (report string, err error) {
 	if saveErr != nil || first == e.next {
 		return "", errors.Join(cause, err, saveErr)
 	}
-	name := fmt.Sprintf("%s%s%d", a.stem(), unsavedInfix, first)
+	name := fmt.Sprintf("%s%s%d", a.stem(), UnsavedInfix, first)
 	if name, saveErr = saveCopy(a.fsys, a.Index, name, io.NewSectionReader(e.log, start, e.end-start), 0); saveErr != nil {
 		return "", errors.Join(cause, err, fmt.Errorf("cannot save acknowledged %s: %w", span(first, e.next), saveErr))
 	}
-	return "", errors.Join(fmt.Errorf("%w; %s holds %s as acknowledged", cause, name, span(first, e.next)), err)
+	return "", errors.Join(fmt.Errorf("%w; %s holds the original %s", cause, name, span(first, e.next)), err)
 }
 
 // compare finds the first difference between the saved file and the log. It reports
@@ -186,7 +206,8 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 		}
 		defer f.Close() // it was only read
 		e.common, err = firstDifference(f, e.log, 0, min(saved.Size, e.size))
-		return err == nil && e.common == saved.Size, err
+		// An empty file is the result of log rotation, which a restore would undo.
+		return err == nil && e.common == saved.Size && (saved.Size > 0 || e.end == 0), err
 	}
 
 	from := e.size - int64(len(e.memory))

@@ -89,7 +89,7 @@ func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 }
 
 // recent returns a copy of the last lines of the active segment, as far back as the
-// ring holds them without a gap.
+// tail cache holds them without a gap.
 func (l *Live) recent() []byte {
 	var parts [][]byte
 	for next := l.Next(); next > l.Base(); {

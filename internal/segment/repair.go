@@ -53,6 +53,7 @@ type PairRepair struct {
 	IndexWhy string  // why the index is written anew; "" where it stays
 
 	Changed       checksum.Blocks // ranges that do not match their checksums and have no other damage
+	Uncheckable   checksum.Blocks // ranges in which other damage can hide a change
 	Unchecksummed int64           // bytes that get their first checksum
 	newChecksums  bool
 

@@ -20,8 +20,9 @@ func (r *PairRepair) planChecksums(h *Handle) error {
 	if r.opts.AddChecksums {
 		r.Unchecksummed = c.Uncovered(r.NewEnd)
 	}
-	r.newChecksums = len(c.Changed) > 0 || r.Unchecksummed > 0 || len(r.Damages) > 0 && c.Uncovered(r.NewEnd) < r.NewEnd
-	r.Changed = slices.DeleteFunc(c.Changed, r.explains).Runs()
+	// Repaired lines always get checksums, or a shared writer would save the old ones.
+	r.newChecksums = len(c.Changed) > 0 || r.Unchecksummed > 0 || len(r.Damages) > 0
+	r.Uncheckable, r.Changed = c.Changed.Ranges(r.explains)
 	return errors.Join(err, c.Close())
 }
 

@@ -26,6 +26,7 @@ func TestRepairOrder(t *testing.T) {
 		"writeat records", "sync records",
 		"writeat records", "sync records",
 		"rename index",
+		"sync records", // before their checksums
 	}, steps(fault.Ops()))
 	var again int64
 	for _, op := range fault.Ops() {
