@@ -89,13 +89,14 @@ func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 		"stopped":                      func(s *stream) { s.stopped = true },
 		"it rests because it failed":   func(s *stream) { _ = s.failed(errors.New("no")); s.resume = time.Now().Add(time.Hour) },
 		"it failed, and goes on":       func(s *stream) { s.retries = nil; _ = s.failed(errors.New("no")); time.Sleep(time.Hour) },
-		"it was moved while it rested": func(s *stream) { _ = s.failed(errors.New("no")); time.Sleep(time.Hour); s.seek(1) },
+		"it was moved while it rested": func(s *stream) { _ = s.failed(errors.New("no")); time.Sleep(time.Hour); synctest.Wait(); s.seek(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
 				m := join(t, g)
 				take(t, m, 1)[0].Nack(errors.New("not now"))
 				time.Sleep(time.Minute)
+				synctest.Wait() // for the commit in the background
 				s := (*m.list.Load())[0]
 				block(s)
 				msg, err := s.pull()

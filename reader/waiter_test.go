@@ -39,6 +39,7 @@ func TestWaiterIsWokenByAnyLog(t *testing.T) {
 		require.NoError(t, f.Close())
 		require.NoError(t, w.Wait(t.Context(), wake, time.Hour, places...))
 	}
+	require.NoError(t, w.Close()) // discards file events that are still on their way
 	wake <- struct{}{}
 	require.NoError(t, w.Wait(t.Context(), wake, time.Hour))
 	require.Empty(t, wake)
