@@ -68,6 +68,9 @@ func TestStaleSaveLosesNothing(t *testing.T) {
 	for _, kept := range []int{100, 150, 200} {
 		for _, total := range []int{200, 210} {
 			eachEdit(t, fmt.Sprintf("%d of %d", kept, total), func(t *testing.T, l editedLog) {
+				if kept == total {
+					require.NoError(t, l.Sync()) // leaves the next Sync nothing but the save
+				}
 				l.save(payments(0, kept))
 				appendPayments(t, l.Partition, 200, total)
 				require.NoError(t, l.Sync())

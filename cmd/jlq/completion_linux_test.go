@@ -13,6 +13,9 @@ import (
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record
 // and the names of the files create the file M if a shell evaluates them.
 func TestCompletionRunsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: starts four shells")
+	}
 	const bashPackage = "/usr/share/bash-completion/bash_completion"
 	for name, shell := range map[string]struct{ program, flags, setup string }{
 		"bash":            {"bash", "--norc", "source <(jlq completion bash)"},

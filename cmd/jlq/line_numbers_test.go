@@ -25,6 +25,9 @@ func stdoutOf(t *testing.T, command string) string {
 // On every access path, --vimgrep selects the same records as the command without
 // it, and each location holds the printed text.
 func TestLocationsPointAtTheRecords(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: reads the sample log many times")
+	}
 	sample, err := os.ReadFile("../../testdata/sample/shop.jsonl")
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
