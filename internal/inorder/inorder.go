@@ -30,8 +30,15 @@ type slot[T, R any] struct {
 // when the range is over. It ends early when ctx does, which is for the caller
 // to see.
 func Each[T, R any](ctx context.Context, items iter.Seq[T], work func(context.Context, T, *R)) iter.Seq[*R] {
+	return EachN(ctx, 0, items, work)
+}
+
+// EachN is [Each] with a given number of workers. Zero means GOMAXPROCS.
+func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work func(context.Context, T, *R)) iter.Seq[*R] {
+	if workers <= 0 {
+		workers = runtime.GOMAXPROCS(0)
+	}
 	return func(yield func(*R) bool) {
-		workers := runtime.GOMAXPROCS(0)
 		n := 2*workers + 2
 		free, todo, order := make(chan *slot[T, R], n), make(chan *slot[T, R], n), make(chan *slot[T, R], n)
 		for range n {
