@@ -1,0 +1,86 @@
+// Package testplan decides how much of an expensive test runs, and with which
+// seed. A plain go test runs a sample; .ci/run runs everything.
+//
+// Two environment variables control it:
+//
+//	TESTPLAN_FULL=1  run every case and the full number of iterations
+//	TESTPLAN_SEED=N  select other samples and random inputs (default 1)
+//
+// .ci/run derives the seed from the commit. A test that fails after using the
+// seed logs the settings that reproduce it.
+package testplan
+
+import (
+	"flag"
+	"hash/crc32"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+)
+
+// Full reports whether tests should run exhaustively. It is false with -short.
+func Full() bool {
+	return os.Getenv("TESTPLAN_FULL") == "1" && !(flag.Parsed() && testing.Short())
+}
+
+// Count returns full in a full run and quick otherwise.
+func Count[T any](quick, full T) T {
+	if Full() {
+		return full
+	}
+	return quick
+}
+
+// seeded holds the running tests that have called Seed, so that each logs once.
+var seeded sync.Map
+
+// Seed returns the seed of this run and logs it if t fails.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(1)
+	if text := os.Getenv("TESTPLAN_SEED"); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf("TESTPLAN_SEED must be an unsigned integer: %v", err)
+		}
+	}
+	if _, again := seeded.LoadOrStore(t, nil); !again {
+		t.Cleanup(func() {
+			seeded.Delete(t)
+			if t.Failed() {
+				t.Logf("reproduce with TESTPLAN_SEED=%d TESTPLAN_FULL=%d", seed, Count(0, 1))
+			}
+		})
+	}
+	return seed
+}
+
+// Rand returns a new generator whose sequence depends only on the seed and the
+// name of t. It is not safe for concurrent use.
+func Rand(t testing.TB) *rand.Rand {
+	t.Helper()
+	return rand.New(rand.NewPCG(Seed(t), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+}
+
+// Indexes returns n of the integers in [0, total) in ascending order, chosen by
+// [Rand]. A full run gets all of them.
+func Indexes(t testing.TB, total, n int) []int {
+	t.Helper()
+	picked := Rand(t).Perm(total)[:Count(min(n, total), total)]
+	slices.Sort(picked)
+	return picked
+}
+
+// Sample returns n of the cases in their original order, chosen by [Rand]. A
+// full run gets all of them.
+func Sample[T any](t testing.TB, cases []T, n int) []T {
+	t.Helper()
+	var picked []T
+	for _, i := range Indexes(t, len(cases), n) {
+		picked = append(picked, cases[i])
+	}
+	return picked
+}
