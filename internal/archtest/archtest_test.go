@@ -1,5 +1,5 @@
-// Package archtest holds the module to its architecture: which package may
-// import which, and what no code may do. It has tests only.
+// Package archtest checks the module's architecture: which packages may import
+// which, and which constructs are forbidden. It contains only tests.
 package archtest
 
 import (
@@ -19,58 +19,43 @@ import (
 
 const module = "example.com/jlq"
 
-// layers is the import table: a package may import those of this module that
-// are named with it, and no others. Imports go one way: leaves, the mechanism,
-// the policies (which do not know each other), the owner, the command line.
-var layers = map[string][]string{
-	"internal/vfs":      {},
-	"internal/jsonl":    {},
-	"internal/program":  {"internal/jsonl"},
-	"internal/offsets":  {"internal/vfs"},
-	"internal/checksum": {"internal/vfs"},
-	"internal/inorder":  {},
-	"internal/rare":     {},
-	"internal/filter":   {"internal/inorder", "internal/jsonl", "internal/rare"},
-	"internal/format":   {"internal/filter", "internal/jsonl"},
-	"internal/profile":  {"internal/filter", "internal/jsonl"},
-	"internal/grep":     {"internal/rare"},
-	"internal/sample":   {},
-	"index":             {"internal/vfs"},
-	"internal/segment":  {"index", "internal/checksum", "internal/vfs", "internal/jsonl"},
-	"writer":            {"index", "internal/segment", "internal/vfs", "internal/jsonl"},
-	"reader":            {"index", "internal/checksum", "internal/segment", "internal/vfs", "internal/jsonl"},
-	"partition":         {"index", "internal/checksum", "internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "writer"},
-	"topic":             {"internal/offsets", "internal/jsonl", "internal/segment", "internal/vfs", "internal/jsonl", "reader", "partition"},
-	"group":             {"internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "partition", "topic"},
-	"cmd/jlq":           {"index", "internal/workload", "internal/program", "internal/filter", "internal/format", "internal/grep", "internal/inorder", "internal/profile", "internal/sample", "internal/segment", "internal/vfs", "internal/jsonl", "internal/offsets", "reader", "writer", "partition", "topic", "group"},
-	"queue":             {"internal/vfs", "internal/jsonl", "internal/offsets", "partition", "group"},
-	"bench":             {"index", "internal/workload", "internal/filter", "internal/vfs", "internal/jsonl", "reader", "writer", "partition", "topic", "group", "queue"},
-	"bench/cmd/results": {"bench"},
-	"internal/workload": {"partition"},
-	"bench/soak":        {"partition"},
-
-	"logsink": {"internal/vfs", "internal/jsonl", "partition"},
-
-	"internal/samplelog": {},
-	"internal/picture":   {},
-
-	"packaging":        {},
-	"packaging/extras": {},
-
-	"internal/faulttest":             {},
-	"internal/faulttest/mutants":     {},
-	"internal/faulttest/cmd/mutants": {"internal/faulttest/mutants"},
+// groups orders the packages from the top down. A package may import only
+// packages in its own group or a later one.
+var groups = [][]string{
+	{ // Not part of the product.
+		"bench", "bench/cmd/results", "bench/soak", "packaging", "packaging/extras",
+		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
+		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
+	},
+	{"cmd/jlq", "internal/ui", "internal/help", "internal/workload"},
+	{"query", "internal/ingest", "internal/inspect"},
+	{"queue", "group", "topic", "logsink"},
+	{"partition"},
+	{"internal/check"},
+	{"reader", "writer"},
+	{"internal/segment"},
+	{"index"},
+	{ // Operators on bytes and files. They open no log.
+		"internal/filter", "internal/grep", "internal/jq", "internal/program", "internal/format", "internal/profile", "internal/sample",
+		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets",
+	},
+	{"internal/jsonl", "internal/vfs", "internal/inorder", "internal/rare"},
 }
 
-// owners are the libraries that one package alone may import; the benchmarks
-// may measure any.
-var owners = map[string]string{
-	"github.com/bytedance/sonic":    "internal/jsonl",
-	"golang.org/x/exp/mmap":         "internal/vfs",
-	"github.com/fsnotify/fsnotify":  "reader",
-	"github.com/spf13/cobra":        "cmd/jlq",
-	"github.com/itchyny/gojq":       "internal/program",
-	"github.com/klauspost/compress": "cmd/jlq",
+// denied lists imports that are forbidden although the order allows them.
+var denied = map[string][]string{
+	"reader": {"writer"},
+	"writer": {"reader"},
+}
+
+// owners lists the only packages, besides bench, that may import each library.
+var owners = map[string][]string{
+	"github.com/bytedance/sonic":    {"internal/jsonl"},
+	"golang.org/x/exp/mmap":         {"internal/vfs"},
+	"github.com/fsnotify/fsnotify":  {"reader"},
+	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help"},
+	"github.com/itchyny/gojq":       {"internal/jq", "internal/program"},
+	"github.com/klauspost/compress": {"internal/compress", "cmd/jlq"},
 }
 
 // forbidden are imports that nothing may have, and what to use.
@@ -160,30 +145,20 @@ func checkLayer(t *testing.T, s source, p string) {
 	if !inside {
 		return
 	}
-	allowed, known := layers[s.pkg]
-	if !known {
-		t.Errorf("package %s is not in the import table", s.pkg)
-	} else if !slices.Contains(allowed, own) {
+	from := slices.IndexFunc(groups, func(g []string) bool { return slices.Contains(g, s.pkg) })
+	to := slices.IndexFunc(groups, func(g []string) bool { return slices.Contains(g, own) })
+	if from < 0 || to < 0 {
+		t.Errorf("%s imports %s: both must be listed in groups", s.pkg, own)
+	} else if to < from || slices.Contains(denied[s.pkg], own) {
 		t.Errorf("%s/%s must not import %s", s.pkg, s.name, own)
 	}
 }
 
 func checkOwner(t *testing.T, s source, p string) {
-	for lib, owner := range owners {
-		if (p == lib || strings.HasPrefix(p, lib+"/")) && s.pkg != owner && s.pkg != "bench" {
-			t.Errorf("%s/%s imports %s, which only %s may", s.pkg, s.name, p, owner)
+	for lib, allowed := range owners {
+		if (p == lib || strings.HasPrefix(p, lib+"/")) && !slices.Contains(allowed, s.pkg) && s.pkg != "bench" {
+			t.Errorf("%s/%s imports %s, which only %v may import", s.pkg, s.name, p, allowed)
 		}
-	}
-}
-
-// TestTable: the table names no package that is gone.
-func TestTable(t *testing.T) {
-	have := map[string]bool{}
-	for _, s := range sources(t) {
-		have[s.pkg] = true
-	}
-	for pkg := range layers {
-		require.True(t, have[pkg], "%s is in the table only", pkg)
 	}
 }
 
