@@ -13,7 +13,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"testing"
 
@@ -29,9 +28,9 @@ func TestListCompiles(t *testing.T) {
 	}
 	list, err := List()
 	require.NoError(t, err)
-	c := newChecker(t, list)
+	c, packages := newChecker(t, list), packageCache{}
 	for _, m := range list {
-		t.Run(m.Name, func(t *testing.T) { require.NoError(t, c.check(&m)) })
+		t.Run(m.Name, func(t *testing.T) { require.NoError(t, c.check(packages.apply(t, &m))) })
 	}
 }
 
@@ -66,7 +65,7 @@ func newChecker(t *testing.T, list []Mutant) *checker {
 func goList(t *testing.T, list []Mutant) (packages []listed) {
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	for _, m := range list {
-		args = append(args, "./"+path.Dir(m.File))
+		args = append(args, "./"+m.Package)
 	}
 	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir, cmd.Stderr = root, t.Output()
@@ -85,11 +84,7 @@ func goList(t *testing.T, list []Mutant) (packages []listed) {
 
 // check checks the types in the file that the mutant changes. A file that is for
 // another system is not compiled here.
-func (c *checker) check(m *Mutant) (errs error) {
-	name, err := filepath.Abs(filepath.Join(root, filepath.FromSlash(m.File)))
-	if err != nil {
-		return err
-	}
+func (c *checker) check(name, mutated string) (errs error) {
 	p, found := c.packages[filepath.Dir(name)]
 	if !found {
 		return fmt.Errorf("go list does not know the package in %s", filepath.Dir(name))
@@ -101,7 +96,7 @@ func (c *checker) check(m *Mutant) (errs error) {
 	var files []*ast.File
 	for base, file := range originals {
 		if base == filepath.Base(name) {
-			if file, err = c.mutate(m, name); err != nil {
+			if file, err = parser.ParseFile(c.set, name, mutated, parser.SkipObjectResolution); err != nil {
 				return err
 			}
 		}
@@ -114,18 +109,6 @@ func (c *checker) check(m *Mutant) (errs error) {
 	}}
 	_, _ = config.Check(p.ImportPath, c.set, files, nil) // the first of what Error was told
 	return errs
-}
-
-// mutate parses the file with the mutant in it.
-func (c *checker) mutate(m *Mutant, name string) (*ast.File, error) {
-	src, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	if src, err = m.Apply(src); err != nil {
-		return nil, err
-	}
-	return parser.ParseFile(c.set, name, src, parser.SkipObjectResolution)
 }
 
 // parse parses the files of a package once, without what the functions do: to

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -23,14 +22,12 @@ func TestList(t *testing.T) {
 	list, err := List()
 	require.NoError(t, err)
 	require.NotEmpty(t, list)
+	packages := packageCache{}
 	tests := map[string][]string{}
 	for _, m := range list {
 		t.Run(m.Name, func(t *testing.T) {
-			src, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m.File)))
-			require.NoError(t, err)
-			mutated, err := m.Apply(src)
-			require.NoError(t, err)
-			_, err = parser.ParseFile(token.NewFileSet(), m.File, mutated, parser.SkipObjectResolution)
+			name, mutated := packages.apply(t, &m)
+			_, err := parser.ParseFile(token.NewFileSet(), name, mutated, parser.SkipObjectResolution)
 			require.NoError(t, err)
 			for _, test := range m.Kills {
 				if tests[test.Pkg] == nil {
@@ -41,6 +38,24 @@ func TestList(t *testing.T) {
 			}
 		})
 	}
+}
+
+// packageCache reads each package once.
+type packageCache map[string][]source
+
+// apply returns the absolute path and the mutated text of the file that m changes.
+func (c packageCache) apply(t *testing.T, m *Mutant) (name, mutated string) {
+	if c[m.Package] == nil {
+		dir, err := filepath.Abs(filepath.Join(root, m.Package))
+		require.NoError(t, err)
+		c[m.Package], err = readPackage(dir)
+		require.NoError(t, err)
+	}
+	original, mutated, err := m.apply(c[m.Package])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return original.path, mutated
 }
 
 func requireMatch(t *testing.T, test Test, pattern *regexp.Regexp, names []string) {

@@ -1,29 +1,31 @@
-// Package mutants holds the list of lines that keep the log's promises, each
-// as a mutant: the source with that line taken out or turned round. A mutant
-// must be killed by the test that it names; one that survives shows a promise
-// that no test keeps. `go run ./internal/faulttest/cmd/mutants` tries them.
+// Package mutants checks that tests protect the log's guarantees. A mutant
+// removes or inverts lines that a guarantee depends on, and names the tests that
+// must then fail. Run them with `go run ./internal/faulttest/cmd/mutants`.
 //
 // # Files
 //
 // Each mutant is a file NAME.patch in this directory:
 //
-//	file: internal/segment/active.go
-//	why: what the line is there for, in one sentence
+//	package: internal/segment
+//	func: Active.Write
+//	why: what the lines are for, in one sentence
 //	kills: ./writer -run ^TestShortWrite$
 //
 //	--- old
-//	whole lines as they stand in the file, exactly once
+//	whole lines of source
 //	+++ new
-//	what stands there instead, or nothing
+//	their replacement, or nothing
 //
-// There may be several lines `kills:`, and then each of the tests must fail;
-// and several pairs of old and new, which all change the same file. The text is
-// found by what it says and not by line numbers, so that it outlives changes
-// around it; when it is gone, the mutant must follow the code.
+// The old lines must occur exactly once in the package's non-test files for
+// linux/amd64. Comments, blank lines and spacing are ignored. The func line is
+// optional and restricts the search to one function or method.
+//
+// A mutant may have further pairs of old and new lines, which are searched for
+// in the file that the first pair matched. It may have several kills lines; each
+// of those tests must fail.
 package mutants
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -31,11 +33,12 @@ import (
 
 // Mutant is one change that takes a promise away.
 type Mutant struct {
-	Name  string
-	File  string // that it changes, by slashes from the root of the module
-	Why   string // what the lines are there for
-	Kills []Test // which of them must fail: all
-	Edits []Edit
+	Name    string
+	Package string // directory relative to the module root, with slashes
+	Func    string // optional: the function or Type.Method that contains the first edit
+	Why     string // what the lines are there for
+	Kills   []Test // which of them must fail: all
+	Edits   []Edit
 }
 
 // Test is a package and a pattern of test names, as `go test` takes them.
@@ -80,8 +83,10 @@ func (m *Mutant) parseHead(head string) error {
 		value = strings.TrimSpace(value)
 		switch key {
 		case "":
-		case "file":
-			m.File = value
+		case "package":
+			m.Package = value
+		case "func":
+			m.Func = value
 		case "why":
 			m.Why = value
 		case "kills":
@@ -94,8 +99,8 @@ func (m *Mutant) parseHead(head string) error {
 			return fmt.Errorf("unknown line %q", strings.TrimSpace(line))
 		}
 	}
-	if m.File == "" || m.Why == "" || len(m.Kills) == 0 {
-		return errors.New("file, why or kills is missing")
+	if m.Package == "" || m.Why == "" || len(m.Kills) == 0 {
+		return errors.New("package, why or kills is missing")
 	}
 	return nil
 }
@@ -117,33 +122,4 @@ func (m *Mutant) parseEdits(body string) error {
 		m.Edits = append(m.Edits, e)
 	}
 	return nil
-}
-
-// ErrGone is matched by the error of [Mutant.Apply] where the old text is not
-// in the file, or is there more than once: the code has moved on.
-var ErrGone = errors.New("the old text is not there exactly once")
-
-// Apply returns the file with the change made.
-func (m *Mutant) Apply(src []byte) ([]byte, error) {
-	text := append([]byte{'\n'}, src...)
-	for _, e := range m.Edits {
-		old := []byte("\n" + e.Old)
-		if n := occurrences(text, old); n != 1 {
-			return nil, fmt.Errorf("mutant %s: %s: %w but %d times: %q", m.Name, m.File, ErrGone, n, e.Old)
-		}
-		text = bytes.Replace(text, old, []byte("\n"+e.New), 1)
-	}
-	return text[1:], nil
-}
-
-// occurrences counts those that share a newline as well.
-func occurrences(text, old []byte) (n int) {
-	for {
-		i := bytes.Index(text, old)
-		if i < 0 {
-			return n
-		}
-		n++
-		text = text[i+1:]
-	}
 }

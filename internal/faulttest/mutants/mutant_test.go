@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const sampleText = `file: a/b.go
+const sampleText = `package: a
+func: T.f
 why: because
 kills: ./a -run ^TestOne$
 kills: ./b -run ^TestTwo$/^sub$
@@ -27,7 +28,7 @@ func TestParse(t *testing.T) {
 	m, err := Parse("name", sampleText)
 	require.NoError(t, err)
 	require.Equal(t, Mutant{
-		Name: "name", File: "a/b.go", Why: "because",
+		Name: "name", Package: "a", Func: "T.f", Why: "because",
 		Kills: []Test{{"./a", "^TestOne$"}, {"./b", "^TestTwo$/^sub$"}},
 		Edits: []Edit{
 			{Old: "\tif err != nil {\n\t\treturn err\n", New: "\tif false {\n\t\treturn err\n"},
@@ -38,16 +39,16 @@ func TestParse(t *testing.T) {
 }
 
 func TestParseErrors(t *testing.T) {
-	const head = "file: f\nwhy: w\nkills: ./a -run T\n"
+	const head = "package: p\nwhy: w\nkills: ./a -run T\n"
 	for _, c := range []struct{ name, text, want string }{
 		{"empty", "", `no line "--- old"`},
 		{"no edits", head, `no line "--- old"`},
 		{"no new", head + "\n--- old\nx\n", `no line "+++ new"`},
 		{"no old", head + "\n--- old\n+++ new\ny\n", "no old text"},
 		{"the same", head + "\n--- old\nx\n+++ new\nx\n", "the new text is the old one"},
-		{"no file", "why: w\nkills: ./a -run T\n\n--- old\nx\n+++ new\n", "file, why or kills is missing"},
-		{"no test", "file: f\nwhy: w\n\n--- old\nx\n+++ new\n", "file, why or kills is missing"},
-		{"no pattern", "file: f\nwhy: w\nkills: ./a\n\n--- old\nx\n+++ new\n", "want ./package -run"},
+		{"no package", "why: w\nkills: ./a -run T\n\n--- old\nx\n+++ new\n", "package, why or kills is missing"},
+		{"no test", "package: p\nwhy: w\n\n--- old\nx\n+++ new\n", "package, why or kills is missing"},
+		{"no pattern", "package: p\nwhy: w\nkills: ./a\n\n--- old\nx\n+++ new\n", "want ./package -run"},
 		{"a slip", "fiel: f\n" + head + "\n--- old\nx\n+++ new\n", `unknown line "fiel: f"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -59,24 +60,28 @@ func TestParseErrors(t *testing.T) {
 }
 
 func TestApply(t *testing.T) {
-	for _, c := range []struct{ name, old, new, src, want string }{
-		{"first line", "a\n", "b\n", "a\nc\n", "b\nc\n"},
-		{"taken out", "a\n", "", "x\na\ny\n", "x\ny\n"},
-		{"last line", "a\n", "b\n", "x\na\n", "x\nb\n"},
-		{"part of a line", "a\n", "b\n", "xa\n", ""},
-		{"indented", "a\n", "b\n", "\ta\n", ""},
-		{"twice", "a\n", "b\n", "a\na\n", ""},
-		{"gone", "a\n", "b\n", "c\n", ""},
+	const a = "package p\nfunc f() {\n\tx() // why\n\n\t// more\n\ty(\"//\")\n\tboth()\n}\n"
+	const b = "package p\nfunc (*T[E]) g() {\n\tboth()\n}\n"
+	files := []source{{"a.go", a, codeLines(a)}, {"b.go", b, codeLines(b)}}
+	for _, c := range []struct{ name, in, old, file, want string }{
+		{"other comments and spacing", "", "x( )\ny(\"//\") // old\n", "a.go", "package p\nfunc f() {\nz()\n\tboth()\n}\n"},
+		{"in a method", "T.g", "both()\n", "b.go", "package p\nfunc (*T[E]) g() {\nz()\n}\n"},
+		{name: "in another function", in: "T.g", old: "x()\n"},
+		{name: "ambiguous", old: "both()\n"},
+		{name: "part of a line", old: "x\n"},
+		{name: "another string", old: "y(\"// \")\n"},
+		{name: "only a comment", old: "// more\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := Mutant{Name: "m", File: "f.go", Edits: []Edit{{c.old, c.new}}}
-			got, err := m.Apply([]byte(c.src))
+			m := Mutant{Name: "m", Package: "p", Func: c.in, Edits: []Edit{{c.old, "z()\n"}}}
+			original, got, err := m.apply(files)
 			if c.want == "" {
 				require.ErrorIs(t, err, ErrGone)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, c.want, string(got))
+			require.Equal(t, c.file, original.path)
+			require.Equal(t, c.want, got)
 		})
 	}
 }

@@ -78,7 +78,7 @@ func TestRun(t *testing.T) {
 	var mutants []Mutant
 	for _, c := range list {
 		mutants = append(mutants, Mutant{
-			Name: c.name, File: "p/p.go", Kills: []Test{{"./p", c.run}}, Edits: []Edit{{c.old, c.new}},
+			Name: c.name, Package: "p", Kills: []Test{{"./p", c.run}}, Edits: []Edit{{c.old, c.new}},
 		})
 	}
 	require.NoError(t, r.Run(t.Context(), mutants))
@@ -98,7 +98,7 @@ func TestRun(t *testing.T) {
 // TestRunAllKills: each of the tests that a mutant names must fail.
 func TestRunAllKills(t *testing.T) {
 	m := Mutant{
-		Name: "m", File: "p/p.go", Edits: []Edit{{"\tn *= 2\n", ""}},
+		Name: "m", Package: "p", Edits: []Edit{{"\tn *= 2\n", ""}},
 		Kills: []Test{{"./p", "^TestDouble$"}, {"./p", "^TestZero$"}},
 	}
 	var got Result
@@ -114,7 +114,7 @@ func TestRunStops(t *testing.T) {
 	stop := errors.New("enough")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(stop)
-	m := Mutant{Name: "m", File: "p/p.go", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
+	m := Mutant{Name: "m", Package: "p", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
 	r := Runner{Root: fakeModule(t), Report: func(Result) { t.Error("reported") }}
 	require.ErrorIs(t, r.Run(ctx, []Mutant{m}), stop)
 	left, err := filepath.Glob(filepath.Join(os.TempDir(), "mutants-*"))
@@ -125,7 +125,7 @@ func TestRunStops(t *testing.T) {
 // TestRootUnchanged: mutants are put into copies only.
 func TestRootUnchanged(t *testing.T) {
 	dir := fakeModule(t)
-	m := Mutant{Name: "m", File: "p/p.go", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
+	m := Mutant{Name: "m", Package: "p", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
 	r := Runner{Root: dir, Report: func(Result) {
 		for name, text := range fake {
 			now, err := os.ReadFile(filepath.Join(dir, name))

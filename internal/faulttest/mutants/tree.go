@@ -76,20 +76,19 @@ func (t *tree) remove() error { return os.RemoveAll(t.dir) }
 
 // with runs f while the mutant is in the copy.
 func (t *tree) with(m *Mutant, f func()) error {
-	name := t.path(m.File)
-	src, err := os.ReadFile(name)
+	files, err := readPackage(t.path(m.Package))
 	if err != nil {
 		return err
 	}
-	mutated, err := m.Apply(src)
+	original, mutated, err := m.apply(files)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(name, mutated, 0o600); err != nil {
+	if err := os.WriteFile(original.path, []byte(mutated), 0o600); err != nil {
 		return err
 	}
 	f()
-	return os.WriteFile(name, src, 0o600)
+	return os.WriteFile(original.path, []byte(original.text), 0o600)
 }
 
 // build compiles the tests of a package. Without paths in what is compiled,
@@ -126,9 +125,10 @@ const grace = 10 * time.Second
 func (t *tree) run(ctx context.Context, test Test, limit time.Duration) (verdict, error) {
 	bounded, cancel := context.WithTimeout(ctx, limit+grace)
 	defer cancel()
-	cmd := exec.CommandContext(bounded, t.program(test.Pkg), "-test.v", "-test.run", test.Run, "-test.timeout", limit.String())
+	cmd := exec.CommandContext(bounded, t.program(test.Pkg), "-test.v", "-test.failfast", "-test.run", test.Run, "-test.timeout", limit.String())
 	cmd.Dir = t.path(test.Pkg)
-	cmd.WaitDelay = grace // children of a killed test may hold its output open
+	cmd.Env = append(cmd.Environ(), "TESTPLAN_FULL=1") // a sample could miss the case that kills
+	cmd.WaitDelay = grace                              // children of a killed test may hold its output open
 	begun := time.Now()
 	out, err := cmd.CombinedOutput()
 	v := verdict{took: time.Since(begun), output: string(out)}

@@ -1,14 +1,13 @@
-// Mutants takes the lines that keep the log's promises out of the code, one at
-// a time in a scratch copy, and checks that the test named for each fails.
+// Mutants applies mutants one at a time to a scratch copy of the module and
+// checks that the tests named by each one fail.
 //
 //	go run ./internal/faulttest/cmd/mutants              a sample that takes some minutes
 //	go run ./internal/faulttest/cmd/mutants -all
 //	go run ./internal/faulttest/cmd/mutants -run ^segment-
 //
-// The sample depends on -seed, which is the day unless set, so that all
-// mutants have their turn. It prints a line for each mutant and exits with 1
-// where one survives, or where it or its test is out of order. The list, and
-// how a mutant is written, is in package internal/faulttest/mutants.
+// The sample depends only on -seed, which .ci/run derives from the commit. The
+// command prints one line per mutant. It exits with 1 if a mutant survives or no
+// longer applies. Package internal/faulttest/mutants describes the file format.
 package main
 
 import (
@@ -24,7 +23,6 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/term"
 
@@ -48,7 +46,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	all := flags.Bool("all", false, "try all mutants")
 	n := flags.Int("n", sample, "try a sample of `n` mutants")
-	seed := flags.Uint64("seed", uint64(time.Now().YearDay()), "`number` that the sample depends on")
+	seed := flags.Uint64("seed", 1, "`number` that the sample depends on")
 	only := flags.String("run", ".", "only mutants whose name matches this `regexp`")
 	workers := flags.Int("workers", 0, "`copies` that are worked on at once (default one a core)")
 	if err := flags.Parse(args); err != nil {

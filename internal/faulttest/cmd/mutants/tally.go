@@ -61,7 +61,7 @@ func (t *tally) detail(r mutants.Result) string {
 		}
 		return by
 	case mutants.Survived:
-		return fmt.Sprintf("%v; %s: %s", r.Err, r.Mutant.File, r.Mutant.Why)
+		return fmt.Sprintf("%v; %s: %s", r.Err, r.Mutant.Package, r.Mutant.Why)
 	}
 	return r.Err.Error()
 }
