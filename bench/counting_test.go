@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // countingFS counts what is asked of a file system: on each of them one system
@@ -17,7 +18,7 @@ import (
 // is read from a mapping costs nothing.
 type countingFS struct {
 	vfs.FS
-	counts [vfs.OpClose + 1]atomic.Int64
+	counts [vfstest.OpClose + 1]atomic.Int64
 	mapped atomic.Int64
 	// syncTakes is what a sync takes at least: as on a disk, and whatever else the
 	// machine does, those who wait for one meanwhile are many.
@@ -26,7 +27,7 @@ type countingFS struct {
 
 func newCountingFS() *countingFS { return &countingFS{FS: vfs.OS} }
 
-func (c *countingFS) add(kind vfs.OpKind) { c.counts[kind].Add(1) }
+func (c *countingFS) add(kind vfstest.OpKind) { c.counts[kind].Add(1) }
 
 // tally is how often each kind of operation was done.
 type tally map[string]float64
@@ -34,7 +35,7 @@ type tally map[string]float64
 func (c *countingFS) tally() tally {
 	t := tally{"map": float64(c.mapped.Load())}
 	for kind := range c.counts {
-		t[vfs.OpKind(kind).String()] = float64(c.counts[kind].Load())
+		t[vfstest.OpKind(kind).String()] = float64(c.counts[kind].Load())
 	}
 	return t
 }
@@ -74,7 +75,7 @@ func (t tally) String() string {
 
 // Open implements vfs.FS, and so do the others.
 func (c *countingFS) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	c.add(vfs.OpOpen)
+	c.add(vfstest.OpOpen)
 	f, err := c.FS.Open(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -83,47 +84,47 @@ func (c *countingFS) Open(name string, flag int, perm fs.FileMode) (vfs.File, er
 }
 
 func (c *countingFS) Mkdir(name string, perm fs.FileMode) error {
-	c.add(vfs.OpMkdir)
+	c.add(vfstest.OpMkdir)
 	return c.FS.Mkdir(name, perm)
 }
 
 func (c *countingFS) Remove(name string) error {
-	c.add(vfs.OpRemove)
+	c.add(vfstest.OpRemove)
 	return c.FS.Remove(name)
 }
 
 func (c *countingFS) Rename(oldname, newname string) error {
-	c.add(vfs.OpRename)
+	c.add(vfstest.OpRename)
 	return c.FS.Rename(oldname, newname)
 }
 
 func (c *countingFS) Link(oldname, newname string) error {
-	c.add(vfs.OpLink)
+	c.add(vfstest.OpLink)
 	return c.FS.Link(oldname, newname)
 }
 
 func (c *countingFS) Stat(name string) (vfs.Info, error) {
-	c.add(vfs.OpStat)
+	c.add(vfstest.OpStat)
 	return c.FS.Stat(name)
 }
 
 func (c *countingFS) Lstat(name string) (vfs.Info, error) {
-	c.add(vfs.OpStat)
+	c.add(vfstest.OpStat)
 	return c.FS.Lstat(name)
 }
 
 func (c *countingFS) List(dir string) ([]string, error) {
-	c.add(vfs.OpList)
+	c.add(vfstest.OpList)
 	return c.FS.List(dir)
 }
 
 func (c *countingFS) SyncDir(dir string) error {
-	c.add(vfs.OpSyncDir)
+	c.add(vfstest.OpSyncDir)
 	return c.FS.SyncDir(dir)
 }
 
 func (c *countingFS) Lock(name string) (vfs.Lock, error) {
-	c.add(vfs.OpLock)
+	c.add(vfstest.OpLock)
 	lock, err := c.FS.Lock(name)
 	if err != nil {
 		return nil, err
@@ -146,7 +147,7 @@ type countingLock struct {
 }
 
 func (l *countingLock) Close() error {
-	l.fs.add(vfs.OpClose)
+	l.fs.add(vfstest.OpClose)
 	return l.Lock.Close()
 }
 
@@ -156,37 +157,37 @@ type countingFile struct {
 }
 
 func (f *countingFile) ReadAt(p []byte, off int64) (int, error) {
-	f.fs.add(vfs.OpReadAt)
+	f.fs.add(vfstest.OpReadAt)
 	return f.File.ReadAt(p, off)
 }
 
 func (f *countingFile) WriteAt(p []byte, off int64) (int, error) {
-	f.fs.add(vfs.OpWriteAt)
+	f.fs.add(vfstest.OpWriteAt)
 	return f.File.WriteAt(p, off)
 }
 
 func (f *countingFile) Write(p []byte) (int, error) {
-	f.fs.add(vfs.OpWrite)
+	f.fs.add(vfstest.OpWrite)
 	return f.File.Write(p)
 }
 
 func (f *countingFile) Truncate(size int64) error {
-	f.fs.add(vfs.OpTruncate)
+	f.fs.add(vfstest.OpTruncate)
 	return f.File.Truncate(size)
 }
 
 func (f *countingFile) Sync() error {
-	f.fs.add(vfs.OpSync)
+	f.fs.add(vfstest.OpSync)
 	time.Sleep(f.fs.syncTakes)
 	return f.File.Sync()
 }
 
 func (f *countingFile) Stat() (vfs.Info, error) {
-	f.fs.add(vfs.OpStat)
+	f.fs.add(vfstest.OpStat)
 	return f.File.Stat()
 }
 
 func (f *countingFile) Close() error {
-	f.fs.add(vfs.OpClose)
+	f.fs.add(vfstest.OpClose)
 	return f.File.Close()
 }

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // place is the group's committed offset in partition 0.
@@ -23,7 +24,7 @@ func place(t *testing.T, g *Group) uint64 {
 }
 
 func TestReset(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
@@ -59,7 +60,7 @@ func TestReset(t *testing.T) {
 // TestGroupCommit: who reads by other means keeps the place here, which never
 // goes back, and a new group is registered by it.
 func TestGroupCommit(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	for _, c := range []struct {
@@ -84,7 +85,7 @@ func TestGroupCommit(t *testing.T) {
 }
 
 func TestResetNeedsTheClaim(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{Member: "worker"})
 	_, err := g.Reset(t.Context(), ToEnd())
@@ -116,7 +117,7 @@ func TestResetNeedsTheClaim(t *testing.T) {
 
 // What somebody puts among the locks of a group that is being forgotten stays.
 func TestUnregisterClearsOnlyWhatIsEmpty(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
@@ -136,14 +137,14 @@ func TestUnregisterClearsOnlyWhatIsEmpty(t *testing.T) {
 // Unregister removes the directory that it has locked, and not one that somebody
 // put in its place, whose lock another member has.
 func TestUnregisterLeavesTheLocksOfOthers(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	other := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, other).Close())
 	dir := other.claimDir(0)
 	theirs := other.newClaim(0)
-	g := open(t, vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRename && op.To == other.src.place.File && theirs.lock == nil {
+	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRename && op.To == other.src.place.File && theirs.lock == nil {
 			require.NoError(t, mem.Rename(dir, dir+"-away"))
 			require.NoError(t, theirs.acquire())
 			require.NoError(t, theirs.sign("them"))
@@ -160,12 +161,12 @@ func TestUnregisterLeavesTheLocksOfOthers(t *testing.T) {
 // A claim outlasts that the directory of the group is removed just before that of the
 // partition is made in it: somebody forgets the group.
 func TestClaimWhileForgotten(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	var g *Group
 	left := 1
-	g = open(t, vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpMkdir && op.Path == g.claimDir(0) && left > 0 {
+	g = open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpMkdir && op.Path == g.claimDir(0) && left > 0 {
 			left--
 			return mem.Remove("log/groups/g")
 		}
@@ -179,10 +180,10 @@ func TestClaimWhileForgotten(t *testing.T) {
 
 // Who may not look at the locks of a group is told how far it is all the same.
 func TestLagWithoutTheLocks(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	m := join(t, open(t, mem, "log", Options{}))
-	g := open(t, vfs.NewFault(mem, func(op vfs.Op) error {
+	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if strings.Contains(op.Path, "log/groups/") {
 			return syscall.EACCES
 		}
@@ -198,7 +199,7 @@ func TestLagWithoutTheLocks(t *testing.T) {
 }
 
 func TestLag(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{Start: ToOffset(4)})
 	m := join(t, g)
@@ -223,12 +224,12 @@ func TestLag(t *testing.T) {
 
 // A partition that cannot be read is said, and the others are told of.
 func TestLagOfWhatCannotBeRead(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 2, 3)
 	require.NoError(t, join(t, open(t, mem, "orders", Options{})).Close())
 	broken := errors.New("broken")
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpList && op.Path == "orders/0" {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpList && op.Path == "orders/0" {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: broken}
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -73,7 +74,7 @@ func die(t *testing.T, m *Member) {
 
 func TestMembersShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 8, 0)
 		g := open(t, mem, "orders", Options{})
 		a, b := join(t, g), join(t, g)
@@ -95,7 +96,7 @@ func TestMembersShare(t *testing.T) {
 // A member that lives and does nothing, as a stopped process, keeps what it has.
 func TestStoppedMemberKeepsItsClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 4, 0)
 		g := open(t, mem, "orders", Options{})
 		stopped := join(t, g)
@@ -116,7 +117,7 @@ func TestStoppedMemberKeepsItsClaims(t *testing.T) {
 // Who asks for one partition alone goes before those that take any.
 func TestPinnedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 3, 0)
 		all := open(t, mem, "orders", Options{})
 		one := open(t, mem, "orders/1", Options{})
@@ -137,7 +138,7 @@ func TestPinnedMember(t *testing.T) {
 
 func TestPartitionsThatComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 2, 3)
 		opts := &topic.Options{Partition: partition.Options{FS: mem}}
 		g := open(t, mem, "orders", Options{Start: ToEnd()})
@@ -166,7 +167,7 @@ func TestPartitionsThatComeAndGo(t *testing.T) {
 // A topic that is deleted ends its members, and nothing of it comes back.
 func TestTopicGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 2, 0)
 		m := join(t, open(t, mem, "orders", Options{}))
 		require.NoError(t, mem.Rename("orders", "trash"))
@@ -182,7 +183,7 @@ func TestTopicGoesAway(t *testing.T) {
 // The second on a lone partition waits, or is refused where it asks for that.
 func TestSecondOnALonePartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 3)
 		g := open(t, mem, "log", Options{Member: "first"})
 		a := join(t, g)
@@ -203,7 +204,7 @@ func TestSecondOnALonePartition(t *testing.T) {
 // go on, one for each partition.
 func TestLocksRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 2, 0)
 		g := open(t, mem, "orders", Options{})
 		a, b := join(t, g), join(t, g)
@@ -220,9 +221,9 @@ func TestLocksRemoved(t *testing.T) {
 // An idle member asks the system for little: a handful of looks, twice a second.
 func TestIdleMemberIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 8, 10)
-		fault := vfs.NewFault(mem, nil)
+		fault := vfstest.NewFault(mem, nil)
 		m := join(t, open(t, fault, "orders", Options{}))
 		time.Sleep(rebalanceWithin)
 		before := len(fault.Ops())
@@ -231,7 +232,7 @@ func TestIdleMemberIsQuiet(t *testing.T) {
 		ops := fault.Ops()[before:]
 		require.LessOrEqual(t, len(ops), 20*seconds)
 		for _, op := range ops {
-			require.False(t, op.Kind.Changes() && op.Kind != vfs.OpOpen, "%v %s", op.Kind, op.Path)
+			require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpOpen, "%v %s", op.Kind, op.Path)
 		}
 		require.NoError(t, m.Close())
 	})
@@ -241,7 +242,7 @@ func TestIdleMemberIsQuiet(t *testing.T) {
 // does not come.
 func TestLooksSoonerWhereItLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 1, 0)
 		g := open(t, mem, "orders", Options{})
 		c := g.newClaim(0)
@@ -263,7 +264,7 @@ func TestLooksSoonerWhereItLacks(t *testing.T) {
 }
 
 func TestPinnedToAHiddenPartition(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 2, 0)
 	_, err := topic.Hide("orders", 1, topic.Consumers, &topic.Options{Partition: partition.Options{FS: mem}})
 	require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -50,7 +51,7 @@ func TestRewrittenWhileConsuming(t *testing.T) {
 		for _, n := range []int{0, 3, 7} {
 			t.Run(fmt.Sprintf("%s, %d records", name, n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					mem := vfs.NewMem()
+					mem := vfstest.NewMem()
 					require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 10), 0o600))
 					g := open(t, mem, "f.jsonl", Options{CommitEvery: -1})
 					m := join(t, g)
@@ -82,7 +83,7 @@ func TestRewrittenWhileConsuming(t *testing.T) {
 // nothing to compare.
 func TestReplacedBeforeTheFirstCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 10), 0o600))
 		g := open(t, mem, "f.jsonl", Options{CommitEvery: -1})
 		m := join(t, g)
@@ -102,12 +103,12 @@ func TestReplacedBeforeTheFirstCommit(t *testing.T) {
 // A log cannot be read when its place is to be saved: the others are saved.
 func TestCommitOfOneFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 3, 5)
 		broken := false
 		eio := errors.New("input/output error")
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if broken && strings.HasPrefix(op.Path, "orders/1/") && op.Kind != vfs.OpClose {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if broken && strings.HasPrefix(op.Path, "orders/1/") && op.Kind != vfstest.OpClose {
 				return &fs.PathError{Op: op.Kind.String(), Path: op.Path, Err: eio}
 			}
 			return nil
@@ -146,7 +147,7 @@ func committed(t *testing.T, g *Group) map[int]uint64 {
 // nothing of this member, and nothing of it is consumed as if it were the old one.
 func TestAnotherLogUnderTheName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		g := open(t, mem, "log", Options{})
 		m := join(t, g)
@@ -173,7 +174,7 @@ func TestAnotherLogUnderTheName(t *testing.T) {
 // it is told how many it did not get, goes on behind them, and commits.
 func TestTrimmedUnderAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p, err := partition.Open("log", &partition.Options{FS: mem, SegmentRecords: 2, Sync: partition.SyncOS})
 		require.NoError(t, err)
 		for n := range 10 {
@@ -217,7 +218,7 @@ func TestTrimmedUnderAMember(t *testing.T) {
 // nothing of it comes back; put back, it goes on where it was.
 func TestPartitionLostUnderAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 2, 4)
 		g := open(t, mem, "orders", Options{})
 		m := join(t, g)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // However many partitions a member takes at once, their generations are made
@@ -17,10 +17,10 @@ func TestClaimManyAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		synced := map[int]int{}
 		for _, partitions := range []int{4, 40} {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			newTopic(t, mem, partitions, 1)
-			fault := vfs.NewFault(mem, func(op vfs.Op) error {
-				if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir {
+			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpSync || op.Kind == vfstest.OpSyncDir {
 					synced[partitions]++
 				}
 				return nil
@@ -37,7 +37,7 @@ func TestClaimManyAtOnce(t *testing.T) {
 // One partition that cannot be taken does not keep the others from it: here
 // the group is not registered in it.
 func TestClaimAmongOthers(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 3, 1)
 	g := open(t, mem, "orders", Options{})
 	m := join(t, g)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -57,7 +57,7 @@ func TestStartPosition(t *testing.T) {
 		"start": {To{}, 0}, "end": {ToEnd(), 3}, "time": {ToTime(at.Add(time.Second), ""), 2}, "offset": {ToOffset(1), 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p, err := partition.Open("log", &partition.Options{FS: mem})
 			require.NoError(t, err)
 			for _, rec := range []string{`{"ts":"2026-05-01T11:00:00Z"}`, `{"ts":"2026-05-01T12:00:00Z"}`, `{"ts":"2026-05-01T12:00:01Z"}`} {
@@ -73,7 +73,7 @@ func TestStartPosition(t *testing.T) {
 			require.Equal(t, c.want, place(t, g), "a group that is registered goes on where it was")
 		})
 	}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	_, err := open(t, mem, "log", Options{Start: ToOffset(4)}).Join(t.Context())
 	var beyond *RangeError
@@ -86,7 +86,7 @@ func TestStartPosition(t *testing.T) {
 // A claim whose last holder died with records in its hands counts an attempt,
 // durably, before it delivers any itself.
 func TestClaimAfterADeath(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
@@ -111,7 +111,7 @@ func TestClaimAfterADeath(t *testing.T) {
 }
 
 func TestClaimIsExclusive(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
@@ -124,7 +124,7 @@ func TestClaimIsExclusive(t *testing.T) {
 }
 
 func TestTruncatedLogIsSaid(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
@@ -169,7 +169,7 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 // RO-05, RE-03: what was trimmed is not compared, what was dropped unread is
 // told, and numbering goes on.
 func TestTrimmedBehindAGroup(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p, err := partition.Open("log", &partition.Options{FS: mem, SegmentRecords: 2})
 	require.NoError(t, err)
 	for range 10 {
@@ -204,7 +204,7 @@ func TestTrimmedBehindAGroup(t *testing.T) {
 func TestDamagedOffsets(t *testing.T) {
 	for name, content := range map[string]string{"cut": `{`, "empty": "", "nul": "\x00\x00\x00"} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			fill(t, mem, "log", 10)
 			g := open(t, mem, "log", Options{Start: ToOffset(6)})
 			require.NoError(t, join(t, g).Close())
@@ -232,7 +232,7 @@ func TestDamagedOffsets(t *testing.T) {
 // A member whose claim was taken over, because somebody removed the lock
 // directory, commits nothing and loses the partition.
 func TestFenced(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
@@ -251,7 +251,7 @@ func TestFenced(t *testing.T) {
 
 // A member that was fenced does not begin to deliver.
 func TestFencedBeforeDelivery(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
@@ -268,9 +268,9 @@ func TestFencedBeforeDelivery(t *testing.T) {
 
 // hold is durable before it returns, and is written once.
 func TestHold(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
-	fault := vfs.NewFault(mem, nil)
+	fault := vfstest.NewFault(mem, nil)
 	g := open(t, fault, "log", Options{CommitEvery: -1})
 	m := join(t, g)
 	s := (*m.list.Load())[0]
@@ -280,12 +280,12 @@ func TestHold(t *testing.T) {
 	ops := len(fault.Ops())
 	require.NoError(t, m.hold(s))
 	require.Len(t, fault.Ops(), ops)
-	after := open(t, mem.Crash(vfs.CrashConfig{}), "log", Options{})
+	after := open(t, mem.Crash(vfstest.CrashConfig{}), "log", Options{})
 	require.True(t, entry(t, after).Held)
 }
 
 func TestCommitClearsHold(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)

@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A member counts as one whatever its clock said when it joined, and the others
 // leave it its share.
 func TestMembersOfWrongClocks(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 6, 0)
 	g := open(t, mem, "orders", Options{})
 	first := join(t, g)

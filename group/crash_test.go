@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // finish makes everything below next finished.
@@ -63,24 +64,24 @@ func TestCrashMatrix(t *testing.T) {
 	steps := 0
 	for n := 1; ; n++ {
 		var r reached
-		crash := func(choose func(*vfs.Mem) *vfs.Mem) *vfs.Mem {
-			mem := vfs.NewMem()
+		crash := func(choose func(*vfstest.Mem) *vfstest.Mem) *vfstest.Mem {
+			mem := vfstest.NewMem()
 			fill(t, mem, "log", 10)
 			require.NoError(t, mem.SyncDir("."))
-			r, _ = work(t, vfs.NewFault(mem, vfs.CrashAt(n)))
+			r, _ = work(t, vfstest.NewFault(mem, vfstest.CrashAt(n)))
 			return choose(mem)
 		}
-		check := func(name string, after *vfs.Mem) {
+		check := func(name string, after *vfstest.Mem) {
 			checkAfterCrash(t, fmt.Sprintf("step %d, %s", n, name), after, r)
 		}
-		check("killed", crash((*vfs.Mem).Kill))
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept} {
-			cfg := vfs.CrashConfig{Data: vfs.DataTorn, Names: names}
-			check(fmt.Sprintf("names %d", names), crash(func(m *vfs.Mem) *vfs.Mem { return m.Crash(cfg) }))
+		check("killed", crash((*vfstest.Mem).Kill))
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept} {
+			cfg := vfstest.CrashConfig{Data: vfstest.DataTorn, Names: names}
+			check(fmt.Sprintf("names %d", names), crash(func(m *vfstest.Mem) *vfstest.Mem { return m.Crash(cfg) }))
 		}
 		for seed := range uint64(4) {
-			cfg := vfs.CrashConfig{Data: vfs.DataSubset, Names: vfs.NamesSubset, Seed: seed}
-			check(fmt.Sprintf("seed %d", seed), crash(func(m *vfs.Mem) *vfs.Mem { return m.Crash(cfg) }))
+			cfg := vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: seed}
+			check(fmt.Sprintf("seed %d", seed), crash(func(m *vfstest.Mem) *vfstest.Mem { return m.Crash(cfg) }))
 		}
 		if r.closed {
 			break
@@ -90,7 +91,7 @@ func TestCrashMatrix(t *testing.T) {
 	require.Greater(t, steps, 50)
 }
 
-func checkAfterCrash(t *testing.T, name string, after *vfs.Mem, r reached) {
+func checkAfterCrash(t *testing.T, name string, after *vfstest.Mem, r reached) {
 	g := open(t, after, "log", Options{Start: ToOffset(1)})
 	f, _, err := offsets.Read(after, g.src.place)
 	require.NoError(t, err, name)
@@ -122,10 +123,10 @@ func TestFaultMatrix(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	for n := 1; ; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
-		failed := vfs.Op{}
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
+		failed := vfstest.Op{}
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.N == n {
 				failed = op
 				return &fs.PathError{Op: op.Kind.String(), Path: op.Path, Err: broken}
@@ -145,7 +146,7 @@ func TestFaultMatrix(t *testing.T) {
 	}
 }
 
-func checkAfterFault(t *testing.T, name string, mem *vfs.Mem, r reached) {
+func checkAfterFault(t *testing.T, name string, mem *vfstest.Mem, r reached) {
 	g := open(t, mem, "log", Options{Start: ToOffset(1)})
 	m, err := g.Join(t.Context())
 	require.NoError(t, err, name)

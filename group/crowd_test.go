@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A member takes only as many partitions as leave its process open files, says so
 // once, and others have the rest.
 func TestMemberLeavesFilesFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 10, 2)
 		g := open(t, mem, "orders", Options{})
 		g.files = 8
@@ -43,11 +43,11 @@ func TestMemberLeavesFilesFree(t *testing.T) {
 
 // A reset needs all claims at once: where there are too many, it says so.
 func TestResetOfTooMany(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 3, 1)
 	require.NoError(t, open(t, mem, "orders", Options{}).Register(t.Context()))
-	g := open(t, vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpLock && strings.HasSuffix(op.Path, "/g/2") {
+	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, "/g/2") {
 			return syscall.EMFILE
 		}
 		return nil
@@ -63,13 +63,13 @@ func TestResetOfTooMany(t *testing.T) {
 // claim is registered again.
 func TestUnregisteredBetween(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 3)
 		other := open(t, mem, "log", Options{})
 		require.NoError(t, other.Register(t.Context()))
 		done := false
-		g := open(t, vfs.NewFault(mem, func(op vfs.Op) error {
-			if !done && op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, newSuffix) {
+		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if !done && op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, newSuffix) {
 				done = true
 				require.NoError(t, other.Unregister(t.Context()))
 			}
@@ -92,7 +92,7 @@ func TestUnregisteredBetween(t *testing.T) {
 // on, the log names who has it, and what was finished is saved once it goes on.
 func TestStoppedWithinACommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		var text strings.Builder
 		g := open(t, mem, "log", Options{Logger: slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelWarn}))})

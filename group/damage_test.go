@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The offsets file is damaged while a member consumes: whenever that is, it goes
@@ -24,7 +25,7 @@ func TestOffsetsDamagedWhileConsuming(t *testing.T) {
 		for at := range 4 {
 			t.Run(fmt.Sprintf("%s, %d", name, at), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					mem := vfs.NewMem()
+					mem := vfstest.NewMem()
 					fill(t, mem, "log", 30)
 					g := open(t, mem, "log", Options{CommitEvery: -1})
 					m := join(t, g)

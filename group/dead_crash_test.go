@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A member was killed when it had made a directory of its dead letters and not
@@ -15,7 +15,7 @@ import (
 func TestLetterInADirectoryOfAKilledMember(t *testing.T) {
 	for made := range 4 {
 		synctest.Test(t, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			fill(t, mem, "log", 3)
 			g := open(t, mem, "log", Options{MaxAttempts: 1})
 			require.NoError(t, mkdirs(mem, 0o700, parents(g.DeadPath(0), 3)[:made]...))
@@ -25,7 +25,7 @@ func TestLetterInADirectoryOfAKilledMember(t *testing.T) {
 			}
 			require.NoError(t, m.CommitSync())
 			require.Equal(t, uint64(1), place(t, g))
-			after := open(t, mem.Crash(vfs.CrashConfig{Data: vfs.DataTorn, Names: vfs.NamesLost}), "log", Options{})
+			after := open(t, mem.Crash(vfstest.CrashConfig{Data: vfstest.DataTorn, Names: vfstest.NamesLost}), "log", Options{})
 			require.Equal(t, uint64(1), place(t, after))
 			next := join(t, after)
 			require.Equal(t, []uint64{1}, offsetsOf(take(t, next, 1)), "the letters are recovered")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 const crashRecords = 6
@@ -72,14 +73,14 @@ func TestNoCrashOfAConsumerLosesARecord(t *testing.T) {
 }
 
 func crashAt(t *testing.T, n int, kind string) (done bool) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", crashRecords)
 	require.NoError(t, mem.SyncDir("."))
 	acked := map[uint64]bool{}
-	first := answerAll(t, vfs.NewFault(mem, vfs.CrashAt(n)), true, acked)
+	first := answerAll(t, vfstest.NewFault(mem, vfstest.CrashAt(n)), true, acked)
 	after := mem.Kill()
 	if kind == "power" {
-		after = mem.Crash(vfs.CrashConfig{Data: vfs.DataSubset, Names: vfs.NamesSubset, Seed: uint64(n)})
+		after = mem.Crash(vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: uint64(n)})
 	}
 	g := open(t, after, "log", Options{})
 	d := g.deadLetters(0) // their index is made again by who writes them

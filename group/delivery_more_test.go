@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -58,7 +59,7 @@ func TestTagsAndWherePassOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				fillLines(t, mem, lines...)
 				g := open(t, mem, "log", c.opts)
 				m := join(t, g)
@@ -89,7 +90,7 @@ func TestWhatDoesNotDecodeIsADeadLetter(t *testing.T) {
 	for name, opts := range map[string]Options{"decode": {Decode: decode}, "where": {Where: where}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				fillLines(t, mem, "1", "not json", "333")
 				g := open(t, mem, "log", opts)
 				m := join(t, g)
@@ -120,7 +121,7 @@ func TestPanicInDecodeLosesNothing(t *testing.T) {
 			panic("oh")
 		}
 		return nil, nil
-	}}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	}}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		require.PanicsWithValue(t, "oh", func() { all(t, m) })
 		require.NoError(t, m.Close())
@@ -129,7 +130,7 @@ func TestPanicInDecodeLosesNothing(t *testing.T) {
 }
 
 func TestSeekMakesWhatIsInFlightVoid(t *testing.T) {
-	bubble(t, 10, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		old := take(t, m, 3)
 		require.NoError(t, m.Seek(0, 5))
@@ -149,7 +150,7 @@ func TestSeekMakesWhatIsInFlightVoid(t *testing.T) {
 }
 
 func TestPauseStopsAndResumeGoesOn(t *testing.T) {
-	bubble(t, 2, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 2, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		m.Pause()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -166,7 +167,7 @@ func TestPauseStopsAndResumeGoesOn(t *testing.T) {
 }
 
 func TestHandleNacksErrors(t *testing.T) {
-	bubble(t, 4, Options{MaxAttempts: 2}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 4, Options{MaxAttempts: 2}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		var got []uint64
 		require.NoError(t, m.HandleToEnd(t.Context(), func(ctx context.Context, msg *Message) error {
@@ -188,7 +189,7 @@ func TestHandleNacksErrors(t *testing.T) {
 func TestHandleWorkers(t *testing.T) {
 	for _, parallel := range []bool{false, true} {
 		t.Run(fmt.Sprint(parallel), func(t *testing.T) {
-			bubble(t, 20, Options{Workers: 4, Parallel: parallel}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+			bubble(t, 20, Options{Workers: 4, Parallel: parallel}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 				m := join(t, g)
 				var mu sync.Mutex
 				var order []uint64
@@ -221,7 +222,7 @@ func TestHandleWorkers(t *testing.T) {
 
 // The end of the context lets what is in hands be finished.
 func TestHandleFinishesWhatIsInHands(t *testing.T) {
-	bubble(t, 9, Options{Workers: 3, Parallel: true}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 9, Options{Workers: 3, Parallel: true}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
@@ -238,7 +239,7 @@ func TestHandleFinishesWhatIsInHands(t *testing.T) {
 // The context of a handler ends when its member gives the partition up, and
 // the answer that comes after that does nothing.
 func TestHandlerContextEndsWithTheClaim(t *testing.T) {
-	bubble(t, 3, Options{DrainTimeout: 5 * time.Second}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{DrainTimeout: 5 * time.Second}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		done := make(chan error, 1)
 		go func() {
@@ -259,7 +260,7 @@ func TestHandlerContextEndsWithTheClaim(t *testing.T) {
 // A panic of a handler counts as the death of its consumer: the record reaches
 // its limit, and those beside it do not.
 func TestPanicCountsAsAnAttempt(t *testing.T) {
-	bubble(t, 4, Options{MaxAttempts: 3}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 4, Options{MaxAttempts: 3}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		var attempts []int
 		handle := func(_ context.Context, msg *Message) error {
 			if msg.Offset == 2 {
@@ -291,7 +292,7 @@ func TestPanicCountsAsAnAttempt(t *testing.T) {
 // Behind a consumer that was killed, records come one at a time, each committed
 // before the next, so that the one that kills is found.
 func TestKillerIsFoundAndInnocentOnesAreNot(t *testing.T) {
-	bubble(t, 6, Options{MaxAttempts: 3}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 6, Options{MaxAttempts: 3}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		deaths := 0
 		for {
 			m := join(t, g)
@@ -326,7 +327,7 @@ func TestKillerIsFoundAndInnocentOnesAreNot(t *testing.T) {
 func TestDamageIsToldAndSkippedOnRequest(t *testing.T) {
 	for _, skip := range []bool{false, true} {
 		t.Run(fmt.Sprint(skip), func(t *testing.T) {
-			bubble(t, 10, Options{SkipDamage: skip}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+			bubble(t, 10, Options{SkipDamage: skip}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 				spoil(t, mem, "log/00000000000000000000.jsonl", 8*4+7) // the newline of record 4
 				m := join(t, g)
 				var got []uint64

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -39,16 +40,16 @@ func offsetsOf(msgs []*Message) (out []uint64) {
 }
 
 // bubble runs a test in a bubble of fake time, on a log of n records.
-func bubble(t *testing.T, n int, opts Options, test func(t *testing.T, mem *vfs.Mem, g *Group)) {
+func bubble(t *testing.T, n int, opts Options, test func(t *testing.T, mem *vfstest.Mem, g *Group)) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", n)
 		test(t, mem, open(t, mem, "log", opts))
 	})
 }
 
 func TestMessagesAckedAreCommitted(t *testing.T) {
-	bubble(t, 10, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		n := 0
 		for msg, err := range m.MessagesToEnd(t.Context()) {
@@ -69,7 +70,7 @@ func TestMessagesAckedAreCommitted(t *testing.T) {
 }
 
 func TestUnansweredHoldsTheCommitBack(t *testing.T) {
-	bubble(t, 10, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		msgs := take(t, m, 5)
 		require.Equal(t, []uint64{0, 1, 2, 3, 4}, offsetsOf(msgs))
@@ -96,7 +97,7 @@ func TestUnansweredHoldsTheCommitBack(t *testing.T) {
 // Records that are acked one after the other do not take the commit past one
 // that somebody keeps.
 func TestKeptHoldsTheCommitBack(t *testing.T) {
-	bubble(t, 10, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		var keeps *Message
 		for msg, err := range m.MessagesToEnd(t.Context()) {
@@ -123,7 +124,7 @@ func TestKeptHoldsTheCommitBack(t *testing.T) {
 }
 
 func TestAutoAckTakesTheNextForAnAnswer(t *testing.T) {
-	bubble(t, 5, Options{AutoAck: true}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 5, Options{AutoAck: true}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		take(t, m, 3) // the loop is left with the third
 		require.NoError(t, m.Close())
@@ -132,7 +133,7 @@ func TestAutoAckTakesTheNextForAnAnswer(t *testing.T) {
 }
 
 func TestNackComesAgainBehindOthersAndThenDies(t *testing.T) {
-	bubble(t, 3, Options{MaxAttempts: 3, RetryDelay: time.Second}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{MaxAttempts: 3, RetryDelay: time.Second}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m, begun := join(t, g), time.Now()
 		var got []string
 		for msg, err := range m.MessagesToEnd(t.Context()) {
@@ -181,7 +182,7 @@ func lettersOf(t *testing.T, fsys vfs.FS, g *Group) (out []Letter) {
 
 func TestMessagesWaitsForMoreAndEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p, err := partition.Open("log", &partition.Options{FS: mem, Sync: partition.SyncOS})
 		require.NoError(t, err)
 		g, err := OpenOn(p, "g", &Options{FS: mem})
@@ -217,7 +218,7 @@ func TestMessagesWaitsForMoreAndEndsWithItsContext(t *testing.T) {
 }
 
 func TestCloseEndsMessages(t *testing.T) {
-	bubble(t, 1, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		ended := make(chan error, 1)
 		go func() {
@@ -237,7 +238,7 @@ func TestCloseEndsMessages(t *testing.T) {
 }
 
 func TestInFlightIsBounded(t *testing.T) {
-	bubble(t, 10, Options{MaxInFlight: 3}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, Options{MaxInFlight: 3}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		msgs := take(t, m, 3)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -256,7 +257,7 @@ func TestInFlightIsBounded(t *testing.T) {
 // TestMessagesToEndWaitsForAPartition: a member that has none, because another
 // one has it, is not at the end.
 func TestMessagesToEndWaitsForAPartition(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	first, second := join(t, open(t, mem, "log", Options{})), join(t, open(t, mem, "log", Options{}))
 	got := make(chan []uint64)
@@ -286,7 +287,7 @@ func TestMessagesToEndWaitsForAPartition(t *testing.T) {
 // TestBeforeCommit: what the consumer could not bring to its place is not
 // committed, and nobody counts as dead for it.
 func TestBeforeCommit(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	full := errors.New("full")
 	var fails error

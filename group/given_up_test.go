@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A partition may be given up, and its log closed, between the moment that a
 // loop looks which ones there are and the one that it asks it: the loop goes on
 // with the others.
 func TestLoopMeetsWhatWasJustGivenUp(t *testing.T) {
-	bubble(t, 3, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		s := (*m.list.Load())[0]
 		require.NoError(t, m.giveUp([]int{0}))

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -31,12 +32,12 @@ func pulled(t *testing.T, next func() (*Message, error, bool)) *Message {
 // is finished is committed, and only then the claim is free.
 func TestGiveUpInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		g := open(t, mem, "log", Options{CommitEvery: -1, DrainTimeout: time.Minute})
 		unlocked := 0
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.Kind == vfs.OpClose && op.Path == g.claimDir(0) {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpClose && op.Path == g.claimDir(0) {
 				unlocked++
 				require.Equal(t, uint64(2), place(t, g), "committed before it is unlocked")
 				require.False(t, entry(t, g).Held, "nobody died")
@@ -66,7 +67,7 @@ func TestGiveUpInOrder(t *testing.T) {
 // counted: nobody died. A late answer does nothing.
 func TestDrainIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		g := open(t, mem, "log", Options{DrainTimeout: 2 * time.Second})
 		m := join(t, g)
@@ -87,7 +88,7 @@ func TestDrainIsBounded(t *testing.T) {
 // a pause, again before the next.
 func TestHeldBeforeDelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 2)
 		g := open(t, mem, "log", Options{})
 		m := join(t, g)
@@ -109,11 +110,11 @@ func TestHeldBeforeDelivery(t *testing.T) {
 // partitions at once.
 func TestCommitsOncePerInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopic(t, mem, 4, 100)
 		var renames atomic.Int64
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "offsets.json") {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpRename && strings.HasSuffix(op.To, "offsets.json") {
 				renames.Add(1)
 			}
 			return nil
@@ -146,12 +147,12 @@ func TestCommitsOncePerInterval(t *testing.T) {
 // once and commits later.
 func TestFullDiskForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		full := errors.New("no space left on device")
 		var broken atomic.Bool
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if broken.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Path, "offsets.json") {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if broken.Load() && op.Kind == vfstest.OpWrite && strings.Contains(op.Path, "offsets.json") {
 				return full
 			}
 			return nil
@@ -181,7 +182,7 @@ func TestFullDiskForAWhile(t *testing.T) {
 // CG-03: a line that is still without its newline is not consumed, also where
 // an index was made over it, and whole when it is finished.
 func TestUnfinishedLine(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", []byte("{\"n\":0}\n{\"n\":1"), 0o600))
 	consume := func() (out []string) {
 		m := join(t, open(t, mem, "f.jsonl", Options{}))
@@ -202,7 +203,7 @@ func TestUnfinishedLine(t *testing.T) {
 // RE-03: all that was consumed is dropped, numbering goes on, and so does the
 // group, with exactly the next record.
 func TestNextRecordAfterAllWereTrimmed(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	g := open(t, mem, mustAppend(t, mem, 10), Options{})
 	consume := func() (out []uint64) {
 		m := join(t, g)
@@ -233,7 +234,7 @@ func mustAppend(t *testing.T, fsys vfs.FS, n int) string {
 // CG-05: two consumers of one group at once: every record goes to one of them.
 func TestTwoConsumersOneLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 2000)
 		g := open(t, mem, "log", Options{})
 		var got [2][]uint64

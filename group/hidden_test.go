@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -18,7 +18,7 @@ import (
 func TestHiddenIsGivenUpForDeletion(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			newTopic(t, mem, 2, 1)
 			opts := &topic.Options{Partition: partition.Options{FS: mem}}
 			m := join(t, open(t, mem, "orders", Options{}))

@@ -11,18 +11,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // heldBack joins a group on a log of n records whose offsets cannot be written
 // while broken is set.
 func heldBack(t *testing.T, n int, opts Options) (m *Member, g *Group, broken *atomic.Bool) {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", n)
 	broken = new(atomic.Bool)
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if broken.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Path, "offsets.json") {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if broken.Load() && op.Kind == vfstest.OpWrite && strings.Contains(op.Path, "offsets.json") {
 			return errors.New("no space left on device")
 		}
 		return nil
@@ -92,7 +92,7 @@ func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 		"it was moved while it rested": func(s *stream) { _ = s.failed(errors.New("no")); time.Sleep(time.Hour); synctest.Wait(); s.seek(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, 1, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+			bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 				m := join(t, g)
 				take(t, m, 1)[0].Nack(errors.New("not now"))
 				time.Sleep(time.Minute)

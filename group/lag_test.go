@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestLagsOpensNoFilePerGroup(t *testing.T) {
 	opens := func(groups int) (n int) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		newTopicAt(t, mem, "orders", 3, 20)
 		want := map[string][]PartitionLag{}
 		for i := range groups {
@@ -21,8 +21,8 @@ func TestLagsOpensNoFilePerGroup(t *testing.T) {
 			want[g.Name()], err = g.Lag(t.Context())
 			require.NoError(t, err)
 		}
-		got, err := Lags(t.Context(), "orders", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen {
+		got, err := Lags(t.Context(), "orders", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpOpen {
 				n++
 			}
 			return nil

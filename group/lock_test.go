@@ -7,17 +7,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A directory that is replaced between finding and locking it is not the one
 // that the next one will lock.
 func TestLockOfAReplacedDirectory(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("dir", 0o700))
 	replaced := false
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpStat && op.Path == "dir" && !replaced { // it is locked by now
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpStat && op.Path == "dir" && !replaced { // it is locked by now
 			replaced = true
 			return errors.Join(mem.Remove("dir"), mem.Mkdir("dir", 0o700))
 		}
@@ -32,7 +32,7 @@ func TestLockOfAReplacedDirectory(t *testing.T) {
 
 // Who lost its claim leaves the directory to its successor.
 func TestReleaseLeavesTheSuccessors(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
@@ -48,7 +48,7 @@ func TestReleaseLeavesTheSuccessors(t *testing.T) {
 // While a record is in flight, commits leave the mark, and the next record costs
 // no write.
 func TestMarkStaysWhileInFlight(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 5)
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
@@ -70,7 +70,7 @@ func TestMarkStaysWhileInFlight(t *testing.T) {
 
 // Going back delivers again, and what was committed stays until that is passed.
 func TestSeekBackCommitsNothing(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 5)
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
@@ -97,12 +97,12 @@ func TestSeekBackCommitsNothing(t *testing.T) {
 // After a commit that failed nobody knows whether the mark is on the disk: it is
 // written again before the next delivery.
 func TestFailedCommitMarksAgain(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 5)
 	broken := errors.New("broken")
 	failing := false
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if failing && op.Kind == vfs.OpSyncDir {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if failing && op.Kind == vfstest.OpSyncDir {
 			return broken
 		}
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -51,7 +52,7 @@ func entry(t *testing.T, g *Group) offsets.Entry {
 }
 
 func TestJoinRegistersAndClaims(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
@@ -66,7 +67,7 @@ func TestJoinRegistersAndClaims(t *testing.T) {
 
 func TestToLast(t *testing.T) {
 	for n, want := range map[uint64]uint64{0: 10, 3: 7, 10: 0, 11: 0} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 10)
 		m := join(t, open(t, mem, "log", Options{Start: ToLast(n)}))
 		require.NoError(t, m.Close())

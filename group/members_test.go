@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func ids(members []MemberInfo) (out []string) {
@@ -20,7 +21,7 @@ func ids(members []MemberInfo) (out []string) {
 }
 
 func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	g := open(t, mem, "log", Options{Member: "worker"})
 	members, err := g.Members()
@@ -55,12 +56,12 @@ func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 // Between making its file and locking it, a member looks dead. Another one may
 // clear the file away then, and the first begins anew.
 func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	other := join(t, open(t, mem, "log", Options{}))
 	cleared := 0
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpLock && strings.HasSuffix(op.Path, newSuffix) && cleared < 3 {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, newSuffix) && cleared < 3 {
 			cleared++
 			_, err := other.roster.live()
 			return err
@@ -78,7 +79,7 @@ func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
 // What is no member's does not count, and what somebody wrote into a member's
 // file only makes it nameless.
 func TestForeignFilesAmongMembers(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
@@ -101,7 +102,7 @@ func TestForeignFilesAmongMembers(t *testing.T) {
 // Who a member is may be asked at any time, also while it appears again because
 // somebody removed its file.
 func TestInfoWhileAMemberAppearsAgain(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	m := join(t, open(t, mem, "log", Options{}))
 	was := m.Info()

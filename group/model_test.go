@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -19,7 +19,7 @@ import (
 // groupModel is a topic with the members of one group, and what must be true of
 // them: nothing else than who finished which record.
 type groupModel struct {
-	fs      *vfs.Mem
+	fs      *vfstest.Mem
 	g       *Group
 	members []*modelMember
 	parts   []modelPartition
@@ -44,7 +44,7 @@ type modelPartition struct {
 const modelAttempts = 3
 
 func newGroupModel(t *rapid.T, partitions int) *groupModel {
-	m := &groupModel{fs: vfs.NewMem(), parts: make([]modelPartition, partitions)}
+	m := &groupModel{fs: vfstest.NewMem(), parts: make([]modelPartition, partitions)}
 	require.NoError(t, topic.Create("orders", partitions, &topic.Options{Partition: partition.Options{FS: m.fs}}))
 	for i := range m.parts {
 		m.parts[i].done = map[uint64]bool{}

@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestGroupsNamedAsFilesAre: the names that a group's files have are names of
 // groups like any other. All of them live at the same time and end one by one,
 // and none touches what is another's.
 func TestGroupsNamedAsFilesAre(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 2, 3)
 	fill(t, mem, "log", 6)
 	names := []string{"0", "dead", "groups", "holder", "lock", "marks.json", "members", "offsets.json", "orders-0", "topic.json"}

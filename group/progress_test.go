@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 var slowRetry = Options{RetryDelay: time.Hour, RetryMax: time.Hour, CommitEvery: -1}
@@ -49,7 +50,7 @@ func runOnce(t *testing.T, g *Group, failing ...uint64) []string {
 }
 
 func TestProgressSurvivesCloseAndKill(t *testing.T) {
-	bubble(t, 10, slowRetry, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 10, slowRetry, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		require.Len(t, runOnce(t, g, 0, 4, 9), 10)
 		require.NoError(t, join(t, g).Close())
 		lags, err := g.Lag(t.Context())
@@ -77,7 +78,7 @@ func TestProgressSurvivesCloseAndKill(t *testing.T) {
 func TestCrashesAndNacksAddUp(t *testing.T) {
 	opts := slowRetry
 	opts.MaxAttempts, opts.RetryDelay = 4, time.Second
-	bubble(t, 3, opts, func(t *testing.T, _ *vfs.Mem, g *Group) {
+	bubble(t, 3, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		answerDue(t, m, 0)
 		require.NoError(t, m.CommitSync())
@@ -98,7 +99,7 @@ func TestCrashesAndNacksAddUp(t *testing.T) {
 func TestCrashAfterAnAckedRangeIsIsolated(t *testing.T) {
 	opts := slowRetry
 	opts.MaxInFlight = 4
-	bubble(t, 50, opts, func(t *testing.T, _ *vfs.Mem, g *Group) {
+	bubble(t, 50, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		runOnce(t, g, 0, 49)
 		m := join(t, g)
 		take(t, m, 2)
@@ -112,7 +113,7 @@ func TestCrashAfterAnAckedRangeIsIsolated(t *testing.T) {
 }
 
 func TestProgressAfterMovingTheGroup(t *testing.T) {
-	bubble(t, 4, slowRetry, func(t *testing.T, _ *vfs.Mem, g *Group) {
+	bubble(t, 4, slowRetry, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		everything := runOnce(t, g, 0)
 		_, err := g.Reset(t.Context(), ToOffset(0))
 		require.NoError(t, err)
@@ -136,7 +137,7 @@ func TestProgressOfAChangedLogIsDiscarded(t *testing.T) {
 	for name, content := range map[string][]byte{"truncated": lines("old", 3), "rewritten": lines("new", 6)} {
 		t.Run(name, func(t *testing.T) {
 			var warnings bytes.Buffer
-			mem, opts := vfs.NewMem(), slowRetry
+			mem, opts := vfstest.NewMem(), slowRetry
 			opts.Logger = slog.New(slog.NewTextHandler(&warnings, nil))
 			require.NoError(t, vfs.ReplaceFile(mem, "a.jsonl", lines("old", 5), 0o600))
 			g := open(t, mem, "a.jsonl", opts)
@@ -151,7 +152,7 @@ func TestProgressOfAChangedLogIsDiscarded(t *testing.T) {
 }
 
 func TestProgressIsNotCommittedToARewrittenLog(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "a.jsonl", lines("old", 5), 0o600))
 	g := open(t, mem, "a.jsonl", slowRetry)
 	runOnce(t, g, 0)
@@ -165,7 +166,7 @@ func TestProgressIsNotCommittedToARewrittenLog(t *testing.T) {
 func TestProgressWaitsForBeforeCommit(t *testing.T) {
 	opts, failure := slowRetry, errors.New("flush failed")
 	opts.BeforeCommit = func() error { return failure }
-	bubble(t, 3, opts, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, opts, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		everything := answerDue(t, m, 0)
 		require.ErrorIs(t, m.Close(), failure)
@@ -180,7 +181,7 @@ func TestProgressBeyondTheLimitIsDeliveredAgain(t *testing.T) {
 	for i := range uint64(offsets.MaxPairs + 1) {
 		even = append(even, 2*i)
 	}
-	bubble(t, 2*len(even), opts, func(t *testing.T, _ *vfs.Mem, g *Group) {
+	bubble(t, 2*len(even), opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		runOnce(t, g, even...)
 		require.Equal(t, []string{"2046/2", "2048/1", "2049/1"}, runOnce(t, g)[offsets.MaxPairs-1:])
 	})
@@ -189,7 +190,7 @@ func TestProgressBeyondTheLimitIsDeliveredAgain(t *testing.T) {
 func TestCrashSparesARecordThatWaitsForARetry(t *testing.T) {
 	opts := slowRetry
 	opts.MaxAttempts = 2
-	bubble(t, 2, opts, func(t *testing.T, _ *vfs.Mem, g *Group) {
+	bubble(t, 2, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		take(t, m, 2)[0].Nack(errors.New("failed"))
 		require.NoError(t, m.CommitSync())

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func pull(t *testing.T, m *Member) *Puller {
@@ -28,7 +28,7 @@ func waits(t *testing.T, m *Member) uint64 {
 }
 
 func TestPullerTakesOneAtATime(t *testing.T) {
-	bubble(t, 3, Options{MaxAttempts: 2, RetryDelay: time.Second}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{MaxAttempts: 2, RetryDelay: time.Second}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		p := pull(t, m)
 		require.Equal(t, uint64(3), waits(t, m))
@@ -59,7 +59,7 @@ func TestPullerTakesOneAtATime(t *testing.T) {
 }
 
 func TestPullerStopsWaitingWithItsContextAndGoesOn(t *testing.T) {
-	bubble(t, 0, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 0, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		p := pull(t, m)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -76,7 +76,7 @@ func TestPullerStopsWaitingWithItsContextAndGoesOn(t *testing.T) {
 }
 
 func TestPullerEndsWithItsMember(t *testing.T) {
-	bubble(t, 0, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 0, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		p := pull(t, m)
 		ended := make(chan error)
@@ -95,7 +95,7 @@ func TestPullerEndsWithItsMember(t *testing.T) {
 
 // Messages of a member go to one at a time, whichever way they are taken.
 func TestPullerIsTheOneLoop(t *testing.T) {
-	bubble(t, 1, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		p := pull(t, m)
 		_, err := m.Puller()
@@ -112,7 +112,7 @@ func TestPullerIsTheOneLoop(t *testing.T) {
 // Who only produces makes the group known, so that nothing is dropped before
 // anybody consumes.
 func TestRegisterMakesTheGroupKnown(t *testing.T) {
-	bubble(t, 3, Options{Start: ToEnd()}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{Start: ToEnd()}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		require.NoError(t, g.Register(t.Context()))
 		require.Equal(t, uint64(3), entry(t, g).Next)
 		fill(t, mem, "log", 2)

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestRangesModel(t *testing.T) {
@@ -63,7 +63,7 @@ func listed(t *testing.T, g *Group) (out []DeadLetter) {
 }
 
 func TestRedriveDeliversDeadLettersAgain(t *testing.T) {
-	bubble(t, 5, Options{MaxAttempts: 2}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 5, Options{MaxAttempts: 2}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		require.Empty(t, listed(t, g))
 		m := join(t, g)
 		kill(t, m, 1, 3)
@@ -113,7 +113,7 @@ func TestRedriveDeliversDeadLettersAgain(t *testing.T) {
 	})
 }
 
-func logBounds(t *testing.T, mem *vfs.Mem) (start, next uint64) {
+func logBounds(t *testing.T, mem *vfstest.Mem) (start, next uint64) {
 	t.Helper()
 	g := open(t, mem, "log", Options{})
 	log, _, err := g.src.open(0, &g.opts)
@@ -125,7 +125,7 @@ func logBounds(t *testing.T, mem *vfs.Mem) (start, next uint64) {
 }
 
 func TestDropDeadSettles(t *testing.T) {
-	bubble(t, 4, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 4, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		kill(t, m, 0, 1, 2)
 		n, err := g.DropDead(t.Context(), func(l DeadLetter) bool { return l.Offset < 2 })
@@ -141,7 +141,7 @@ func TestDropDeadSettles(t *testing.T) {
 
 // A crash between the letter and the commit leaves two letters of one record.
 func TestTwoLettersOfOneRecordAreOne(t *testing.T) {
-	bubble(t, 2, Options{CommitEvery: -1}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 2, Options{CommitEvery: -1}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		kill(t, m, 0)
 		killed := open(t, mem.Kill(), "log", Options{})
@@ -157,7 +157,7 @@ func TestTwoLettersOfOneRecordAreOne(t *testing.T) {
 
 // A letter that kills its consumer each time is given up, not tried for ever.
 func TestRedrivenLetterThatKillsIsGivenUp(t *testing.T) {
-	bubble(t, 2, Options{MaxAttempts: 2, CommitEvery: -1}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 2, Options{MaxAttempts: 2, CommitEvery: -1}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		kill(t, m, 0)
 		require.NoError(t, m.Close())
@@ -184,10 +184,10 @@ func TestRedrivenLetterThatKillsIsGivenUp(t *testing.T) {
 // written when there is room; the record is not given out again for that.
 func TestLetterThatCannotBeWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 3)
 		var full atomic.Bool
-		g := open(t, vfs.NewFault(mem, func(op vfs.Op) error {
+		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if full.Load() && op.Kind.Changes() && strings.Contains(op.Path, "dead") {
 				return syscall.ENOSPC
 			}
@@ -228,11 +228,11 @@ func TestLetterThatCannotBeWritten(t *testing.T) {
 // wanted: it comes when there is room, is told of once, and holds up nothing.
 func TestRedriveOutlastsAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		fill(t, mem, "log", 2)
 		var broken atomic.Bool
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if broken.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Path, marksName) {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if broken.Load() && op.Kind == vfstest.OpWrite && strings.Contains(op.Path, marksName) {
 				return errors.New("no space left on device")
 			}
 			return nil

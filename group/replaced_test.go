@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A bare file is replaced, as editors save it, while a member waits at its end:
 // the member goes on in the new one, where that begins with what was consumed.
 func TestSavedByAnEditorWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 5), 0o600))
 		g := open(t, mem, "f.jsonl", Options{})
 		m := join(t, g)
@@ -51,7 +52,7 @@ func TestSavedByAnEditorWhileWaiting(t *testing.T) {
 // live, and they go on.
 func TestRotatedWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 5), 0o600))
 		g := open(t, mem, "f.jsonl", Options{})
 		m := join(t, g)
@@ -77,7 +78,7 @@ func TestRotatedWhileWaiting(t *testing.T) {
 // nobody died of it.
 func TestReplacedIsNoDeath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 1), 0o600))
 		g := open(t, mem, "f.jsonl", Options{CommitEvery: -1, RetryDelay: time.Hour, RetryMax: time.Hour})
 		m := join(t, g)

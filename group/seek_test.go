@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // What lies beyond the end is no place to go on at: a commit there would have the
 // next holder find that the log was cut.
 func TestSeekBeyondTheEndChangesNothing(t *testing.T) {
-	bubble(t, 3, Options{}, func(t *testing.T, mem *vfs.Mem, g *Group) {
+	bubble(t, 3, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		var out *RangeError
 		require.ErrorAs(t, m.Seek(0, 4), &out)

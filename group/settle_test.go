@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestCloseSettles: a file that is cut while nobody consumes costs no commit.
 func TestCloseSettles(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)

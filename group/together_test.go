@@ -8,17 +8,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // A loop over many partitions marks all that have records at once; those that
 // get some later are marked before these are given out.
 func TestMarkedTogether(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	newTopic(t, mem, 8, 3)
 	var renames atomic.Int64
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "offsets.json") {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRename && strings.HasSuffix(op.To, "offsets.json") {
 			renames.Add(1)
 		}
 		return nil
@@ -66,7 +66,7 @@ func entriesOf(t *testing.T, g *Group) (all []offsets.Entry) {
 // one attempt, however often it does; where one is too many, none.
 func TestMarkedTogetherWithPoison(t *testing.T) {
 	for limit, extra := range map[int]int{-1: 1, 2: 0, enoughAttempts: 1} {
-		mem, given := vfs.NewMem(), make([]int, 4)
+		mem, given := vfstest.NewMem(), make([]int, 4)
 		newTopic(t, mem, len(given), 2)
 		for range 6 {
 			g := open(t, mem, "orders", Options{CommitEvery: -1, MaxAttempts: limit})
@@ -75,7 +75,7 @@ func TestMarkedTogetherWithPoison(t *testing.T) {
 				require.LessOrEqual(t, e.Attempts, given[n]+extra, "limit %d, partition %d: %v", limit, n, given)
 			}
 			given[take(t, m, 1)[0].Partition()]++
-			dead := mem.Crash(vfs.CrashConfig{})
+			dead := mem.Crash(vfstest.CrashConfig{})
 			require.Error(t, m.Close(), "its disk is gone")
 			mem = dead
 		}

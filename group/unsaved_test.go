@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // readOnly is a file system that nothing can be written to.
-func readOnly(fsys vfs.FS) *vfs.Fault {
-	return vfs.NewFault(fsys, func(op vfs.Op) error {
-		if op.Kind.Changes() && op.Kind != vfs.OpOpen || op.Kind == vfs.OpOpen && made(op.Path) && !there(fsys, op.Path) {
+func readOnly(fsys vfs.FS) *vfstest.Fault {
+	return vfstest.NewFault(fsys, func(op vfstest.Op) error {
+		if op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpOpen && made(op.Path) && !there(fsys, op.Path) {
 			return &fs.PathError{Op: op.Kind.String(), Path: op.Path, Err: syscall.EROFS}
 		}
 		return nil
@@ -36,7 +37,7 @@ func there(fsys vfs.FS, path string) bool {
 // PE-01: where nothing can be saved, consuming is refused with the name of the
 // file; asked to, it goes on without saving, and writes nothing.
 func TestReadOnlyLog(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	_, err := open(t, readOnly(mem), "log", Options{}).Join(t.Context())
 	var save *SaveError
@@ -59,7 +60,7 @@ func TestReadOnlyLog(t *testing.T) {
 
 // A group that is registered is read from where it is, also without saving.
 func TestUnsavedGoesOn(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{Start: ToOffset(6)})
 	a := join(t, g)
@@ -74,7 +75,7 @@ func TestUnsavedGoesOn(t *testing.T) {
 // Registered, and read-only from then on: what cannot be saved is refused
 // before a record is delivered.
 func TestReadOnlyAfterRegistering(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	require.NoError(t, join(t, open(t, mem, "log", Options{})).Close())
 	_, err := open(t, readOnly(mem), "log", Options{}).Join(t.Context())
@@ -100,7 +101,7 @@ func TestReadOnlyDirectory(t *testing.T) {
 // Without saving there are no dead letters either: what would be one is left
 // out, and comes again.
 func TestNoCommitWritesNoDeadLetters(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	names, err := mem.List("log")
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // An index that was written to and does not close may have lost entries.
@@ -15,9 +15,9 @@ func TestExtendCloseFails(t *testing.T) {
 	l := newLog(t, strings.Repeat("{}\n", 10))
 	l.write(l.idx, entries(0, 3))
 	written := false
-	_, err := l.build(failOn(func(op vfs.Op) error {
+	_, err := l.build(failOn(func(op vfstest.Op) error {
 		written = written || isWrite(op) && op.Path == l.idx
-		if op.Kind == vfs.OpClose && op.Path == l.idx && written {
+		if op.Kind == vfstest.OpClose && op.Path == l.idx && written {
 			return syscall.EIO
 		}
 		return nil

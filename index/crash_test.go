@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // memLog returns a file system with records and, where idx is not nil, an
 // index, all durable.
-func memLog(t *testing.T, records string, idx []byte) *vfs.Mem {
+func memLog(t *testing.T, records string, idx []byte) *vfstest.Mem {
 	t.Helper()
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	put := func(name string, data []byte) {
 		require.NoError(t, vfs.ReplaceFile(m, name, data, 0o600))
 	}
@@ -50,11 +51,11 @@ func buildMem(fsys vfs.FS) (Report, error) {
 
 // crashes ranges over what a power loss can leave; seed decides what is left
 // to chance.
-func crashes(seed int) func(yield func(vfs.CrashConfig) bool) {
-	return func(yield func(vfs.CrashConfig) bool) {
-		for data := vfs.DataLost; data <= vfs.DataSubset; data++ {
-			for names := vfs.NamesLost; names <= vfs.NamesSubset; names++ {
-				if !yield(vfs.CrashConfig{Data: data, Names: names, Seed: uint64(seed)}) {
+func crashes(seed int) func(yield func(vfstest.CrashConfig) bool) {
+	return func(yield func(vfstest.CrashConfig) bool) {
+		for data := vfstest.DataLost; data <= vfstest.DataSubset; data++ {
+			for names := vfstest.NamesLost; names <= vfstest.NamesSubset; names++ {
+				if !yield(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(seed)}) {
 					return
 				}
 			}
@@ -79,7 +80,7 @@ func TestCrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for n := 1; ; n++ {
 				m := memLog(t, records, before)
-				fsys := vfs.NewFault(m, vfs.CrashAt(n))
+				fsys := vfstest.NewFault(m, vfstest.CrashAt(n))
 				_, err := buildMem(fsys)
 				if len(fsys.Ops()) < n {
 					require.NoError(t, err)
@@ -110,7 +111,7 @@ func TestKill(t *testing.T) {
 	for _, before := range [][]byte{nil, entries(0, 2), want[:5000*EntrySize+3]} {
 		for n := 1; ; n++ {
 			m := memLog(t, records, before)
-			fsys := vfs.NewFault(m, vfs.CrashAt(n))
+			fsys := vfstest.NewFault(m, vfstest.CrashAt(n))
 			_, err := buildMem(fsys)
 			if len(fsys.Ops()) < n {
 				require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // during returns options under which act runs once, when the second block of
@@ -141,8 +142,8 @@ func TestRecordsCutShortWhileCounted(t *testing.T) {
 // The name changes hands between locking the file and opening it.
 func TestRecordsReplacedBehindTheLock(t *testing.T) {
 	l := newLog(t, "{}\n")
-	_, err := l.build(failOn(func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == l.records {
+	_, err := l.build(failOn(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == l.records {
 			require.NoError(t, os.Remove(l.records))
 			l.write(l.records, []byte("[]\n[]\n"))
 		}
@@ -185,17 +186,17 @@ func TestRecordsReplaced(t *testing.T) {
 
 // failOn returns options with a file system on which what fails returns an
 // error for fails.
-func failOn(fails func(op vfs.Op) error) *Options {
-	return &Options{FS: vfs.NewFault(vfs.OS, fails)}
+func failOn(fails func(op vfstest.Op) error) *Options {
+	return &Options{FS: vfstest.NewFault(vfs.OS, fails)}
 }
 
-func isWrite(op vfs.Op) bool { return op.Kind == vfs.OpWrite || op.Kind == vfs.OpWriteAt }
+func isWrite(op vfstest.Op) bool { return op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt }
 
 func TestDiskFull(t *testing.T) {
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
-		_, err := l.build(failOn(func(op vfs.Op) error {
+		_, err := l.build(failOn(func(op vfstest.Op) error {
 			if isWrite(op) { // more than one entry reaches the file, less than two
-				return vfs.ShortWrite{N: 13, Err: syscall.ENOSPC}
+				return vfstest.ShortWrite{N: 13, Err: syscall.ENOSPC}
 			}
 			return nil
 		}))
@@ -209,12 +210,12 @@ func TestDiskFullLater(t *testing.T) {
 	l := newLog(t, strings.Repeat("{}\n", blockSize))
 	l.write(l.idx, append(entries(0, 3), 1))
 	writes := 0
-	_, err := l.build(failOn(func(op vfs.Op) error {
+	_, err := l.build(failOn(func(op vfstest.Op) error {
 		if isWrite(op) {
 			writes++
 		}
 		if writes == 3 && isWrite(op) {
-			return vfs.ShortWrite{N: op.Size - 1, Err: syscall.ENOSPC}
+			return vfstest.ShortWrite{N: op.Size - 1, Err: syscall.ENOSPC}
 		}
 		return nil
 	}))
@@ -228,8 +229,8 @@ func TestReadErrors(t *testing.T) {
 			if name == l.idx && before == nil {
 				continue
 			}
-			opts := failOn(func(op vfs.Op) error {
-				if op.Kind == vfs.OpReadAt && op.Path == name {
+			opts := failOn(func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpReadAt && op.Path == name {
 					return syscall.EIO
 				}
 				return nil
@@ -250,7 +251,7 @@ func TestAnyOperationFails(t *testing.T) {
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
 		after := reference(manyBlocks)
 		for n := 1; ; n++ {
-			fsys := vfs.NewFault(vfs.OS, func(op vfs.Op) error {
+			fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
 				if op.N == n {
 					return syscall.EIO
 				}
@@ -263,7 +264,7 @@ func TestAnyOperationFails(t *testing.T) {
 				break
 			}
 			op := fsys.Ops()[n-1]
-			if op.Kind != vfs.OpClose { // of a file that was only read
+			if op.Kind != vfstest.OpClose { // of a file that was only read
 				require.ErrorIs(t, err, syscall.EIO, "%+v", op)
 			}
 			if now, err := os.ReadFile(l.idx); err == nil && bytes.Equal(now, after) {
@@ -281,8 +282,8 @@ func TestAnyOperationFails(t *testing.T) {
 func TestDirectoryNotWritable(t *testing.T) {
 	for _, cause := range []error{syscall.EACCES, syscall.EROFS} {
 		l := newLog(t, "{}\n")
-		_, err := l.build(failOn(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && strings.Contains(op.Path, ".tmp") {
+		_, err := l.build(failOn(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpOpen && strings.Contains(op.Path, ".tmp") {
 				return cause
 			}
 			return nil
@@ -299,8 +300,8 @@ func TestReadOnlyIndex(t *testing.T) {
 	require.NoError(t, err)
 	readOnly := func() *Options {
 		opens := 0
-		return failOn(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && op.Path == l.idx {
+		return failOn(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpOpen && op.Path == l.idx {
 				if opens++; opens > 1 {
 					return fs.ErrPermission
 				}
@@ -323,8 +324,8 @@ func TestExtendSyncFails(t *testing.T) {
 	l.write(l.idx, entries(0))
 	for fail := 1; fail <= 3; fail++ {
 		syncs := 0
-		_, err := l.build(failOn(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync {
+		_, err := l.build(failOn(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync {
 				if syncs++; syncs == fail {
 					return syscall.EIO
 				}
@@ -342,17 +343,17 @@ func TestExtendSyncFails(t *testing.T) {
 func TestExtendSyncsAsItGoes(t *testing.T) {
 	l := newLog(t, strings.Repeat("\n", 3*trustOrdered))
 	l.write(l.idx, entries(0))
-	fsys := vfs.NewFault(vfs.OS, nil)
+	fsys := vfstest.NewFault(vfs.OS, nil)
 	_, err := l.build(&Options{FS: fsys})
 	require.NoError(t, err)
 	// A predecessor that was killed left as much as is allowed.
 	dirty, most, total := trustOrdered*EntrySize, 0, 0
 	for _, op := range fsys.Ops() {
 		switch op.Kind {
-		case vfs.OpWriteAt:
+		case vfstest.OpWriteAt:
 			dirty, total = dirty+op.Size, total+op.Size
 			most = max(most, dirty)
-		case vfs.OpSync:
+		case vfstest.OpSync:
 			dirty = 0
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // FuzzIndex gives every function an arbitrary index of arbitrary records:
@@ -68,7 +69,7 @@ func fuzzProofs(t *testing.T, idx, records []byte) {
 }
 
 func fuzzBuild(t *testing.T, idx, records []byte) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl", records, 0o600))
 	require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl.index", idx, 0o600))
 	_, _, err := CheckFile(t.Context(), "/x.jsonl", "/x.jsonl.index", &Options{FS: m})

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // anyRecords draws a records file, most often of lines that are not long.
@@ -66,7 +67,7 @@ func TestSpansAreLines(t *testing.T) {
 func TestExtendInAnySplits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		records := anyRecords(t, "records")
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		for from := 0; from < len(records) || from == 0; {
 			to := from + rapid.IntRange(0, len(records)-from).Draw(t, "grow")
 			require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl", []byte(records[:to]), 0o600))

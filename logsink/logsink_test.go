@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -76,7 +76,7 @@ func checkChunks(t *testing.T, text string, size uint8) {
 			invalid = append(invalid, line)
 		}
 	}
-	s := openSink(t, "p", partition.Options{FS: vfs.NewMem(), MaxRecordBytes: limit})
+	s := openSink(t, "p", partition.Options{FS: vfstest.NewMem(), MaxRecordBytes: limit})
 	for chunk := range slices.Chunk([]byte(text), int(size)+1) {
 		s.write(string(chunk))
 		require.LessOrEqual(t, len(s.partial), limit+1)
@@ -108,7 +108,7 @@ func FuzzWrite(f *testing.F) {
 }
 
 func TestConcurrentWrites(t *testing.T) {
-	s := openSink(t, "p", partition.Options{FS: vfs.NewMem()})
+	s := openSink(t, "p", partition.Options{FS: vfstest.NewMem()})
 	var want []string
 	var wg sync.WaitGroup
 	for i := range 100 {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -32,12 +33,12 @@ func (s *sink) requireAccounted(records []string, lines string) {
 
 func TestEveryOperationFails(t *testing.T) {
 	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS} {
-		for _, fault := range []error{syscall.EIO, vfs.ShortWrite{N: 3, Err: syscall.ENOSPC}} {
+		for _, fault := range []error{syscall.EIO, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}} {
 			for _, length := range []int64{1, 2, 1000} {
 				for start, reached := int64(1), true; reached; start++ {
 					var armed atomic.Bool
 					var ops atomic.Int64
-					fsys := vfs.NewFault(vfs.NewMem(), func(vfs.Op) error {
+					fsys := vfstest.NewFault(vfstest.NewMem(), func(vfstest.Op) error {
 						if armed.Load() {
 							if n := ops.Add(1); start <= n && n < start+length {
 								return fault
@@ -90,7 +91,7 @@ func TestEditorSave(t *testing.T) {
 func checkSave(t *testing.T, log, content string, inPlace bool) {
 	// On vfs.OS itself the writer waits for the editor while it holds a mutex, which
 	// would stop the fake clock.
-	s := openSink(t, filepath.Join(t.TempDir(), log), partition.Options{FS: vfs.NewFault(vfs.OS, nil)})
+	s := openSink(t, filepath.Join(t.TempDir(), log), partition.Options{FS: vfstest.NewFault(vfs.OS, nil)})
 	s.write("1\n2\n3\n")
 	require.NoError(t, s.Sync())
 	file := s.path
@@ -128,7 +129,7 @@ func TestRepeatedLineIsUncertain(t *testing.T) {
 
 func TestDamagedLogStaysUnlockedForRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFault(vfs.OS, nil)
+		fsys := vfstest.NewFault(vfs.OS, nil)
 		s := openSink(t, t.TempDir(), partition.Options{FS: fsys})
 		s.write("1\n2\n3\n")
 		s.finish()
@@ -145,7 +146,7 @@ func TestDamagedLogStaysUnlockedForRepair(t *testing.T) {
 		}
 		require.Len(t, s.failed, 100)
 		for _, op := range fsys.Ops()[before:] {
-			require.NotEqual(t, vfs.OpLock, op.Kind)
+			require.NotEqual(t, vfstest.OpLock, op.Kind)
 		}
 		_, err := partition.Repair(t.Context(), s.path, nil, partition.RepairOptions{Execute: true, Renumber: true})
 		require.NoError(t, err)

@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // rollingLog is a log of three records, closed, in which a roll has made what
 // made says, and synced none of it.
-func rollingLog(t *testing.T, made map[string]string) *vfs.Mem {
+func rollingLog(t *testing.T, made map[string]string) *vfstest.Mem {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	for i := range 3 {
 		_, err := p.Append(fmt.Appendf(nil, `{"n":%d}`, i))
@@ -58,21 +58,21 @@ func TestRollBrokenOffCrash(t *testing.T) {
 	}
 }
 
-func crashedRoll(t *testing.T, mem *vfs.Mem, at int) (crashed bool) {
+func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 	dead, point := mem.Kill(), &crashPoint{at: at}
-	p, err := Open("p", &Options{FS: vfs.NewFault(dead, point.hook)})
+	p, err := Open("p", &Options{FS: vfstest.NewFault(dead, point.hook)})
 	if err == nil {
 		require.Equal(t, uint64(3), p.live.Base())
 		_, crashed = point.state()
 		point.halt()
 		_ = p.Close() // it has crashed
 	} else {
-		require.ErrorIs(t, err, vfs.ErrCrashed)
+		require.ErrorIs(t, err, vfstest.ErrCrashed)
 		crashed = true
 	}
 	ways := cuts(uint64(at))
 	for seed := range uint64(16) { // a name that comes to the disk, and others that do not
-		ways = append(ways, cut{fmt.Sprint("names ", seed), vfs.CrashConfig{Names: vfs.NamesSubset, Seed: seed}})
+		ways = append(ways, cut{fmt.Sprint("names ", seed), vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}})
 	}
 	for _, c := range ways {
 		what := fmt.Sprintf("crashed before change %d, %s", at, c.name)
@@ -104,13 +104,13 @@ func TestRollBrokenOffNames(t *testing.T) {
 	})
 	for at, crashed := 1, true; crashed; at++ {
 		dead, point := mem.Kill(), &crashPoint{at: at}
-		p, err := Open("p", &Options{FS: vfs.NewFault(dead, point.hook)})
+		p, err := Open("p", &Options{FS: vfstest.NewFault(dead, point.hook)})
 		if _, crashed = point.state(); err == nil {
 			point.halt()
 			_ = p.Close() // it has crashed
 		}
 		for seed := range uint64(64) {
-			after := dead.Crash(vfs.CrashConfig{Names: vfs.NamesSubset, Seed: seed})
+			after := dead.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed})
 			r, err := OpenReader("p", &Options{FS: after})
 			require.NoError(t, err)
 			require.Equal(t, []string{`{"n":0}`, `{"n":1}`, `{"n":2}`}, read(t, r, 0), "crashed before change %d, names %d", at, seed)
@@ -139,10 +139,10 @@ func TestRollUnlocked(t *testing.T) {
 // be removed, no other roll goes over them, because they would come to lie
 // among the sealed segments. Readers in other processes see past them.
 func TestRollLeavesNothingBehind(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	var syncs, removals bool
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		if syncs && op.Kind == vfs.OpSyncDir || removals && op.Kind == vfs.OpRemove {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if syncs && op.Kind == vfstest.OpSyncDir || removals && op.Kind == vfstest.OpRemove {
 			return syscall.EACCES
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/checksum"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/reader"
 )
 
@@ -85,7 +86,7 @@ func requireChanged(t *testing.T, fsys vfs.FS, n uint64) {
 func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
 	for _, mode := range syncModes {
 		for _, n := range []int{0, 1000, 1999} {
-			opts := &Options{FS: vfs.NewMem(), Sync: mode}
+			opts := &Options{FS: vfstest.NewMem(), Sync: mode}
 			p := mustOpen(t, "p", opts)
 			appendPayments(t, p, 0, 2000)
 			require.NoError(t, p.Close())
@@ -111,7 +112,7 @@ func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
 }
 
 func TestEditBeforeChecksumsAreSaved(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncOS})
 	appendPayments(t, p, 0, 10)
 	changeAmount(t, mem, 3, "928.80")
@@ -123,7 +124,7 @@ func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 	for _, amount := range []string{"99928.80", "1"} {
 		for _, opts := range []Options{{}, {Sync: SyncOS}, {Shared: true}, {Shared: true, Sync: SyncOS}} {
 			synctest.Test(t, func(t *testing.T) {
-				opts.FS = vfs.NewMem()
+				opts.FS = vfstest.NewMem()
 				p := mustOpen(t, "p", &opts)
 				appendPayments(t, p, 0, 3000)
 				time.Sleep(time.Second) // the records are published
@@ -147,8 +148,8 @@ func TestCrashCausesNoChecksumMismatch(t *testing.T) {
 	for _, mode := range syncModes {
 		synctest.Test(t, func(t *testing.T) {
 			for step, crashed := 1, true; crashed; step++ {
-				mem := vfs.NewMem()
-				fsys := vfs.NewFault(mem, vfs.CrashAt(step))
+				mem := vfstest.NewMem()
+				fsys := vfstest.NewFault(mem, vfstest.CrashAt(step))
 				if p, err := Open("p", &Options{FS: fsys, Sync: mode, SegmentRecords: 18}); err == nil {
 					for i := 0; i < 4 && err == nil; i++ {
 						if _, err = p.ReadFrom(strings.NewReader(payments(6*i, 6*i+6))); err == nil && i == 1 {
@@ -161,9 +162,9 @@ func TestCrashCausesNoChecksumMismatch(t *testing.T) {
 				if crashed && !fsys.Ops()[step-1].Kind.Changes() {
 					continue
 				}
-				for _, records := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataSubset} {
-					for sums := vfs.DataLost; sums <= vfs.DataSubset; sums++ {
-						after := mem.Crash(vfs.CrashConfig{Names: vfs.NamesKept, Seed: uint64(step), File: func(name string) vfs.DataLoss {
+				for _, records := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataSubset} {
+					for sums := vfstest.DataLost; sums <= vfstest.DataSubset; sums++ {
+						after := mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesKept, Seed: uint64(step), File: func(name string) vfstest.DataLoss {
 							if strings.HasSuffix(name, ".crc") {
 								return sums
 							}
@@ -183,7 +184,7 @@ func TestCrashCausesNoChecksumMismatch(t *testing.T) {
 }
 
 func TestSharedWritersChecksumEverything(t *testing.T) {
-	opts := &Options{FS: vfs.NewMem(), Shared: true, SegmentRecords: 1500}
+	opts := &Options{FS: vfstest.NewMem(), Shared: true, SegmentRecords: 1500}
 	writers := []*Partition{mustOpen(t, "p", opts), mustOpen(t, "p", opts)}
 	for i := range 40 {
 		appendPayments(t, writers[i%3%2], 100*i, 100*i+100)
@@ -199,10 +200,10 @@ func TestSharedWritersChecksumEverything(t *testing.T) {
 }
 
 func TestMissingChecksums(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	var logged bytes.Buffer
-	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == firstPair.Checksums() {
+	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == firstPair.Checksums() {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -225,7 +226,7 @@ func TestMissingChecksums(t *testing.T) {
 }
 
 func TestOnlyMatchingBlocksAreValid(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	for i, validate := range []Validate{Strict, Frame} {
 		p := mustOpen(t, "p", &Options{FS: mem, Validate: validate})
 		appendPayments(t, p, 8000*i, 8000*i+8000)
@@ -253,7 +254,7 @@ func TestOnlyMatchingBlocksAreValid(t *testing.T) {
 func TestGoldenChecksums(t *testing.T) {
 	const golden = "../testdata/checksums-v1"
 	require.Zero(t, requireClean(t, vfs.OS, golden))
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	for i, validate := range []Validate{Strict, Frame} {
 		p := mustOpen(t, "p", &Options{FS: mem, Validate: validate})
 		require.NoError(t, p.AppendAt(uint64(2*i), []byte(`{"n":1}`), []byte(`"two"`)))
@@ -263,7 +264,7 @@ func TestGoldenChecksums(t *testing.T) {
 }
 
 func TestRepairBesideASharedWriter(t *testing.T) {
-	opts := &Options{FS: vfs.NewMem(), Shared: true}
+	opts := &Options{FS: vfstest.NewMem(), Shared: true}
 	p := mustOpen(t, "p", opts)
 	appendPayments(t, p, 0, 6)
 	changeAmount(t, opts.FS, 2, "12x.80")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The crash matrix: every workload of up to three operations, crashed before
@@ -48,7 +48,7 @@ var crashOps = []crashOp{
 type session struct {
 	t      anyT
 	log    crashLog
-	mem    *vfs.Mem
+	mem    *vfstest.Mem
 	point  *crashPoint
 	opened *opened
 	mode   SyncMode
@@ -71,7 +71,7 @@ type crashPoint struct {
 	crashed bool
 }
 
-func (c *crashPoint) hook(op vfs.Op) error {
+func (c *crashPoint) hook(op vfstest.Op) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.crashed && op.Kind.Changes() {
@@ -79,7 +79,7 @@ func (c *crashPoint) hook(op vfs.Op) error {
 		c.crashed = c.n == c.at
 	}
 	if c.crashed {
-		return vfs.ErrCrashed
+		return vfstest.ErrCrashed
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (c *crashPoint) halt() {
 // newSession opens a log that does not exist yet, on a file system that
 // crashes before the at-th operation.
 func newSession(t anyT, o *opened, log crashLog, mode SyncMode, at int) *session {
-	s := &session{t: t, log: log, mem: vfs.NewMem(), point: &crashPoint{at: at}, opened: o, mode: mode, weak: mode, what: func() string { return "" }}
+	s := &session{t: t, log: log, mem: vfstest.NewMem(), point: &crashPoint{at: at}, opened: o, mode: mode, weak: mode, what: func() string { return "" }}
 	if mode == SyncAlways {
 		s.weak = SyncOS
 	}
@@ -121,13 +121,13 @@ func (s *session) failed(err error) bool {
 	if err == nil {
 		return false
 	}
-	require.ErrorIs(s.t, err, vfs.ErrCrashed)
+	require.ErrorIs(s.t, err, vfstest.ErrCrashed)
 	s.over = true
 	return true
 }
 
 func (s *session) open(mode SyncMode) {
-	p, err := s.opened.open(s.log, vfs.NewFault(s.mem, s.point.hook), mode)
+	p, err := s.opened.open(s.log, vfstest.NewFault(s.mem, s.point.hook), mode)
 	if s.failed(err) {
 		return
 	}
@@ -264,12 +264,12 @@ func perform(t anyT, o *opened, log crashLog, mode SyncMode, work []crashOp, at 
 	return s, before
 }
 
-var dataLosses = []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage, vfs.DataSubset}
+var dataLosses = []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset}
 
 // cut is one way to lose what was not synced.
 type cut struct {
 	name   string
-	config vfs.CrashConfig
+	config vfstest.CrashConfig
 }
 
 // cuts are all ways: what happens to bytes and to names, and what happens to
@@ -277,20 +277,20 @@ type cut struct {
 func cuts(seed uint64) []cut {
 	var all []cut
 	for _, data := range dataLosses {
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
-			all = append(all, cut{fmt.Sprintf("data %v, names %v", data, names), vfs.CrashConfig{Data: data, Names: names, Seed: seed}})
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
+			all = append(all, cut{fmt.Sprintf("data %v, names %v", data, names), vfstest.CrashConfig{Data: data, Names: names, Seed: seed}})
 		}
 		for _, idx := range dataLosses {
 			if idx == data {
 				continue
 			}
-			file := func(name string) vfs.DataLoss {
+			file := func(name string) vfstest.DataLoss {
 				if strings.HasSuffix(name, ".index") {
 					return idx
 				}
 				return data
 			}
-			all = append(all, cut{fmt.Sprintf("data %v, index %v", data, idx), vfs.CrashConfig{Names: vfs.NamesKept, Seed: seed, File: file}})
+			all = append(all, cut{fmt.Sprintf("data %v, index %v", data, idx), vfstest.CrashConfig{Names: vfstest.NamesKept, Seed: seed, File: file}})
 		}
 	}
 	return all
@@ -301,12 +301,12 @@ func cuts(seed uint64) []cut {
 func fewCuts(seed uint64) []cut {
 	var few []cut
 	for _, data := range dataLosses {
-		few = append(few, cut{fmt.Sprintf("data %v, names lost", data), vfs.CrashConfig{Data: data, Seed: seed}})
+		few = append(few, cut{fmt.Sprintf("data %v, names lost", data), vfstest.CrashConfig{Data: data, Seed: seed}})
 	}
 	return append(few,
-		cut{"data kept, names kept", vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept}},
-		cut{"data lost, names kept", vfs.CrashConfig{Names: vfs.NamesKept}},
-		cut{"any subset", vfs.CrashConfig{Data: vfs.DataSubset, Names: vfs.NamesSubset, Seed: seed}})
+		cut{"data kept, names kept", vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept}},
+		cut{"data lost, names kept", vfstest.CrashConfig{Names: vfstest.NamesKept}},
+		cut{"any subset", vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: seed}})
 }
 
 // matrix tests the crashes of workloads.
@@ -359,7 +359,7 @@ type moment struct {
 }
 
 func momentOf(t anyT, s *session) moment {
-	return moment{readDisk(t, s.mem.Kill()), readDisk(t, s.mem.Crash(vfs.CrashConfig{})), len(s.sent), s.power, s.killed}
+	return moment{readDisk(t, s.mem.Kill()), readDisk(t, s.mem.Crash(vfstest.CrashConfig{})), len(s.sent), s.power, s.killed}
 }
 
 func (m moment) equal(o moment) bool {
@@ -368,7 +368,7 @@ func (m moment) equal(o moment) bool {
 }
 
 // afterCut checks what a power loss left, if it was not seen before.
-func (m *matrix) afterCut(t anyT, after *vfs.Mem, owed promise, depth int, what func() string) {
+func (m *matrix) afterCut(t anyT, after *vfstest.Mem, owed promise, depth int, what func() string) {
 	left := readDisk(t, after)
 	if m.seen.before(owed, fmt.Sprint("cut", depth), left) {
 		return
@@ -386,7 +386,7 @@ func (m *matrix) afterCut(t anyT, after *vfs.Mem, owed promise, depth int, what 
 // afterKill checks what the death of the process left: all that was written,
 // some of it not on the disk. owedThen is what is owed when the power fails
 // before the next writer has opened it.
-func (m *matrix) afterKill(t anyT, dead *vfs.Mem, now moment, owed, owedThen promise, depth int, what func() string) {
+func (m *matrix) afterKill(t anyT, dead *vfstest.Mem, now moment, owed, owedThen promise, depth int, what func() string) {
 	// Two states that are the same before and after a power loss differ in
 	// nothing that matters.
 	if m.seen.before(owed, fmt.Sprint("killed", depth), now.kept, now.lost) {
@@ -404,24 +404,24 @@ func (m *matrix) afterKill(t anyT, dead *vfs.Mem, now moment, owed, owedThen pro
 // recoveries crashes the recovery of a log before each of its changes, and
 // after all of them: by a power loss, after which owedThen is owed, and by the
 // death of the process, after which owed is.
-func (m *matrix) recoveries(t anyT, dead *vfs.Mem, owed, owedThen promise, sync SyncMode, depth int, what func() string) {
+func (m *matrix) recoveries(t anyT, dead *vfstest.Mem, owed, owedThen promise, sync SyncMode, depth int, what func() string) {
 	for at, whole := 1, false; !whole; at++ {
 		fsys, point := dead.Kill(), &crashPoint{at: at}
-		p, err := m.opened.open(m.log, vfs.NewFault(fsys, point.hook), sync)
+		p, err := m.opened.open(m.log, vfstest.NewFault(fsys, point.hook), sync)
 		point.halt()
 		if whole = err == nil; whole {
 			_, next := p.Bounds()
 			owed.atLeast, owedThen.atLeast = int(next), int(next) // what a writer stands on is on the disk
 			m.opened.drop(p)
 		} else {
-			require.ErrorIs(t, err, vfs.ErrCrashed, "%s", lazy(what))
+			require.ErrorIs(t, err, vfstest.ErrCrashed, "%s", lazy(what))
 		}
 		what := func() string { return fmt.Sprintf("%s; crashed again before change %d of recovery: ", what(), at) }
 		for _, c := range fewCuts(uint64(at)) {
 			m.afterCut(t, fsys.Crash(c.config), owedThen, depth-1, func() string { return what() + c.name })
 		}
 		if depth == m.depth { // by kills once: the matrix is large
-			now := moment{kept: readDisk(t, fsys.Kill()), lost: readDisk(t, fsys.Crash(vfs.CrashConfig{}))}
+			now := moment{kept: readDisk(t, fsys.Kill()), lost: readDisk(t, fsys.Crash(vfstest.CrashConfig{}))}
 			m.afterKill(t, fsys, now, owed, owedThen, depth-1, func() string { return what() + "killed" })
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestNewLogKilledTwice: a process that makes a log is killed, and so is the
@@ -17,7 +17,7 @@ import (
 func TestNewLogKilledTwice(t *testing.T) {
 	for _, log := range []crashLog{dirLog, bareLog} {
 		for first := 1; ; first++ {
-			made := vfs.NewMem()
+			made := vfstest.NewMem()
 			if openKilledAt(t, log, made, first) {
 				require.Greater(t, first, 5, "it takes more to make a log")
 				break
@@ -35,11 +35,11 @@ func TestNewLogKilledTwice(t *testing.T) {
 
 // openKilledAt opens a log in a process that is killed before its at-th
 // change, and reports whether it came through.
-func openKilledAt(t *testing.T, log crashLog, mem *vfs.Mem, at int) bool {
+func openKilledAt(t *testing.T, log crashLog, mem *vfstest.Mem, at int) bool {
 	point := &crashPoint{at: at}
-	p, err := Open(log.path, log.options(vfs.NewFault(mem, point.hook), SyncAlways))
+	p, err := Open(log.path, log.options(vfstest.NewFault(mem, point.hook), SyncAlways))
 	if err != nil {
-		require.ErrorIs(t, err, vfs.ErrCrashed)
+		require.ErrorIs(t, err, vfstest.ErrCrashed)
 		return false
 	}
 	_, crashed := point.state()
@@ -48,11 +48,11 @@ func openKilledAt(t *testing.T, log crashLog, mem *vfs.Mem, at int) bool {
 	return !crashed
 }
 
-func afterAppendAndPowerLoss(t *testing.T, log crashLog, mem *vfs.Mem) []string {
+func afterAppendAndPowerLoss(t *testing.T, log crashLog, mem *vfstest.Mem) []string {
 	p := mustOpen(t, log.path, log.options(mem, SyncAlways))
 	_, err := p.Append([]byte(`{"n":0}`))
 	require.NoError(t, err)
-	after := mem.Crash(vfs.CrashConfig{})
+	after := mem.Crash(vfstest.CrashConfig{})
 	require.Error(t, p.Close(), "the power is gone")
 	p = mustOpen(t, log.path, log.options(after, SyncAlways))
 	defer p.Close()
@@ -62,7 +62,7 @@ func afterAppendAndPowerLoss(t *testing.T, log crashLog, mem *vfs.Mem) []string 
 // TestCopiedDirectory: a log that was copied or renamed by hand has a name that
 // nobody synced. What is appended to it does not go with the name.
 func TestCopiedDirectory(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "/was", dirLog.options(mem, SyncAlways))
 	require.NoError(t, p.Close())
 	require.NoError(t, mem.Rename("/was", dirLog.path))
@@ -72,11 +72,11 @@ func TestCopiedDirectory(t *testing.T) {
 // TestDirectoryAboveUnreadable: who may not read the directory above a log
 // opens it all the same.
 func TestDirectoryAboveUnreadable(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, dirLog.path, dirLog.options(mem, SyncAlways))
 	require.NoError(t, p.Close())
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpSyncDir && filepath.Clean(op.Path) == "/" {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSyncDir && filepath.Clean(op.Path) == "/" {
 			return fs.ErrPermission
 		}
 		return nil

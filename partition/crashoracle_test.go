@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // anyT is what the tests of package testing and of rapid have in common.
@@ -163,7 +164,7 @@ func crashRec(offset, gen int) string {
 // requireSurvived opens what a crash left and holds it against what is owed.
 // It goes on with it: appends, loses power, opens again, closes, and opens
 // again. It returns the records that the crash left.
-func (l crashLog) requireSurvived(t anyT, open *opened, after *vfs.Mem, owed promise, sync SyncMode, what func() string) []string {
+func (l crashLog) requireSurvived(t anyT, open *opened, after *vfstest.Mem, owed promise, sync SyncMode, what func() string) []string {
 	if l.rolls {
 		return l.requireRolled(t, open, after, owed, sync, what)
 	}
@@ -185,7 +186,7 @@ func (l crashLog) requireSurvived(t anyT, open *opened, after *vfs.Mem, owed pro
 	if sync == SyncAlways {
 		owed.atLeast++
 	}
-	again := after.Crash(vfs.CrashConfig{})
+	again := after.Crash(vfstest.CrashConfig{})
 	open.drop(p)
 	l.requireStable(t, open, again, owed, sync, what)
 	return lines
@@ -193,7 +194,7 @@ func (l crashLog) requireSurvived(t anyT, open *opened, after *vfs.Mem, owed pro
 
 // requireStable opens what a second power loss left, closes it, and opens it
 // again: now there is nothing to recover.
-func (l crashLog) requireStable(t anyT, open *opened, again *vfs.Mem, owed promise, sync SyncMode, what func() string) {
+func (l crashLog) requireStable(t anyT, open *opened, again *vfstest.Mem, owed promise, sync SyncMode, what func() string) {
 	was := readDisk(t, again)
 	l.requireSyncedIndex(t, was, what)
 	l.requireSaved(t, was, owed.torn, what)
@@ -440,7 +441,7 @@ func (o *opened) close(p *Partition) error {
 
 // drop ends a writer whose file system is dead.
 func (o *opened) drop(p *Partition) {
-	if err := o.close(p); err != nil && !errors.Is(err, vfs.ErrCrashed) && !errors.Is(err, errClosed) {
+	if err := o.close(p); err != nil && !errors.Is(err, vfstest.ErrCrashed) && !errors.Is(err, errClosed) {
 		panic(err)
 	}
 }

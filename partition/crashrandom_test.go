@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // randomSeed names the environment variable that replays one seed.
@@ -117,14 +117,14 @@ func (l crashLog) randomOp(rng *rand.Rand) randomOp {
 }
 
 // crashSomehow ends a session by a kill or by a power cut.
-func crashSomehow(s *session, rng *rand.Rand) (after *vfs.Mem, owed promise, how string) {
+func crashSomehow(s *session, rng *rand.Rand) (after *vfstest.Mem, owed promise, how string) {
 	if rng.IntN(4) == 0 {
 		return s.mem.Kill(), s.owedAfterKill(), "killed"
 	}
-	cfg := vfs.CrashConfig{Data: dataLosses[rng.IntN(6)], Names: vfs.NameLoss(rng.IntN(3)), Seed: rng.Uint64()}
+	cfg := vfstest.CrashConfig{Data: dataLosses[rng.IntN(6)], Names: vfstest.NameLoss(rng.IntN(3)), Seed: rng.Uint64()}
 	how = fmt.Sprintf("cut(data %v, names %v)", cfg.Data, cfg.Names)
 	if rng.IntN(2) == 0 {
-		cfg.File = func(name string) vfs.DataLoss {
+		cfg.File = func(name string) vfstest.DataLoss {
 			h := fnv.New64a()
 			fmt.Fprint(h, name, cfg.Seed)
 			return dataLosses[h.Sum64()%6]
@@ -135,13 +135,13 @@ func crashSomehow(s *session, rng *rand.Rand) (after *vfs.Mem, owed promise, how
 }
 
 // resume goes on with what a crash left.
-func (s *session) resume(after *vfs.Mem, owed promise, mode SyncMode, at int) {
+func (s *session) resume(after *vfstest.Mem, owed promise, mode SyncMode, at int) {
 	was := readDisk(s.t, after)
 	s.mem, s.point, s.over = after, &crashPoint{at: at}, false
 	// After a kill, what was not on the disk still is not, until it is opened:
 	// power stays what it was.
 	s.sent, s.killed = owed.sent, owed.atLeast
-	p, err := s.opened.open(s.log, vfs.NewFault(s.mem, s.point.hook), mode)
+	p, err := s.opened.open(s.log, vfstest.NewFault(s.mem, s.point.hook), mode)
 	if s.failed(err) {
 		return
 	}
@@ -154,7 +154,7 @@ func (s *session) resume(after *vfs.Mem, owed promise, mode SyncMode, at int) {
 
 // resumed returns the records that an opening found. Those of several segments
 // are read past the file system that may crash.
-func (s *session) resumed(after *vfs.Mem, was disk, p *Partition) []string {
+func (s *session) resumed(after *vfstest.Mem, was disk, p *Partition) []string {
 	if !s.log.rolls {
 		return s.log.requireFiles(s.t, was, readDisk(s.t, after), p.Recovery(), s.what)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The crash matrix of rolling: workloads in which segments are sealed, by hand
@@ -39,7 +40,7 @@ func (s *session) roll() {
 // requireRolled is requireSurvived for a log of several segments: the records
 // are what is owed, each segment leads to the next, and nothing is found that
 // has to be recovered a second time.
-func (l crashLog) requireRolled(t anyT, open *opened, after *vfs.Mem, owed promise, sync SyncMode, what func() string) []string {
+func (l crashLog) requireRolled(t anyT, open *opened, after *vfstest.Mem, owed promise, sync SyncMode, what func() string) []string {
 	p := open.must(t, l, after, sync, what)
 	lines := read(t, p, 0)
 	l.requireOwed(t, lines, owed, what)
@@ -59,7 +60,7 @@ func (l crashLog) requireRolled(t anyT, open *opened, after *vfs.Mem, owed promi
 		}
 	}
 	owed.atLeast += 2 // rolling syncs
-	again := after.Crash(vfs.CrashConfig{})
+	again := after.Crash(vfstest.CrashConfig{})
 	open.drop(p)
 	p = open.must(t, l, again, sync, what)
 	requireLines(t, owed.sent, read(t, p, 0), what)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestSavedByRename: an editor saves by writing a new file and renaming it
@@ -16,7 +16,7 @@ import (
 // the old one again.
 func TestSavedByRename(t *testing.T) {
 	for _, log := range []crashLog{dirLog, bareLog} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, log.path, log.options(mem, SyncAlways))
 		_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})
 		require.NoError(t, errors.Join(err, p.Close()))
@@ -30,7 +30,7 @@ func TestSavedByRename(t *testing.T) {
 		p = mustOpen(t, log.path, log.options(mem, SyncAlways))
 		_, err = p.Append([]byte(`{"n":2}`))
 		require.NoError(t, err)
-		after := mem.Crash(vfs.CrashConfig{})
+		after := mem.Crash(vfstest.CrashConfig{})
 		require.Error(t, p.Close(), "the power is gone")
 		p = mustOpen(t, log.path, log.options(after, SyncAlways))
 		require.Equal(t, []string{`{"n":7}`, `{"n":1}`, `{"n":2}`}, read(t, p, 0), log.path)

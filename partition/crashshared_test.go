@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The crash matrix of a shared log: one of two processes dies before each change
@@ -59,7 +60,7 @@ type sharedRun struct {
 	path   string
 	mode   SyncMode
 	limit  uint64
-	mem    *vfs.Mem
+	mem    *vfstest.Mem
 	point  *crashPoint
 	fs     vfs.FS // that of the process that dies
 	a, b   *Partition
@@ -70,8 +71,8 @@ type sharedRun struct {
 
 // newSharedRun begins with what both have appended.
 func newSharedRun(t *testing.T, path string, mode, other SyncMode, limit uint64) *sharedRun {
-	r := &sharedRun{t: t, path: path, mode: mode, limit: limit, mem: vfs.NewMem(), point: &crashPoint{}, acked: map[uint64]string{}}
-	r.fs = vfs.NewFault(r.mem, r.point.hook)
+	r := &sharedRun{t: t, path: path, mode: mode, limit: limit, mem: vfstest.NewMem(), point: &crashPoint{}, acked: map[uint64]string{}}
+	r.fs = vfstest.NewFault(r.mem, r.point.hook)
 	t.Cleanup(r.drop)
 	r.a = mustOpen(t, path, &Options{FS: r.fs, Shared: true, Sync: mode, SegmentRecords: limit})
 	r.b = mustOpen(t, path, &Options{FS: r.mem, Shared: true, Sync: other, SegmentRecords: limit})
@@ -166,11 +167,11 @@ func (r *sharedRun) survivors() {
 	require.NoError(r.t, r.append(r.b, 1))
 }
 
-var sharedLosses = []vfs.CrashConfig{
+var sharedLosses = []vfstest.CrashConfig{
 	{},
-	{Data: vfs.DataLost, Names: vfs.NamesKept},
-	{Data: vfs.DataTorn, Names: vfs.NamesSubset, Seed: 1},
-	{Data: vfs.DataSubset, Names: vfs.NamesSubset, Seed: 2},
+	{Data: vfstest.DataLost, Names: vfstest.NamesKept},
+	{Data: vfstest.DataTorn, Names: vfstest.NamesSubset, Seed: 1},
+	{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: 2},
 }
 
 func TestCrashShared(t *testing.T) {

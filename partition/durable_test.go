@@ -8,13 +8,14 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestSavedFileIsDurable: an editor saves by renaming, and does not sync the
 // directory. What is appended to the new file must not be lost with its name,
 // also where partition.json says all that there is to say already.
 func TestSavedFileIsDurable(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
@@ -25,7 +26,7 @@ func TestSavedFileIsDurable(t *testing.T) {
 	p = mustOpen(t, "p", &Options{FS: mem})
 	_, err = p.Append([]byte("2"))
 	require.NoError(t, err)
-	after := mem.Crash(vfs.CrashConfig{})
+	after := mem.Crash(vfstest.CrashConfig{})
 	_ = p.Close()
 	r := mustOpen(t, "p", &Options{FS: after})
 	require.Equal(t, []string{"1", "2"}, read(t, r, 0))
@@ -40,7 +41,7 @@ func (unsyncedNames) SyncDir(string) error { return nil }
 // TestRepairKeepsBadMeta: a partition.json that cannot be read is kept under
 // another name, which is on the disk before the first is given to a new file.
 func TestRepairKeepsBadMeta(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
@@ -48,13 +49,13 @@ func TestRepairKeepsBadMeta(t *testing.T) {
 	meta := filepath.Join("p", segment.MetaName)
 	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte("{bad"), 0o600))
 	var moved, synced, renamed int
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 		switch {
-		case op.Kind == vfs.OpRename && op.Path == meta:
+		case op.Kind == vfstest.OpRename && op.Path == meta:
 			moved = op.N
-		case op.Kind == vfs.OpSyncDir && moved > 0 && synced == 0:
+		case op.Kind == vfstest.OpSyncDir && moved > 0 && synced == 0:
 			synced = op.N
-		case op.Kind == vfs.OpRename && op.To == meta:
+		case op.Kind == vfstest.OpRename && op.To == meta:
 			renamed = op.N
 		}
 		return nil
@@ -79,8 +80,8 @@ func TestRepairKeepsBadMeta(t *testing.T) {
 }
 
 // damagedLog is a partition with a damaged record in the middle.
-func damagedLog(t *testing.T) *vfs.Mem {
-	mem := vfs.NewMem()
+func damagedLog(t *testing.T) *vfstest.Mem {
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	_, err := p.AppendBatch([][]byte{[]byte(`"0"`), []byte(`"1"`), []byte(`"2"`)})
 	require.NoError(t, err)
@@ -95,17 +96,17 @@ func damagedLog(t *testing.T) *vfs.Mem {
 func TestRepairPromisesLast(t *testing.T) {
 	mem := damagedLog(t)
 	require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", segment.MetaName), []byte("{bad"), 0o600))
-	fsys := vfs.NewFault(mem, nil)
+	fsys := vfstest.NewFault(mem, nil)
 	_, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, Renumber: true})
 	require.NoError(t, err)
 	promised, last := 0, 0
 	for _, op := range fsys.Ops() {
 		switch {
-		case op.Kind == vfs.OpLink, op.Kind == vfs.OpRename && op.To == filepath.Join("p", segment.MetaName):
+		case op.Kind == vfstest.OpLink, op.Kind == vfstest.OpRename && op.To == filepath.Join("p", segment.MetaName):
 			promised = max(promised, op.N)
 			require.Less(t, last, op.N)
-		case op.Kind == vfs.OpSync && op.Path == segment.PairAt("p", 0).Records,
-			op.Kind == vfs.OpRename && op.To == segment.PairAt("p", 0).Index:
+		case op.Kind == vfstest.OpSync && op.Path == segment.PairAt("p", 0).Records,
+			op.Kind == vfstest.OpRename && op.To == segment.PairAt("p", 0).Index:
 			last = op.N
 			require.Zero(t, promised)
 		}

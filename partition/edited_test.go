@@ -18,6 +18,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // saveByRename replaces a file without syncing anything.
@@ -33,7 +34,7 @@ var saves = map[string]func(*testing.T, vfs.FS, string, string){"rename": saveBy
 // editedLog is a log with 100 records from an earlier writer and 100 from a live one.
 type editedLog struct {
 	*Partition
-	mem     *vfs.Mem
+	mem     *vfstest.Mem
 	records string
 	logged  *bytes.Buffer
 	save    func(text string)
@@ -46,7 +47,7 @@ func eachEdit(t *testing.T, name string, test func(*testing.T, editedLog)) {
 			for way, save := range saves {
 				t.Run(fmt.Sprintf("%s,%s,%v,%s", name, path, mode, way), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						l := editedLog{mem: vfs.NewMem(), records: records, logged: new(bytes.Buffer)}
+						l := editedLog{mem: vfstest.NewMem(), records: records, logged: new(bytes.Buffer)}
 						l.save = func(text string) { save(t, l.mem, records, text) }
 						opts := &Options{FS: l.mem, Sync: mode, Logger: slog.New(slog.NewTextHandler(l.logged, nil))}
 						earlier := mustOpen(t, path, opts)
@@ -80,7 +81,7 @@ func TestStaleSaveLosesNothing(t *testing.T) {
 				_, err := l.mem.Lock(l.records)
 				require.ErrorIs(t, err, ErrLocked)
 				require.Equal(t, strings.Fields(payments(0, total)), read(t, l.Partition, 0))
-				after := l.mem.Crash(vfs.CrashConfig{})
+				after := l.mem.Crash(vfstest.CrashConfig{})
 				require.Equal(t, payments(0, total), fileText(t, after, l.records))
 				require.Zero(t, requireClean(t, after, l.Path()))
 			})
@@ -104,7 +105,7 @@ func TestChangedSaveKeepsTheOriginals(t *testing.T) {
 			require.ErrorIs(t, err, ErrPoisoned)
 			require.ErrorContains(t, err, fmt.Sprintf("%s holds the original records 120 to %d", unsaved, acknowledged-1))
 			require.True(t, strings.HasPrefix(fileText(t, l.mem, l.records), text), "the edit stays")
-			require.Equal(t, payments(120, acknowledged), fileText(t, l.mem.Crash(vfs.CrashConfig{}), unsaved))
+			require.Equal(t, payments(120, acknowledged), fileText(t, l.mem.Crash(vfstest.CrashConfig{}), unsaved))
 		})
 	}
 }
@@ -120,7 +121,7 @@ func TestFileCutWithinALineIsRestored(t *testing.T) {
 
 func TestRotationIsNotUndone(t *testing.T) {
 	for _, compressed := range []bool{false, true} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, "f.jsonl", &Options{FS: mem})
 		appendPayments(t, p, 0, 3)
 		require.NoError(t, mem.Rename("f.jsonl", "f.jsonl.1"))
@@ -135,7 +136,7 @@ func TestRotationIsNotUndone(t *testing.T) {
 
 func TestReadersMoveToTheRestoredFile(t *testing.T) {
 	for path, records := range map[string]string{"p": firstPair.Records, "f.jsonl": "f.jsonl"} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, path, &Options{FS: mem, TailCache: -1})
 		for n := 3; n < 12; n += 3 {
 			appendPayments(t, p, n-3, n)
@@ -150,7 +151,7 @@ func TestReadersMoveToTheRestoredFile(t *testing.T) {
 
 func TestStaleSaveBetweenSharedTurns(t *testing.T) {
 	for path, records := range map[string]string{"p": firstPair.Records, "f.jsonl": "f.jsonl"} {
-		opts := &Options{FS: vfs.NewMem(), Shared: true, Sync: SyncOS}
+		opts := &Options{FS: vfstest.NewMem(), Shared: true, Sync: SyncOS}
 		a, b := mustOpen(t, path, opts), mustOpen(t, path, opts)
 		appendPayments(t, a, 0, 3)
 		appendPayments(t, b, 3, 6)
@@ -167,12 +168,12 @@ func TestStaleSaveBetweenSharedTurns(t *testing.T) {
 func TestCrashWhileRestoring(t *testing.T) {
 	for _, save := range saves {
 		for step, done := int64(1), false; !done; step++ {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			var left atomic.Int64
 			left.Store(1 << 30)
-			p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(vfs.Op) error {
+			p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(vfstest.Op) error {
 				if left.Add(-1) < 0 {
-					return vfs.ErrCrashed
+					return vfstest.ErrCrashed
 				}
 				return nil
 			})})
@@ -182,7 +183,7 @@ func TestCrashWhileRestoring(t *testing.T) {
 			left.Store(step)
 			_, err := p.ReadFrom(strings.NewReader(payments(6, 7)))
 			done = err == nil
-			for _, loss := range []vfs.CrashConfig{{}, {Names: vfs.NamesKept}, {Names: vfs.NamesKept, Data: vfs.DataKept}} {
+			for _, loss := range []vfstest.CrashConfig{{}, {Names: vfstest.NamesKept}, {Names: vfstest.NamesKept, Data: vfstest.DataKept}} {
 				reopened, err := Open("p", &Options{FS: mem.Crash(loss)})
 				if err != nil && !done {
 					require.ErrorAs(t, err, new(*CorruptError))
@@ -199,9 +200,9 @@ func TestCrashWhileRestoring(t *testing.T) {
 }
 
 func TestNoRoomToRestore(t *testing.T) {
-	mem := vfs.NewMem()
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && op.Path == firstPair.Records+".tmp" {
+	mem := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpWrite && op.Path == firstPair.Records+".tmp" {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -215,7 +216,7 @@ func TestNoRoomToRestore(t *testing.T) {
 func TestFollowerWaitsForASave(t *testing.T) {
 	for _, finished := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			opts := &Options{FS: vfs.NewMem()}
+			opts := &Options{FS: vfstest.NewMem()}
 			p := mustOpen(t, "p", opts)
 			other, err := OpenReader("p", opts)
 			require.NoError(t, err)

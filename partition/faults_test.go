@@ -10,19 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // faulty is how a file system fails from its n-th operation on.
 type faulty struct {
 	n    int
 	err  error
-	fail func(f *faulty, op vfs.Op) error
+	fail func(f *faulty, op vfstest.Op) error
 
 	mu  sync.Mutex
-	hit *vfs.Op // the first operation that failed
+	hit *vfstest.Op // the first operation that failed
 }
 
-func (f *faulty) hook(op vfs.Op) error {
+func (f *faulty) hook(op vfstest.Op) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if op.N < f.n {
@@ -36,7 +37,7 @@ func (f *faulty) hook(op vfs.Op) error {
 }
 
 // once fails one operation: all is well again afterwards.
-func once(f *faulty, op vfs.Op) error {
+func once(f *faulty, op vfstest.Op) error {
 	if op.N == f.n {
 		return f.err
 	}
@@ -45,24 +46,24 @@ func once(f *faulty, op vfs.Op) error {
 
 // forGood fails whatever changes anything: a file system that was remounted
 // read-only, or is full.
-func forGood(f *faulty, op vfs.Op) error {
-	if op.Kind.Changes() && op.Kind != vfs.OpOpen {
+func forGood(f *faulty, op vfstest.Op) error {
+	if op.Kind.Changes() && op.Kind != vfstest.OpOpen {
 		return f.err
 	}
 	return nil
 }
 
 // short lets one write reach the file in part.
-func short(f *faulty, op vfs.Op) error {
-	if f.hit == nil && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpWriteAt) {
-		return vfs.ShortWrite{N: op.Size * 2 / 3, Err: f.err}
+func short(f *faulty, op vfstest.Op) error {
+	if f.hit == nil && (op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt) {
+		return vfstest.ShortWrite{N: op.Size * 2 / 3, Err: f.err}
 	}
 	return nil
 }
 
 // noSync fails one sync, which succeeds when it is tried again.
-func noSync(f *faulty, op vfs.Op) error {
-	if f.hit == nil && (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir) {
+func noSync(f *faulty, op vfstest.Op) error {
+	if f.hit == nil && (op.Kind == vfstest.OpSync || op.Kind == vfstest.OpSyncDir) {
 		return f.err
 	}
 	return nil
@@ -79,7 +80,7 @@ func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENO
 // lets each of its operations fail. What was acknowledged is there afterwards,
 // in order and among what was sent; nothing is taken for damage; and once the
 // file system is well again, appends go on.
-func faults(t *testing.T, fail func(*faulty, vfs.Op) error, errnos ...syscall.Errno) {
+func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
 		for _, errno := range errnos {
 			for _, before := range []bool{false, true} {
@@ -151,7 +152,7 @@ func (w *workload) work(t *testing.T, fsys vfs.FS) {
 
 // faultRun reports whether the workload was long enough to be hurt.
 func faultRun(t *testing.T, f *faulty, mode SyncMode, before bool) bool {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := &workload{opts: &Options{Sync: mode}}
 	if before {
 		// Two records, of which the index knows one, and a torn tail.
@@ -161,7 +162,7 @@ func faultRun(t *testing.T, f *faulty, mode SyncMode, before bool) bool {
 		})
 		w.sent, w.acked, w.sure = []string{`{"sent":0}`, `{"sent":1}`}, 2, true
 	}
-	w.work(t, vfs.NewFault(mem, f.hook))
+	w.work(t, vfstest.NewFault(mem, f.hook))
 	where := fmt.Sprintf("%v at operation %d: %v", f.err, f.n, f.hit)
 	for _, err := range w.errs {
 		_, corrupt := errors.AsType[*CorruptError](err)

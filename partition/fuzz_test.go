@@ -16,11 +16,12 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // put makes the files of a log that hold anything.
-func (l crashLog) put(t anyT, recs, idx, meta string) *vfs.Mem {
-	fsys := vfs.NewMem()
+func (l crashLog) put(t anyT, recs, idx, meta string) *vfstest.Mem {
+	fsys := vfstest.NewMem()
 	write := func(name, content string) {
 		f, err := fsys.Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 		require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // consumed registers groups with the log at path, each with its next offset in
@@ -137,8 +138,8 @@ func TestTrimBesideCommits(t *testing.T) {
 	mem := trimFiles(t)
 	place := consumed(t, mem, "p", map[string]uint64{"billing": 20})
 	var taken []bool // the lock of the offsets, at each replacement of partition.json
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "partition.json") {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRename && strings.HasSuffix(op.To, "partition.json") {
 			l, err := mem.Lock(place.Lock)
 			taken = append(taken, err != nil)
 			if err == nil {
@@ -153,7 +154,7 @@ func TestTrimBesideCommits(t *testing.T) {
 	_, err := p.PlanTrim(TrimPolicy{Before: 20})
 	require.NoError(t, err)
 	for _, op := range fsys.Ops()[before:] {
-		require.False(t, op.Kind == vfs.OpLock || op.Kind == vfs.OpWrite, "%v", op)
+		require.False(t, op.Kind == vfstest.OpLock || op.Kind == vfstest.OpWrite, "%v", op)
 	}
 	require.NoError(t, p.Trim(20))
 	require.Equal(t, []bool{true, false}, taken, "with start; when all files are gone, it does not matter any more")
@@ -251,7 +252,7 @@ func appendWhole(t testing.TB, p *Partition, from, to int) {
 // TestOpenBesideGroups: a group that was there first does not make a directory
 // foreign.
 func TestOpenBesideGroups(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
 	place := consumed(t, mem, "p", map[string]uint64{"early": 0})
 	require.NoError(t, mem.Mkdir(place.Groups, 0o700))
@@ -266,7 +267,7 @@ func TestOpenBesideGroups(t *testing.T) {
 // costs a few looks at the directory, and opens and locks nothing that is there.
 func TestTrimWithoutGroupsLooksLittle(t *testing.T) {
 	mem := trimFiles(t)
-	fsys := vfs.NewFault(mem, nil)
+	fsys := vfstest.NewFault(mem, nil)
 	p := mustOpen(t, "p", &Options{FS: fsys})
 	before := len(fsys.Ops())
 	h, err := p.holds(&TrimPolicy{Before: 20}, true)
@@ -274,7 +275,7 @@ func TestTrimWithoutGroupsLooksLittle(t *testing.T) {
 	require.NoError(t, h.release())
 	require.LessOrEqual(t, len(fsys.Ops())-before, 8)
 	for _, op := range fsys.Ops()[before:] {
-		require.True(t, op.Kind == vfs.OpStat || op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, "topic.json"), "%v", op)
+		require.True(t, op.Kind == vfstest.OpStat || op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "topic.json"), "%v", op)
 	}
 	require.NoError(t, p.Close())
 }

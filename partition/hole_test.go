@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 const (
@@ -68,9 +69,9 @@ func allocated(do func()) uint64 {
 }
 
 // readBytes is how much of the records file was read.
-func readBytes(ops []vfs.Op, name string) (n int64) {
+func readBytes(ops []vfstest.Op, name string) (n int64) {
 	for _, op := range ops {
-		if op.Kind == vfs.OpReadAt && op.Path == name {
+		if op.Kind == vfstest.OpReadAt && op.Path == name {
 			n += int64(op.Size)
 		}
 	}
@@ -85,7 +86,7 @@ func TestHugeHole(t *testing.T) {
 	dir := hole(t)
 	recs := segment.PairAt(dir, 0).Records
 	const all = (holeBefore + holeRecords + holeBehind) * holeSize
-	counted := vfs.NewFault(vfs.OS, nil)
+	counted := vfstest.NewFault(vfs.OS, nil)
 
 	read := allocated(func() {
 		p, err := OpenReader(dir, &Options{FS: counted})
@@ -111,7 +112,7 @@ func TestHugeHole(t *testing.T) {
 	require.Less(t, read, uint64(64<<20))
 	require.Less(t, readBytes(counted.Ops(), recs), int64(2*all))
 
-	counted = vfs.NewFault(vfs.OS, nil)
+	counted = vfstest.NewFault(vfs.OS, nil)
 	recovered := allocated(func() {
 		p, err := Open(dir, &Options{FS: counted})
 		require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestBareNameIsDurable: what is acknowledged in a bare file is there after a
@@ -18,7 +19,7 @@ import (
 // already, which need not be replaced.
 func TestBareNameIsDurable(t *testing.T) {
 	for _, found := range []bool{false, true} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl.index", make([]byte, 8), 0o600))
 		if found {
 			f, err := mem.Open("f.jsonl", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -28,7 +29,7 @@ func TestBareNameIsDurable(t *testing.T) {
 		p := mustOpen(t, "f.jsonl", &Options{FS: mem})
 		_, err := p.Append([]byte("1"))
 		require.NoError(t, err)
-		after := mem.Crash(vfs.CrashConfig{})
+		after := mem.Crash(vfstest.CrashConfig{})
 		_ = p.Close()
 		r, err := OpenReader("f.jsonl", &Options{FS: after})
 		require.NoError(t, err)
@@ -39,7 +40,7 @@ func TestBareNameIsDurable(t *testing.T) {
 
 // TestFailedOpenGivesUp: a log that could not be opened is not locked.
 func TestFailedOpenGivesUp(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
 	meta := filepath.Join("p", segment.MetaName)
 	content, err := vfs.ReadFile(mem, meta, 1<<20)
@@ -54,7 +55,7 @@ func TestFailedOpenGivesUp(t *testing.T) {
 // TestSegmentIsNoBareFile: the files of a partition are written through its
 // directory only, where its promise and its lock are.
 func TestSegmentIsNoBareFile(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
 	for _, path := range []string{segment.PairAt("p", 0).Records, segment.PairAt("p", 9).Records, filepath.Join("p", segment.MetaName)} {
 		_, err := Open(path, &Options{FS: mem})
@@ -72,7 +73,7 @@ func TestLocksTaken(t *testing.T) {
 		"p":       {"p", segment.PairAt("p", 0).Records},
 		"f.jsonl": {"f.jsonl", "f.jsonl.index"},
 	} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		for _, what := range []string{"made", "found"} {
 			p := mustOpen(t, log, &Options{FS: mem})
 			for _, name := range names {
@@ -93,14 +94,14 @@ func TestLocksTaken(t *testing.T) {
 // they are held until everything is on the disk.
 func TestLockedBeforeRecovery(t *testing.T) {
 	pair := segment.PairAt("p", 0)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
 	require.NoError(t, p.Close())
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte("1\ntorn"), 0o600))
 
-	fault := vfs.NewFault(mem, nil)
+	fault := vfstest.NewFault(mem, nil)
 	p = mustOpen(t, "p", &Options{FS: fault})
 	_, err = p.Append([]byte("2"))
 	require.NoError(t, err)
@@ -108,11 +109,11 @@ func TestLockedBeforeRecovery(t *testing.T) {
 	var locks, changes, unlocks []int
 	for _, op := range fault.Ops() {
 		switch {
-		case op.Kind == vfs.OpLock:
+		case op.Kind == vfstest.OpLock:
 			locks = append(locks, op.N)
-		case op.Kind == vfs.OpClose && op.Path == "p":
+		case op.Kind == vfstest.OpClose && op.Path == "p":
 			unlocks = append(unlocks, op.N)
-		case op.Kind.Changes() && op.Kind != vfs.OpOpen:
+		case op.Kind.Changes() && op.Kind != vfstest.OpOpen:
 			changes = append(changes, op.N)
 		}
 	}
@@ -125,7 +126,7 @@ func TestLockedBeforeRecovery(t *testing.T) {
 // TestSyncedSegmentAway: the segment that the promise names is missing, which
 // a later one does not make up for.
 func TestSyncedSegmentAway(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
 	pair := segment.PairAt("p", 100)
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, nil, 0o600))
@@ -141,7 +142,7 @@ func TestSyncedSegmentAway(t *testing.T) {
 // TestForeignDirectory: a slip of the keyboard does not scatter files in a
 // directory that is something else.
 func TestForeignDirectory(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("photos", 0o700))
 	require.NoError(t, vfs.ReplaceFile(mem, "photos/cat.png", []byte("x"), 0o600))
 	_, err := Open("photos", &Options{FS: mem})
@@ -156,7 +157,7 @@ func TestForeignDirectory(t *testing.T) {
 // TestSaverKeeps: what a sync writes to partition.json keeps the start of the
 // log, and the larger bound on a batch.
 func TestSaverKeeps(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
 	pair := segment.PairAt("p", 7)
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, nil, 0o600))

@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestLocateWhileAppended asks for the place of records while they come: each is
 // there or not, wherever it is by then.
 func TestLocateWhileAppended(t *testing.T) {
 	const n = 50_000
-	p := mustOpen(t, "log", &Options{FS: vfs.NewMem(), Sync: SyncOS})
+	p := mustOpen(t, "log", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
 	var appending sync.WaitGroup
 	appending.Go(func() {
 		for range n {

@@ -17,6 +17,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // hold is the other process: it opens a log for appending, appends one
@@ -151,19 +152,19 @@ func TestSharedIndex(t *testing.T) {
 // power loss also when somebody else made the directory, or wrote the lines
 // that were there before.
 func TestDurableNames(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("d", 0o700))
 	p := mustOpen(t, "d", &Options{FS: mem})
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
-	after := mem.Crash(vfs.CrashConfig{})
+	after := mem.Crash(vfstest.CrashConfig{})
 	_ = p.Close()
 	r, err := Open("d", &Options{FS: after})
 	require.NoError(t, err)
 	require.Equal(t, []string{"1"}, read(t, r, 0))
 	require.NoError(t, r.Close())
 
-	mem = vfs.NewMem()
+	mem = vfstest.NewMem()
 	f, err := mem.Open("f.jsonl", os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
 	require.NoError(t, err)
 	require.NoError(t, mem.SyncDir("."))
@@ -171,7 +172,7 @@ func TestDurableNames(t *testing.T) {
 	require.NoError(t, errors.Join(err, f.Close()))
 	p = mustOpen(t, "f.jsonl", &Options{FS: mem})
 	require.Equal(t, uint64(2), p.Durable())
-	after = mem.Crash(vfs.CrashConfig{})
+	after = mem.Crash(vfstest.CrashConfig{})
 	_ = p.Close()
 	r, err = OpenReader("f.jsonl", &Options{FS: after})
 	require.NoError(t, err)

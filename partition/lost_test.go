@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestLostRecordsNeedRepair(t *testing.T) {
@@ -21,7 +22,7 @@ func TestLostRecordsNeedRepair(t *testing.T) {
 		"line deleted":      {"1\n333\n4444\n55555\n666666\n", 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p := mustOpen(t, "p", &Options{FS: mem})
 			_, err := p.ReadFrom(strings.NewReader("1\n22\n333\n4444\n55555\n666666\n"))
 			require.NoError(t, err)
@@ -45,7 +46,7 @@ func TestLostRecordsNeedRepair(t *testing.T) {
 }
 
 func TestLostNewlineNamesItsRecord(t *testing.T) {
-	opts := &Options{FS: vfs.NewMem()}
+	opts := &Options{FS: vfstest.NewMem()}
 	p := mustOpen(t, "p", opts)
 	require.NoError(t, p.AppendAt(0, []byte("1"), []byte("2")))
 	require.NoError(t, p.Close())

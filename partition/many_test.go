@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // manySegments writes a log of n segments of one record each.
@@ -42,20 +43,20 @@ func writeNew(t testing.TB, fsys vfs.FS, name string, data []byte) {
 // TestOpenManySegments counts what opening does to files: it reads the
 // directory once and looks at the last segments, however many there are.
 func TestOpenManySegments(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	const n = 10_000
 	manySegments(t, mem, "p", n)
 	for _, open := range []func(string, *Options) (*Partition, error){OpenReader, Open} {
-		counted := vfs.NewFault(mem, nil)
+		counted := vfstest.NewFault(mem, nil)
 		p, err := open("p", &Options{FS: counted})
 		require.NoError(t, err)
-		kinds := map[vfs.OpKind]int{}
+		kinds := map[vfstest.OpKind]int{}
 		for _, op := range counted.Ops() {
 			kinds[op.Kind]++
 		}
-		require.Equal(t, 1, kinds[vfs.OpList])
+		require.Equal(t, 1, kinds[vfstest.OpList])
 		require.LessOrEqual(t, len(counted.Ops()), 60, "%v", kinds)
-		require.LessOrEqual(t, kinds[vfs.OpOpen]-kinds[vfs.OpClose], 6, "few descriptors: %v", kinds)
+		require.LessOrEqual(t, kinds[vfstest.OpOpen]-kinds[vfstest.OpClose], 6, "few descriptors: %v", kinds)
 
 		before := len(counted.Ops())
 		for range 100 {
@@ -63,7 +64,7 @@ func TestOpenManySegments(t *testing.T) {
 			require.Equal(t, uint64(n), next)
 		}
 		for _, op := range counted.Ops()[before:] {
-			require.NotEqual(t, vfs.OpList, op.Kind, "asking where the log ends does not read the directory")
+			require.NotEqual(t, vfstest.OpList, op.Kind, "asking where the log ends does not read the directory")
 		}
 		require.NoError(t, p.Close())
 	}
@@ -113,16 +114,16 @@ func leastTime(do func() func() error) time.Duration {
 // TestRepairManySegments: planning a repair reads the directory a few times,
 // however many segments there are.
 func TestRepairManySegments(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	const n = 2000
 	manySegments(t, mem, "p", n)
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	report, err := Repair(t.Context(), "p", &Options{FS: counted}, RepairOptions{})
 	require.NoError(t, err)
 	require.Empty(t, report.Actions)
 	lists := 0
 	for _, op := range counted.Ops() {
-		if op.Kind == vfs.OpList {
+		if op.Kind == vfstest.OpList {
 			lists++
 		}
 	}
@@ -132,10 +133,10 @@ func TestRepairManySegments(t *testing.T) {
 // TestStatsManySegments: after reading every one of many segments, statistics
 // look at the files that are open, and at no other.
 func TestStatsManySegments(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	const n = 2000
 	manySegments(t, mem, "p", n)
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	p, err := OpenReader("p", &Options{FS: counted})
 	require.NoError(t, err)
 	for at := range uint64(n) {

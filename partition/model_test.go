@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // machine is a log beside the slice that it should be: s.sent[:s.acked].
@@ -134,9 +134,9 @@ func (m *machine) follow(t *rapid.T) {
 }
 
 func (m *machine) powerCut(t *rapid.T) {
-	cfg := vfs.CrashConfig{
+	cfg := vfstest.CrashConfig{
 		Data:  rapid.SampledFrom(dataLosses).Draw(t, "data"),
-		Names: rapid.SampledFrom([]vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset}).Draw(t, "names"),
+		Names: rapid.SampledFrom([]vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset}).Draw(t, "names"),
 		Seed:  rapid.Uint64().Draw(t, "seed"),
 	}
 	m.end()

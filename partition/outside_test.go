@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestFollowRollingOutside: followers that know of the writer by its files only,
@@ -40,9 +41,9 @@ func followOutside(t *testing.T, mode SyncMode, trims, fails bool) {
 	const n = 150
 	path := filepath.Join(t.TempDir(), "p")
 	var tries atomic.Int32
-	fsys := vfs.NewFault(vfs.OS, func(op vfs.Op) error {
+	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
 		// Rolls are put off at one step after the other.
-		step := op.Kind == vfs.OpLock && strings.HasSuffix(op.Path, ".jsonl") || op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".tmp")
+		step := op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, ".jsonl") || op.Kind == vfstest.OpSync && strings.HasSuffix(op.Path, ".tmp")
 		if fails && step && tries.Add(1)%5 < 2 {
 			return syscall.EIO
 		}

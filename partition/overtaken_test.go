@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // meanwhileAt runs use with a log that is read, as by another process, and calls
 // meanwhile before the operations of reading that when picks by number. It
 // returns how many there were.
-func meanwhileAt(mem *vfs.Mem, when func(op int) bool, meanwhile func(), use func(*Options)) (ops int) {
+func meanwhileAt(mem *vfstest.Mem, when func(op int) bool, meanwhile func(), use func(*Options)) (ops int) {
 	busy := false
-	use(&Options{FS: vfs.NewFault(mem, func(vfs.Op) error {
+	use(&Options{FS: vfstest.NewFault(mem, func(vfstest.Op) error {
 		if !busy && when(ops) {
 			busy = true
 			meanwhile()

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestParentIsDurable: what is acknowledged is not lost with the name of its
@@ -13,11 +13,11 @@ import (
 func TestParentIsDurable(t *testing.T) {
 	for _, path := range []string{"p", "p/", "p/.", "./p/", "p//", "p/../p"} {
 		t.Run(path, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p := mustOpen(t, path, &Options{FS: mem})
 			_, err := p.Append([]byte("1"))
 			require.NoError(t, err)
-			after := mem.Crash(vfs.CrashConfig{})
+			after := mem.Crash(vfstest.CrashConfig{})
 			_ = p.Close()
 			r := mustOpen(t, "p", &Options{FS: after, NoCreate: true})
 			require.Equal(t, []string{"1"}, read(t, r, 0))

@@ -18,7 +18,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) {
@@ -148,7 +148,7 @@ func writeFile(t testing.TB, path, content string) string {
 func TestReaderWritesNothing(t *testing.T) { synctest.Test(t, readerWritesNothing) }
 
 func readerWritesNothing(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
 	_, err := p.AppendBatch([][]byte{[]byte("1"), []byte("2")})
 	require.NoError(t, err)
@@ -160,7 +160,7 @@ func readerWritesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	p, err = OpenReader("p", &Options{FS: counted})
 	require.NoError(t, err)
 	require.Equal(t, []string{"1", "2"}, read(t, p, 0))
@@ -170,7 +170,7 @@ func readerWritesNothing(t *testing.T) {
 	p.Stats()
 	require.NoError(t, p.Close())
 	for _, op := range counted.Ops() {
-		require.False(t, op.Kind.Changes() && op.Kind != vfs.OpOpen || op.Kind == vfs.OpLock, "%v", op)
+		require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock, "%v", op)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // putBack copies the files of a segment from one disk to another, as a person
@@ -69,8 +70,8 @@ func TestTrimPutBack(t *testing.T) {
 func TestTrimForgets(t *testing.T) {
 	mem := trimFiles(t)
 	renames := 0
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind != vfs.OpRename {
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind != vfstest.OpRename {
 			return nil
 		}
 		if renames++; renames == 2 {

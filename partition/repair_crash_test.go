@@ -12,18 +12,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
 // damagedLog is a log of ten records with a hole, a lost newline and a cut
 // end, all of it below the promise, on a disk that has everything.
-func damagedLog(t *testing.T) *vfs.Mem {
-	fsys := vfs.NewMem()
+func damagedLog(t *testing.T) *vfstest.Mem {
+	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(10)...)
 	overwrite(t, fsys, logPair.Records, 20, strings.Repeat("\x00", 8))
 	overwrite(t, fsys, logPair.Records, 47, "x")
 	cutFile(t, fsys, logPair.Records, 76)
-	return fsys.Crash(vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept})
+	return fsys.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 }
 
 const repairedLog = "{\"n\":0}\n{\"n\":1}\n       \n       \n{\"n\":4}\n{\"n\":5}\n{\"n\":6}\n{\"n\":7}\n{\"n\":8}\n"
@@ -43,19 +44,19 @@ func requireRepaired(t *testing.T, fsys vfs.FS, what string) {
 // TestRepairLogCrash: a repair that loses power at any step is done again.
 // Whoever appends instead is refused, or finds every record that survived.
 func TestRepairLogCrash(t *testing.T) {
-	whole := vfs.NewFault(damagedLog(t), nil)
+	whole := vfstest.NewFault(damagedLog(t), nil)
 	require.NoError(t, tryRepair(whole))
 	for _, op := range whole.Ops() {
 		if !op.Kind.Changes() {
 			continue
 		}
 		mem := damagedLog(t)
-		require.Error(t, tryRepair(vfs.NewFault(mem, vfs.CrashAt(op.N))))
-		for _, data := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage, vfs.DataSubset} {
-			for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
+		require.Error(t, tryRepair(vfstest.NewFault(mem, vfstest.CrashAt(op.N))))
+		for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset} {
+			for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
 				what := fmt.Sprintf("crash at %d, data %v, names %v", op.N, data, names)
-				crash := func() *vfs.Mem {
-					return mem.Crash(vfs.CrashConfig{Data: data, Names: names, Seed: uint64(op.N)})
+				crash := func() *vfstest.Mem {
+					return mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(op.N)})
 				}
 				requireRepaired(t, crash(), what)
 				requireSurvivors(t, crash(), what)
@@ -83,8 +84,8 @@ func requireSurvivors(t *testing.T, fsys vfs.FS, what string) {
 func TestRepairLogError(t *testing.T) {
 	for n := 1; ; n++ {
 		mem := damagedLog(t)
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.N == n && op.Kind != vfs.OpClose {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.N == n && op.Kind != vfstest.OpClose {
 				return syscall.EIO
 			}
 			return nil
@@ -94,7 +95,7 @@ func TestRepairLogError(t *testing.T) {
 			require.NoError(t, err)
 			return
 		}
-		if op := fault.Ops()[n-1]; op.Kind != vfs.OpClose {
+		if op := fault.Ops()[n-1]; op.Kind != vfstest.OpClose {
 			require.ErrorIs(t, err, syscall.EIO, "operation %+v", op)
 		}
 		requireRepaired(t, mem, fmt.Sprintf("error at %d", n))

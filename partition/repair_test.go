@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -114,7 +115,7 @@ func actionsOf(r partition.RepairReport) string {
 // being opened.
 func TestRepairMiddle(t *testing.T) {
 	for _, sync := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{Sync: sync}, numbered(10)...)
 		overwrite(t, fsys, logPair.Records, 20, strings.Repeat("\x00", 10))
 		before := slurp(t, fsys, logPair.Records)
@@ -189,7 +190,7 @@ func TestRepairPromise(t *testing.T) {
 		}, "index", 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			writeLog(t, fsys, partition.Options{}, numbered(10)...)
 			c.damage(t, fsys)
 			require.Equal(t, c.actions, actionsOf(repair(t, fsys, partition.RepairOptions{})))
@@ -221,7 +222,7 @@ func TestRepairUnchecked(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			first(t, fsys)
 			writeLog(t, fsys, partition.Options{}, "1", "2")
 			writeLog(t, fsys, partition.Options{}, "3")
@@ -242,7 +243,7 @@ func TestRepairLargeRecords(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	large := `"` + strings.Repeat("x", 17<<20) + `"`
 	writeLog(t, fsys, partition.Options{MaxRecordBytes: 32 << 20}, "1", large, "3")
 	require.NoError(t, vfs.ReplaceFile(fsys, "log/partition.json", nil, 0o600))
@@ -260,12 +261,12 @@ func TestRepairForeignWrite(t *testing.T) {
 		"fill": "{\"n\":1}\n\x00\x00\x00\x00\n{\"n\":2}\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			require.NoError(t, vfs.ReplaceFile(mem, "app.jsonl", []byte(text), 0o600))
 			const more = "2}\n{\"n\":3}\n"
 			appended := false
-			fault := vfs.NewFault(mem, func(op vfs.Op) error {
-				if op.Kind == vfs.OpSync && strings.Contains(op.Path, ".torn-") && !appended {
+			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpSync && strings.Contains(op.Path, ".torn-") && !appended {
 					appended = true
 					f, err := mem.Open("app.jsonl", os.O_RDWR|os.O_APPEND, 0)
 					require.NoError(t, err)
@@ -286,7 +287,7 @@ func TestRepairForeignWrite(t *testing.T) {
 // TestRepairShift: where nothing proves the offsets, nothing is done without
 // the word of the user.
 func TestRepairShift(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(10)...)
 	data := slurp(t, fsys, logPair.Records)
 	edited := append(append(bytes.Clone(data[:32]), `{"by":"hand"}`+"\n"...), data[32:]...)
@@ -307,7 +308,7 @@ func TestRepairShift(t *testing.T) {
 // TestRepairLocked: a log that is being written is not repaired.
 func TestRepairLocked(t *testing.T) {
 	for _, path := range []string{"log", "log.jsonl"} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		p, err := partition.Open(path, &partition.Options{FS: fsys})
 		require.NoError(t, err)
 		_, err = partition.Repair(context.Background(), path, &partition.Options{FS: fsys}, execute)
@@ -321,8 +322,8 @@ func TestRepairLocked(t *testing.T) {
 // TestRepairSegments: damage in a sealed segment is filled up to the base of
 // the next one; a segment that is away cannot be repaired.
 func TestRepairSegments(t *testing.T) {
-	put := func(t *testing.T) *vfs.Mem {
-		fsys := vfs.NewMem()
+	put := func(t *testing.T) *vfstest.Mem {
+		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{}, numbered(4)...)
 		second := segment.PairAt("log", 4)
 		require.NoError(t, vfs.ReplaceFile(fsys, second.Records, []byte("{\"n\":4}\n{\"n\":5}\n"), 0o600))
@@ -370,8 +371,8 @@ func TestRepairSegments(t *testing.T) {
 // TestOpenSegments: a log is not appended to over what was promised of a
 // segment that is sealed, or of one that is away.
 func TestOpenSegments(t *testing.T) {
-	put := func(t *testing.T) *vfs.Mem {
-		fsys := vfs.NewMem()
+	put := func(t *testing.T) *vfstest.Mem {
+		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{}, numbered(4)...)
 		second := segment.PairAt("log", 4)
 		require.NoError(t, vfs.ReplaceFile(fsys, second.Records, []byte("{\"n\":4}\n"), 0o600))
@@ -395,7 +396,7 @@ func TestOpenSegments(t *testing.T) {
 		require.Equal(t, uint64(4), away.Base)
 	})
 	t.Run("the records of one are away that begins within another", func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{}, numbered(4)...)
 		widow := segment.PairAt("log", 2)
 		entries := index.AppendEntry(index.AppendEntry(nil, 0), 8)
@@ -411,7 +412,7 @@ func TestOpenSegments(t *testing.T) {
 // TestOpenSharedIndex: no file is a log of its own whose index is that of a
 // segment.
 func TestOpenSharedIndex(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(4)...)
 	want := slurp(t, fsys, logPair.Index)
 	_, err := partition.Open("log/00000000000000000000.records", &partition.Options{FS: fsys})
@@ -497,7 +498,7 @@ func TestRepairHole(t *testing.T) {
 // as they were keeps its offset.
 func TestRepairSurvivors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		var recs []string
 		for i := range rapid.IntRange(1, 30).Draw(t, "records") {
 			recs = append(recs, fmt.Sprintf(`{"n":%d,"pad":"%s"}`, i, strings.Repeat("x", rapid.IntRange(0, 20).Draw(t, "pad"))))
@@ -540,7 +541,7 @@ func TestRepairBrokenOffRoll(t *testing.T) {
 		actions string
 		next    uint64
 	}{2: {"", 4}, 4: {"", 4}} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{}, numbered(4)...)
 		pair := segment.PairAt("log", base)
 		require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, nil, 0o600))
@@ -560,7 +561,7 @@ func TestRepairBrokenOffRoll(t *testing.T) {
 // TestRepairBeyondTheEnd: where an empty segment proves that records before it
 // are lost, repair says so and what it can do.
 func TestRepairBeyondTheEnd(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(4)...)
 	pair := segment.PairAt("log", 7)
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, nil, 0o600))
@@ -576,7 +577,7 @@ func TestRepairBeyondTheEnd(t *testing.T) {
 // is made again.
 func TestRepairSealedIndex(t *testing.T) {
 	for _, left := range [][]byte{nil, make([]byte, 8)} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		p, err := partition.Open("log", &partition.Options{FS: fsys, SegmentRecords: 2})
 		require.NoError(t, err)
 		for _, rec := range numbered(5) {

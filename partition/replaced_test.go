@@ -8,13 +8,14 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // doBehind does something before the first operation that when accepts, behind one
 // that after accepts.
-func doBehind(mem *vfs.Mem, after, when func(op vfs.Op) bool, do func(mem *vfs.Mem)) *vfs.Fault {
+func doBehind(mem *vfstest.Mem, after, when func(op vfstest.Op) bool, do func(mem *vfstest.Mem)) *vfstest.Fault {
 	armed, done := false, false
-	return vfs.NewFault(mem, func(op vfs.Op) error {
+	return vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if armed && !done && when(op) {
 			done = true
 			do(mem)
@@ -24,8 +25,8 @@ func doBehind(mem *vfs.Mem, after, when func(op vfs.Op) bool, do func(mem *vfs.M
 	})
 }
 
-func opIs(kind vfs.OpKind, path string) func(vfs.Op) bool {
-	return func(op vfs.Op) bool { return op.Kind == kind && op.Path == path }
+func opIs(kind vfstest.OpKind, path string) func(vfstest.Op) bool {
+	return func(op vfstest.Op) bool { return op.Kind == kind && op.Path == path }
 }
 
 // TestReplacedAfterLocking: a file that an editor saves between locking and
@@ -36,7 +37,7 @@ func TestReplacedAfterLocking(t *testing.T) {
 		{"p", pair.Records, pair.Records},
 		{"f.jsonl", "f.jsonl", "f.jsonl"},
 	} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, c.log, &Options{FS: mem})
 		_, err := p.Append([]byte("1"))
 		require.NoError(t, err)
@@ -44,7 +45,7 @@ func TestReplacedAfterLocking(t *testing.T) {
 		content, err := vfs.ReadFile(mem, c.replaced, 1<<20)
 		require.NoError(t, err)
 		replaced := false
-		fsys := doBehind(mem, opIs(vfs.OpLock, c.locked), opIs(vfs.OpOpen, c.replaced), func(mem *vfs.Mem) {
+		fsys := doBehind(mem, opIs(vfstest.OpLock, c.locked), opIs(vfstest.OpOpen, c.replaced), func(mem *vfstest.Mem) {
 			require.NoError(t, vfs.ReplaceFile(mem, c.replaced, content, 0o600))
 			replaced = true
 		})
@@ -57,9 +58,9 @@ func TestReplacedAfterLocking(t *testing.T) {
 // TestRenamedWhileLocking: a directory that is renamed between opening and
 // locking it is not what its name denotes, and the new one has its own writer.
 func TestRenamedWhileLocking(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
-	fsys := doBehind(mem, opIs(vfs.OpLock, "p"), opIs(vfs.OpStat, "p"), func(mem *vfs.Mem) {
+	fsys := doBehind(mem, opIs(vfstest.OpLock, "p"), opIs(vfstest.OpStat, "p"), func(mem *vfstest.Mem) {
 		require.NoError(t, mem.Rename("p", "moved"))
 		require.NoError(t, mem.Mkdir("p", 0o700))
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // appendLines appends line(from) to line(to-1), one by one.
@@ -38,7 +38,7 @@ func TestTrimAll(t *testing.T) {
 	for _, mode := range syncModes {
 		for _, before := range []uint64{10, math.MaxUint64} {
 			t.Run(fmt.Sprint(mode, " ", before), func(t *testing.T) {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				p := mustOpen(t, "p", &Options{FS: mem, Sync: mode})
 				appendLines(t, p, 0, 10)
 				plan, err := p.ApplyTrim(TrimPolicy{Before: before})
@@ -101,8 +101,8 @@ func requireEmpty(t testing.TB, p *Partition, next uint64) {
 func TestTrimSealFails(t *testing.T) {
 	mem := trimFiles(t)
 	full := false
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if full && op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, "25.index") {
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if full && op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "25.index") {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -125,8 +125,8 @@ func TestTrimDuringRoll(t *testing.T) {
 	mem := trimFiles(t)
 	var p *Partition
 	var plan TrimPlan
-	p = mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if p != nil && op.Kind == vfs.OpRename {
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if p != nil && op.Kind == vfstest.OpRename {
 			var err error
 			plan, err = p.PlanTrim(TrimPolicy{Before: 25})
 			require.NoError(t, err)
@@ -149,7 +149,7 @@ func TestRetentionInBackground(t *testing.T) {
 		for _, mode := range syncModes {
 			t.Run(name+" "+mode.String(), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					mem := vfs.NewMem()
+					mem := vfstest.NewMem()
 					opts := &Options{FS: mem, Sync: mode, SegmentRecords: 10}
 					p := mustOpen(t, "p", opts)
 					appendLines(t, p, 100, 100) // none
@@ -193,7 +193,7 @@ func TestRetentionInBackground(t *testing.T) {
 func TestRetentionByAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		p := mustOpen(t, "p", &Options{FS: vfs.NewMem(), Sync: SyncOS, SegmentRecords: 10, Retention: Retention{MaxAge: 8 * time.Hour}})
+		p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS, SegmentRecords: 10, Retention: Retention{MaxAge: 8 * time.Hour}})
 		for n := range 45 {
 			_, err := p.Append(line(n))
 			require.NoError(t, err)
@@ -218,13 +218,13 @@ func TestRetentionByAge(t *testing.T) {
 // is told once.
 func TestRetentionGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		var mu sync.Mutex
 		var refuse error = syscall.EACCES
-		fsys := vfs.NewFault(mem, func(op vfs.Op) error {
+		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind == vfs.OpRemove {
+			if op.Kind == vfstest.OpRemove {
 				return refuse
 			}
 			return nil
@@ -270,7 +270,7 @@ func TestRetentionHeld(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 		}
-		p := mustOpen(t, "p", &Options{FS: vfs.NewMem(), SegmentRecords: 10, Retention: Retention{MaxSegments: 1, Hold: hold}})
+		p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), SegmentRecords: 10, Retention: Retention{MaxSegments: 1, Hold: hold}})
 		appendLines(t, p, 0, 35)
 		set(15, nil)
 		start, _ := p.Bounds()
@@ -433,8 +433,8 @@ func getAnywhere(t *testing.T, p *Partition, done chan struct{}) {
 func TestTrimAppendedMeanwhile(t *testing.T) {
 	var p *Partition
 	appended := false
-	p = mustOpen(t, "p", &Options{FS: vfs.NewFault(trimFiles(t), func(op vfs.Op) error {
-		if p != nil && !appended && op.Kind == vfs.OpStat && strings.HasSuffix(op.Path, "20.jsonl") {
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if p != nil && !appended && op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, "20.jsonl") {
 			appended = true
 			_, err := p.Append([]byte(`{"n":125}`))
 			return err
@@ -455,7 +455,7 @@ func TestTrimAppendedMeanwhile(t *testing.T) {
 func TestRetentionAtClose(t *testing.T) {
 	for range 10 {
 		synctest.Test(t, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			slow := func() ([]Hold, func(), error) { return nil, func() { time.Sleep(time.Second) }, nil }
 			p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncOS, SegmentRecords: 10, Retention: Retention{MaxSegments: 1, Hold: slow}})
 			appendLines(t, p, 0, 21)
@@ -474,7 +474,7 @@ func TestRetentionAtCloseCounts(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				p := mustOpen(t, "p", &Options{FS: mem, Sync: mode, SegmentRecords: 10, Retention: Retention{MaxSegments: 2}})
 				for n := range 35 {
 					appendLines(t, p, n, n+1)
@@ -492,8 +492,8 @@ func TestRetentionAtCloseCounts(t *testing.T) {
 func TestCloseWaitsForTrim(t *testing.T) {
 	armed := false
 	reached, goOn := make(chan struct{}), make(chan struct{})
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(trimFiles(t), func(op vfs.Op) error {
-		if armed && op.Kind == vfs.OpRename {
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if armed && op.Kind == vfstest.OpRename {
 			armed = false
 			close(reached)
 			<-goOn
@@ -519,7 +519,7 @@ func TestCloseWaitsForTrim(t *testing.T) {
 // TestTrimBesideBackward: what is dropped between finding records in memory and
 // taking them ends a range that goes backwards, and nothing else.
 func TestTrimBesideBackward(t *testing.T) {
-	p := mustOpen(t, "p", &Options{FS: vfs.NewMem(), Sync: SyncOS})
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
 	var done atomic.Bool
 	var readers sync.WaitGroup
 	for range 3 {

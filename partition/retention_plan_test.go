@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // planNow is when the decisions of these tests are made.
@@ -211,7 +212,7 @@ func TestSegmentsFrom(t *testing.T) {
 func TestFilesBelow(t *testing.T) {
 	const a, b, c = "00000000000000000000", "00000000000000000010", "00000000000000000020"
 	show := func(start uint64, names ...string) (bases []uint64) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("p", 0o700))
 		for _, name := range names {
 			require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, nil, 0o600))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestRetentionWithoutRolls: limits that can drop nothing are told.
@@ -30,7 +30,7 @@ func TestRetentionWithoutSegmentLimitWarns(t *testing.T) {
 	var out bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&out)
-	opts := &Options{FS: vfs.NewMem(), Retention: Retention{MaxSegments: 2}, SegmentRecords: 10}
+	opts := &Options{FS: vfstest.NewMem(), Retention: Retention{MaxSegments: 2}, SegmentRecords: 10}
 	require.NoError(t, mustOpen(t, "p", opts).Close())
 	require.Empty(t, out.String())
 	opts.SegmentRecords = 0

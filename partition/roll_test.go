@@ -9,11 +9,12 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // rollDisk is a file system that can be crashed and has the directory to
 // open in.
-func rollDisk() *vfs.Mem { return vfs.NewMem() }
+func rollDisk() *vfstest.Mem { return vfstest.NewMem() }
 
 func line(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) }
 
@@ -106,8 +107,8 @@ func TestRollByHand(t *testing.T) {
 func TestRollsListLinearly(t *testing.T) {
 	const rolls = 1000
 	segments, listed := 0, 0
-	p := mustOpen(t, "p", &Options{SegmentRecords: 1, FS: vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind == vfs.OpList {
+	p := mustOpen(t, "p", &Options{SegmentRecords: 1, FS: vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpList {
 			listed += segments
 		}
 		return nil

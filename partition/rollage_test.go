@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestRollByAge: a segment is sealed when its first record is as old as it may
@@ -107,9 +108,9 @@ func TestRollAgeAhead(t *testing.T) {
 // nobody appends.
 func TestRollAgeRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := rollFault{kind: vfs.OpOpen, path: "1.index", err: syscall.EMFILE, broken: 1}
+		at := rollFault{kind: vfstest.OpOpen, path: "1.index", err: syscall.EMFILE, broken: 1}
 		mem := rollDisk()
-		p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, at.hook), SegmentAge: time.Hour})
+		p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, at.hook), SegmentAge: time.Hour})
 		appendOne(t, p, 0)
 		time.Sleep(time.Hour + 9500*time.Millisecond)
 		require.Equal(t, []uint64{0}, bases(t, mem, "p"))

@@ -19,12 +19,13 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // rollFault is a file system on which one kind of operation on one file fails
 // for as long as broken says.
 type rollFault struct {
-	kind   vfs.OpKind
+	kind   vfstest.OpKind
 	path   string // how the path ends
 	err    error
 	broken int32 // 1 while it does
@@ -34,7 +35,7 @@ type rollFault struct {
 // set says whether it fails; the writer's goroutines ask at any time.
 func (f *rollFault) set(broken int32) { atomic.StoreInt32(&f.broken, broken) }
 
-func (f *rollFault) hook(op vfs.Op) error {
+func (f *rollFault) hook(op vfstest.Op) error {
 	if atomic.LoadInt32(&f.broken) == 0 || op.Kind != f.kind || !strings.HasSuffix(op.Path, f.path) {
 		return nil
 	}
@@ -55,16 +56,16 @@ func TestRollPutOff(t *testing.T) {
 		name string
 		at   rollFault
 	}{
-		{"no handle for the index", rollFault{kind: vfs.OpOpen, path: nextIndex, err: syscall.EMFILE}},
-		{"no room for entry 0", rollFault{kind: vfs.OpWrite, path: nextIndex, err: vfs.ShortWrite{N: 3, Err: syscall.ENOSPC}}},
-		{"no handle for the records", rollFault{kind: vfs.OpOpen, path: nextRecords, err: syscall.EMFILE}},
-		{"no right to create", rollFault{kind: vfs.OpOpen, path: nextRecords, err: syscall.EACCES}},
-		{"lock refused", rollFault{kind: vfs.OpLock, path: nextRecords, err: &vfs.LockedError{Path: nextRecords}}},
-		{"no lock", rollFault{kind: vfs.OpLock, path: nextRecords, err: syscall.ENOLCK}},
-		{"directory not synced", rollFault{kind: vfs.OpSyncDir, path: "p", err: syscall.EIO}},
-		{"no room for partition.json", rollFault{kind: vfs.OpWrite, path: ".tmp", err: syscall.ENOSPC}},
-		{"partition.json not synced", rollFault{kind: vfs.OpSync, path: ".tmp", err: syscall.EIO}},
-		{"partition.json not renamed", rollFault{kind: vfs.OpRename, path: ".tmp", err: syscall.EIO}},
+		{"no handle for the index", rollFault{kind: vfstest.OpOpen, path: nextIndex, err: syscall.EMFILE}},
+		{"no room for entry 0", rollFault{kind: vfstest.OpWrite, path: nextIndex, err: vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}}},
+		{"no handle for the records", rollFault{kind: vfstest.OpOpen, path: nextRecords, err: syscall.EMFILE}},
+		{"no right to create", rollFault{kind: vfstest.OpOpen, path: nextRecords, err: syscall.EACCES}},
+		{"lock refused", rollFault{kind: vfstest.OpLock, path: nextRecords, err: &vfs.LockedError{Path: nextRecords}}},
+		{"no lock", rollFault{kind: vfstest.OpLock, path: nextRecords, err: syscall.ENOLCK}},
+		{"directory not synced", rollFault{kind: vfstest.OpSyncDir, path: "p", err: syscall.EIO}},
+		{"no room for partition.json", rollFault{kind: vfstest.OpWrite, path: ".tmp", err: syscall.ENOSPC}},
+		{"partition.json not synced", rollFault{kind: vfstest.OpSync, path: ".tmp", err: syscall.EIO}},
+		{"partition.json not renamed", rollFault{kind: vfstest.OpRename, path: ".tmp", err: syscall.EIO}},
 	} {
 		for _, mode := range syncModes {
 			t.Run(c.name+"/"+mode.String(), func(t *testing.T) {
@@ -78,7 +79,7 @@ func rollPutOff(t *testing.T, at rollFault, mode SyncMode) {
 	var log bytes.Buffer
 	mem := rollDisk()
 	opts := Options{
-		FS: vfs.NewFault(mem, at.hook), Sync: mode, SegmentRecords: 2,
+		FS: vfstest.NewFault(mem, at.hook), Sync: mode, SegmentRecords: 2,
 		Interval: time.Hour, // a sync in the background would meet the fault too
 		Logger:   slog.New(slog.NewTextHandler(&log, nil)),
 	}
@@ -217,11 +218,11 @@ func TestRollNameWithin(t *testing.T) {
 // TestRollUnknown: where partition.json names the new segment but may not keep
 // doing so, nobody appends to either, and opening decides.
 func TestRollUnknown(t *testing.T) {
-	at := rollFault{kind: vfs.OpSyncDir, path: "p", err: syscall.EIO}
+	at := rollFault{kind: vfstest.OpSyncDir, path: "p", err: syscall.EIO}
 	renamed := false
 	mem := rollDisk()
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		renamed = renamed || op.Kind == vfs.OpRename && atomic.LoadInt32(&at.broken) == 1
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		renamed = renamed || op.Kind == vfstest.OpRename && atomic.LoadInt32(&at.broken) == 1
 		if renamed {
 			return at.hook(op)
 		}
@@ -253,17 +254,17 @@ func TestRollUnknownStays(t *testing.T) {
 	var meanwhile error
 	failing, renamed, tried := false, false, false
 	mem := rollDisk()
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		renamed = renamed || failing && op.Kind == vfs.OpRename
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		renamed = renamed || failing && op.Kind == vfstest.OpRename
 		if !renamed {
 			return nil
 		}
 		// The writer is told after this file is closed, and does not know yet.
-		if op.Kind == vfs.OpClose && strings.HasSuffix(op.Path, "00000000000000000004.jsonl") && !tried {
+		if op.Kind == vfstest.OpClose && strings.HasSuffix(op.Path, "00000000000000000004.jsonl") && !tried {
 			tried = true
 			meanwhile = p.Trim(2)
 		}
-		if op.Kind == vfs.OpSyncDir {
+		if op.Kind == vfstest.OpSyncDir {
 			return syscall.EIO
 		}
 		return nil
@@ -296,9 +297,9 @@ func TestRollUnknownStays(t *testing.T) {
 // nothing of the next segment is made.
 func TestRollSyncFails(t *testing.T) {
 	for _, file := range []string{"00000000000000000000.jsonl", "00000000000000000000.index"} {
-		at := rollFault{kind: vfs.OpSync, path: file, err: syscall.EIO}
+		at := rollFault{kind: vfstest.OpSync, path: file, err: syscall.EIO}
 		mem := rollDisk()
-		p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, at.hook), Sync: SyncOS})
+		p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, at.hook), Sync: SyncOS})
 		_, err := p.Append(line(0))
 		require.NoError(t, err)
 		at.set(1)

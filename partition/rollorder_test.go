@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestRollOrder: what a roll does to the disk, in the order that recovery
@@ -17,7 +18,7 @@ import (
 func TestRollOrder(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
-			fsys := vfs.NewFault(rollDisk(), nil)
+			fsys := vfstest.NewFault(rollDisk(), nil)
 			p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode})
 			appendOne(t, p, 0)
 			if mode != SyncAlways {
@@ -29,7 +30,7 @@ func TestRollOrder(t *testing.T) {
 			var got []string
 			for _, op := range fsys.Ops()[before:] {
 				switch op.Kind {
-				case vfs.OpStat, vfs.OpReadAt, vfs.OpList:
+				case vfstest.OpStat, vfstest.OpReadAt, vfstest.OpList:
 				default:
 					got = append(got, op.Kind.String()+" "+filepath.Base(op.Path))
 				}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestReadersOfTakenBackSegment: readers that saw the files of a segment which
@@ -23,8 +23,8 @@ func TestReadersOfTakenBackSegment(t *testing.T) {
 			mem := rollDisk()
 			var p, other *Partition
 			var broken atomic.Bool
-			fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-				if !broken.Load() || op.Kind != vfs.OpSyncDir || !strings.HasSuffix(op.Path, "p") {
+			fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if !broken.Load() || op.Kind != vfstest.OpSyncDir || !strings.HasSuffix(op.Path, "p") {
 					return nil
 				}
 				// The pair is there. Who looks now opens it.

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // appendWays are all the ways to append line(from) to line(to-1).
@@ -121,7 +122,7 @@ func TestRollAgeEveryWay(t *testing.T) {
 // comes after it waits again. Readers in the process see all of it in order.
 func TestTailOfLargeRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncBuffered, TailCache: 1})
 		large := append(append([]byte{'"'}, bytes.Repeat([]byte("x"), 3<<20)...), '"')
 		want := []string{}

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // States that only a sequence of crashes leads to.
@@ -29,8 +30,8 @@ func overwrite(t *testing.T, fsys vfs.FS, name string, at int64, content string)
 // always. What the new writer found counts as promised from then on, also when
 // the power fails at once; damage above it is a torn tail, damage below is not.
 func TestModeChanged(t *testing.T) {
-	weak := func() *vfs.Mem {
-		fsys := vfs.NewMem()
+	weak := func() *vfstest.Mem {
+		fsys := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: fsys, Sync: SyncOS})
 		for _, rec := range []string{`{"n":0}`, `{"n":1}`, `{"n":2}`} {
 			_, err := p.Append([]byte(rec))
@@ -45,14 +46,14 @@ func TestModeChanged(t *testing.T) {
 	}
 	const five = "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n{\"n\":3}\n{\"n\":4}\n"
 	// changed opens under always and lets the power fail.
-	changed := func(loss vfs.DataLoss) *vfs.Mem {
+	changed := func(loss vfstest.DataLoss) *vfstest.Mem {
 		fsys := weak()
 		p := mustOpen(t, "p", &Options{FS: fsys})
-		after := fsys.Crash(vfs.CrashConfig{Data: loss})
+		after := fsys.Crash(vfstest.CrashConfig{Data: loss})
 		require.Error(t, p.Close())
 		return after
 	}
-	for _, loss := range []vfs.DataLoss{vfs.DataLost, vfs.DataZeroed, vfs.DataGarbage} {
+	for _, loss := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataZeroed, vfstest.DataGarbage} {
 		fsys := changed(loss)
 		require.Equal(t, five, taken(t, fsys)["00000000000000000000.jsonl"])
 
@@ -80,7 +81,7 @@ func TestModeChanged(t *testing.T) {
 func TestAdoptedTwice(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
 		for _, acknowledged := range []bool{false, true} {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			put(t, fsys, map[string]string{
 				"00000000000000000000.jsonl": "{\"n\":0}\n",
 				"00000000000000000000.index": parseIndex(t, "0 8"),
@@ -101,7 +102,7 @@ func TestAdoptedTwice(t *testing.T) {
 				require.NoError(t, p.Sync())
 				want = append(want, `{"n":3}`)
 			}
-			after := fsys.Crash(vfs.CrashConfig{Data: vfs.DataLost, Names: vfs.NamesLost})
+			after := fsys.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost})
 			require.Error(t, p.Close())
 			again := mustOpen(t, "p", &Options{FS: after})
 			require.Equal(t, want, read(t, again, 0))
@@ -114,18 +115,18 @@ func TestAdoptedTwice(t *testing.T) {
 // leaves them; it opens all the same. Once something is acknowledged under
 // always, the names stay.
 func TestNewNamesLost(t *testing.T) {
-	for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
+	for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
 		for n := 1; ; n++ {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			acked := 0
-			p, err := Open("p", &Options{FS: vfs.NewFault(fsys, vfs.CrashAt(n))})
+			p, err := Open("p", &Options{FS: vfstest.NewFault(fsys, vfstest.CrashAt(n))})
 			if err == nil {
 				if _, err = p.Append([]byte(`{"n":0}`)); err == nil {
 					acked = 1
 				}
 				err = errors.Join(err, p.Close())
 			}
-			after := fsys.Crash(vfs.CrashConfig{Names: names, Seed: uint64(n)})
+			after := fsys.Crash(vfstest.CrashConfig{Names: names, Seed: uint64(n)})
 			again := mustOpen(t, "p", &Options{FS: after})
 			stored := read(t, again, 0)
 			require.GreaterOrEqual(t, len(stored), acked, "crash at %d", n)
@@ -144,13 +145,13 @@ func TestNewNamesLost(t *testing.T) {
 // lost themselves. They are told as lost, and what was synced is there.
 func TestSyncedIndexOfLostRecords(t *testing.T) {
 	for _, mode := range []SyncMode{SyncInterval, SyncOS} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		var p *Partition
 		between := false
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			// The entries of these records are written by the time the index
 			// is synced; the hook runs before that.
-			if between && op.Kind == vfs.OpSync && op.Path == indexFile {
+			if between && op.Kind == vfstest.OpSync && op.Path == indexFile {
 				between = false
 				f, err := mem.Open(recordsFile, os.O_RDWR|os.O_APPEND, 0)
 				require.NoError(t, err)
@@ -171,7 +172,7 @@ func TestSyncedIndexOfLostRecords(t *testing.T) {
 		between = true
 		require.NoError(t, p.Sync())
 		require.False(t, between)
-		after := mem.Crash(vfs.CrashConfig{Data: vfs.DataLost})
+		after := mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost})
 		require.Error(t, p.Close())
 		require.Equal(t, "0 8 16\n", showIndex(taken(t, after)["00000000000000000000.index"]))
 		report, err := openState(after, "p")
@@ -191,7 +192,7 @@ func TestCutUnderWriter(t *testing.T) {
 			"line without newline": func(f vfs.File) error { _, err := f.WriteAt([]byte("[]"), 16); return err },
 		} {
 			t.Run(mode.String()+" "+name, func(t *testing.T) {
-				fsys := vfs.NewMem()
+				fsys := vfstest.NewMem()
 				p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode})
 				_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})
 				require.NoError(t, err)

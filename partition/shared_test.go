@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // openShared opens a log as two processes would that append to it in turns.
@@ -257,7 +257,7 @@ func TestSharedPerson(t *testing.T) {
 // append to it, whoever of them stored that.
 func TestSharedAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := openShared(t, "/p", Options{FS: vfs.NewMem(), Sync: SyncOS, SegmentAge: time.Hour})
+		a, b := openShared(t, "/p", Options{FS: vfstest.NewMem(), Sync: SyncOS, SegmentAge: time.Hour})
 		c := mustOpen(t, "/p", &Options{FS: a.opts.FS, Shared: true, Sync: SyncOS})
 		_, err := c.Append(line(0))
 		require.NoError(t, err)

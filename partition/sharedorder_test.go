@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestSharedReplaced: an editor saves a file between two turns, which makes it
@@ -124,8 +125,8 @@ func TestSharedLeftovers(t *testing.T) {
 // TestSharedCloseSyncs: Close makes durable what was appended, also when another
 // process has the log.
 func TestSharedCloseSyncs(t *testing.T) {
-	mem := vfs.NewMem()
-	fault := vfs.NewFault(mem, nil)
+	mem := vfstest.NewMem()
+	fault := vfstest.NewFault(mem, nil)
 	p := mustOpen(t, "/p", &Options{FS: fault, Shared: true, Sync: SyncOS})
 	_, err := p.Append(line(0))
 	require.NoError(t, err)
@@ -134,8 +135,8 @@ func TestSharedCloseSyncs(t *testing.T) {
 	require.NoError(t, p.Close())
 	synced := false
 	for _, op := range fault.Ops()[before:] {
-		require.False(t, op.Kind.Changes() && op.Kind != vfs.OpSync, "%+v: the log is another's", op)
-		synced = synced || op.Kind == vfs.OpSync && filepath.Ext(op.Path) == ".jsonl"
+		require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpSync, "%+v: the log is another's", op)
+		synced = synced || op.Kind == vfstest.OpSync && filepath.Ext(op.Path) == ".jsonl"
 	}
 	require.True(t, synced)
 	require.NoError(t, alone.Close())
@@ -144,19 +145,19 @@ func TestSharedCloseSyncs(t *testing.T) {
 // TestSharedSyncOfOld: another process has begun the next segment while this one
 // syncs the last; its file is not closed before that has ended.
 func TestSharedSyncOfOld(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	old := segment.PairAt("/p", 0).Records
 	var armed, syncing, early atomic.Bool
 	begun, goOn := make(chan struct{}), make(chan struct{})
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 		switch {
 		case op.Path != old:
-		case op.Kind == vfs.OpSync && armed.Swap(false):
+		case op.Kind == vfstest.OpSync && armed.Swap(false):
 			syncing.Store(true)
 			close(begun)
 			<-goOn
 			syncing.Store(false)
-		case op.Kind == vfs.OpClose && syncing.Load():
+		case op.Kind == vfstest.OpClose && syncing.Load():
 			early.Store(true)
 		}
 		return nil

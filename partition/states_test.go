@@ -18,6 +18,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestStates opens every log of testdata/states, which shows what something
@@ -79,7 +80,7 @@ func logOf(files map[string]string) string {
 
 // outcome does with a log what its users do.
 func outcome(t *testing.T, files map[string]string) map[string]string {
-	fsys, log := vfs.NewMem(), logOf(files)
+	fsys, log := vfstest.NewMem(), logOf(files)
 	put(t, fsys, files)
 	got := map[string]string{}
 	got["read"] = readState(t, fsys, log)
@@ -133,7 +134,7 @@ func gone(t *testing.T, files map[string]string, name, content string) string {
 
 // readState is what a reader gets up to the first error.
 func readState(t *testing.T, fsys vfs.FS, log string) string {
-	counted := vfs.NewFault(fsys, nil)
+	counted := vfstest.NewFault(fsys, nil)
 	p, err := OpenReader(log, &Options{FS: counted})
 	if err != nil {
 		return fmt.Sprintf("refused: %v\n", err)
@@ -150,7 +151,7 @@ func readState(t *testing.T, fsys vfs.FS, log string) string {
 	}
 	require.NoError(t, p.Close())
 	for _, op := range counted.Ops() {
-		require.False(t, op.Kind.Changes() && op.Kind != vfs.OpOpen || op.Kind == vfs.OpLock, "reading does %v", op)
+		require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock, "reading does %v", op)
 	}
 	return b.String()
 }

@@ -11,14 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestStats: the sums of one process that appends, rolls and reads.
 func TestStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slow := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".jsonl") {
+		slow := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && strings.HasSuffix(op.Path, ".jsonl") {
 				time.Sleep(1500 * time.Microsecond)
 			}
 			return nil
@@ -74,7 +74,7 @@ func TestStats(t *testing.T) {
 
 // TestStatsOfRetention: what was dropped is in the figures, and who kept what.
 func TestStatsOfRetention(t *testing.T) {
-	p, err := Open("log", &Options{FS: vfs.NewMem(), SegmentRecords: 10, Retention: Retention{
+	p, err := Open("log", &Options{FS: vfstest.NewMem(), SegmentRecords: 10, Retention: Retention{
 		Hold: func() ([]Hold, func(), error) { return []Hold{{"billing", 12}}, func() {}, nil },
 	}})
 	require.NoError(t, err)
@@ -96,8 +96,8 @@ func TestStatsOfRetention(t *testing.T) {
 
 // TestStatsOfRollPutOff: why a roll was put off is said.
 func TestStatsOfRollPutOff(t *testing.T) {
-	full := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && strings.Contains(op.Path, "0000001.") {
+	full := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && strings.Contains(op.Path, "0000001.") {
 			return syscall.EMFILE
 		}
 		return nil
@@ -115,7 +115,7 @@ func TestStatsOfRollPutOff(t *testing.T) {
 
 // TestStatsReadOnly: a reader has no figures of appending.
 func TestStatsReadOnly(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p, err := Open("log", &Options{FS: mem})
 	require.NoError(t, err)
 	_, err = p.Append([]byte("1"))

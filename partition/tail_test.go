@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/reader"
 )
 
@@ -25,7 +25,7 @@ func TestFollowersReadNoFile(t *testing.T) {
 	for _, mode := range syncModes {
 		for _, records := range []uint64{0, 100} {
 			t.Run(fmt.Sprint(mode, records), func(t *testing.T) {
-				fsys := vfs.NewFault(vfs.NewMem(), nil)
+				fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 				p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode, SegmentRecords: records})
 				defer p.Close()
 				f := followers(t, p, 3)
@@ -41,7 +41,7 @@ func TestFollowersReadNoFile(t *testing.T) {
 				}
 				after := p.Stats().Read
 				for _, op := range fsys.Ops()[ops:] {
-					require.False(t, op.Kind == vfs.OpReadAt && strings.Contains(op.Path, "0000"), "%v", op)
+					require.False(t, op.Kind == vfstest.OpReadAt && strings.Contains(op.Path, "0000"), "%v", op)
 				}
 				require.Equal(t, before.Disk, after.Disk)
 				require.Equal(t, before.Opens, after.Opens)
@@ -125,7 +125,7 @@ func (f *following) end(t *testing.T) {
 func TestTailCacheOff(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
-			p := mustOpen(t, "p", &Options{FS: vfs.NewMem(), Sync: mode, TailCache: -1, SegmentRecords: 7})
+			p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: mode, TailCache: -1, SegmentRecords: 7})
 			defer p.Close()
 			for i := range 100 {
 				require.NoError(t, appendRun(p, i, 1))
@@ -148,11 +148,11 @@ func TestTailAfterPoison(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
 			broken := false
-			fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+			fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
 				switch {
-				case broken && op.Kind == vfs.OpWrite:
-					return vfs.ShortWrite{N: 3, Err: errEnough}
-				case broken && op.Kind == vfs.OpTruncate:
+				case broken && op.Kind == vfstest.OpWrite:
+					return vfstest.ShortWrite{N: 3, Err: errEnough}
+				case broken && op.Kind == vfstest.OpTruncate:
 					return errEnough
 				}
 				return nil
@@ -179,7 +179,7 @@ func TestTailAfterPoison(t *testing.T) {
 func TestTailAfterTrim(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
-			fsys := vfs.NewFault(vfs.NewMem(), nil)
+			fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 			p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode, SegmentRecords: 10})
 			appendLines(t, p, 0, 25)
 			held, ok := p.live.Hold(3)
@@ -219,7 +219,7 @@ func TestTailAfterTrim(t *testing.T) {
 				require.Equal(t, string(line(int(offset))), string(got))
 			}
 			for _, op := range fsys.Ops()[before:] {
-				require.NotEqual(t, vfs.OpReadAt, op.Kind, "%v", op)
+				require.NotEqual(t, vfstest.OpReadAt, op.Kind, "%v", op)
 			}
 			require.NoError(t, p.Close())
 		})
@@ -231,7 +231,7 @@ func TestTailAfterTrim(t *testing.T) {
 // and files give what was appended, and of what was dropped nothing.
 func TestTailModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &tailModel{mem: vfs.NewMem(), opts: Options{
+		m := &tailModel{mem: vfstest.NewMem(), opts: Options{
 			Validate:       Frame,
 			TailCache:      rapid.SampledFrom([]int{-1, 500, 20_000, 0}).Draw(t, "tail"),
 			SegmentRecords: rapid.SampledFrom([]uint64{0, 9, 40}).Draw(t, "records"),
@@ -264,7 +264,7 @@ func TestTailModel(t *testing.T) {
 
 // tailModel is a partition and what was appended to it.
 type tailModel struct {
-	mem   *vfs.Mem
+	mem   *vfstest.Mem
 	opts  Options
 	p     *Partition
 	r     *reader.Reader
@@ -321,9 +321,9 @@ func (m *tailModel) kill(t *rapid.T) {
 // powerCut: all that was synced, and where the log began.
 func (m *tailModel) powerCut(t *rapid.T) {
 	require.NoError(t, m.p.Sync())
-	after := m.mem.Crash(vfs.CrashConfig{
+	after := m.mem.Crash(vfstest.CrashConfig{
 		Data:  rapid.SampledFrom(dataLosses).Draw(t, "data"),
-		Names: rapid.SampledFrom([]vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset}).Draw(t, "names"),
+		Names: rapid.SampledFrom([]vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset}).Draw(t, "names"),
 		Seed:  rapid.Uint64().Draw(t, "seed"),
 	})
 	m.p.Close()

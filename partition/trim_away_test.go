@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // takeAway moves a segment to cold storage: its records, and its index too
@@ -155,7 +156,7 @@ func TestRetentionKeepsWhatIsAway(t *testing.T) {
 // TestTrimMostAway: of ten segments eight are away.
 func TestTrimMostAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 1})
 		appendLines(t, p, 0, 10)
 		for base := range uint64(8) {

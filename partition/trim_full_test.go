@@ -10,18 +10,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // fullDisk is a hook for a disk on which no file fits, until so many files of
 // the log are removed. From operation crash on, if that is not 0, all fail.
-func fullDisk(removals, crash int, failure error) func(vfs.Op) error {
-	return func(op vfs.Op) error {
+func fullDisk(removals, crash int, failure error) func(vfstest.Op) error {
+	return func(op vfstest.Op) error {
 		switch {
 		case crash != 0 && op.N >= crash:
-			return vfs.ErrCrashed
-		case op.Kind == vfs.OpRemove && !strings.HasSuffix(op.Path, ".tmp"):
+			return vfstest.ErrCrashed
+		case op.Kind == vfstest.OpRemove && !strings.HasSuffix(op.Path, ".tmp"):
 			removals--
-		case op.Kind == vfs.OpWrite && removals > 0:
+		case op.Kind == vfstest.OpWrite && removals > 0:
 			return failure
 		}
 		return nil
@@ -30,10 +31,10 @@ func fullDisk(removals, crash int, failure error) func(vfs.Op) error {
 
 // openedFiles is the log of trimFiles once it has been opened, so that opening it
 // again writes nothing.
-func openedFiles(t testing.TB) *vfs.Mem {
+func openedFiles(t testing.TB) *vfstest.Mem {
 	mem := trimFiles(t)
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
-	return mem.Crash(vfs.CrashConfig{})
+	return mem.Crash(vfstest.CrashConfig{})
 }
 
 // trimTo20 trims the log of trimFiles to its last segment.
@@ -52,7 +53,7 @@ func TestTrimMakesRoom(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		for removals := 1; removals <= 2; removals++ {
 			mem := openedFiles(t)
-			require.NoError(t, trimTo20(t, vfs.NewFault(mem, fullDisk(removals, 0, errno))))
+			require.NoError(t, trimTo20(t, vfstest.NewFault(mem, fullDisk(removals, 0, errno))))
 			require.EqualValues(t, 20, requireTrimmed(t, mem, fmt.Sprint(errno, removals)))
 		}
 	}
@@ -63,7 +64,7 @@ func TestTrimMakesRoom(t *testing.T) {
 func TestTrimMakesNoRoom(t *testing.T) {
 	for errno, indexes := range map[syscall.Errno][]string{syscall.ENOSPC: {"20"}, syscall.EIO: {"0", "10", "20"}} {
 		mem := openedFiles(t)
-		require.ErrorIs(t, trimTo20(t, vfs.NewFault(mem, fullDisk(3, 0, errno))), errno)
+		require.ErrorIs(t, trimTo20(t, vfstest.NewFault(mem, fullDisk(3, 0, errno))), errno)
 		require.Equal(t, indexes, basesOf(t, mem, ".index"))
 		again := mem.Kill()
 		_, err := Repair(t.Context(), "p", &Options{FS: again}, RepairOptions{Execute: true})
@@ -79,9 +80,9 @@ func TestTrimMakesNoRoom(t *testing.T) {
 // TestTrimMakesNoRoomForSync: a failed sync is not tried again, whatever it says.
 func TestTrimMakesNoRoomForSync(t *testing.T) {
 	mem, wrote := openedFiles(t), false
-	err := trimTo20(t, vfs.NewFault(mem, func(op vfs.Op) error {
-		wrote = wrote || op.Kind == vfs.OpWrite
-		if wrote && (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir) {
+	err := trimTo20(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		wrote = wrote || op.Kind == vfstest.OpWrite
+		if wrote && (op.Kind == vfstest.OpSync || op.Kind == vfstest.OpSyncDir) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -93,7 +94,7 @@ func TestTrimMakesNoRoomForSync(t *testing.T) {
 // TestTrimMakesRoomCrash loses power at every step of a trim that has to make
 // room: all records are there that are not trimmed, and a trim goes through.
 func TestTrimMakesRoomCrash(t *testing.T) {
-	whole := vfs.NewFault(openedFiles(t), fullDisk(2, 0, syscall.ENOSPC))
+	whole := vfstest.NewFault(openedFiles(t), fullDisk(2, 0, syscall.ENOSPC))
 	require.NoError(t, trimTo20(t, whole))
 	starts := map[uint64]int{}
 	for _, op := range whole.Ops() {
@@ -105,7 +106,7 @@ func TestTrimMakesRoomCrash(t *testing.T) {
 			continue // it crashed in opening or in closing
 		}
 		for seed := range uint64(8) {
-			after := mem.Crash(vfs.CrashConfig{Names: vfs.NameLoss(min(seed, uint64(vfs.NamesSubset))), Seed: seed})
+			after := mem.Crash(vfstest.CrashConfig{Names: vfstest.NameLoss(min(seed, uint64(vfstest.NamesSubset))), Seed: seed})
 			what := fmt.Sprintf("crash before %v, seed %d", op, seed)
 			p := mustOpen(t, "p", &Options{FS: after})
 			start, _ := p.Bounds()
@@ -118,8 +119,8 @@ func TestTrimMakesRoomCrash(t *testing.T) {
 	require.Len(t, starts, 2, "it is done or it is not")
 }
 
-func trimTo20Crashes(mem *vfs.Mem, at int) error {
-	p, err := Open("p", &Options{FS: vfs.NewFault(mem, fullDisk(2, at, syscall.ENOSPC))})
+func trimTo20Crashes(mem *vfstest.Mem, at int) error {
+	p, err := Open("p", &Options{FS: vfstest.NewFault(mem, fullDisk(2, at, syscall.ENOSPC))})
 	if err != nil {
 		return nil
 	}

@@ -20,10 +20,11 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // trimFiles is a log of segments of 10, 10 and 5 records, in the directory p.
-func trimFiles(t testing.TB) *vfs.Mem {
+func trimFiles(t testing.TB) *vfstest.Mem {
 	log := files{}
 	for base := 0; base < 30; base += 10 {
 		recs := ""
@@ -36,12 +37,12 @@ func trimFiles(t testing.TB) *vfs.Mem {
 	log.promise(0, 20, 50)
 	log["partition.json"] += "\n"
 	log[fmt.Sprintf("%020d.torn-4", 0)] = "{\"n"
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
 	for name, data := range log {
 		require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, []byte(data), 0o600))
 	}
-	return mem.Crash(vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept})
+	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 }
 
 // basesOf are those of the files with that ending.
@@ -165,7 +166,7 @@ func TestTrimCrash(t *testing.T) {
 		}
 		return errors.Join(p.Trim(20), p.Close())
 	}
-	whole := vfs.NewFault(trimFiles(t), nil)
+	whole := vfstest.NewFault(trimFiles(t), nil)
 	require.NoError(t, trim(whole))
 	starts := map[uint64]int{}
 	for _, op := range whole.Ops() {
@@ -173,10 +174,10 @@ func TestTrimCrash(t *testing.T) {
 			continue
 		}
 		mem := trimFiles(t)
-		require.Error(t, trim(vfs.NewFault(mem, vfs.CrashAt(op.N))))
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
+		require.Error(t, trim(vfstest.NewFault(mem, vfstest.CrashAt(op.N))))
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
 			for seed := range uint64(8) {
-				after := mem.Crash(vfs.CrashConfig{Data: vfs.DataLost, Names: names, Seed: seed})
+				after := mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: names, Seed: seed})
 				starts[requireTrimmed(t, after, fmt.Sprintf("crash before %v, names %v, seed %d", op, names, seed))]++
 			}
 		}
@@ -201,35 +202,35 @@ func TestTrimCrashInOpening(t *testing.T) {
 		}
 		return p.Close()
 	}
-	killed := func(at int) *vfs.Mem {
+	killed := func(at int) *vfstest.Mem {
 		mem := trimFiles(t)
-		require.Error(t, trim(vfs.NewFault(mem, vfs.CrashAt(at))))
+		require.Error(t, trim(vfstest.NewFault(mem, vfstest.CrashAt(at))))
 		return mem.Kill()
 	}
-	whole := vfs.NewFault(trimFiles(t), nil)
+	whole := vfstest.NewFault(trimFiles(t), nil)
 	require.NoError(t, trim(whole))
 	for _, op := range whole.Ops() {
-		if op.Kind != vfs.OpRemove && op.Kind != vfs.OpSyncDir {
+		if op.Kind != vfstest.OpRemove && op.Kind != vfstest.OpSyncDir {
 			continue // a kill elsewhere leaves what one at these leaves
 		}
-		second := vfs.NewFault(killed(op.N), nil)
+		second := vfstest.NewFault(killed(op.N), nil)
 		require.NoError(t, open(second))
 		for _, again := range second.Ops() {
 			if !again.Kind.Changes() {
 				continue
 			}
 			mem := killed(op.N)
-			require.Error(t, open(vfs.NewFault(mem, vfs.CrashAt(again.N))))
+			require.Error(t, open(vfstest.NewFault(mem, vfstest.CrashAt(again.N))))
 			for seed := range uint64(6) {
-				names := vfs.NameLoss(min(seed, uint64(vfs.NamesSubset)))
-				after := mem.Crash(vfs.CrashConfig{Names: names, Seed: seed})
+				names := vfstest.NameLoss(min(seed, uint64(vfstest.NamesSubset)))
+				after := mem.Crash(vfstest.CrashConfig{Names: names, Seed: seed})
 				requireTrimmed(t, after, fmt.Sprintf("killed before %v, crash before %v, names %v, seed %d", op, again, names, seed))
 			}
 		}
 	}
 }
 
-func requireTrimmed(t *testing.T, fsys *vfs.Mem, what string) (start uint64) {
+func requireTrimmed(t *testing.T, fsys *vfstest.Mem, what string) (start uint64) {
 	r, err := OpenReader("p", &Options{FS: fsys})
 	require.NoError(t, err, what)
 	start, _ = r.Bounds()
@@ -259,9 +260,9 @@ func requireTrimmed(t *testing.T, fsys *vfs.Mem, what string) (start uint64) {
 func TestTrimOrder(t *testing.T) {
 	mem := trimFiles(t)
 	var steps []string
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 		switch op.Kind {
-		case vfs.OpRename, vfs.OpRemove, vfs.OpSyncDir:
+		case vfstest.OpRename, vfstest.OpRemove, vfstest.OpSyncDir:
 			steps = append(steps, op.Kind.String()+" "+strings.TrimLeft(path.Base(op.Path), "0"))
 		}
 		return nil
@@ -304,7 +305,7 @@ func TestTrimBesideReaders(t *testing.T) {
 	inside := other.Reader(5)
 	_, err = inside.Next()
 	require.NoError(t, err)
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.Kind.Changes() {
 			look()
 			// One that was there before asks only now.
@@ -353,8 +354,8 @@ func TestTrimUnlinkFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem := trimFiles(t)
 			busy := true
-			fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-				if busy && op.Kind == vfs.OpRemove && strings.HasSuffix(op.Path, "0.jsonl") {
+			fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if busy && op.Kind == vfstest.OpRemove && strings.HasSuffix(op.Path, "0.jsonl") {
 					return syscall.EBUSY
 				}
 				return nil
@@ -381,8 +382,8 @@ func TestTrimLeftoversStay(t *testing.T) {
 	mem := trimFiles(t)
 	require.NoError(t, vfs.ReplaceFile(mem, "p/partition.json", []byte(`{"format":1,"sync":"always","validate":"strict","batch":100,"start":10,"synced":{"base":20,"position":50},"dropping":{"from":0,"to":10}}`), 0o600))
 	var logged strings.Builder
-	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRemove {
+	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRemove {
 			return syscall.EACCES
 		}
 		return nil
@@ -443,7 +444,7 @@ func TestTrimOfAnotherDirectory(t *testing.T) {
 
 // TestBareFileHasNoRetention: it is one segment.
 func TestBareFileHasNoRetention(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	_, err := Open("app.jsonl", &Options{FS: mem, Retention: Retention{MaxRecords: 1}})
 	require.ErrorIs(t, err, ErrNoSegments)
 	_, err = mem.Stat("app.jsonl")
@@ -458,7 +459,7 @@ func TestBareFileHasNoRetention(t *testing.T) {
 // TestRetentionOptions: a limit is not negative.
 func TestRetentionOptions(t *testing.T) {
 	for _, r := range []Retention{{MaxBytes: -1}, {MaxSegments: -1}, {MaxAge: -1}} {
-		_, err := Open("p", &Options{FS: vfs.NewMem(), Retention: r})
+		_, err := Open("p", &Options{FS: vfstest.NewMem(), Retention: r})
 		require.ErrorIs(t, err, fs.ErrInvalid)
 	}
 	p := mustOpen(t, "p", &Options{FS: trimFiles(t)})
@@ -477,8 +478,8 @@ func TestRetentionOptions(t *testing.T) {
 func TestTrimBesideRoll(t *testing.T) {
 	var p *Partition
 	trimming, lists := false, 0
-	p = mustOpen(t, "p", &Options{FS: vfs.NewFault(trimFiles(t), func(op vfs.Op) error {
-		if trimming && op.Kind == vfs.OpList {
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if trimming && op.Kind == vfstest.OpList {
 			// The first is that of a refresh, which a roll waits for.
 			if lists++; lists == 2 {
 				trimming = false
@@ -498,12 +499,12 @@ func TestTrimBesideRoll(t *testing.T) {
 // TestRepairHonoursStart: what lies below the start of the log is no part of
 // it, however it came there, and is not repaired.
 func TestRepairHonoursStart(t *testing.T) {
-	for name, spoil := range map[string]func(t *testing.T, mem *vfs.Mem){
-		"one put back": func(t *testing.T, mem *vfs.Mem) { takeAway(t, mem, 10, true) },
-		"damaged": func(t *testing.T, mem *vfs.Mem) {
+	for name, spoil := range map[string]func(t *testing.T, mem *vfstest.Mem){
+		"one put back": func(t *testing.T, mem *vfstest.Mem) { takeAway(t, mem, 10, true) },
+		"damaged": func(t *testing.T, mem *vfstest.Mem) {
 			require.NoError(t, vfs.ReplaceFile(mem, segment.PairAt("p", 10).Records, []byte("{\"n\":1\x00\x00}\n"), 0o600))
 		},
-		"without index": func(t *testing.T, mem *vfs.Mem) {
+		"without index": func(t *testing.T, mem *vfstest.Mem) {
 			require.NoError(t, mem.Remove(segment.PairAt("p", 0).Index))
 			require.NoError(t, mem.Remove(segment.PairAt("p", 10).Index))
 		},
@@ -526,8 +527,8 @@ func TestRepairHonoursStart(t *testing.T) {
 // kept: sealed ones are looked at once, and again only where it depends on them.
 func TestTrimLooksOnce(t *testing.T) {
 	var looks atomic.Int32 // the goroutines of the writer look, too
-	fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind == vfs.OpStat && strings.HasSuffix(op.Path, ".jsonl") {
+	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, ".jsonl") {
 			looks.Add(1)
 		}
 		return nil
@@ -619,8 +620,8 @@ func TestGetOfUnlinkedMapping(t *testing.T) {
 func TestTrimAfterAFailedDirectorySync(t *testing.T) {
 	mem := trimFiles(t)
 	var failure error
-	p := mustOpen(t, "p", &Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpSyncDir {
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSyncDir {
 			return failure
 		}
 		return nil

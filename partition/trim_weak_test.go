@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestTrimKeepsWhatIsDurable: the records that a limit counts, and for which
@@ -18,7 +18,7 @@ func TestTrimKeepsWhatIsDurable(t *testing.T) {
 	const keep = 10
 	for _, mode := range []SyncMode{SyncInterval, SyncOS, SyncBuffered} {
 		t.Run(mode.String(), func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p, err := Open("p", &Options{FS: mem, Sync: mode})
 			require.NoError(t, err)
 			for n := range 25 {
@@ -32,7 +32,7 @@ func TestTrimKeepsWhatIsDurable(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, 9, plan.NewStart)
 
-			after := mem.Crash(vfs.CrashConfig{Data: vfs.DataLost, Names: vfs.NamesLost})
+			after := mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost})
 			require.Error(t, p.Close(), "its file system is gone")
 			p, err = Open("p", &Options{FS: after})
 			require.NoError(t, err)
@@ -48,8 +48,8 @@ func TestTrimKeepsWhatIsDurable(t *testing.T) {
 // drop drops nothing, and the writer goes on: it is what makes room.
 func TestTrimOnFullDisk(t *testing.T) {
 	full := false
-	fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if full && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, ".tmp") {
+	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if full && op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".tmp") {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // inOrder examines the lines one after the other, by the scanner that
@@ -131,7 +132,7 @@ func (fs files) open(t require.TestingT, log string) *Partition {
 }
 
 func (fs files) tryOpen(t require.TestingT, log string) (*Partition, error) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("d", 0o700))
 	for name, data := range fs {
 		require.NoError(t, vfs.ReplaceFile(mem, "d/"+name, []byte(data), 0o600))

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // bigFile makes a bare file of so many bytes, all of them bad lines.
@@ -69,7 +70,7 @@ func TestVerifyStops(t *testing.T) {
 // its reader either.
 func TestVerifyStopsInALine(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each lane has a block in hand
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", make([]byte, 64<<20), 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
 	slow := &counting{FS: mem}
@@ -119,7 +120,7 @@ func (f *countingFile) ReadAt(p []byte, off int64) (int, error) {
 // TestVerifyReadsOnce: a log is read once, but for a little at the ends of
 // blocks, on however many goroutines.
 func TestVerifyReadsOnce(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	fs := files{}
 	fs.segment(0, 300_000)
 	require.NoError(t, mem.Mkdir("d", 0o700))
@@ -179,7 +180,7 @@ func goodFile(t testing.TB, size int) string {
 
 // TestVerifyProgress: it goes on to the end, whatever segments there are.
 func TestVerifyProgress(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("d", 0o700))
 	fs := files{}
 	fs.segment(0, 100_000)
@@ -235,8 +236,8 @@ func TestVerifyBesideWriter(t *testing.T) {
 func TestVerifyBesideSlowDisk(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	records := segment.PairAt(dir, 0).Records
-	w := mustOpen(t, dir, &Options{FS: vfs.NewFault(vfs.OS, func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == records {
+	w := mustOpen(t, dir, &Options{FS: vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == records {
 			time.Sleep(4 * patience)
 		}
 		return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -164,10 +165,10 @@ func TestFaultCrashAroundARoll(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
-	losses := []vfs.CrashConfig{
-		{Data: vfs.DataLost, Names: vfs.NamesLost},
-		{Data: vfs.DataKept, Names: vfs.NamesKept},
-		{Data: vfs.DataTorn, Names: vfs.NamesSubset, Seed: 1},
+	losses := []vfstest.CrashConfig{
+		{Data: vfstest.DataLost, Names: vfstest.NamesLost},
+		{Data: vfstest.DataKept, Names: vfstest.NamesKept},
+		{Data: vfstest.DataTorn, Names: vfstest.NamesSubset, Seed: 1},
 	}
 	for at := 1; ; at++ {
 		run := rollingRun(t, at)
@@ -184,7 +185,7 @@ func TestFaultCrashAroundARoll(t *testing.T) {
 
 // crashRun is a run of a queue on a file system that crashed.
 type crashRun struct {
-	mem      *vfs.Mem
+	mem      *vfstest.Mem
 	at       int
 	crashed  bool
 	sent     []string // enqueue was called
@@ -195,17 +196,17 @@ type crashRun struct {
 // rollingRun fills three segments and consumes two of them, which are dropped,
 // until the file system fails before its at-th change.
 func rollingRun(t *testing.T, at int) *crashRun {
-	run := &crashRun{mem: vfs.NewMem(), at: at}
+	run := &crashRun{mem: vfstest.NewMem(), at: at}
 	var mu sync.Mutex
 	changes := 0
-	fsys := vfs.NewFault(run.mem, func(op vfs.Op) error {
+	fsys := vfstest.NewFault(run.mem, func(op vfstest.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if op.Kind.Changes() {
 			changes++
 		}
 		if changes >= at {
-			return vfs.ErrCrashed
+			return vfstest.ErrCrashed
 		}
 		return nil
 	})
@@ -257,7 +258,7 @@ func (r *crashRun) fill(q *Queue[string]) error {
 
 // requireRecovers says that all values come which were stored and not finished,
 // in order, and that the queue works.
-func (r *crashRun) requireRecovers(t *testing.T, mem *vfs.Mem) {
+func (r *crashRun) requireRecovers(t *testing.T, mem *vfstest.Mem) {
 	t.Helper()
 	q, err := Open("/jobs", rollingOptions(mem))
 	require.NoError(t, err, "crash before change %d", r.at)
@@ -297,9 +298,9 @@ func (r *crashRun) allowed(got []string) bool {
 func TestFaultHalfAValueInTheFile(t *testing.T) {
 	full := errors.New("disk full")
 	var failing bool
-	fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if failing && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, ".jsonl") {
-			return vfs.ShortWrite{N: op.Size / 2, Err: full}
+	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if failing && op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".jsonl") {
+			return vfstest.ShortWrite{N: op.Size / 2, Err: full}
 		}
 		return nil
 	})

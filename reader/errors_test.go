@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func requireRange(t testing.TB, err error, offset, start, next uint64) {
@@ -36,8 +37,8 @@ type faults struct{ file atomic.Value }
 
 func (f *faults) over(fsys vfs.FS) vfs.FS {
 	f.file.Store("")
-	return vfs.NewFault(fsys, func(op vfs.Op) error {
-		if name := f.file.Load().(string); name != "" && op.Kind == vfs.OpReadAt && filepath.Base(op.Path) == name {
+	return vfstest.NewFault(fsys, func(op vfstest.Op) error {
+		if name := f.file.Load().(string); name != "" && op.Kind == vfstest.OpReadAt && filepath.Base(op.Path) == name {
 			return errDisk
 		}
 		return nil

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestMain fails where a follower leaves a goroutine behind.
@@ -34,7 +35,7 @@ type disk struct {
 func disks(t *testing.T, f func(t *testing.T, d disk)) {
 	t.Run("os", func(t *testing.T) { f(t, disk{vfs.OS, t.TempDir()}) })
 	t.Run("mem", func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("/log", 0o700))
 		f(t, disk{mem, "/log"})
 	})

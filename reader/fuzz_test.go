@@ -8,7 +8,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // FuzzLog opens arbitrary bytes as records and index, in a partition and as a
@@ -22,7 +22,7 @@ func FuzzLog(f *testing.F) {
 	f.Add([]byte("a\nb\n{}"), setEntry(entries(text("a", "b")), 1, 3))
 	f.Add([]byte("a\nb\n"), setEntry(entries(text("a", "b")), 2, 1<<40))
 	f.Fuzz(func(t *testing.T, records, idx []byte) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		if err := mem.Mkdir("/log", 0o700); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestInfoTellsErrors: what could not be read does not pass for what is not
@@ -18,11 +19,11 @@ func TestInfoTellsErrors(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("1\n2\n"), 0o600))
 	failing := false
 	var at, seen int
-	fsys := vfs.NewFault(vfs.OS, func(op vfs.Op) error {
+	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
 		if !failing {
 			return nil
 		}
-		if seen++; seen == at && op.Kind == vfs.OpStat {
+		if seen++; seen == at && op.Kind == vfstest.OpStat {
 			return syscall.EIO
 		}
 		return nil

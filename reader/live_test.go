@@ -16,7 +16,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // stage is how far the records of a fake writer have come: buffered in memory,
@@ -324,7 +324,7 @@ func TestLiveRecordsEnd(t *testing.T) {
 // only when everybody waits, none passes.
 func TestLiveFollowWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("/log", 0o700))
 		w := newFakeWriter(t, disk{mem, "/log"}, 0, 3)
 		log := w.attach(Options{})

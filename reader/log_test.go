@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestOpenErrors opens what is not a log.
@@ -54,11 +54,11 @@ func TestOpenWritesNothing(t *testing.T) {
 	d.pair(t, 0, text(numbered(0, 100)...))
 	d.write(t, "app.jsonl", text(numbered(0, 100)...))
 	var mu sync.Mutex
-	var changes []vfs.Op
-	spy := vfs.NewFault(d.fs, func(op vfs.Op) error {
+	var changes []vfstest.Op
+	spy := vfstest.NewFault(d.fs, func(op vfstest.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Kind.Changes() && op.Kind != vfs.OpOpen || op.Kind == vfs.OpLock {
+		if op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock {
 			changes = append(changes, op)
 		}
 		return nil
@@ -83,8 +83,8 @@ func TestIndexForbidden(t *testing.T) {
 	var out bytes.Buffer
 	log, err := Open(d.path("app.jsonl"), &Options{
 		Logger: slog.New(slog.NewTextHandler(&out, nil)),
-		FS: vfs.NewFault(d.fs, func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && filepath.Ext(op.Path) == ".index" {
+		FS: vfstest.NewFault(d.fs, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpOpen && filepath.Ext(op.Path) == ".index" {
 				return fs.ErrPermission
 			}
 			return nil

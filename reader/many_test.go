@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestFewSegmentsOpen reads at random over many segments: few stay open, and the
 // directory is not read again.
 func TestFewSegmentsOpen(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
 	d := disk{mem, "/log"}
 	const n = 2000
@@ -22,7 +22,7 @@ func TestFewSegmentsOpen(t *testing.T) {
 		d.pair(t, uint64(base), text(numbered(base, 1)...))
 	}
 	d.write(t, segment.MetaName, meta(0, n-1))
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	log, err := Open("/log", &Options{FS: counted})
 	require.NoError(t, err)
 	opened := len(counted.Ops())
@@ -36,11 +36,11 @@ func TestFewSegmentsOpen(t *testing.T) {
 	open, most := 0, 0
 	for _, op := range counted.Ops()[opened:] {
 		switch op.Kind {
-		case vfs.OpOpen:
+		case vfstest.OpOpen:
 			open++
-		case vfs.OpClose:
+		case vfstest.OpClose:
 			open--
-		case vfs.OpList:
+		case vfstest.OpList:
 			require.Fail(t, "the directory was read again", fmt.Sprint(op))
 		}
 		most = max(most, open)

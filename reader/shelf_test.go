@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // fewOpen lets all logs have so few segments open, for one test.
@@ -20,9 +20,9 @@ func fewOpen(t *testing.T, segments int64) {
 }
 
 // manyLogs are logs of n records each, on a file system that counts.
-func manyLogs(t *testing.T, count, n int, inject func(vfs.Op) error) ([]*Log, *vfs.Fault) {
-	mem := vfs.NewMem()
-	fsys := vfs.NewFault(mem, inject)
+func manyLogs(t *testing.T, count, n int, inject func(vfstest.Op) error) ([]*Log, *vfstest.Fault) {
+	mem := vfstest.NewMem()
+	fsys := vfstest.NewFault(mem, inject)
 	logs := make([]*Log, count)
 	for i := range logs {
 		dir := fmt.Sprintf("/log%d", i)
@@ -39,13 +39,13 @@ func manyLogs(t *testing.T, count, n int, inject func(vfs.Op) error) ([]*Log, *v
 }
 
 // mostHandles is how many handles were open at once.
-func mostHandles(ops []vfs.Op) (most int) {
+func mostHandles(ops []vfstest.Op) (most int) {
 	open := 0
 	for _, op := range ops {
 		switch op.Kind {
-		case vfs.OpOpen:
+		case vfstest.OpOpen:
 			open++
-		case vfs.OpClose:
+		case vfstest.OpClose:
 			open--
 		}
 		most = max(most, open)
@@ -127,14 +127,14 @@ func TestReadStaysOnTheShelf(t *testing.T) {
 // reads are closed, and the read goes on.
 func TestTooManyOpenFiles(t *testing.T) {
 	handles, most := 0, 1<<30
-	logs, _ := manyLogs(t, 20, 1, func(op vfs.Op) error {
+	logs, _ := manyLogs(t, 20, 1, func(op vfstest.Op) error {
 		switch op.Kind {
-		case vfs.OpOpen:
+		case vfstest.OpOpen:
 			if handles+1 > most {
 				return syscall.EMFILE
 			}
 			handles++
-		case vfs.OpClose:
+		case vfstest.OpClose:
 			handles--
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // manySegments writes a partition of n segments with ten records each.
@@ -183,9 +184,9 @@ func TestStatsOfTail(t *testing.T) {
 // TestStatsCostsNoReading: taking the figures reads no file and asks
 // for the sizes of those that are open.
 func TestStatsCostsNoReading(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	d := disk{counted, "/log"}
 	manySegments(t, d, 4)
 	log := d.open(t, "", Options{})
@@ -195,7 +196,7 @@ func TestStatsCostsNoReading(t *testing.T) {
 	asked := counted.Ops()[before:]
 	require.Len(t, asked, 4)
 	for _, op := range asked {
-		require.Equal(t, vfs.OpStat, op.Kind)
+		require.Equal(t, vfstest.OpStat, op.Kind)
 	}
 }
 
@@ -262,7 +263,7 @@ func BenchmarkStatsShare(b *testing.B) {
 // BenchmarkStatsOfManySegments: a snapshot of a log of 10,000 segments, all of
 // which were read from.
 func BenchmarkStatsOfManySegments(b *testing.B) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(b, mem.Mkdir("/log", 0o700))
 	d := disk{mem, "/log"}
 	manySegments(b, d, 10_000)

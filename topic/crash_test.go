@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // changes are what changes a topic. Each is crashed, and fails, at every step.
@@ -40,7 +40,7 @@ func second[T any](_ T, err error) error { return err }
 
 // standing is a topic of three partitions, of which 2 is hidden, with a group,
 // all of it on the disk.
-func standing(t testing.TB) *vfs.Mem {
+func standing(t testing.TB) *vfstest.Mem {
 	mem, opts := newTopic(t, 3)
 	top := mustOpen(t, opts)
 	for i := range 6 {
@@ -55,18 +55,18 @@ func standing(t testing.TB) *vfs.Mem {
 
 // again is mem once more, all of it on the disk. mem is good for that only
 // from then on.
-func again(mem *vfs.Mem) *vfs.Mem {
-	return mem.Crash(vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept})
+func again(mem *vfstest.Mem) *vfstest.Mem {
+	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 }
 
 // losses are the ways in which a power loss takes what was not synced.
-func losses() (out []vfs.CrashConfig) {
-	for _, data := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataGarbage} {
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept} {
-			out = append(out, vfs.CrashConfig{Data: data, Names: names})
+func losses() (out []vfstest.CrashConfig) {
+	for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataGarbage} {
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept} {
+			out = append(out, vfstest.CrashConfig{Data: data, Names: names})
 		}
 		for seed := range uint64(2) {
-			out = append(out, vfs.CrashConfig{Data: data, Names: vfs.NamesSubset, Seed: seed})
+			out = append(out, vfstest.CrashConfig{Data: data, Names: vfstest.NamesSubset, Seed: seed})
 		}
 	}
 	return out
@@ -82,14 +82,14 @@ func TestCrashMatrix(t *testing.T) {
 	for _, c := range changes {
 		t.Run(c.name, func(t *testing.T) {
 			base := standing(t)
-			whole := vfs.NewFault(again(base), nil)
+			whole := vfstest.NewFault(again(base), nil)
 			require.NoError(t, c.do(inMemory(whole)))
 			for _, op := range whole.Ops() {
 				if !op.Kind.Changes() {
 					continue
 				}
 				mem := again(base)
-				require.Error(t, c.do(inMemory(vfs.NewFault(mem, vfs.CrashAt(op.N)))))
+				require.Error(t, c.do(inMemory(vfstest.NewFault(mem, vfstest.CrashAt(op.N)))))
 				for _, loss := range losses() {
 					what := fmt.Sprintf("before %v %s, %+v", op.Kind, op.Path, loss)
 					requireWhole(t, mem.Crash(loss), c.do, c.done, c.after, what)
@@ -116,7 +116,7 @@ func TestCrashMatrix(t *testing.T) {
 }
 
 // requireWhole: what a crash left is whole, and goes on.
-func requireWhole(t *testing.T, mem *vfs.Mem, do func(*Options) error, done []error, want Meta, what string) {
+func requireWhole(t *testing.T, mem *vfstest.Mem, do func(*Options) error, done []error, want Meta, what string) {
 	t.Helper()
 	opts := inMemory(mem)
 	before := Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{[]int{2}, []int{2}}}
@@ -178,11 +178,11 @@ func TestFailures(t *testing.T) {
 		for _, why := range []syscall.Errno{syscall.ENOSPC, syscall.EROFS} {
 			t.Run(fmt.Sprint(c.name, " ", why), func(t *testing.T) {
 				base := standing(t)
-				whole := vfs.NewFault(again(base), nil)
+				whole := vfstest.NewFault(again(base), nil)
 				require.NoError(t, c.do(inMemory(whole)))
 				for _, op := range whole.Ops() {
 					mem := again(base)
-					opts := inMemory(vfs.NewFault(mem, func(now vfs.Op) error {
+					opts := inMemory(vfstest.NewFault(mem, func(now vfstest.Op) error {
 						if now.N == op.N || why == syscall.EROFS && now.N > op.N && now.Kind.Changes() {
 							return why
 						}
@@ -204,7 +204,7 @@ func TestFailures(t *testing.T) {
 }
 
 // requireClean: a Create that failed leaves nothing, or a topic.
-func requireClean(t *testing.T, mem *vfs.Mem, what string) {
+func requireClean(t *testing.T, mem *vfstest.Mem, what string) {
 	t.Helper()
 	_, err := mem.Lstat("new")
 	if err == nil {
@@ -219,8 +219,8 @@ func requireClean(t *testing.T, mem *vfs.Mem, what string) {
 // tried to be written for that.
 func TestReadOnly(t *testing.T) {
 	mem := standing(t)
-	opts := inMemory(vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind.Changes() && op.Kind != vfs.OpOpen {
+	opts := inMemory(vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind.Changes() && op.Kind != vfstest.OpOpen {
 			return syscall.EROFS
 		}
 		return nil
@@ -253,22 +253,22 @@ func TestChangeAgainIsDurable(t *testing.T) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			base := standing(t)
-			whole := vfs.NewFault(again(base), nil)
+			whole := vfstest.NewFault(again(base), nil)
 			require.NoError(t, c.do(inMemory(whole)))
-			var renamed vfs.Op
+			var renamed vfstest.Op
 			for _, op := range whole.Ops() {
-				if op.Kind == vfs.OpRename && filepath.Base(op.To) == segment.TopicName {
+				if op.Kind == vfstest.OpRename && filepath.Base(op.To) == segment.TopicName {
 					renamed = op
 				}
 			}
 			mem := again(base)
-			require.Error(t, c.do(inMemory(vfs.NewFault(mem, vfs.CrashAt(renamed.N+1)))))
+			require.Error(t, c.do(inMemory(vfstest.NewFault(mem, vfstest.CrashAt(renamed.N+1)))))
 			mem = mem.Kill()
 			if err := c.do(inMemory(mem)); err != nil {
 				require.Len(t, c.done, 1)
 				require.ErrorIs(t, err, c.done[0])
 			}
-			m, err := ReadMeta(mem.Crash(vfs.CrashConfig{}), "orders")
+			m, err := ReadMeta(mem.Crash(vfstest.CrashConfig{}), "orders")
 			require.NoError(t, err)
 			require.Equal(t, c.after, m)
 		})
@@ -279,9 +279,9 @@ func TestChangeAgainIsDurable(t *testing.T) {
 // for good, and goes without an error.
 func TestNamesOfTheDirectory(t *testing.T) {
 	for _, dir := range []string{"new", "new/", "new/.", "./new//"} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, Create(dir, 1, &Options{Name: "new", Partition: inMemory(mem).Partition}), dir)
-		after := mem.Crash(vfs.CrashConfig{})
+		after := mem.Crash(vfstest.CrashConfig{})
 		_, err := ReadMeta(after, "new")
 		require.NoError(t, err, dir)
 		_, err = Delete(dir, Deletion{Force: true}, inMemory(after))

@@ -11,11 +11,12 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
 // filled is a topic of two partitions that hold 3 records each.
-func filled(t testing.TB) (*vfs.Mem, *Options) {
+func filled(t testing.TB) (*vfstest.Mem, *Options) {
 	t.Helper()
 	mem, opts := newTopic(t, 2)
 	top := mustOpen(t, opts)
@@ -57,41 +58,41 @@ func requireGone(t testing.TB, fsys vfs.FS, path string) {
 // and force goes over it.
 func TestDeleteRules(t *testing.T) {
 	for name, c := range map[string]struct {
-		set func(*testing.T, *vfs.Mem, *Options)
+		set func(*testing.T, *vfstest.Mem, *Options)
 		why string // none: it is deleted
 	}{
-		"hidden from both, no group": {func(t *testing.T, _ *vfs.Mem, o *Options) { hideAll(t, o, 1) }, ""},
-		"visible to producers": {func(t *testing.T, _ *vfs.Mem, o *Options) {
+		"hidden from both, no group": {func(t *testing.T, _ *vfstest.Mem, o *Options) { hideAll(t, o, 1) }, ""},
+		"visible to producers": {func(t *testing.T, _ *vfstest.Mem, o *Options) {
 			_, err := Hide("orders", 1, Consumers, o)
 			require.NoError(t, err)
 		}, "partition 1 is not hidden from producers"},
-		"visible to consumers": {func(t *testing.T, _ *vfs.Mem, o *Options) {
+		"visible to consumers": {func(t *testing.T, _ *vfstest.Mem, o *Options) {
 			_, err := Hide("orders", 1, Producers, o)
 			require.NoError(t, err)
 		}, "partition 1 is not hidden from consumers"},
-		"not consumed to the end": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"not consumed to the end": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 1, 2)
 		}, "partition 1 was not consumed by group billing, which is at offset 2 of 3"},
-		"consumed to the end": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"consumed to the end": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 1, 3)
 		}, ""},
-		"registered, never consumed it": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"registered, never consumed it": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 0, 3)
 		}, "partition 1 was not consumed by group billing, which is at offset 0 of 3"},
-		"offsets unknown": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"offsets unknown": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 1, 3)
 			require.NoError(t, vfs.ReplaceFile(m, "orders/offsets.json", []byte("\x00\x00"), 0o600))
 			require.NoError(t, vfs.ReplaceFile(m, "orders/offsets.json.prev", nil, 0o600))
 		}, "partition 1 may not have been consumed: "},
-		"a file of somebody else": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"a file of somebody else": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, vfs.ReplaceFile(m, "orders/1/notes.txt", []byte("mine"), 0o600))
 		}, "orders/1/notes.txt is no file of a topic"},
-		"lines behind the index": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"lines behind the index": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 1, 3)
 			f, err := m.Open("orders/1/00000000000000000000.jsonl", os.O_WRONLY|os.O_APPEND, 0)
@@ -100,11 +101,11 @@ func TestDeleteRules(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, f.Close())
 		}, "partition 1 has 1 line behind its index, which nobody has read"},
-		"its directory is away": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"its directory is away": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Rename("orders/1", "elsewhere"))
 		}, "partition 1 cannot be read: "},
-		"its index is lost": {func(t *testing.T, m *vfs.Mem, o *Options) {
+		"its index is lost": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Remove("orders/1/00000000000000000000.index"))
 		}, "partition 1 has 3 lines behind its index, which nobody has read"},

@@ -10,17 +10,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
 // failing is a topic of two partitions on a disk that fails operations as long
 // as when says so.
-func failing(t *testing.T, sync partition.SyncMode) (opts *Options, when *atomic.Pointer[func(vfs.Op) error]) {
+func failing(t *testing.T, sync partition.SyncMode) (opts *Options, when *atomic.Pointer[func(vfstest.Op) error]) {
 	t.Helper()
 	mem, _ := newTopic(t, 2)
-	when = &atomic.Pointer[func(vfs.Op) error]{}
-	opts = inMemory(vfs.NewFault(mem, func(op vfs.Op) error {
+	when = &atomic.Pointer[func(vfstest.Op) error]{}
+	opts = inMemory(vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if f := when.Load(); f != nil {
 			return (*f)(op)
 		}
@@ -31,8 +31,8 @@ func failing(t *testing.T, sync partition.SyncMode) (opts *Options, when *atomic
 }
 
 // fails makes each operation of a kind on a file below a directory fail.
-func fails(kind vfs.OpKind, below string, err error) *func(vfs.Op) error {
-	f := func(op vfs.Op) error {
+func fails(kind vfstest.OpKind, below string, err error) *func(vfstest.Op) error {
+	f := func(op vfstest.Op) error {
 		if op.Kind == kind && strings.HasPrefix(op.Path, below) && filepath.Ext(op.Path) == ".jsonl" {
 			return err
 		}
@@ -58,7 +58,7 @@ func TestDiskFull(t *testing.T) {
 		opts, when := failing(t, sync)
 		top := mustOpen(t, opts)
 		zero, one := keyFor(0, 2), keyFor(1, 2)
-		when.Store(fails(vfs.OpWrite, "orders/1", syscall.ENOSPC))
+		when.Store(fails(vfstest.OpWrite, "orders/1", syscall.ENOSPC))
 		batch := []Keyed{{zero, rec(0)}, {one, rec(1)}, {zero, rec(2)}, {one, rec(3)}}
 		_, err := top.AppendBatch(batch)
 		failed := &BatchError{}
@@ -92,7 +92,7 @@ func TestDiskBroken(t *testing.T) {
 	opts, when := failing(t, partition.SyncAlways)
 	top := mustOpen(t, opts)
 	zero, one := keyFor(0, 2), keyFor(1, 2)
-	when.Store(fails(vfs.OpSync, "orders/1", syscall.EIO))
+	when.Store(fails(vfstest.OpSync, "orders/1", syscall.EIO))
 	_, err := top.AppendBatch([]Keyed{{zero, rec(0)}, {one, rec(1)}})
 	failed := &BatchError{}
 	require.ErrorAs(t, err, &failed)
@@ -127,12 +127,12 @@ func TestDiskBroken(t *testing.T) {
 // TestMetaUnreadable: a topic that is open goes on as it was while topic.json
 // cannot be read, and takes in what it says once it can.
 func TestMetaUnreadable(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpStat, vfs.OpOpen, vfs.OpReadAt} {
+	for _, kind := range []vfstest.OpKind{vfstest.OpStat, vfstest.OpOpen, vfstest.OpReadAt} {
 		opts, when := failing(t, partition.SyncOS)
 		top := mustOpen(t, opts)
 		_, err := AddPartitions("orders", 1, opts)
 		require.NoError(t, err)
-		broken := func(op vfs.Op) error {
+		broken := func(op vfstest.Op) error {
 			if op.Kind == kind && op.Path == "orders/topic.json" {
 				return syscall.EIO
 			}
@@ -146,7 +146,7 @@ func TestMetaUnreadable(t *testing.T) {
 		require.Equal(t, []int{0, 1}, m.All())
 
 		// A partition that cannot be made is one that cannot be appended to.
-		full := fails(vfs.OpOpen, "orders/2", syscall.ENOSPC)
+		full := fails(vfstest.OpOpen, "orders/2", syscall.ENOSPC)
 		when.Store(full)
 		require.NoError(t, top.Refresh())
 		_, err = top.Append(keyFor(2, 3), rec(1))

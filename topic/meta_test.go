@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -128,7 +129,7 @@ func TestMetaLost(t *testing.T) {
 // TestNoTopic: what is no topic is told apart from one that is not there, and
 // nothing is made in it.
 func TestNoTopic(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	opts := inMemory(mem)
 	for what, err := range everyCall(opts) {
 		if what != "create" {

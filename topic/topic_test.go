@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -21,9 +22,9 @@ func inMemory(mem vfs.FS) *Options {
 }
 
 // newTopic is a topic of n partitions in memory.
-func newTopic(t testing.TB, n int) (*vfs.Mem, *Options) {
+func newTopic(t testing.TB, n int) (*vfstest.Mem, *Options) {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	opts := inMemory(mem)
 	require.NoError(t, Create("orders", n, opts))
 	return mem, opts

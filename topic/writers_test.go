@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -21,7 +21,7 @@ import (
 func TestFewWriters(t *testing.T) {
 	const partitions, each = 60, 50
 	mem, opts := newTopic(t, partitions)
-	counted := vfs.NewFault(mem, nil)
+	counted := vfstest.NewFault(mem, nil)
 	opts.Partition.FS, opts.Partition.Shared = counted, true
 	top, err := openFor("orders", opts, 4*filesOfWriter)
 	require.NoError(t, err)
@@ -67,9 +67,9 @@ func TestFewWriters(t *testing.T) {
 	open, most := 0, 0
 	for _, op := range counted.Ops() {
 		switch op.Kind {
-		case vfs.OpOpen:
+		case vfstest.OpOpen:
 			open++
-		case vfs.OpClose:
+		case vfstest.OpClose:
 			open--
 		}
 		most = max(most, open)
@@ -82,8 +82,8 @@ func TestFewWriters(t *testing.T) {
 func TestCloseOfWriterIsTold(t *testing.T) {
 	mem, opts := newTopic(t, 8)
 	broken := false
-	opts.Partition.FS = vfs.NewFault(mem, func(op vfs.Op) error {
-		if broken && op.Kind == vfs.OpSync && strings.HasPrefix(op.Path, "orders/0/") {
+	opts.Partition.FS = vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if broken && op.Kind == vfstest.OpSync && strings.HasPrefix(op.Path, "orders/0/") {
 			return syscall.EIO
 		}
 		return nil
@@ -134,8 +134,8 @@ func TestWriterInUseStays(t *testing.T) {
 // TestCrowded: a topic that is not shared says how many files it would take.
 func TestCrowded(t *testing.T) {
 	mem, opts := newTopic(t, 5)
-	opts.Partition.FS = vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == "orders/3/00000000000000000000.index" {
+	opts.Partition.FS = vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == "orders/3/00000000000000000000.index" {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: syscall.EMFILE}
 		}
 		return nil

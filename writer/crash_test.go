@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The crash matrix: each workload, crashed at each of its operations, with
@@ -58,7 +59,7 @@ var workloads = map[string][]op{
 	"batch, sync, batch ": {appendTen, doSync, appendTen},
 }
 
-var losses = []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage, vfs.DataSubset}
+var losses = []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset}
 
 func TestCrashMatrix(t *testing.T) {
 	if testing.Short() {
@@ -86,18 +87,18 @@ type run struct {
 // checks what every kind of crash leaves. It reports whether the workload was
 // long enough.
 func crashAt(t *testing.T, work []op, sync SyncMode, n int) bool {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w, _ := mustOpen(t, mem, Options{Sync: sync})
 	_, err := w.AppendBatch(recs(0, 2))
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 
-	fault := vfs.NewFault(mem, vfs.CrashAt(n))
+	fault := vfstest.NewFault(mem, vfstest.CrashAt(n))
 	r := perform(fault, work, sync)
 	for _, data := range losses {
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
 			what := fmt.Sprintf("crash at %d, data %v, names %v: %+v", n, data, names, r)
-			after := mem.Crash(vfs.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
+			after := mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
 			requireSurvived(t, after, r.durable, r.sent, what)
 		}
 	}
@@ -187,7 +188,7 @@ func TestCrashRandom(t *testing.T) {
 // second power loss does not take it away.
 func TestCrashTwice(t *testing.T) {
 	for _, loss := range losses {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		w, _ := mustOpen(t, mem, Options{Sync: SyncOS})
 		_, err := w.AppendBatch(recs(0, 5))
 		require.NoError(t, err)
@@ -196,7 +197,7 @@ func TestCrashTwice(t *testing.T) {
 
 		w, _ = mustOpen(t, killed, Options{})
 		require.Equal(t, uint64(5), w.Next())
-		after := killed.Crash(vfs.CrashConfig{Data: loss})
+		after := killed.Crash(vfstest.CrashConfig{Data: loss})
 		_ = w.Close()
 		requireSurvived(t, after, 5, 5, fmt.Sprint(loss))
 	}

@@ -14,22 +14,23 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // switched fails the operations that fail says, once it is set. The writer's
 // goroutines may be at work meanwhile.
 type switched struct {
 	mu   sync.Mutex
-	fail func(op vfs.Op) error
+	fail func(op vfstest.Op) error
 }
 
-func (s *switched) set(fail func(op vfs.Op) error) {
+func (s *switched) set(fail func(op vfstest.Op) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fail = fail
 }
 
-func (s *switched) hook(op vfs.Op) error {
+func (s *switched) hook(op vfstest.Op) error {
 	s.mu.Lock()
 	fail := s.fail
 	s.mu.Unlock()
@@ -40,8 +41,8 @@ func (s *switched) hook(op vfs.Op) error {
 }
 
 // on fails operations of one kind on one file.
-func on(kind vfs.OpKind, path string, err error) func(vfs.Op) error {
-	return func(op vfs.Op) error {
+func on(kind vfstest.OpKind, path string, err error) func(vfstest.Op) error {
+	return func(op vfstest.Op) error {
 		if op.Kind == kind && op.Path == path {
 			return err
 		}
@@ -49,9 +50,9 @@ func on(kind vfs.OpKind, path string, err error) func(vfs.Op) error {
 	}
 }
 
-func openFaulty(t *testing.T, opts Options) (*Writer, *switched, *vfs.Mem) {
-	mem, s := vfs.NewMem(), &switched{}
-	w, _ := mustOpen(t, vfs.NewFault(mem, s.hook), opts)
+func openFaulty(t *testing.T, opts Options) (*Writer, *switched, *vfstest.Mem) {
+	mem, s := vfstest.NewMem(), &switched{}
+	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), opts)
 	_, err := w.Append(rec(0))
 	require.NoError(t, err)
 	return w, s, mem
@@ -63,7 +64,7 @@ func TestShortWrite(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for _, n := range []int{0, 1, 9} {
 			w, s, mem := openFaulty(t, Options{Sync: sync})
-			s.set(on(vfs.OpWrite, pair.Records, vfs.ShortWrite{N: n, Err: syscall.ENOSPC}))
+			s.set(on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: n, Err: syscall.ENOSPC}))
 			_, err := w.AppendBatch(recs(1, 3))
 			require.ErrorIs(t, err, syscall.ENOSPC)
 			batch, ok := errors.AsType[*BatchError](err)
@@ -85,13 +86,13 @@ func TestShortWrite(t *testing.T) {
 // that its bytes do not come back after a power loss.
 func TestCutIsSynced(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{})
-	s.set(on(vfs.OpWrite, pair.Records, vfs.ShortWrite{N: 8, Err: syscall.ENOSPC}))
+	s.set(on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: 8, Err: syscall.ENOSPC}))
 	_, err := w.AppendBatch(recs(1, 3))
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	after := mem.Crash(vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept})
+	after := mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 	require.Equal(t, lines(0, 1), stored(t, after))
-	for _, loss := range []vfs.DataLoss{vfs.DataLost, vfs.DataTorn, vfs.DataSubset} {
-		after := mem.Crash(vfs.CrashConfig{Data: loss, Names: vfs.NamesKept})
+	for _, loss := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataTorn, vfstest.DataSubset} {
+		after := mem.Crash(vfstest.CrashConfig{Data: loss, Names: vfstest.NamesKept})
 		require.Equal(t, string(rec(0))+"\n", readFile(t, after, pair.Records))
 	}
 	require.Error(t, w.Close())
@@ -101,11 +102,11 @@ func TestCutIsSynced(t *testing.T) {
 func TestFailedCut(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpTruncate {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpTruncate {
 				return syscall.EIO
 			}
-			return on(vfs.OpWrite, pair.Records, vfs.ShortWrite{N: 5, Err: syscall.ENOSPC})(op)
+			return on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: 5, Err: syscall.ENOSPC})(op)
 		})
 		_, err := w.AppendBatch(recs(1, 3))
 		require.ErrorIs(t, err, ErrPoisoned)
@@ -128,8 +129,8 @@ func TestFailedFsync(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, _ := openFaulty(t, Options{Sync: sync})
 		failed := false
-		s.set(func(op vfs.Op) error {
-			if op.Kind != vfs.OpSync || op.Path != pair.Records {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind != vfstest.OpSync || op.Path != pair.Records {
 				return nil
 			}
 			require.False(t, failed, "fsync was tried again")
@@ -155,8 +156,8 @@ func TestFailedFsync(t *testing.T) {
 func TestGroupBehindPoison(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{})
 	reached, release := make(chan struct{}), make(chan struct{})
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 			close(reached)
 			<-release
 			return syscall.EIO
@@ -197,7 +198,7 @@ func (w *Writer) gathered() int {
 func TestIndexFull(t *testing.T) {
 	for n, kept := range map[int]int{0: 0, 7: 0, 8: 1, 20: 2} {
 		w, s, mem := openFaulty(t, Options{})
-		s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{N: n, Err: syscall.ENOSPC}))
+		s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{N: n, Err: syscall.ENOSPC}))
 		_, err := w.AppendBatch(recs(1, 5))
 		batch, ok := errors.AsType[*BatchError](err)
 		require.True(t, ok, "%v", err)
@@ -218,7 +219,7 @@ func TestIndexFull(t *testing.T) {
 // tried again, and an append learns of it as long as they cannot be written.
 func TestIndexFullLater(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
-	s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{N: 3, Err: syscall.ENOSPC}))
+	s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}))
 	_, err := w.AppendBatch(recs(1, 5))
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Sync(), syscall.ENOSPC)
@@ -237,7 +238,7 @@ func TestIndexFullLater(t *testing.T) {
 func TestFailedFlush(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncBuffered})
 	require.NoError(t, w.Sync())
-	s.set(on(vfs.OpWrite, pair.Records, vfs.ShortWrite{N: 3, Err: syscall.ENOSPC}))
+	s.set(on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}))
 	_, err := w.Append(rec(1))
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Sync(), syscall.ENOSPC)
@@ -253,9 +254,9 @@ func TestFailedFlush(t *testing.T) {
 func TestSyncBacklog(t *testing.T) {
 	t.Chdir(t.TempDir())
 	release, s := make(chan struct{}), &switched{}
-	w, _ := mustOpen(t, vfs.NewFault(vfs.OS, s.hook), Options{Sync: SyncOS, Validate: Frame})
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records {
+	w, _ := mustOpen(t, vfstest.NewFault(vfs.OS, s.hook), Options{Sync: SyncOS, Validate: Frame})
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 			<-release
 		}
 		return nil
@@ -286,12 +287,12 @@ func TestSyncBacklog(t *testing.T) {
 func TestIndexFullStillSyncs(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	require.NoError(t, w.Sync())
-	s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{Err: syscall.ENOSPC}))
+	s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{Err: syscall.ENOSPC}))
 	_, err := w.AppendBatch(recs(1, 5))
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Sync(), syscall.ENOSPC)
 	require.Equal(t, uint64(5), w.Durable())
-	after := mem.Crash(vfs.CrashConfig{})
+	after := mem.Crash(vfstest.CrashConfig{})
 	require.Equal(t, 5, strings.Count(readFile(t, after, pair.Records), "\n"))
 	_ = w.Close()
 }
@@ -301,7 +302,7 @@ func TestIndexFullStillSyncs(t *testing.T) {
 func TestIndexRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, mem := openFaulty(t, Options{Sync: SyncOS, Validate: Frame})
-		s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{Err: syscall.ENOSPC}))
+		s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{Err: syscall.ENOSPC}))
 		_, err := w.AppendBatch(recs(1, maxPending+1)) // published by the call itself
 		require.NoError(t, err)
 		s.set(nil)
@@ -315,7 +316,7 @@ func TestIndexRetried(t *testing.T) {
 // TestSeenIsNotAcknowledged: an append whose own publication sees a foreign
 // write is not acknowledged.
 func TestSeenIsNotAcknowledged(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w, _ := mustOpen(t, mem, Options{Sync: SyncOS})
 	grow(t, mem, pair.Records)
 	_, err := w.AppendBatch(recs(0, maxPending))

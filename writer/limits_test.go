@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The tests of this file are about the bounds that recovery relies on, and
@@ -22,13 +23,13 @@ import (
 // recovery relies on their bound.
 func TestLargeCallIsCut(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
-		fsys := vfs.NewFault(vfs.NewMem(), nil)
+		fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
 		w.batch = 20 // of lines of 8 bytes
 		_, err := w.AppendBatch(recs(0, 9))
 		require.NoError(t, err)
 		for _, op := range fsys.Ops() {
-			require.False(t, op.Kind == vfs.OpWrite && op.Path == pair.Records && op.Size > 20, "%d bytes at once", op.Size)
+			require.False(t, op.Kind == vfstest.OpWrite && op.Path == pair.Records && op.Size > 20, "%d bytes at once", op.Size)
 		}
 		require.NoError(t, w.Close())
 	}
@@ -41,10 +42,10 @@ func TestLargeCallStops(t *testing.T) {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
 		w.batch = 20
 		writes := 0
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && op.Path == pair.Records {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
 				if writes++; writes == 2 {
-					return vfs.ShortWrite{N: 3, Err: syscall.ENOSPC}
+					return vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}
 				}
 			}
 			return nil
@@ -64,7 +65,7 @@ func TestLargeCallStops(t *testing.T) {
 func TestPoisonedWritesNothing(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
-		s.set(on(vfs.OpSync, pair.Records, syscall.EIO))
+		s.set(on(vfstest.OpSync, pair.Records, syscall.EIO))
 		require.Error(t, w.Sync())
 		before := readFile(t, mem, pair.Records)
 		_, err := w.AppendBatch(recs(1, 3))
@@ -113,8 +114,8 @@ func TestSyncByAmount(t *testing.T) {
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, _ := openFaulty(t, Options{Sync: SyncOS})
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && op.Path == pair.Records {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 				time.Sleep(time.Hour)
 			}
 			return nil
@@ -136,7 +137,7 @@ func TestStall(t *testing.T) {
 func TestPoisonWakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, _ := openFaulty(t, Options{Sync: SyncOS})
-		s.set(on(vfs.OpSync, pair.Records, syscall.EIO))
+		s.set(on(vfstest.OpSync, pair.Records, syscall.EIO))
 		w.mu.Lock()
 		w.synced.position = w.end() - stallBytes
 		w.mu.Unlock()
@@ -152,7 +153,7 @@ func TestPoisonWakes(t *testing.T) {
 func TestIndexRetriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, mem := openFaulty(t, Options{Sync: SyncOS})
-		s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{Err: syscall.ENOSPC}))
+		s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{Err: syscall.ENOSPC}))
 		_, err := w.AppendBatch(recs(1, 3))
 		require.NoError(t, err)
 		time.Sleep(5 * retryDelay)
@@ -169,7 +170,7 @@ func TestIndexRetriedAgain(t *testing.T) {
 func TestUnpublishedIsNotPromised(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	require.NoError(t, w.Sync())
-	s.set(on(vfs.OpWrite, pair.Index, vfs.ShortWrite{Err: syscall.ENOSPC}))
+	s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{Err: syscall.ENOSPC}))
 	_, err := w.AppendBatch(recs(1, 3))
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Sync(), syscall.ENOSPC)
@@ -194,8 +195,8 @@ func TestSyncedNeverBack(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	reached, release := make(chan struct{}), make(chan struct{})
 	var held atomic.Bool
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Index && !held.Swap(true) {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Index && !held.Swap(true) {
 			close(reached)
 			<-release
 		}
@@ -238,8 +239,8 @@ func TestCloseWaits(t *testing.T) {
 	require.NoError(t, w.Sync())
 	reached, release := make(chan struct{}), make(chan struct{})
 	var held atomic.Bool
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records && !held.Swap(true) {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records && !held.Swap(true) {
 			close(reached)
 			<-release
 		}
@@ -262,7 +263,7 @@ func TestCloseWaits(t *testing.T) {
 
 // TestCompactCopies: the slice of the caller keeps what is in it.
 func TestCompactCopies(t *testing.T) {
-	w, _ := mustOpen(t, vfs.NewMem(), Options{Compact: true})
+	w, _ := mustOpen(t, vfstest.NewMem(), Options{Compact: true})
 	data := [][]byte{[]byte("[\n1]"), []byte("[\n2]")}
 	_, err := w.AppendBatch(data)
 	require.NoError(t, err)
@@ -273,7 +274,7 @@ func TestCompactCopies(t *testing.T) {
 // TestSyncAhead: a segment that comes near its limit is synced in the
 // background, once, so that the roll has little left to sync.
 func TestSyncAhead(t *testing.T) {
-	w, _ := mustOpen(t, vfs.NewMem(), Options{Sync: SyncOS, SegmentBytes: 8 << 20})
+	w, _ := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS, SegmentBytes: 8 << 20})
 	record := append(append([]byte(`"`), bytes.Repeat([]byte("x"), 1<<20)...), '"')
 	for range 6 {
 		_, err := w.Append(record)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // The tests of this file are about the order of steps and about what must not
@@ -21,14 +22,14 @@ import (
 
 // changes returns the operations on records, index and partition.json that
 // change what a crash leaves, in short.
-func changes(ops []vfs.Op) (out []string) {
+func changes(ops []vfstest.Op) (out []string) {
 	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join(dir, segment.MetaName): "meta"}
 	for _, op := range ops {
 		path := op.Path
-		if op.Kind == vfs.OpRename {
+		if op.Kind == vfstest.OpRename {
 			path = op.To
 		}
-		if name := names[path]; name != "" && op.Kind.Changes() && op.Kind != vfs.OpOpen {
+		if name := names[path]; name != "" && op.Kind.Changes() && op.Kind != vfstest.OpOpen {
 			out = append(out, fmt.Sprintf("%v %s", op.Kind, name))
 		}
 	}
@@ -38,7 +39,7 @@ func changes(ops []vfs.Op) (out []string) {
 // TestOrderOfCommit: under SyncAlways entries are written, and so seen by
 // readers, when their records are on the disk.
 func TestOrderOfCommit(t *testing.T) {
-	fsys := vfs.NewFault(vfs.NewMem(), nil)
+	fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 	w, _ := mustOpen(t, fsys, Options{})
 	before := len(fsys.Ops())
 	_, err := w.AppendBatch(recs(0, 3))
@@ -54,7 +55,7 @@ func TestOrderOfSync(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		for name, do := range map[string]func(*Writer) error{"Sync": (*Writer).Sync, "Close": (*Writer).Close} {
 			synctest.Test(t, func(t *testing.T) { // where the publisher's time does not come
-				fsys := vfs.NewFault(vfs.NewMem(), nil)
+				fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 				w, _ := mustOpen(t, fsys, Options{Sync: sync})
 				before := len(fsys.Ops())
 				_, err := w.AppendBatch(recs(0, 3))
@@ -77,7 +78,7 @@ func TestOrderOfSync(t *testing.T) {
 func TestOrderOfVouching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &switched{}
-		fsys := vfs.NewFault(vfs.NewMem(), s.hook)
+		fsys := vfstest.NewFault(vfstest.NewMem(), s.hook)
 		w, _ := mustOpenBare(t, fsys, Options{Sync: SyncOS})
 		before := len(fsys.Ops())
 		_, err := w.AppendBatch(recs(0, 3))
@@ -86,7 +87,7 @@ func TestOrderOfVouching(t *testing.T) {
 		want := []string{"write records", "write index", "sync records", "sync index", "label index"}
 		require.Equal(t, want, changes(fsys.Ops()[before:]))
 		for _, failing := range []string{pair.Records, pair.Index} {
-			s.set(on(vfs.OpSync, failing, syscall.EIO))
+			s.set(on(vfstest.OpSync, failing, syscall.EIO))
 			before = len(fsys.Ops())
 			_, err = w.AppendBatch(recs(3, 6))
 			require.NoError(t, err)
@@ -105,10 +106,10 @@ func TestOrderOfVouching(t *testing.T) {
 func TestCutSpares(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && op.Path == pair.Records {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
 				grow(t, mem, pair.Records)
-				return vfs.ShortWrite{N: 5, Err: syscall.ENOSPC}
+				return vfstest.ShortWrite{N: 5, Err: syscall.ENOSPC}
 			}
 			return nil
 		})
@@ -125,8 +126,8 @@ func TestCutSpares(t *testing.T) {
 // TestForeignWriteEarly: what another program wrote is seen before it costs an
 // fsync, which would make it durable.
 func TestForeignWriteEarly(t *testing.T) {
-	mem := vfs.NewMem()
-	fsys := vfs.NewFault(mem, nil)
+	mem := vfstest.NewMem()
+	fsys := vfstest.NewFault(mem, nil)
 	w, _ := mustOpen(t, fsys, Options{})
 	grow(t, mem, pair.Records)
 	before := len(fsys.Ops())
@@ -139,16 +140,16 @@ func TestForeignWriteEarly(t *testing.T) {
 // TestForeignWriteDuringFsync: a file that was replaced or grown while its
 // bytes went to the disk is not acknowledged, and not published.
 func TestForeignWriteDuringFsync(t *testing.T) {
-	for want, do := range map[error]func(mem *vfs.Mem){
-		segment.ErrForeignWrite: func(mem *vfs.Mem) { grow(t, mem, pair.Records) },
-		segment.ErrReplaced: func(mem *vfs.Mem) {
+	for want, do := range map[error]func(mem *vfstest.Mem){
+		segment.ErrForeignWrite: func(mem *vfstest.Mem) { grow(t, mem, pair.Records) },
+		segment.ErrReplaced: func(mem *vfstest.Mem) {
 			data := readFile(t, mem, pair.Records)
 			require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte(" "+data), 0o600))
 		},
 	} {
 		w, s, mem := openFaulty(t, Options{})
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && op.Path == pair.Records {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 				do(mem)
 			}
 			return nil
@@ -167,11 +168,11 @@ func TestForeignWriteDuringFsync(t *testing.T) {
 // the disk, so its bytes may come back.
 func TestCutSyncFails(t *testing.T) {
 	w, s, _ := openFaulty(t, Options{})
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync {
 			return syscall.EIO
 		}
-		return on(vfs.OpWrite, pair.Records, vfs.ShortWrite{N: 5, Err: syscall.ENOSPC})(op)
+		return on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: 5, Err: syscall.ENOSPC})(op)
 	})
 	_, err := w.Append(rec(1))
 	require.ErrorIs(t, err, syscall.EIO)
@@ -188,11 +189,11 @@ func TestIndexCutFails(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, _ := openFaulty(t, Options{Sync: sync})
 		require.NoError(t, w.Sync())
-		s.set(func(op vfs.Op) error {
-			if op.Kind == vfs.OpTruncate && op.Path == pair.Index {
+		s.set(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpTruncate && op.Path == pair.Index {
 				return syscall.EIO
 			}
-			return on(vfs.OpWrite, pair.Index, vfs.ShortWrite{N: 3, Err: syscall.ENOSPC})(op)
+			return on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC})(op)
 		})
 		_, err := w.Append(rec(1))
 		if err == nil {
@@ -208,7 +209,7 @@ func TestIndexCutFails(t *testing.T) {
 func TestCloseErrors(t *testing.T) {
 	for _, path := range []string{pair.Records, pair.Index} {
 		w, s, _ := openFaulty(t, Options{})
-		s.set(on(vfs.OpClose, path, syscall.EIO))
+		s.set(on(vfstest.OpClose, path, syscall.EIO))
 		require.ErrorIs(t, w.Close(), syscall.EIO)
 	}
 }
@@ -219,12 +220,12 @@ func TestCloseErrors(t *testing.T) {
 func TestGroupsAreBounded(t *testing.T) {
 	reached, release := make(chan struct{}), make(chan struct{})
 	s := &switched{}
-	fsys := vfs.NewFault(vfs.NewMem(), s.hook)
+	fsys := vfstest.NewFault(vfstest.NewMem(), s.hook)
 	w, _ := mustOpen(t, fsys, Options{})
 	w.batch = 32 // of lines of 8 bytes
 	first := true
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records && first {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records && first {
 			first = false
 			close(reached)
 			<-release
@@ -244,7 +245,7 @@ func TestGroupsAreBounded(t *testing.T) {
 		require.NoError(t, <-errs)
 	}
 	for _, op := range fsys.Ops() {
-		require.False(t, op.Kind == vfs.OpWrite && op.Path == pair.Records && op.Size > 32, "%d bytes at once", op.Size)
+		require.False(t, op.Kind == vfstest.OpWrite && op.Path == pair.Records && op.Size > 32, "%d bytes at once", op.Size)
 	}
 	require.NoError(t, w.Close())
 }
@@ -271,8 +272,8 @@ func TestGroupPart(t *testing.T) {
 func TestTargetBeforeFsync(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	appended := false
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records && !appended {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records && !appended {
 			appended = true
 			_, err := w.AppendBatch(recs(1, 3))
 			return err

@@ -12,12 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // slowSync is a file system whose records take that long to sync.
 func slowSync(took time.Duration) vfs.FS {
-	return vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && op.Path == pair.Records {
+	return vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 			time.Sleep(took)
 		}
 		return nil
@@ -28,7 +29,7 @@ func slowSync(took time.Duration) vfs.FS {
 // batches were.
 func TestStatsCountWhatIsStored(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
 		for n := range 5 {
 			_, err := w.Append(rec(n))
@@ -61,8 +62,8 @@ func TestStatsRefused(t *testing.T) {
 		if sync == SyncBuffered {
 			t.Skip("it writes later")
 		}
-		fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && op.Path == pair.Records {
+		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
 				return syscall.ENOSPC
 			}
 			return nil
@@ -106,7 +107,7 @@ func TestStatsOfGroups(t *testing.T) {
 // written at once.
 func TestStatsOfCoalescing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, _ := mustOpen(t, vfs.NewMem(), Options{Sync: SyncOS})
+		w, _ := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS})
 		for range 3 {
 			for n := range 10 {
 				_, err := w.Append(rec(n))

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // readers are ways in which the same bytes come.
@@ -56,7 +57,7 @@ func TestReadFrom(t *testing.T) {
 	} {
 		for way, reader := range readers {
 			t.Run(name+", "+way, func(t *testing.T) {
-				fsys := vfs.NewMem()
+				fsys := vfstest.NewMem()
 				w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 				n, err := w.ReadFrom(reader(strings.NewReader(c.in)))
 				require.NoError(t, err)
@@ -87,7 +88,7 @@ func slicesRepeat(s string, n int) []string {
 
 func TestReadFromEveryMode(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
 		want := wide(0, 1_500)
 		_, err := w.ReadFrom(strings.NewReader(strings.Join(want, "\n")))
@@ -119,7 +120,7 @@ func TestReadFromRefuses(t *testing.T) {
 			}
 			for way, reader := range map[string]func(io.Reader) io.Reader{"at once": readers["at once"], "half": iotest.HalfReader} {
 				t.Run(name+", "+way, func(t *testing.T) {
-					fsys := vfs.NewMem()
+					fsys := vfstest.NewMem()
 					w, _ := mustOpen(t, fsys, Options{Sync: SyncOS, MaxRecordBytes: 2000})
 					_, err := w.Append(rec(-1))
 					require.NoError(t, err)
@@ -150,7 +151,7 @@ func TestReadFromRefuses(t *testing.T) {
 
 // TestReadFromBrokenInput: what came behind the last newline is not stored.
 func TestReadFromBrokenInput(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	in := io.MultiReader(strings.NewReader("1\n2\n3"), iotest.ErrReader(syscall.EIO))
 	n, err := w.ReadFrom(in)
@@ -178,7 +179,7 @@ func (silent) Read([]byte) (int, error) { return 0, nil }
 // TestReadFromPause: what came before a pause is stored during the pause.
 func TestReadFromPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 		r, in := io.Pipe()
 		done := make(chan error, 1)
@@ -202,13 +203,13 @@ func TestReadFromPause(t *testing.T) {
 // TestReadFromFullDisk: the error says how many lines are stored, and the rest
 // of the stream is not read to its end.
 func TestReadFromFullDisk(t *testing.T) {
-	mem, s := vfs.NewMem(), &switched{}
-	w, _ := mustOpen(t, vfs.NewFault(mem, s.hook), Options{Sync: SyncOS})
+	mem, s := vfstest.NewMem(), &switched{}
+	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), Options{Sync: SyncOS})
 	writes := 0
-	s.set(func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && op.Path == pair.Records {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
 			if writes++; writes > 1 {
-				return &vfs.ShortWrite{N: 1000, Err: syscall.ENOSPC}
+				return &vfstest.ShortWrite{N: 1000, Err: syscall.ENOSPC}
 			}
 		}
 		return nil
@@ -235,7 +236,7 @@ func TestReadFromFullDisk(t *testing.T) {
 // writer whole.
 func TestReadFromPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 		require.Panics(t, func() { w.ReadFrom(io.MultiReader(strings.NewReader("1\n"), panics{})) })
 		_, err := w.Append(rec(0))
@@ -250,7 +251,7 @@ func (panics) Read([]byte) (int, error) { panic("boom") }
 
 // TestReadFromMemory: a stream of any length takes the memory of two buffers.
 func TestReadFromMemory(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	in := strings.Join(lines(0, 100_000), "\n")
 	allocs := testing.AllocsPerRun(3, func() {
@@ -263,7 +264,7 @@ func TestReadFromMemory(t *testing.T) {
 
 // TestCheckShared: with help, the same record is found as without.
 func TestCheckShared(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 300 {
@@ -282,7 +283,7 @@ func TestCheckShared(t *testing.T) {
 
 // TestCheckSharedRefuses: a large call is refused as a whole.
 func TestCheckSharedRefuses(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	batch := recs(0, 100_000)
 	batch[70_000], batch[70_001] = []byte("{"), []byte("")
@@ -323,12 +324,12 @@ func TestAppendAllocations(t *testing.T) {
 // TestReadFromStopsAtFailure: what was read behind a batch that could not be
 // stored is not stored either, although it could be.
 func TestReadFromStopsAtFailure(t *testing.T) {
-	mem, s := vfs.NewMem(), &switched{}
-	w, _ := mustOpen(t, vfs.NewFault(mem, s.hook), Options{Sync: SyncOS})
+	mem, s := vfstest.NewMem(), &switched{}
+	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), Options{Sync: SyncOS})
 	first, second, read := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	writes := 0
-	s.set(func(op vfs.Op) error {
-		if op.Kind != vfs.OpWrite || op.Path != pair.Records {
+	s.set(func(op vfstest.Op) error {
+		if op.Kind != vfstest.OpWrite || op.Path != pair.Records {
 			return nil
 		}
 		switch writes++; writes {
@@ -337,7 +338,7 @@ func TestReadFromStopsAtFailure(t *testing.T) {
 		case 2:
 			close(second)
 			<-read
-			return vfs.ShortWrite{N: 1, Err: syscall.ENOSPC}
+			return vfstest.ShortWrite{N: 1, Err: syscall.ENOSPC}
 		}
 		return nil
 	})

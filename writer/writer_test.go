@@ -15,13 +15,14 @@ import (
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestAppend(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, live := mustOpen(t, fsys, Options{Sync: sync})
 		for n := range 3 {
 			offset, err := w.Append(rec(n))
@@ -46,7 +47,7 @@ func TestAppend(t *testing.T) {
 }
 
 func TestAppendRefuses(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{MaxRecordBytes: 20})
 	for data, want := range map[string]error{
 		"":                                  jsonl.ErrEmpty,
@@ -71,7 +72,7 @@ func TestAppendRefuses(t *testing.T) {
 }
 
 func TestAppendCompact(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Compact: true})
 	pretty := []byte("{\n  \"n\" : 1.10\n}")
 	_, err := w.AppendBatch([][]byte{rec(0), pretty})
@@ -85,7 +86,7 @@ func TestAppendCompact(t *testing.T) {
 
 func TestAppendAt(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
 		require.NoError(t, w.AppendAt(0, rec(0)))
 		err := w.AppendAt(0, rec(0))
@@ -101,7 +102,7 @@ func TestAppendAt(t *testing.T) {
 // whoever else appends.
 func TestLargeCall(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync, MaxRecordBytes: 1 << 20})
 		large := strings.Repeat("x", 1<<20-2)
 		var others sync2
@@ -149,7 +150,7 @@ func (s *sync2) stop() {
 // TestConcurrent: every goroutine gets the offset under which its record lies.
 func TestConcurrent(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
 		const goroutines, each = 16, 50
 		offsets := make([][]uint64, goroutines)
@@ -184,8 +185,8 @@ func inParallel(n int, f func(int)) {
 // TestGroupCommit: while one group is on its way, the others share the next.
 func TestGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && op.Path == pair.Records {
+		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && op.Path == pair.Records {
 				time.Sleep(time.Millisecond)
 			}
 			return nil
@@ -209,7 +210,7 @@ func TestPublishDelay(t *testing.T) {
 		SyncAlways: 0, SyncInterval: 2 * time.Millisecond, SyncOS: 2 * time.Millisecond, SyncBuffered: 10 * time.Millisecond,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			w, live := mustOpen(t, fsys, Options{Sync: sync})
 			_, err := w.Append(rec(0))
 			require.NoError(t, err)
@@ -228,14 +229,14 @@ func TestPublishDelay(t *testing.T) {
 // interval.
 func TestInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: SyncInterval})
 		_, err := w.Append(rec(0))
 		require.NoError(t, err)
 		time.Sleep(time.Second + time.Millisecond)
 		synctest.Wait()
 		require.Equal(t, uint64(1), w.Durable())
-		after := fsys.Crash(vfs.CrashConfig{})
+		after := fsys.Crash(vfstest.CrashConfig{})
 		require.Equal(t, lines(0, 1), stored(t, after))
 		_ = w.Close()
 	})
@@ -245,8 +246,8 @@ func TestInterval(t *testing.T) {
 func TestIntervalStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := false
-		fsys := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-			if slow && op.Kind == vfs.OpSync && op.Path == pair.Records {
+		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if slow && op.Kind == vfstest.OpSync && op.Path == pair.Records {
 				time.Sleep(5 * time.Second)
 			}
 			return nil
@@ -267,7 +268,7 @@ func TestIntervalStall(t *testing.T) {
 
 func TestClosed(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
-		w, live := mustOpen(t, vfs.NewMem(), Options{Sync: sync})
+		w, live := mustOpen(t, vfstest.NewMem(), Options{Sync: sync})
 		waits := make(chan error)
 		go func() { waits <- live.Wait(t.Context(), 0) }()
 		require.NoError(t, w.Close())
@@ -295,7 +296,7 @@ func TestForeignWrite(t *testing.T) {
 		"removed": {func(t *testing.T, fsys vfs.FS) { require.NoError(t, fsys.Remove(pair.Records)) }, segment.ErrReplaced},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			w, _ := mustOpen(t, fsys, Options{})
 			_, err := w.Append(rec(0))
 			require.NoError(t, err)
@@ -324,7 +325,7 @@ func grow(t *testing.T, fsys vfs.FS, name string) {
 // TestCloseGetsItsTurn: a goroutine that appends conditionally without a pause
 // does not keep Close out.
 func TestCloseGetsItsTurn(t *testing.T) {
-	w, _ := mustOpen(t, vfs.NewMem(), Options{})
+	w, _ := mustOpen(t, vfstest.NewMem(), Options{})
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)

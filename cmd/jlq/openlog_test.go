@@ -11,20 +11,21 @@ import (
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
 func TestShortIndexWithReadError(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p, err := partition.Open("p", &partition.Options{FS: mem})
 	require.NoError(t, err)
 	require.NoError(t, p.AppendAt(0, []byte("1"), []byte("2")))
 	require.NoError(t, p.Close())
 	require.NoError(t, vfs.ReplaceFile(mem, segment.PairAt("p", 0).Index, make([]byte, 8), 0o600))
 
-	log, err := reader.Open("p", &reader.Options{FS: vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpReadAt && strings.HasSuffix(op.Path, ".jsonl") {
+	log, err := reader.Open("p", &reader.Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpReadAt && strings.HasSuffix(op.Path, ".jsonl") {
 			return syscall.EIO
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 
@@ -78,7 +79,7 @@ func rows(lines []growth) (out []row) {
 
 func TestWatchRates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 0)
 		appendRecords(t, p, 5)
 		lines, reports := watch(t, mem, "log", 4, func() {
@@ -106,7 +107,7 @@ func TestWatchRates(t *testing.T) {
 // other.
 func TestWatchCountsWhatIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 0)
 		appendRecords(t, p, 5)
 		require.NoError(t, p.Close())
@@ -131,7 +132,7 @@ func TestWatchCountsWhatIsPublished(t *testing.T) {
 // then only the last one is looked at.
 func TestWatchRolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 7)
 		lines, reports := watch(t, mem, "log", 3, func() {
@@ -156,7 +157,7 @@ func TestWatchRolls(t *testing.T) {
 // TestWatchRetention: segments that go are no growth, and no problem.
 func TestWatchRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 35)
 		lines, reports := watch(t, mem, "log", 2, func() {
@@ -177,7 +178,7 @@ func TestWatchRetention(t *testing.T) {
 // the directory did not change looks at a handful of names.
 func TestWatchCostsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		counted := vfs.NewFault(vfs.NewMem(), nil)
+		counted := vfstest.NewFault(vfstest.NewMem(), nil)
 		p := openWatched(t, counted, 2)
 		appendRecords(t, p, 401)
 		time.Sleep(time.Minute)
@@ -193,7 +194,7 @@ func TestWatchCostsStats(t *testing.T) {
 		ops := counted.Ops()[before:]
 		require.LessOrEqual(t, len(ops), 10*5)
 		for _, op := range ops {
-			require.Equal(t, vfs.OpStat, op.Kind)
+			require.Equal(t, vfstest.OpStat, op.Kind)
 		}
 		require.NoError(t, p.Close())
 	})
@@ -224,7 +225,7 @@ func writeBare(t *testing.T, fsys vfs.FS, name string, lines, indexed int) {
 // only bytes.
 func TestWatchBareFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		writeBare(t, mem, "app.jsonl", 10, -1)
 		lines, reports := watch(t, mem, "app.jsonl", 4, func() {
 			writeBare(t, mem, "app.jsonl", 15, -1)
@@ -243,7 +244,7 @@ func TestWatchBareFile(t *testing.T) {
 // TestWatchReplaced: a file that was replaced or cut counts from its start.
 func TestWatchReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		writeBare(t, mem, "app.jsonl", 10, -1)
 		lines, reports := watch(t, mem, "app.jsonl", 5, func() {
 			writeBare(t, mem, "new", 12, -1)
@@ -269,7 +270,7 @@ jlq: app.jsonl: is back
 // begins anew: what it held before is no growth.
 func TestWatchDirectoryReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 25)
 		require.NoError(t, p.Close())
@@ -296,7 +297,7 @@ func TestWatchDirectoryReplaced(t *testing.T) {
 // the same directory.
 func TestWatchMadeAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 25)
 		require.NoError(t, p.Close())
@@ -318,7 +319,7 @@ func TestWatchMadeAnew(t *testing.T) {
 // TestWatchFromNothing: the first segments of a log that had none are growth.
 func TestWatchFromNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("log", 0o700))
 		lines, _ := watch(t, mem, "log", 1, func() {
 			p := openWatched(t, mem, 10)
@@ -332,12 +333,12 @@ func TestWatchFromNothing(t *testing.T) {
 // TestWatchEnds: an error that will not pass ends it, and so does a context.
 func TestWatchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 0)
 		appendRecords(t, p, 1)
 		require.NoError(t, p.Close())
-		failing := vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.Kind == vfs.OpStat && strings.HasSuffix(op.Path, ".jsonl") && time.Now().Nanosecond() != 0 {
+		failing := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, ".jsonl") && time.Now().Nanosecond() != 0 {
 				return fs.ErrPermission
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -46,7 +47,7 @@ func watchedTopic(t *testing.T, fsys vfs.FS, intervals int, do func()) (rows []p
 // are added and roll.
 func TestWatchTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		opts := &topic.Options{Partition: partition.Options{FS: mem, SegmentRecords: 4}}
 		require.NoError(t, topic.Create("orders", 2, opts))
 		appendTo := func(i, n int) {

@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // However lines are divided into batches and saves, the blocks tile the file.
 func TestBlocksCoverTheRecords(t *testing.T) {
 	for seed := range uint64(30) {
-		rng, mem := rand.New(rand.NewPCG(seed, 0)), vfs.NewMem()
+		rng, mem := rand.New(rand.NewPCG(seed, 0)), vfstest.NewMem()
 		var records []byte
 		positions := []int64{0}
 		for range 20 {
@@ -63,7 +64,7 @@ func TestPage(t *testing.T) {
 	for i := range int64(5 * pageEntries) {
 		blocks = append(blocks, Block{First: uint64(2 * i), Next: uint64(2*i + 2), Start: 4 * i, End: 4*i + 4})
 	}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "crc", blocks.Encode(), 0o600))
 	f, err := Open(mem, "crc")
 	require.NoError(t, err)
@@ -83,7 +84,7 @@ func FuzzChecker(f *testing.F) {
 		file = append(Blocks{{First: first, Next: first + 1, Start: start, End: start + int64(length)}}.Encode(), file...)
 		blocks := decode(file)
 		require.Equal(t, blocks, decode(blocks.Encode()))
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "crc", file, 0o600))
 		c, err := OpenChecker(mem, "crc", bytes.NewReader(records), int64(len(records)), func(uint64) (int64, error) { return -1, nil })
 		require.NoError(t, err)

@@ -9,16 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // crashes are what a power loss may do, and a kill.
-func crashes(m *vfs.Mem) map[string]*vfs.Mem {
-	out := map[string]*vfs.Mem{"killed": m.Kill()}
-	for _, data := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage, vfs.DataSubset} {
-		out[fmt.Sprint("lost ", data)] = m.Crash(vfs.CrashConfig{Data: data, Names: vfs.NamesLost})
-		out[fmt.Sprint("kept ", data)] = m.Crash(vfs.CrashConfig{Data: data, Names: vfs.NamesKept})
+func crashes(m *vfstest.Mem) map[string]*vfstest.Mem {
+	out := map[string]*vfstest.Mem{"killed": m.Kill()}
+	for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset} {
+		out[fmt.Sprint("lost ", data)] = m.Crash(vfstest.CrashConfig{Data: data, Names: vfstest.NamesLost})
+		out[fmt.Sprint("kept ", data)] = m.Crash(vfstest.CrashConfig{Data: data, Names: vfstest.NamesKept})
 		for seed := range uint64(16) {
-			out[fmt.Sprint("subset ", data, seed)] = m.Crash(vfs.CrashConfig{Data: data, Names: vfs.NamesSubset, Seed: seed})
+			out[fmt.Sprint("subset ", data, seed)] = m.Crash(vfstest.CrashConfig{Data: data, Names: vfstest.NamesSubset, Seed: seed})
 		}
 	}
 	return out
@@ -26,12 +27,12 @@ func crashes(m *vfs.Mem) map[string]*vfs.Mem {
 
 // eachCrash makes a state, commits next in it and lets the power fail before
 // each operation of that, and after the last.
-func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfs.Mem, p Place), check func(t *testing.T, m *vfs.Mem, p Place, done bool)) {
+func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfstest.Mem, p Place), check func(t *testing.T, m *vfstest.Mem, p Place, done bool)) {
 	for n, last := 1, false; !last; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
 		prepare(t, mem, p)
-		fault := vfs.NewFault(mem, vfs.CrashAt(n))
+		fault := vfstest.NewFault(mem, vfstest.CrashAt(n))
 		_, err := commit(fault, p, next)
 		last = len(fault.Ops()) < n
 		if last {
@@ -59,10 +60,10 @@ func temps(t *testing.T, fsys vfs.FS, p Place) (n int) {
 // version, whole; once a commit has returned, the new. The next commit goes on
 // from there, leaves no temporary file of its own and keeps a version before.
 func TestUpdateCrash(t *testing.T) {
-	eachCrash(t, 4, func(t *testing.T, m *vfs.Mem, p Place) {
+	eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
 		mustCommit(t, m, p, 2)
 		mustCommit(t, m, p, 3)
-	}, func(t *testing.T, m *vfs.Mem, p Place, done bool) {
+	}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
 		next, fallback := committed(t, m, p)
 		require.Nil(t, fallback)
 		require.True(t, next == 4 || next == 3 && !done, "%d", next)
@@ -78,7 +79,7 @@ func TestUpdateCrash(t *testing.T) {
 
 // TestFirstUpdateCrash: the first version is there or was never.
 func TestFirstUpdateCrash(t *testing.T) {
-	eachCrash(t, 4, func(*testing.T, *vfs.Mem, Place) {}, func(t *testing.T, m *vfs.Mem, p Place, done bool) {
+	eachCrash(t, 4, func(*testing.T, *vfstest.Mem, Place) {}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
 		next, fallback := committed(t, m, p)
 		require.True(t, next == 4 || next == 0 && !done, "%d", next)
 		require.False(t, done && fallback != nil)
@@ -97,7 +98,7 @@ func TestFallbackCrash(t *testing.T) {
 	}
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
-			eachCrash(t, 4, func(t *testing.T, m *vfs.Mem, p Place) {
+			eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
 				mustCommit(t, m, p, 2)
 				mustCommit(t, m, p, 3)
 				damage(t, m, p.File)
@@ -106,7 +107,7 @@ func TestFallbackCrash(t *testing.T) {
 					require.NoError(t, f.Close())
 				}
 				require.NoError(t, m.SyncDir(p.Dir))
-			}, func(t *testing.T, m *vfs.Mem, p Place, done bool) {
+			}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
 				next, _ := committed(t, m, p)
 				require.True(t, next == 4 || next == 2 && !done, "%d", next)
 				_, err := commit(m, p, 9)
@@ -122,16 +123,16 @@ func TestFallbackCrash(t *testing.T) {
 func TestUpdateFails(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO, syscall.EROFS} {
 		for n := 1; ; n++ {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p := lone(t, mem)
 			mustCommit(t, mem, p, 2)
 			mustCommit(t, mem, p, 3)
-			failed := vfs.Op{}
-			fault := vfs.NewFault(mem, func(op vfs.Op) error {
+			failed := vfstest.Op{}
+			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 				if op.N != n {
 					return nil
 				}
-				if failed = op; op.Kind == vfs.OpClose && op.Path == p.File {
+				if failed = op; op.Kind == vfstest.OpClose && op.Path == p.File {
 					return nil // it was only read
 				}
 				return errno
@@ -142,13 +143,13 @@ func TestUpdateFails(t *testing.T) {
 				require.Greater(t, n, 10)
 				break
 			}
-			read := failed.Kind == vfs.OpClose && failed.Path == p.File
+			read := failed.Kind == vfstest.OpClose && failed.Path == p.File
 			if !read {
 				require.ErrorIs(t, err, errno, "%v", failed)
 			}
 			next, fallback := committed(t, mem, p)
 			require.Nil(t, fallback)
-			stored := read || failed.Kind == vfs.OpSyncDir || failed.Kind == vfs.OpClose && failed.Path == p.Lock
+			stored := read || failed.Kind == vfstest.OpSyncDir || failed.Kind == vfstest.OpClose && failed.Path == p.Lock
 			require.Equal(t, stored, next == 4, "%v", failed)
 			require.Zero(t, temps(t, mem, p), "%v", failed)
 			mustCommit(t, mem, p, 9)
@@ -159,11 +160,11 @@ func TestUpdateFails(t *testing.T) {
 // TestFirstUpdateFails is the same where there was no file.
 func TestFirstUpdateFails(t *testing.T) {
 	for n := 1; ; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
 		failed := false
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
-			if op.N != n || op.Kind == vfs.OpSyncDir || op.Kind == vfs.OpClose && op.Path == p.Lock {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.N != n || op.Kind == vfstest.OpSyncDir || op.Kind == vfstest.OpClose && op.Path == p.Lock {
 				return nil
 			}
 			failed = true
@@ -176,7 +177,7 @@ func TestFirstUpdateFails(t *testing.T) {
 		require.Equal(t, failed, err != nil)
 		next, fallback := committed(t, mem, p)
 		require.Nil(t, fallback)
-		if failed && fault.Ops()[n-1].Kind != vfs.OpRename {
+		if failed && fault.Ops()[n-1].Kind != vfstest.OpRename {
 			require.Zero(t, next)
 		}
 		require.Zero(t, temps(t, mem, p))
@@ -187,12 +188,12 @@ func TestFirstUpdateFails(t *testing.T) {
 
 // TestNotPermitted: what may not be read is not damaged, and stays.
 func TestNotPermitted(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 2)
 	mustCommit(t, mem, p, 3)
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == p.File {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == p.File {
 			return syscall.EACCES
 		}
 		return nil
@@ -211,7 +212,7 @@ func TestNotPermitted(t *testing.T) {
 
 // TestNewerFormat: a later version's file is neither damaged nor overwritten.
 func TestNewerFormat(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 2)
 	newer := []byte(`{"format":2,"groups":[]}`)
@@ -230,7 +231,7 @@ type noLinks struct{ vfs.FS }
 func (noLinks) Link(string, string) error { return syscall.EPERM }
 
 func TestWithoutHardLinks(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	for n := uint64(1); n < 4; n++ {
 		mustCommit(t, noLinks{mem}, p, n)
@@ -244,7 +245,7 @@ func TestWithoutHardLinks(t *testing.T) {
 
 // TestBadNamesAreFree: files that were set aside before stay.
 func TestBadNamesAreFree(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 1)
 	for n, want := range []string{".bad", ".bad-1", ".bad-2"} {
@@ -258,7 +259,7 @@ func TestBadNamesAreFree(t *testing.T) {
 
 // TestTooLarge: a file beyond all bounds is not read into memory.
 func TestTooLarge(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 2)
 	cut(t, mem, p.File, maxFileBytes+1)
@@ -272,13 +273,13 @@ func TestTooLarge(t *testing.T) {
 // does not say that this is on the disk.
 func TestCommitAgainIsDurable(t *testing.T) {
 	for n := 1; ; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
 		mustCommit(t, mem, p, 2)
-		_, err := commit(vfs.NewFault(mem, vfs.CrashAt(n)), p, 3)
+		_, err := commit(vfstest.NewFault(mem, vfstest.CrashAt(n)), p, 3)
 		mem = mem.Kill()
 		mustCommit(t, mem, p, 3)
-		next, _ := committed(t, mem.Crash(vfs.CrashConfig{}), p)
+		next, _ := committed(t, mem.Crash(vfstest.CrashConfig{}), p)
 		require.EqualValues(t, 3, next, "killed before operation %d: %v", n, err)
 		if err == nil {
 			return

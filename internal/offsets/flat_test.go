@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestDecodeFlat(t *testing.T) {
@@ -52,7 +52,7 @@ func noCheck(int, uint64) (string, error) { return "", nil }
 // TestImport: what is imported is what is exported again; twice is once; and
 // who stands elsewhere stays there.
 func TestImport(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	all := []Flat{{"G", "any", 0, 41}, {"none", "any", 0, -1}}
 	for range 2 {

@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestUpdatesTakeTurns: no commit of several at once is lost.
 func TestUpdatesTakeTurns(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	var all sync.WaitGroup
 	for range 8 {
@@ -40,7 +41,7 @@ func TestUpdatesTakeTurns(t *testing.T) {
 // TestLockIsBounded: who holds the lock for ever is named.
 func TestLockIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
 		mustCommit(t, mem, p, 1)
 		held, err := mem.Lock(p.Lock)
@@ -75,7 +76,7 @@ func (s *stealer) Lock(name string) (vfs.Lock, error) {
 
 // TestLockFileRemoved: a lock on a file that lost its name is none.
 func TestLockFileRemoved(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 1)
 	s := &stealer{FS: mem, times: 2}

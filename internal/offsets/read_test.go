@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestReadBesideTheFirst reads offsets that another process stores for the
@@ -14,9 +14,9 @@ import (
 // those; nothing is taken for lost.
 func TestReadBesideTheFirst(t *testing.T) {
 	for n := 1; ; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
-		ops := vfs.NewFault(mem, func(op vfs.Op) error {
+		ops := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.N == n {
 				mustCommit(t, mem, p, 7)
 				require.NoError(t, mem.Mkdir(p.Groups, 0o700))

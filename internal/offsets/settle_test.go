@@ -5,23 +5,23 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestSettle: afterwards a damaged file costs no commit at all.
 func TestSettle(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			p := lone(t, mem)
 			require.NoError(t, Settle(mem, p), "of nothing")
 			mustCommit(t, mem, p, 2)
 			mustCommit(t, mem, p, 37)
 			require.NoError(t, Settle(mem, p))
-			ops := vfs.NewFault(mem, nil)
+			ops := vfstest.NewFault(mem, nil)
 			require.NoError(t, Settle(ops, p))
 			for _, op := range ops.Ops() {
-				require.NotEqual(t, vfs.OpRename, op.Kind, "once is enough")
+				require.NotEqual(t, vfstest.OpRename, op.Kind, "once is enough")
 			}
 			damage(t, mem, p.File)
 			next, fallback := committed(t, mem, p)
@@ -40,11 +40,11 @@ func TestSettle(t *testing.T) {
 // TestSettleCrash: both versions are whole at any time.
 func TestSettleCrash(t *testing.T) {
 	for n, last := 1, false; !last; n++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		p := lone(t, mem)
 		mustCommit(t, mem, p, 2)
 		mustCommit(t, mem, p, 3)
-		fault := vfs.NewFault(mem, vfs.CrashAt(n))
+		fault := vfstest.NewFault(mem, vfstest.CrashAt(n))
 		err := Settle(fault, p)
 		last = len(fault.Ops()) < n
 		for _, after := range crashes(mem) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // lone makes a partition directory of its own.
@@ -49,7 +50,7 @@ func committed(t *testing.T, fsys vfs.FS, p Place) (uint64, *Fallback) {
 }
 
 func TestUpdateKeepsTheVersionBefore(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	for n := uint64(1); n < 5; n++ {
 		mustCommit(t, fsys, p, n)
@@ -68,7 +69,7 @@ func TestUpdateKeepsTheVersionBefore(t *testing.T) {
 }
 
 func TestUpdateErrorChangesNothing(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	mustCommit(t, fsys, p, 7)
 	no := errors.New("no")
@@ -84,7 +85,7 @@ func TestUpdateErrorChangesNothing(t *testing.T) {
 }
 
 func TestUpdatePermissions(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	mustCommit(t, fsys, p, 1)
 	info, err := fsys.Stat(p.File)
@@ -116,7 +117,7 @@ func cut(t *testing.T, fsys vfs.FS, path string, size int64) {
 func TestFallback(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			p := lone(t, fsys)
 			mustCommit(t, fsys, p, 5)
 			mustCommit(t, fsys, p, 8)
@@ -146,7 +147,7 @@ func TestBothVersionsBad(t *testing.T) {
 	for file, damageFile := range damages {
 		for prev, damagePrev := range damages {
 			t.Run(file+"/"+prev, func(t *testing.T) {
-				fsys := vfs.NewMem()
+				fsys := vfstest.NewMem()
 				p := lone(t, fsys)
 				mustCommit(t, fsys, p, 5)
 				mustCommit(t, fsys, p, 8)
@@ -172,7 +173,7 @@ func TestBothVersionsBad(t *testing.T) {
 }
 
 func TestNeverThereIsEmpty(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	f, fallback, err := Read(fsys, p)
 	require.NoError(t, err)
@@ -188,7 +189,7 @@ func TestNeverThereIsEmpty(t *testing.T) {
 }
 
 func TestHoldsKeepTheLock(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	mustCommit(t, fsys, p, 5)
 	_, err := Update(fsys, p, 0, func(f *File) error { f.Register("fresh"); return nil })

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestPlain: what is appended to is one regular file with one name.
@@ -38,12 +39,12 @@ func TestPlain(t *testing.T) {
 // TestRecoverGrownAtTheEnd: what another program appends after recovery has
 // looked for the last time is seen before the first append.
 func TestRecoverGrownAtTheEnd(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := state{recs: three, idx: []uint64{0, 8, 16, 24}, meta: weak(24)}
 	s.put(t, mem)
 	path := PairAt("p", 0).Records
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRename && op.To == filepath.Join("p", MetaName) {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRename && op.To == filepath.Join("p", MetaName) {
 			f, err := mem.Open(path, os.O_WRONLY|os.O_APPEND, 0)
 			require.NoError(t, err)
 			_, err = f.Write([]byte("{}\n"))

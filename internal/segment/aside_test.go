@@ -8,30 +8,31 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // failingCopy recovers a log with a torn tail while the operations that fail
 // says fail.
-func failingCopy(t *testing.T, fail func(op vfs.Op) error) (*vfs.Mem, error) {
-	mem := vfs.NewMem()
+func failingCopy(t *testing.T, fail func(op vfstest.Op) error) (*vfstest.Mem, error) {
+	mem := vfstest.NewMem()
 	s := state{recs: three + "torn", idx: []uint64{0, 8, 16, 24}, meta: always(24)}
 	s.put(t, mem)
-	a, _, _, err := recoverState(vfs.NewFault(mem, fail), s.meta)
+	a, _, _, err := recoverState(vfstest.NewFault(mem, fail), s.meta)
 	if err == nil {
 		require.NoError(t, a.Close())
 	}
 	return mem, err
 }
 
-func isCopy(op vfs.Op) bool { return strings.Contains(op.Path, tornInfix) }
+func isCopy(op vfstest.Op) bool { return strings.Contains(op.Path, tornInfix) }
 
 // TestCopyFails: torn bytes that could not be set aside are not cut, and half
 // a copy does not keep its name from the whole one.
 func TestCopyFails(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpWriteAt, vfs.OpWrite, vfs.OpTruncate, vfs.OpSync, vfs.OpClose, vfs.OpSyncDir} {
+	for _, kind := range []vfstest.OpKind{vfstest.OpOpen, vfstest.OpWriteAt, vfstest.OpWrite, vfstest.OpTruncate, vfstest.OpSync, vfstest.OpClose, vfstest.OpSyncDir} {
 		seen := false
-		mem, err := failingCopy(t, func(op vfs.Op) error {
-			if op.Kind == kind && (isCopy(op) || kind == vfs.OpSyncDir) {
+		mem, err := failingCopy(t, func(op vfstest.Op) error {
+			if op.Kind == kind && (isCopy(op) || kind == vfstest.OpSyncDir) {
 				seen = true
 				return syscall.ENOSPC
 			}
@@ -57,26 +58,26 @@ func TestCopyFails(t *testing.T) {
 // TestReusedCopyIsSynced: a copy that a killed recovery left may be in the page
 // cache only.
 func TestReusedCopyIsSynced(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := state{recs: three + "torn", idx: []uint64{0, 8, 16, 24}, meta: always(24)}
 	s.put(t, mem)
 	require.NoError(t, mem.SyncDir("."))
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && isCopy(op) {
-			return vfs.ErrCrashed // it was killed just before
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && isCopy(op) {
+			return vfstest.ErrCrashed // it was killed just before
 		}
 		return nil
 	})
 	// Such a kill does not remove the copy either.
 	_, _, _, err := recoverState(keepNames{fault}, s.meta)
-	require.ErrorIs(t, err, vfs.ErrCrashed)
+	require.ErrorIs(t, err, vfstest.ErrCrashed)
 	a, _, report, err := recoverState(mem, s.meta)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
-	require.Equal(t, "torn", read(t, mem.Crash(vfs.CrashConfig{}), report.TornPath))
+	require.Equal(t, "torn", read(t, mem.Crash(vfstest.CrashConfig{}), report.TornPath))
 }
 
 // keepNames removes nothing.
 type keepNames struct{ vfs.FS }
 
-func (keepNames) Remove(string) error { return vfs.ErrCrashed }
+func (keepNames) Remove(string) error { return vfstest.ErrCrashed }

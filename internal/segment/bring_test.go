@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // direct remembers what is done past the cache. before is called before a file
@@ -49,7 +50,7 @@ func (f *directFile) Sync() error {
 // again, are synced behind it.
 func TestBringIsSynced(t *testing.T) {
 	records := PairAt("p", 0).Records
-	fsys := &direct{broken: &broken{Mem: vfs.NewMem(), disk: map[string]string{records: three[:8]}}}
+	fsys := &direct{broken: &broken{Mem: vfstest.NewMem(), disk: map[string]string{records: three[:8]}}}
 	state{recs: three, idx: []uint64{0, 8}, meta: always(8)}.put(t, fsys)
 	a, _, _, err := recoverState(fsys, always(8))
 	require.NoError(t, err)
@@ -61,7 +62,7 @@ func TestBringIsSynced(t *testing.T) {
 // to.
 func TestBringSparesOthers(t *testing.T) {
 	records, saved := PairAt("p", 0).Records, strings.Repeat("[1]\n", 6)
-	fsys := &direct{broken: &broken{Mem: vfs.NewMem(), disk: map[string]string{records: three[:8]}}}
+	fsys := &direct{broken: &broken{Mem: vfstest.NewMem(), disk: map[string]string{records: three[:8]}}}
 	fsys.before = func() {
 		require.NoError(t, vfs.ReplaceFile(fsys.Mem, records, []byte(saved), 0o600))
 	}
@@ -76,7 +77,7 @@ func TestBringSparesOthers(t *testing.T) {
 // holds come into a new one.
 func TestBareIndexIsSettled(t *testing.T) {
 	pair := BarePair("f.jsonl")
-	fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{pair.Index: string(entriesOf(0, 8, 0, 0))}}
+	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{pair.Index: string(entriesOf(0, 8, 0, 0))}}
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(three), 0o600))
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Index, entriesOf(0, 8, 16, 24), 0o600))
 	before, err := fsys.Stat(pair.Index)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestRecoverFaults fails each operation of a recovery once, with each error a
@@ -40,7 +41,7 @@ func TestRecoverFaults(t *testing.T) {
 
 // recovered is what lies in the directory after a recovery without faults.
 func recovered(t *testing.T, s state) map[string]string {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s.put(t, fsys)
 	a, _, _, err := recoverState(fsys, s.meta)
 	require.NoError(t, err)
@@ -62,17 +63,17 @@ func content(t *testing.T, fsys vfs.FS) map[string]string {
 // faultAt reports whether the recovery was long enough for a fault at its n-th
 // operation.
 func faultAt(t *testing.T, s state, errno error, n int, want map[string]string) bool {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s.put(t, mem)
 	before := content(t, mem)
-	var failed vfs.Op
+	var failed vfstest.Op
 	changed := false
-	fault := vfs.NewFault(mem, func(op vfs.Op) error {
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.N == n {
 			failed = op
 			return errno
 		}
-		changed = changed || failed.N == 0 && op.Kind.Changes() && op.Kind != vfs.OpOpen
+		changed = changed || failed.N == 0 && op.Kind.Changes() && op.Kind != vfstest.OpOpen
 		return nil
 	})
 	a, _, _, err := recoverState(fault, s.meta)
@@ -108,7 +109,7 @@ func faultAt(t *testing.T, s state, errno error, n int, want map[string]string) 
 
 // ignored: a file that was only read may fail to close, and the mode of one
 // that is replaced is kept where it can be had.
-func ignored(op vfs.Op) bool { return op.Kind == vfs.OpClose || op.Kind == vfs.OpStat }
+func ignored(op vfstest.Op) bool { return op.Kind == vfstest.OpClose || op.Kind == vfstest.OpStat }
 
 // withoutTemp leaves out temporary files whose removal failed, too.
 func withoutTemp(files map[string]string) map[string]string {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestRecoverNeverRenumbers: where the lines that were promised are more or
@@ -47,7 +47,7 @@ func TestRecoverNeverRenumbers(t *testing.T) {
 		"newline lost above synced in a weak mode":       {state: state{recs: "[0]\n[1]\n[22222]\n[3]\n", idx: []uint64{0, 4, 8, 12, 16, 20}, meta: weak(4)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			c.put(t, fsys)
 			before := content(t, fsys)
 			a, _, report, err := recoverState(fsys, c.meta)

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // FuzzRecover gives arbitrary bytes as records, index and synced position.
@@ -28,7 +29,7 @@ func FuzzRecover(f *testing.F) {
 		if synced < 0 || recs == "-" {
 			return
 		}
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		meta := weak(synced)
 		if promised {
 			meta = always(synced)

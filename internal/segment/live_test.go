@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestLiveWait: who waits is woken by an append and by the end, and by nothing
@@ -52,10 +52,10 @@ func TestLiveTailFirst(t *testing.T) {
 
 // TestLocksGivenUp: a lock on what has lost its name is given up again.
 func TestLocksGivenUp(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
-	fsys := vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind != vfs.OpStat {
+	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind != vfstest.OpStat {
 			return nil
 		}
 		require.NoError(t, mem.Rename("p", "moved"))

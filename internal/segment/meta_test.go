@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestMetaRefuses: what is not a promise of this version is refused, and told
@@ -28,7 +29,7 @@ func TestMetaRefuses(t *testing.T) {
 		`{"format":1,"sync":"always","validate":"","batch":64}`:                                         false,
 		``: false,
 	} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("p", 0o700))
 		require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", MetaName), []byte(text), 0o600))
 		_, ok, err := ReadMeta(mem, "p")
@@ -43,11 +44,11 @@ func TestMetaRefuses(t *testing.T) {
 // TestMetaError: an I/O error is handed on as it is. It is not the absence of
 // a promise, which would let a writer cut what was promised.
 func TestMetaError(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpReadAt} {
-		mem := vfs.NewMem()
+	for _, kind := range []vfstest.OpKind{vfstest.OpOpen, vfstest.OpReadAt} {
+		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("p", 0o700))
 		require.NoError(t, WriteMeta(mem, "p", *always(8), 0o600))
-		fault := vfs.NewFault(mem, func(op vfs.Op) error {
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.Kind == kind {
 				return syscall.EIO
 			}

@@ -11,20 +11,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // steps returns what a recovery did to records, index, copy and partition.json
 // that a crash could leave half done, in short.
-func steps(ops []vfs.Op) (out []string) {
+func steps(ops []vfstest.Op) (out []string) {
 	pair := PairAt("p", 0)
 	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join("p", MetaName): "meta", pair.tornAt(24): "copy"}
 	for _, op := range ops {
 		path := op.Path
-		if op.Kind == vfs.OpRename {
+		if op.Kind == vfstest.OpRename {
 			path = op.To
 		}
 		name := names[path]
-		if name == "" || !op.Kind.Changes() || op.Kind == vfs.OpOpen || op.Kind == vfs.OpSyncDir {
+		if name == "" || !op.Kind.Changes() || op.Kind == vfstest.OpOpen || op.Kind == vfstest.OpSyncDir {
 			continue
 		}
 		step := fmt.Sprintf("%v %s", op.Kind, name)
@@ -40,9 +41,9 @@ func steps(ops []vfs.Op) (out []string) {
 // and all of it is when partition.json promises it.
 func TestRecoverOrder(t *testing.T) {
 	s := state{recs: three + "torn", idx: []uint64{0, 8}, meta: weak(8)}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s.put(t, mem)
-	fault := vfs.NewFault(mem, nil)
+	fault := vfstest.NewFault(mem, nil)
 	a, _, _, err := recoverState(fault, s.meta)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
@@ -59,9 +60,9 @@ func TestRecoverOrder(t *testing.T) {
 // before partition.json names the entry that the next recovery begins from.
 func TestRecoverSyncsRightIndex(t *testing.T) {
 	s := state{recs: three, idx: []uint64{0, 8, 16, 24}, meta: weak(8)}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s.put(t, mem)
-	fault := vfs.NewFault(mem, nil)
+	fault := vfstest.NewFault(mem, nil)
 	a, _, _, err := recoverState(fault, s.meta)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
@@ -71,24 +72,24 @@ func TestRecoverSyncsRightIndex(t *testing.T) {
 // TestCreateOrder: a records file is never without an index, and neither is
 // taken over from somebody who made it meanwhile.
 func TestCreateOrder(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	state{recs: "-"}.put(t, mem)
-	fault := vfs.NewFault(mem, nil)
+	fault := vfstest.NewFault(mem, nil)
 	a, _, _, err := recoverState(fault, nil)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
 	var opened []string
 	for _, op := range fault.Ops() {
-		if op.Kind == vfs.OpOpen && len(opened) < 2 {
+		if op.Kind == vfstest.OpOpen && len(opened) < 2 {
 			opened = append(opened, op.Path)
 		}
 	}
 	require.Equal(t, []string{PairAt("p", 0).Index, PairAt("p", 0).Records}, opened)
 
-	mem = vfs.NewMem()
+	mem = vfstest.NewMem()
 	state{recs: "-"}.put(t, mem)
-	_, _, _, err = recoverState(vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == PairAt("p", 0).Records {
+	_, _, _, err = recoverState(vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == PairAt("p", 0).Records {
 			return createFile(mem, op.Path, 0o600)
 		}
 		return nil
@@ -104,7 +105,7 @@ func TestRecordsAway(t *testing.T) {
 		"something was synced":   {recs: "-", idx: []uint64{0}, meta: always(8)},
 		"index has entries only": {recs: "-", idx: []uint64{0, 8}},
 	} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s.put(t, mem)
 		_, _, _, err := recoverState(mem, s.meta)
 		_, away := errors.AsType[*SegmentAwayError](err)
@@ -117,7 +118,7 @@ func TestRecordsAway(t *testing.T) {
 // TestRecoverKeeps: opening a log keeps its start, and the larger bound on a
 // batch, because a smaller one would promise more than holds.
 func TestRecoverKeeps(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	old := weak(24)
 	old.Start, old.Batch = 2, 1<<30
 	state{recs: three, idx: []uint64{0, 8, 16, 24}, meta: old}.put(t, mem)
@@ -134,7 +135,7 @@ func TestRecoverKeeps(t *testing.T) {
 // TestWrongIndexReplaced: readers of other processes may have read entries of
 // a wrong index. They finish with the old file, whose mode the new one has.
 func TestWrongIndexReplaced(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := state{recs: three, idx: []uint64{0, 5, 11, 24}, meta: weak(0)}
 	s.put(t, mem)
 	name := PairAt("p", 0).Index
@@ -158,7 +159,7 @@ func TestWrongIndexReplaced(t *testing.T) {
 
 // TestSyncedIsPromised: what was synced is not cut in any mode.
 func TestSyncedIsPromised(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	damaged := three[:8] + "xxxxxxx\n" + three[16:]
 	s := state{recs: damaged, idx: []uint64{0, 8}, meta: weak(24)}
 	s.put(t, mem)
@@ -166,7 +167,7 @@ func TestSyncedIsPromised(t *testing.T) {
 	require.NoError(t, err, "what lies below is believed, and left to verify")
 
 	damaged = three[:8] + "\x00\x00\x00\x00\x00\x00\x00\n" + three[16:]
-	mem = vfs.NewMem()
+	mem = vfstest.NewMem()
 	s = state{recs: damaged, idx: []uint64{0, 8}, meta: weak(24)}
 	s.put(t, mem)
 	_, _, _, err = recoverState(mem, s.meta)
@@ -178,7 +179,7 @@ func TestSyncedIsPromised(t *testing.T) {
 
 // TestRecoverTooLong: a line that is longer than any record is none.
 func TestRecoverTooLong(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	long := `"` + fmt.Sprintf("%02000d", 0) + "\"\n"
 	s := state{recs: three + long, idx: []uint64{0, 8, 16, 24}, meta: weak(24)}
 	s.put(t, mem)
@@ -193,7 +194,7 @@ func TestRecoverTooLong(t *testing.T) {
 // TestRecoverNUL: NUL bytes are part of no record, also where a writer checks
 // frames only.
 func TestRecoverNUL(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	meta := weak(24)
 	meta.Validate = "frame"
 	s := state{recs: three + "a\x00b\n", idx: []uint64{0, 8, 16, 24}, meta: meta}
@@ -208,13 +209,13 @@ func TestRecoverNUL(t *testing.T) {
 // TestRecoverReplacedBeforeTheCut: a file of the same size that an editor saves
 // after the survey is not cut.
 func TestRecoverReplacedBeforeTheCut(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := state{recs: three + "torn", idx: []uint64{0, 8, 16, 24}, meta: always(24)}
 	s.put(t, mem)
 	name, saved := PairAt("p", 0).Records, three[:24]+"[1]\n"
 	opens := 0
-	_, _, _, err := recoverState(vfs.NewFault(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen && op.Path == name {
+	_, _, _, err := recoverState(vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen && op.Path == name {
 			if opens++; opens == 2 {
 				return vfs.ReplaceFile(mem, name, []byte(saved), 0o600)
 			}

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // state is what lies in a partition directory before it is opened.
@@ -169,7 +170,7 @@ func TestRecover(t *testing.T) {
 			state{recs: "-", meta: always(8)}, want{err: &SegmentAwayError{}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			c.put(t, fsys)
 			a, next, report, err := recoverState(fsys, c.meta)
 			if c.corrupt > 0 || c.err != nil {
@@ -256,14 +257,14 @@ func (w want) requireFiles(t *testing.T, fsys vfs.FS, report Report) {
 func requireNothingLeft(t *testing.T, fsys vfs.FS) {
 	meta, _, err := ReadMeta(fsys, "p")
 	require.NoError(t, err)
-	counted := vfs.NewFault(fsys, nil)
+	counted := vfstest.NewFault(fsys, nil)
 	a, _, report, err := recoverState(counted, &meta)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
 	require.Equal(t, Report{}, report)
 	for _, op := range counted.Ops() {
 		// The directory is synced in any case: somebody may have renamed.
-		harmless := op.Kind == vfs.OpOpen || op.Kind == vfs.OpSyncDir
+		harmless := op.Kind == vfstest.OpOpen || op.Kind == vfstest.OpSyncDir
 		require.False(t, op.Kind.Changes() && !harmless, "recovering a clean log does %v", op)
 	}
 }
@@ -277,7 +278,7 @@ func read(t *testing.T, fsys vfs.FS, name string) string {
 // TestRecoverTornNames: identical bytes are set aside once, others get a name
 // of their own; nothing that was set aside is ever lost.
 func TestRecoverTornNames(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	state{recs: three + "aaa", idx: []uint64{0, 8, 16, 24}, meta: always(24)}.put(t, fsys)
 	tear := func(bytes string) string {
 		require.NoError(t, vfs.ReplaceFile(fsys, PairAt("p", 0).Records, []byte(three+bytes), 0o600))
@@ -299,8 +300,8 @@ func TestRecoverTornNames(t *testing.T) {
 // same state.
 func TestRecoverCrash(t *testing.T) {
 	s := state{recs: three + three + "torn", idx: []uint64{0, 8, 99}, meta: weak(16)}
-	for _, data := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage} {
-		for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept} {
+	for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage} {
+		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept} {
 			for n := 1; crashRecovery(t, s, data, names, n); n++ {
 			}
 		}
@@ -311,14 +312,14 @@ func TestRecoverCrash(t *testing.T) {
 // of the next writer. Its cut is durable before that writer's promise is, or
 // the tail, come back after a power loss, would count as acknowledged.
 func TestRecoverLargeTail(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	s := state{recs: three + strings.Repeat("\x00", 500), idx: []uint64{0, 8, 16, 24}, meta: weak(24)}
 	s.put(t, fsys)
 	require.NoError(t, fsys.SyncDir("."))
 	a, _, _, err := recoverState(fsys, s.meta)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
-	after := fsys.Crash(vfs.CrashConfig{})
+	after := fsys.Crash(vfstest.CrashConfig{})
 	meta, _, err := ReadMeta(after, "p")
 	require.NoError(t, err)
 	require.Equal(t, "always", meta.Sync)
@@ -337,14 +338,14 @@ func TestRecoverDurable(t *testing.T) {
 		"index built":     {recs: three, meta: always(24)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			s.put(t, fsys)
 			require.NoError(t, fsys.SyncDir("."))
 			a, _, _, err := recoverState(fsys, s.meta)
 			require.NoError(t, err)
 			require.NoError(t, a.Close())
 			index := read(t, fsys, PairAt("p", 0).Index)
-			after := fsys.Crash(vfs.CrashConfig{})
+			after := fsys.Crash(vfstest.CrashConfig{})
 			require.Equal(t, strings.TrimPrefix(s.recs, "-"), read(t, after, PairAt("p", 0).Records))
 			if s.recs != "-" {
 				require.Equal(t, index, read(t, after, PairAt("p", 0).Index))
@@ -358,20 +359,20 @@ func TestRecoverDurable(t *testing.T) {
 // kernel calls such pages clean, and a sync alone would not write them.
 func TestRecoverWritesAgain(t *testing.T) {
 	for meta, from := range map[*Meta]int64{weak(8): 8, always(8): 16, nil: 0} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		state{recs: three, idx: []uint64{0, 8, 16}, meta: meta}.put(t, fsys)
-		fault := vfs.NewFault(fsys, nil)
+		fault := vfstest.NewFault(fsys, nil)
 		a, _, report, err := recoverState(fault, meta)
 		require.NoError(t, err)
 		require.NoError(t, a.Close())
 		require.Equal(t, 24-from, report.Rewritten)
 		next := from
 		for _, op := range fault.Ops() {
-			if op.Kind == vfs.OpWriteAt && op.Path == PairAt("p", 0).Records {
+			if op.Kind == vfstest.OpWriteAt && op.Path == PairAt("p", 0).Records {
 				require.Equal(t, next, op.Off)
 				next += int64(op.Size)
 			}
-			if op.Kind == vfs.OpSync && op.Path == PairAt("p", 0).Records {
+			if op.Kind == vfstest.OpSync && op.Path == PairAt("p", 0).Records {
 				require.Equal(t, int64(24), next, "synced before all was written again")
 			}
 		}
@@ -397,19 +398,19 @@ func TestWriteAgainFrom(t *testing.T) {
 
 // crashRecovery reports whether the recovery was long enough to be crashed at
 // its n-th operation.
-func crashRecovery(t *testing.T, s state, data vfs.DataLoss, names vfs.NameLoss, n int) bool {
-	mem := vfs.NewMem()
+func crashRecovery(t *testing.T, s state, data vfstest.DataLoss, names vfstest.NameLoss, n int) bool {
+	mem := vfstest.NewMem()
 	s.put(t, mem)
 	require.NoError(t, mem.SyncDir("."))
-	a, _, _, err := recoverState(vfs.NewFault(mem, vfs.CrashAt(n)), s.meta)
+	a, _, _, err := recoverState(vfstest.NewFault(mem, vfstest.CrashAt(n)), s.meta)
 	if err == nil {
 		err = a.Close()
 	}
 	crashed := err != nil
 	if crashed {
-		require.ErrorIs(t, err, vfs.ErrCrashed)
+		require.ErrorIs(t, err, vfstest.ErrCrashed)
 	}
-	after := mem.Crash(vfs.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
+	after := mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
 	meta, ok, err := ReadMeta(after, "p")
 	require.NoError(t, err)
 	require.True(t, ok)
@@ -439,7 +440,7 @@ func requireSetAside(t *testing.T, fsys vfs.FS, bytes string) {
 // TestRecoverChecked: that a log whose records were checked less will be held
 // to more is told once, when the writer changes.
 func TestRecoverChecked(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	frame := &Meta{Format: 1, Sync: "always", Validate: "frame", Batch: 64, Synced: Mark{Position: 24}}
 	state{recs: three, idx: []uint64{0, 8, 16, 24}, meta: frame}.put(t, fsys)
 	a, _, report, err := recoverState(fsys, frame)
@@ -469,15 +470,15 @@ func TestRecoverMeanwhile(t *testing.T) {
 		}, ErrForeignWrite},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			s := state{recs: three + "torn", idx: []uint64{0, 8, 16, 24}, meta: always(24)}
 			s.put(t, fsys)
 			path := PairAt("p", 0).Records
 			done := ""
-			fault := vfs.NewFault(fsys, func(op vfs.Op) error {
+			fault := vfstest.NewFault(fsys, func(op vfstest.Op) error {
 				// The torn tail is set aside, and its directory synced, just
 				// before the cut.
-				if op.Kind != vfs.OpSyncDir || done != "" {
+				if op.Kind != vfstest.OpSyncDir || done != "" {
 					return nil
 				}
 				err := c.do(fsys, path)
@@ -499,7 +500,7 @@ func TestRecoverMeanwhile(t *testing.T) {
 
 // TestRecoverEmptyWithoutIndex: an empty records file that lost its index.
 func TestRecoverEmptyWithoutIndex(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	state{recs: "", meta: always(0)}.put(t, fsys)
 	a, next, _, err := recoverState(fsys, always(0))
 	require.NoError(t, err)
@@ -509,7 +510,7 @@ func TestRecoverEmptyWithoutIndex(t *testing.T) {
 
 // TestMetaMode: what an operator has set on partition.json stays.
 func TestMetaMode(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	require.NoError(t, fsys.Mkdir("p", 0o700))
 	require.NoError(t, WriteMeta(fsys, "p", *always(0), 0o644))
 	require.NoError(t, WriteMeta(fsys, "p", *weak(0), 0o600))

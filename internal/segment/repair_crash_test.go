@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // damaged are states that take every step of a repair.
@@ -57,22 +58,22 @@ func planAndApply(fsys vfs.FS) error {
 func TestRepairCrash(t *testing.T) {
 	for name, c := range damaged() {
 		t.Run(name, func(t *testing.T) {
-			put := func() *vfs.Mem {
-				mem := vfs.NewMem()
+			put := func() *vfstest.Mem {
+				mem := vfstest.NewMem()
 				c.put(t, mem)
-				return mem.Crash(vfs.CrashConfig{Data: vfs.DataKept, Names: vfs.NamesKept})
+				return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 			}
-			whole := vfs.NewFault(put(), nil)
+			whole := vfstest.NewFault(put(), nil)
 			require.NoError(t, planAndApply(whole))
 			for _, op := range whole.Ops() {
 				if !op.Kind.Changes() {
 					continue
 				}
 				mem, n := put(), op.N
-				require.Error(t, planAndApply(vfs.NewFault(mem, vfs.CrashAt(n))))
-				for _, data := range []vfs.DataLoss{vfs.DataLost, vfs.DataKept, vfs.DataTorn, vfs.DataZeroed, vfs.DataGarbage, vfs.DataSubset} {
-					for _, names := range []vfs.NameLoss{vfs.NamesLost, vfs.NamesKept, vfs.NamesSubset} {
-						after := mem.Crash(vfs.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
+				require.Error(t, planAndApply(vfstest.NewFault(mem, vfstest.CrashAt(n))))
+				for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset} {
+					for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
+						after := mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(n)})
 						what := fmt.Sprintf("crash at %d, data %v, names %v", n, data, names)
 						requireRepairable(t, after, c.recs, c.want, what)
 					}
@@ -116,11 +117,11 @@ func TestRepairIOError(t *testing.T) {
 	for name, c := range damaged() {
 		t.Run(name, func(t *testing.T) {
 			for n := 1; ; n++ {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				c.put(t, mem)
 				hit := false
-				fault := vfs.NewFault(mem, func(op vfs.Op) error {
-					if op.N == n && op.Kind != vfs.OpClose {
+				fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+					if op.N == n && op.Kind != vfstest.OpClose {
 						hit = true
 						return syscall.EIO
 					}
@@ -145,7 +146,7 @@ func TestRepairIOError(t *testing.T) {
 // TestRepairMeanwhile: a file that was replaced after it was looked at is not
 // touched.
 func TestRepairMeanwhile(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	c := damaged()["hole"]
 	c.put(t, fsys)
 	p, err := plan(fsys)
@@ -157,7 +158,7 @@ func TestRepairMeanwhile(t *testing.T) {
 
 // TestRepairGrown: nor is one that was written to.
 func TestRepairGrown(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	c := damaged()["torn"]
 	c.put(t, fsys)
 	p, err := plan(fsys)
@@ -173,7 +174,7 @@ func TestRepairGrown(t *testing.T) {
 
 // TestRepairTooDamaged: the memory of a plan is bounded.
 func TestRepairTooDamaged(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	state{recs: strings.Repeat("x\n1\n", maxDamages+1)}.put(t, fsys)
 	_, err := plan(fsys)
 	require.ErrorIs(t, err, ErrTooDamaged)

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // FuzzRepair: whatever two files hold, a repair ends; each line that was a
@@ -32,7 +33,7 @@ func FuzzRepair(f *testing.F) {
 		if next > 0 && next < 1<<10 && !bare {
 			opts.Next = &next
 		}
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		state{idx: []uint64{}, tail: string(idx)}.put(t, fsys)
 		require.NoError(t, vfs.ReplaceFile(fsys, PairAt("p", 0).Records, recs, 0o600))
 		p, err := PlanRepair(fsys, PairAt("p", 0), opts)

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 const repairLimit = 64
@@ -205,7 +206,7 @@ func TestRepair(t *testing.T) {
 			if c.opts != nil {
 				c.opts(&opts)
 			}
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			c.state.put(t, fsys)
 			pair := PairAt("p", 0)
 			plan, err := PlanRepair(fsys, pair, opts)

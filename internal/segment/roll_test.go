@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestLiveRoll: after a roll the tail knows nothing of the old segment, whose
@@ -36,11 +37,11 @@ func TestLiveRoll(t *testing.T) {
 }
 
 // rollDir is a partition directory with one recovered segment of two records.
-func rollDir(t *testing.T, hook func(vfs.Op) error) (*vfs.Mem, *Active, *Locks) {
+func rollDir(t *testing.T, hook func(vfstest.Op) error) (*vfstest.Mem, *Active, *Locks) {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
-	a, _, _, err := Recover(vfs.NewFault(mem, hook), "p", PairAt("p", 0), RecoverOptions{
+	a, _, _, err := Recover(vfstest.NewFault(mem, hook), "p", PairAt("p", 0), RecoverOptions{
 		Mode: Meta{Format: 1, Sync: SyncAlwaysName, Validate: ValidateStrictName}, MaxLine: 1 << 10, Perm: 0o600,
 	})
 	require.NoError(t, err)
@@ -58,7 +59,7 @@ func rollDir(t *testing.T, hook func(vfs.Op) error) (*vfs.Mem, *Active, *Locks) 
 // files are gone, and its lock is given up.
 func TestNextFails(t *testing.T) {
 	count := 0
-	_, a, locks := rollDir(t, func(vfs.Op) error { count++; return nil })
+	_, a, locks := rollDir(t, func(vfstest.Op) error { count++; return nil })
 	before := count
 	b, err := a.Next(2, locks)
 	require.NoError(t, err)
@@ -66,8 +67,8 @@ func TestNextFails(t *testing.T) {
 	require.NoError(t, b.Discard(locks))
 
 	for n := range total {
-		at, failed, from := 0, vfs.Op{}, -1
-		mem, a, locks := rollDir(t, func(op vfs.Op) error {
+		at, failed, from := 0, vfstest.Op{}, -1
+		mem, a, locks := rollDir(t, func(op vfstest.Op) error {
 			if from >= 0 && op.N == from+n {
 				failed = op
 				return syscall.EIO
@@ -128,10 +129,10 @@ func TestNextOfLink(t *testing.T) {
 // new ones is noticed, and stays.
 func TestNextReplaced(t *testing.T) {
 	for _, name := range []string{PairAt("p", 2).Records, PairAt("p", 2).Index} {
-		var mem *vfs.Mem
+		var mem *vfstest.Mem
 		saved := false
-		mem, a, locks := rollDir(t, func(op vfs.Op) error {
-			if op.Kind != vfs.OpSyncDir || mem == nil {
+		mem, a, locks := rollDir(t, func(op vfstest.Op) error {
+			if op.Kind != vfstest.OpSyncDir || mem == nil {
 				return nil
 			}
 			saved = true
@@ -150,8 +151,8 @@ func TestNextReplaced(t *testing.T) {
 // TestDiscardOrder: of a roll that is taken back, the records file goes first.
 func TestDiscardOrder(t *testing.T) {
 	var removed []string
-	_, a, locks := rollDir(t, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRemove {
+	_, a, locks := rollDir(t, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRemove {
 			removed = append(removed, op.Path)
 		}
 		return nil

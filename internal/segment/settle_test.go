@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // broken is a file system whose cache holds bytes that its disk does not, and
 // that counts them as written: an fsync failed once, and succeeds now.
 type broken struct {
-	*vfs.Mem
+	*vfstest.Mem
 	disk       map[string]string // what the disk holds, where it is not what the cache does
 	deaf       bool              // direct writes do not help
 	refuses    error             // of opening directly
@@ -91,7 +92,7 @@ func TestSettleRecords(t *testing.T) {
 					disk += strings.Repeat("\x00", len(c.recs)-c.from)
 				}
 				records := PairAt("p", 0).Records
-				fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{records: disk}}
+				fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{records: disk}}
 				s := state{recs: c.recs, meta: weak(int64(c.from))}
 				s.put(t, fsys)
 				require.NoError(t, fsys.SyncDir("."))
@@ -101,7 +102,7 @@ func TestSettleRecords(t *testing.T) {
 				require.Equal(t, uint64(len(c.recs)/8), next)
 				require.NotContains(t, fsys.disk, records)
 				require.Equal(t, c.recs, read(t, fsys, records))
-				require.Equal(t, c.recs, read(t, fsys.Crash(vfs.CrashConfig{}), records))
+				require.Equal(t, c.recs, read(t, fsys.Crash(vfstest.CrashConfig{}), records))
 			})
 		}
 	}
@@ -111,7 +112,7 @@ func TestSettleRecords(t *testing.T) {
 // promised upon.
 func TestSettleNotKept(t *testing.T) {
 	records := PairAt("p", 0).Records
-	fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{records: three[:8]}, deaf: true}
+	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{records: three[:8]}, deaf: true}
 	state{recs: three, idx: []uint64{0, 8}, meta: always(8)}.put(t, fsys)
 	_, _, _, err := recoverState(fsys, always(8))
 	require.ErrorIs(t, err, errNotKept)
@@ -125,7 +126,7 @@ func TestSettleNotKept(t *testing.T) {
 // an error of the disk is not passed over.
 func TestSettleRefused(t *testing.T) {
 	for _, refuses := range []error{errors.ErrUnsupported, io.ErrUnexpectedEOF} {
-		fsys := &broken{Mem: vfs.NewMem(), refuses: refuses}
+		fsys := &broken{Mem: vfstest.NewMem(), refuses: refuses}
 		state{recs: three, idx: []uint64{0, 8}, meta: always(8)}.put(t, fsys)
 		a, _, _, err := recoverState(fsys, always(8))
 		if refuses != errors.ErrUnsupported {
@@ -143,7 +144,7 @@ func TestSettleIndex(t *testing.T) {
 	name := PairAt("p", 0).Index
 	for _, idx := range [][]uint64{{0, 8, 16, 24}, {0, 8, 16}} {
 		for _, lost := range []bool{false, true} {
-			fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{}}
+			fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
 			state{recs: three, idx: idx, meta: always(8)}.put(t, fsys)
 			before, err := fsys.Stat(name)
 			require.NoError(t, err)
@@ -166,7 +167,7 @@ func TestSettleIndex(t *testing.T) {
 func TestSettleTorn(t *testing.T) {
 	pair := PairAt("p", 0)
 	for _, lost := range []bool{false, true} {
-		fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{}}
+		fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
 		state{recs: three + `{"n":`, idx: []uint64{0, 8, 16, 24}, meta: always(24)}.put(t, fsys)
 		require.NoError(t, vfs.ReplaceFile(fsys, pair.tornAt(24), []byte(`{"n":`), 0o600))
 		want := pair.tornAt(24)
@@ -187,7 +188,7 @@ func TestSettleTorn(t *testing.T) {
 func TestSettleBare(t *testing.T) {
 	for name, known := range map[string]int{"index at the end": 2000, "index behind": 1000, "no index": 0} {
 		t.Run(name, func(t *testing.T) {
-			fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{}}
+			fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
 			pair := putBare(t, fsys, known)
 			fsys.disk[pair.Records] = longBare[:8] + strings.Repeat("\x00", len(longBare)-8)
 			a := recoverBare(t, fsys, pair)
@@ -200,13 +201,13 @@ func TestSettleBare(t *testing.T) {
 
 // After a failed fsync, ext4 fails direct reads of a file until it is written again.
 func TestSettleBareUnreadable(t *testing.T) {
-	disk := &broken{Mem: vfs.NewMem()}
+	disk := &broken{Mem: vfstest.NewMem()}
 	pair := putBare(t, disk, 1000)
 	fsys := struct {
 		vfs.FS
 		vfs.Director
-	}{vfs.NewFault(disk, func(op vfs.Op) error {
-		if op.Kind == vfs.OpWriteAt && op.Path == disk.unreadable || op.Kind == vfs.OpRename && op.To == disk.unreadable {
+	}{vfstest.NewFault(disk, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpWriteAt && op.Path == disk.unreadable || op.Kind == vfstest.OpRename && op.To == disk.unreadable {
 			disk.unreadable = ""
 		}
 		return nil

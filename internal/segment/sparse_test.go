@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestSetAsideSparse: a copy of a torn tail is identical to it, and the NULs
@@ -34,18 +35,18 @@ func TestSetAsideSparse(t *testing.T) {
 			for _, part := range parts {
 				torn = append(torn, part...)
 			}
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			require.NoError(t, fsys.Mkdir("p", 0o700))
 			recs := PairAt("p", 0).Records
 			require.NoError(t, vfs.ReplaceFile(fsys, recs, append([]byte(three), torn...), 0o600))
 			rec, err := fsys.Open(recs, os.O_RDONLY, 0)
 			require.NoError(t, err)
-			counted := vfs.NewFault(fsys, nil)
+			counted := vfstest.NewFault(fsys, nil)
 			name, err := setAside(counted, PairAt("p", 0), rec, 24, int64(24+len(torn)), 0o600)
 			require.NoError(t, err)
 			require.Equal(t, string(torn), read(t, fsys, name))
 			for _, op := range counted.Ops() {
-				if op.Kind == vfs.OpWriteAt {
+				if op.Kind == vfstest.OpWriteAt {
 					written := torn[op.Off : op.Off+int64(op.Size)]
 					require.False(t, allNUL(written), "NULs written at %d", op.Off)
 				}

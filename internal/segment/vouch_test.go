@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // longBare are the records of a bare file of several pages.
@@ -55,7 +56,7 @@ func TestUnvouched(t *testing.T) {
 // TestVouched: what a writer vouched for is not looked at again, and so opening
 // costs the same whatever the size of the file.
 func TestVouched(t *testing.T) {
-	fsys := &broken{Mem: vfs.NewMem(), disk: map[string]string{}}
+	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
 	pair := putBare(t, fsys, 2000)
 	for want := range 2 {
 		fsys.looked = nil
@@ -92,7 +93,7 @@ func TestVouchedForAnother(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := &broken{Mem: vfs.NewMem()}
+			fsys := &broken{Mem: vfstest.NewMem()}
 			pair := putBare(t, fsys, 0)
 			a := recoverBare(t, fsys, pair)
 			require.NoError(t, a.Close())
@@ -132,7 +133,7 @@ func setLabel(t *testing.T, fsys vfs.FS, pair Pair, text string) {
 // number of entries, none of them synced.
 func TestBareIndexHole(t *testing.T) {
 	n := 600_000
-	fsys, pair := vfs.NewMem(), BarePair("f.jsonl")
+	fsys, pair := vfstest.NewMem(), BarePair("f.jsonl")
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(strings.Repeat("1\n", n)), 0o600))
 	var entries []uint64
 	for i := range n + 1 {

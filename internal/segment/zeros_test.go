@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestZeroEntriesClaimNothing: zeros at the end of an index are what a power
@@ -29,7 +29,7 @@ func TestZeroEntriesClaimNothing(t *testing.T) {
 		"in no records at all": {state{recs: "", idx: []uint64{0, 0, 0}, meta: weak(0)}, 0, 0, 0, 2, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			c.put(t, fsys)
 			a, next, report, err := recoverState(fsys, c.meta)
 			require.NoError(t, err)
@@ -63,10 +63,10 @@ func TestZeroTailCost(t *testing.T) {
 	} {
 		for _, meta := range []*Meta{weak(synced * 8), always(synced * 8)} {
 			t.Run(name+" "+meta.Sync, func(t *testing.T) {
-				fsys := vfs.NewMem()
+				fsys := vfstest.NewMem()
 				s := state{recs: strings.Repeat(three[:8], n), idx: idx, meta: meta}
 				s.put(t, fsys)
-				counted := vfs.NewFault(fsys, nil)
+				counted := vfstest.NewFault(fsys, nil)
 				a, next, _, err := recoverState(counted, meta)
 				require.NoError(t, err)
 				require.NoError(t, a.Close())
@@ -74,7 +74,7 @@ func TestZeroTailCost(t *testing.T) {
 				require.Equal(t, string(entriesOf(entries...)), read(t, fsys, PairAt("p", 0).Index))
 				readBytes := 0
 				for _, op := range counted.Ops() {
-					if op.Kind == vfs.OpReadAt && op.Path == PairAt("p", 0).Records {
+					if op.Kind == vfstest.OpReadAt && op.Path == PairAt("p", 0).Records {
 						readBytes += op.Size
 					}
 				}

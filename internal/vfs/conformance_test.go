@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -13,13 +13,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // onEach runs a test on every file system, in an empty directory of it.
-func onEach(t *testing.T, test func(t *testing.T, fsys FS, dir string)) {
-	t.Run("OS", func(t *testing.T) { test(t, OS, t.TempDir()) })
-	t.Run("Mem", func(t *testing.T) { test(t, NewMem(), "/") })
-	t.Run("Fault", func(t *testing.T) { test(t, NewFault(OS, nil), t.TempDir()) })
+func onEach(t *testing.T, test func(t *testing.T, fsys vfs.FS, dir string)) {
+	t.Run("OS", func(t *testing.T) { test(t, vfs.OS, t.TempDir()) })
+	t.Run("Mem", func(t *testing.T) { test(t, vfstest.NewMem(), "/") })
+	t.Run("Fault", func(t *testing.T) { test(t, vfstest.NewFault(vfs.OS, nil), t.TempDir()) })
 }
 
 // kind names what an error matches, so that file systems can be compared.
@@ -28,7 +31,7 @@ func kind(err error) string {
 	known := []error{
 		fs.ErrNotExist, syscall.ENOTEMPTY, syscall.ENOTDIR, syscall.EISDIR, syscall.EINVAL, syscall.EBADF,
 		fs.ErrExist, fs.ErrPermission, fs.ErrClosed,
-		ErrLocked, ErrNotRegular, ErrCrashed, errAppend, errNoAppend, io.EOF,
+		vfs.ErrLocked, vfs.ErrNotRegular, vfstest.ErrCrashed, vfs.ErrAppend, vfs.ErrNoAppend, io.EOF,
 	}
 	err = asUnix(err)
 	for _, k := range known {
@@ -48,14 +51,14 @@ func kind(err error) string {
 // script is a file system with names relative to a directory, and the one
 // open file of each name.
 type script struct {
-	fs    FS
+	fs    vfs.FS
 	dir   string
-	files map[string]File
-	locks map[string]Lock
+	files map[string]vfs.File
+	locks map[string]vfs.Lock
 }
 
-func newScript(fsys FS, dir string) *script {
-	return &script{fsys, dir, map[string]File{}, map[string]Lock{}}
+func newScript(fsys vfs.FS, dir string) *script {
+	return &script{fsys, dir, map[string]vfs.File{}, map[string]vfs.Lock{}}
 }
 
 func (s *script) at(name string) string { return filepath.Join(s.dir, name) }
@@ -95,7 +98,7 @@ func (s *script) put(name, content string) error {
 }
 
 func (s *script) get(name string) string {
-	b, err := ReadFile(s.fs, s.at(name), 1<<20)
+	b, err := vfs.ReadFile(s.fs, s.at(name), 1<<20)
 	if err != nil {
 		return kind(err)
 	}
@@ -156,7 +159,7 @@ func TestConformance(t *testing.T) {
 			return errors.Join(s.writeAt("f", "XY", 2), s.writeAt("f", "!", 12), expect(s.get("f"), "heXYo\x00\x00\x00\x00\x00\x00\x00!"))
 		}},
 		{"write at a negative position", "negative", func(s *script) error { s.open("f", os.O_RDWR); return s.writeAt("f", "X", -1) }},
-		{"write at when appending", errAppend.Error(), func(s *script) error {
+		{"write at when appending", vfs.ErrAppend.Error(), func(s *script) error {
 			s.open("f", os.O_RDWR|os.O_APPEND)
 			return s.writeAt("f", "X", 0)
 		}},
@@ -165,7 +168,7 @@ func TestConformance(t *testing.T) {
 			return errors.Join(s.write("f", "1"), s.put("f", "ab"), s.write("f", "2"), expect(s.get("f"), "ab2"))
 		}},
 		{"append nothing", "ok", func(s *script) error { s.open("f", os.O_WRONLY|os.O_APPEND); return s.write("f", "") }},
-		{"append when not appending", errNoAppend.Error(), func(s *script) error { s.open("f", os.O_RDWR); return s.write("f", "1") }},
+		{"append when not appending", vfs.ErrNoAppend.Error(), func(s *script) error { s.open("f", os.O_RDWR); return s.write("f", "1") }},
 		{"cut an appending file", "ok", func(s *script) error {
 			s.open("f", os.O_RDWR|os.O_APPEND)
 			return errors.Join(s.files["f"].Truncate(2), s.write("f", "2"), expect(s.get("f"), "he2"))
@@ -285,8 +288,8 @@ func TestConformance(t *testing.T) {
 		{"sync a file as a directory", "not a directory", func(s *script) error { return s.fs.SyncDir(s.at("f")) }},
 
 		{"lock a file", "ok", func(s *script) error { return s.lock("f") }},
-		{"lock twice", ErrLocked.Error(), func(s *script) error { return errors.Join(s.lock("d"), s.lock("d")) }},
-		{"lock another name", ErrLocked.Error(), func(s *script) error {
+		{"lock twice", vfs.ErrLocked.Error(), func(s *script) error { return errors.Join(s.lock("d"), s.lock("d")) }},
+		{"lock another name", vfs.ErrLocked.Error(), func(s *script) error {
 			return errors.Join(s.fs.Link(s.at("f"), s.at("x")), s.lock("f"), s.lock("x"))
 		}},
 		{"lock again", "ok", func(s *script) error { return errors.Join(s.lock("f"), s.unlock("f"), s.lock("f")) }},
@@ -296,7 +299,7 @@ func TestConformance(t *testing.T) {
 			now, err2 := s.fs.Stat(s.at("f"))
 			return errors.Join(err, err2, expect(held.Same(now), false), s.lock("f"))
 		}},
-		{"lock and close the file", ErrLocked.Error(), func(s *script) error {
+		{"lock and close the file", vfs.ErrLocked.Error(), func(s *script) error {
 			return errors.Join(s.open("f", os.O_RDWR), s.lock("f"), s.files["f"].Close(), s.lock("f"))
 		}},
 		{"lock what is absent", "file does not exist", func(s *script) error { return s.lock("x") }},
@@ -308,7 +311,7 @@ func TestConformance(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			onEach(t, func(t *testing.T, fsys FS, dir string) {
+			onEach(t, func(t *testing.T, fsys vfs.FS, dir string) {
 				if posixNames[tt.name] {
 					needPOSIXNames(t)
 				}
@@ -335,7 +338,7 @@ func expect[T comparable](got, want T) error {
 }
 
 func TestErrorsNameThePath(t *testing.T) {
-	onEach(t, func(t *testing.T, fsys FS, dir string) {
+	onEach(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		x, y := filepath.Join(dir, "x"), filepath.Join(dir, "y")
 		_, open := fsys.Open(x, os.O_RDONLY, 0)
 		_, stat := fsys.Stat(x)
@@ -353,7 +356,7 @@ func TestErrorsNameThePath(t *testing.T) {
 }
 
 func TestClosedFile(t *testing.T) {
-	onEach(t, func(t *testing.T, fsys FS, dir string) {
+	onEach(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		f, err := fsys.Open(filepath.Join(dir, "f"), os.O_RDWR|os.O_CREATE, 0o600)
 		require.NoError(t, err)
 		require.NoError(t, f.Close())

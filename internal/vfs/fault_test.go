@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -8,13 +8,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestFaultSeesEverything does each operation once, with a hook that lets
 // all of them pass and then with one that fails each in turn.
 func TestFaultSeesEverything(t *testing.T) {
 	b := make([]byte, 3)
-	steps := func(fsys FS) []error {
+	steps := func(fsys vfs.FS) []error {
 		var errs []error
 		try := func(err error) { errs = append(errs, err) }
 		try(fsys.Mkdir("/d", 0o700))
@@ -55,37 +58,37 @@ func TestFaultSeesEverything(t *testing.T) {
 		try(fsys.Remove("/d/l"))
 		return errs
 	}
-	want := []Op{
-		{1, OpMkdir, "/d", "", 0, 0},
-		{2, OpOpen, "/d/f", "", 0, 0},
-		{3, OpOpen, "/d/f", "", 0, 0},
-		{4, OpWriteAt, "/d/f", "", 1, 3},
-		{5, OpWrite, "/d/f", "", 0, 1},
-		{6, OpReadAt, "/d/f", "", 1, 3},
-		{7, OpTruncate, "/d/f", "", 2, 0},
-		{8, OpSync, "/d/f", "", 0, 0},
-		{9, OpStat, "/d/f", "", 0, 0},
-		{10, OpClose, "/d/f", "", 0, 0},
-		{11, OpClose, "/d/f", "", 0, 0},
-		{12, OpLink, "/d/f", "/d/l", 0, 0},
-		{13, OpRename, "/d/f", "/d/g", 0, 0},
-		{14, OpSyncDir, "/d", "", 0, 0},
-		{15, OpStat, "/d/l", "", 0, 0},
-		{16, OpStat, "/d/l", "", 0, 0},
-		{17, OpList, "/d", "", 0, 0},
-		{18, OpLock, "/d", "", 0, 0},
-		{19, OpClose, "/d", "", 0, 0},
-		{20, OpRemove, "/d/l", "", 0, 0},
+	want := []vfstest.Op{
+		{1, vfstest.OpMkdir, "/d", "", 0, 0},
+		{2, vfstest.OpOpen, "/d/f", "", 0, 0},
+		{3, vfstest.OpOpen, "/d/f", "", 0, 0},
+		{4, vfstest.OpWriteAt, "/d/f", "", 1, 3},
+		{5, vfstest.OpWrite, "/d/f", "", 0, 1},
+		{6, vfstest.OpReadAt, "/d/f", "", 1, 3},
+		{7, vfstest.OpTruncate, "/d/f", "", 2, 0},
+		{8, vfstest.OpSync, "/d/f", "", 0, 0},
+		{9, vfstest.OpStat, "/d/f", "", 0, 0},
+		{10, vfstest.OpClose, "/d/f", "", 0, 0},
+		{11, vfstest.OpClose, "/d/f", "", 0, 0},
+		{12, vfstest.OpLink, "/d/f", "/d/l", 0, 0},
+		{13, vfstest.OpRename, "/d/f", "/d/g", 0, 0},
+		{14, vfstest.OpSyncDir, "/d", "", 0, 0},
+		{15, vfstest.OpStat, "/d/l", "", 0, 0},
+		{16, vfstest.OpStat, "/d/l", "", 0, 0},
+		{17, vfstest.OpList, "/d", "", 0, 0},
+		{18, vfstest.OpLock, "/d", "", 0, 0},
+		{19, vfstest.OpClose, "/d", "", 0, 0},
+		{20, vfstest.OpRemove, "/d/l", "", 0, 0},
 	}
-	var given []Op
-	f := NewFault(NewMem(), func(op Op) error { given = append(given, op); return nil })
+	var given []vfstest.Op
+	f := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error { given = append(given, op); return nil })
 	require.NoError(t, errors.Join(steps(f)...))
 	require.Equal(t, want, f.Ops())
 	require.Equal(t, want, given)
 
 	boom := errors.New("boom")
 	for _, op := range want {
-		f := NewFault(NewMem(), func(o Op) error {
+		f := vfstest.NewFault(vfstest.NewMem(), func(o vfstest.Op) error {
 			if o.N == op.N {
 				return boom
 			}
@@ -99,9 +102,9 @@ func TestFaultSeesEverything(t *testing.T) {
 		require.Equal(t, op.Kind.String(), pe.Op)
 	}
 	for _, op := range want {
-		errs := steps(NewFault(NewMem(), CrashAt(op.N)))
+		errs := steps(vfstest.NewFault(vfstest.NewMem(), vfstest.CrashAt(op.N)))
 		for i, err := range errs {
-			require.Equal(t, i+1 >= op.N, errors.Is(err, ErrCrashed), "%d of %d: %v", i+1, op.N, err)
+			require.Equal(t, i+1 >= op.N, errors.Is(err, vfstest.ErrCrashed), "%d of %d: %v", i+1, op.N, err)
 		}
 	}
 }
@@ -109,9 +112,9 @@ func TestFaultSeesEverything(t *testing.T) {
 // TestFaultStopsTheOperation: what was failed has not happened.
 func TestFaultStopsTheOperation(t *testing.T) {
 	m, _ := aged(t, []byte("old"))
-	fail := func(Op) error { return syscall.EIO }
+	fail := func(vfstest.Op) error { return syscall.EIO }
 	armed := false
-	f := NewFault(m, func(op Op) error {
+	f := vfstest.NewFault(m, func(op vfstest.Op) error {
 		if armed {
 			return fail(op)
 		}
@@ -146,9 +149,9 @@ func TestShortWrite(t *testing.T) {
 		want string
 	}{{0, "old"}, {2, "oldne"}, {3, "oldnew"}, {9, "oldnew"}, {-1, "old"}} {
 		m, _ := aged(t, []byte("old"))
-		f := NewFault(m, func(op Op) error {
-			if op.Kind == OpWrite || op.Kind == OpWriteAt {
-				return ShortWrite{tt.n, syscall.ENOSPC}
+		f := vfstest.NewFault(m, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt {
+				return vfstest.ShortWrite{tt.n, syscall.ENOSPC}
 			}
 			return nil
 		})
@@ -164,20 +167,20 @@ func TestShortWrite(t *testing.T) {
 		n, err = at.WriteAt([]byte("NEW"), 3)
 		require.ErrorIs(t, err, syscall.ENOSPC)
 		require.Equal(t, len(tt.want)-3, n)
-		require.ErrorIs(t, ShortWrite{1, syscall.EIO}, syscall.EIO)
+		require.ErrorIs(t, vfstest.ShortWrite{1, syscall.EIO}, syscall.EIO)
 	}
 }
 
 func TestOpKind(t *testing.T) {
-	require.Equal(t, "close", OpClose.String())
-	require.Equal(t, "op(99)", OpKind(99).String())
-	require.Len(t, opNames, int(OpLabel)+1)
-	require.True(t, OpSync.Changes())
-	require.False(t, OpReadAt.Changes())
+	require.Equal(t, "close", vfstest.OpClose.String())
+	require.Equal(t, "op(99)", vfstest.OpKind(99).String())
+	require.Equal(t, "label", vfstest.OpLabel.String(), "the last kind has a name")
+	require.True(t, vfstest.OpSync.Changes())
+	require.False(t, vfstest.OpReadAt.Changes())
 }
 
 func TestFaultIsNoShortcut(t *testing.T) {
-	var fsys FS = NewFault(OS, nil)
-	_, maps := fsys.(Mapper)
+	var fsys vfs.FS = vfstest.NewFault(vfs.OS, nil)
+	_, maps := fsys.(vfs.Mapper)
 	require.False(t, maps)
 }

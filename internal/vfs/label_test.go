@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // TestLabel: a label belongs to the file, not to the handle or the name.
 func TestLabel(t *testing.T) {
-	onEach(t, func(t *testing.T, fsys FS, dir string) {
+	onEach(t, func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
-		require.NoError(t, ReplaceFile(fsys, name, []byte("some bytes"), 0o600))
+		require.NoError(t, vfs.ReplaceFile(fsys, name, []byte("some bytes"), 0o600))
 		f := openLabeled(t, fsys, name, os.O_RDWR|os.O_APPEND)
 		text, err := f.Label()
 		if errors.Is(err, errors.ErrUnsupported) {
@@ -33,7 +35,7 @@ func TestLabel(t *testing.T) {
 		text, err = openLabeled(t, fsys, name+"2", os.O_RDONLY).Label()
 		require.NoError(t, err)
 		require.Equal(t, "b", text)
-		require.NoError(t, ReplaceFile(fsys, name+"2", []byte("some bytes"), 0o600))
+		require.NoError(t, vfs.ReplaceFile(fsys, name+"2", []byte("some bytes"), 0o600))
 		text, err = openLabeled(t, fsys, name+"2", os.O_RDONLY).Label()
 		require.NoError(t, err)
 		require.Empty(t, text)
@@ -41,11 +43,11 @@ func TestLabel(t *testing.T) {
 }
 
 type labeled interface {
-	File
-	Labeler
+	vfs.File
+	vfs.Labeler
 }
 
-func openLabeled(t *testing.T, fsys FS, name string, flag int) labeled {
+func openLabeled(t *testing.T, fsys vfs.FS, name string, flag int) labeled {
 	t.Helper()
 	f, err := fsys.Open(name, flag, 0)
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"bufio"
@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // roleEnv makes the test binary another process, with one of the roles, for
@@ -40,7 +42,7 @@ func inRole(role, path string) []string {
 
 // holdLock holds a lock until stdin ends or the process is killed.
 func holdLock(name string) {
-	if _, err := OS.Lock(name); err != nil {
+	if _, err := vfs.OS.Lock(name); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
@@ -71,9 +73,9 @@ func TestLockOfAnotherProcess(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	for _, name := range []string{dir, file} {
 		cmd := lockElsewhere(t, name)
-		_, err := OS.Lock(name)
-		require.ErrorIs(t, err, ErrLocked)
-		le, ok := errors.AsType[*LockedError](err)
+		_, err := vfs.OS.Lock(name)
+		require.ErrorIs(t, err, vfs.ErrLocked)
+		le, ok := errors.AsType[*vfs.LockedError](err)
 		require.True(t, ok)
 		require.Equal(t, name, le.Path)
 		if inLockTable(t, name) {
@@ -96,7 +98,7 @@ func inLockTable(t *testing.T, name string) bool {
 	if runtime.GOOS != "linux" {
 		return false
 	}
-	info, err := OS.Stat(name)
+	info, err := vfs.OS.Stat(name)
 	require.NoError(t, err)
 	table, err := os.ReadFile("/proc/locks")
 	dev := info.Dev&0xff | info.Dev>>12&0xfff00 // minor
@@ -104,13 +106,13 @@ func inLockTable(t *testing.T, name string) bool {
 }
 
 // eventually locks, and allows for a system that is slow to unlock.
-func eventually(t *testing.T, name string) Lock {
+func eventually(t *testing.T, name string) vfs.Lock {
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		lock, err := OS.Lock(name)
+		lock, err := vfs.OS.Lock(name)
 		if err == nil {
 			return lock
 		}
-		require.ErrorIs(t, err, ErrLocked)
+		require.ErrorIs(t, err, vfs.ErrLocked)
 		require.True(t, time.Now().Before(deadline), "still locked: %v", err)
 	}
 }
@@ -119,17 +121,17 @@ func eventually(t *testing.T, name string) Lock {
 // lock after this one gave it up.
 func TestLockIsNotInherited(t *testing.T) {
 	dir, other := t.TempDir(), t.TempDir()
-	lock, err := OS.Lock(dir)
+	lock, err := vfs.OS.Lock(dir)
 	require.NoError(t, err)
 	lockElsewhere(t, other)
 	require.NoError(t, lock.Close())
-	lock, err = OS.Lock(dir)
+	lock, err = vfs.OS.Lock(dir)
 	require.NoError(t, err)
 	require.NoError(t, lock.Close())
 }
 
 func TestLockedErrorWithoutPID(t *testing.T) {
-	err := error(&LockedError{Path: "p"})
+	err := error(&vfs.LockedError{Path: "p"})
 	require.Equal(t, "lock p: locked by another writer", err.Error())
-	require.NotErrorIs(t, err, ErrNotRegular)
+	require.NotErrorIs(t, err, vfs.ErrNotRegular)
 }

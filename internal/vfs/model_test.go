@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"bytes"
@@ -12,6 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // TestMemIsLikeOS does the same random operations on both.
@@ -23,7 +26,7 @@ func TestMemIsLikeOS(t *testing.T) {
 		dir, err := os.MkdirTemp("", "vfs")
 		require.NoError(t, err)
 		defer os.RemoveAll(dir)
-		a, b := newScript(OS, dir), newScript(NewMem(), "/")
+		a, b := newScript(vfs.OS, dir), newScript(vfstest.NewMem(), "/")
 		defer a.close()
 		for range rapid.IntRange(1, 40).Draw(t, "ops") {
 			op := drawOp(t)
@@ -47,7 +50,7 @@ func drawOp(t *rapid.T) func(*script) string {
 			flag |= f
 		}
 	}
-	onFile := func(do func(f File) error) func(*script) string {
+	onFile := func(do func(f vfs.File) error) func(*script) string {
 		return func(s *script) string {
 			if s.files[x] == nil {
 				return "not open"
@@ -76,12 +79,12 @@ func drawOp(t *rapid.T) func(*script) string {
 			}
 			return kind(s.lock(x))
 		},
-		onFile(func(f File) error { _, err := f.WriteAt([]byte(data), off); return err }),
-		onFile(func(f File) error { _, err := f.Write([]byte(data)); return err }),
-		onFile(func(f File) error { return f.Truncate(off) }),
-		onFile(func(f File) error { return f.Sync() }),
-		onFile(func(f File) error { return f.Close() }),
-		onFile(func(f File) error {
+		onFile(func(f vfs.File) error { _, err := f.WriteAt([]byte(data), off); return err }),
+		onFile(func(f vfs.File) error { _, err := f.Write([]byte(data)); return err }),
+		onFile(func(f vfs.File) error { return f.Truncate(off) }),
+		onFile(func(f vfs.File) error { return f.Sync() }),
+		onFile(func(f vfs.File) error { return f.Close() }),
+		onFile(func(f vfs.File) error {
 			b := make([]byte, len(data))
 			n, err := f.ReadAt(b, off)
 			return errors.Join(errors.New(string(b[:n])), err)

@@ -21,9 +21,10 @@ var (
 	_ File      = (*osFile)(nil)
 )
 
+// Errors for a write that does not match the O_APPEND flag of the file.
 var (
-	errNoAppend = errors.New("write on a file not opened with O_APPEND")
-	errAppend   = errors.New("write at a position of a file opened with O_APPEND")
+	ErrNoAppend = errors.New("write on a file not opened with O_APPEND")
+	ErrAppend   = errors.New("write at a position of a file opened with O_APPEND")
 )
 
 // openTries bounds the looking again when a name comes and goes between
@@ -153,14 +154,14 @@ type osFile struct {
 
 func (f *osFile) Write(p []byte) (int, error) {
 	if !f.append {
-		return 0, f.misuse("write", errNoAppend)
+		return 0, f.misuse("write", ErrNoAppend)
 	}
 	return f.appendBytes(p)
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	if f.append {
-		return 0, f.misuse("writeat", errAppend)
+		return 0, f.misuse("writeat", ErrAppend)
 	}
 	return f.File.WriteAt(p, off)
 }

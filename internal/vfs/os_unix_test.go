@@ -208,22 +208,6 @@ func TestNetwork(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
-func TestNoPermission(t *testing.T) {
-	if os.Getuid() == 0 {
-		t.Skip("root may do everything")
-	}
-	onEach(t, func(t *testing.T, fsys FS, dir string) {
-		name := filepath.Join(dir, "f")
-		f, err := fsys.Open(name, os.O_RDWR|os.O_CREATE, 0o400)
-		require.NoError(t, err)
-		require.NoError(t, f.Close())
-		_, err = fsys.Open(name, os.O_RDWR, 0)
-		require.ErrorIs(t, err, fs.ErrPermission)
-		_, err = fsys.Open(name, os.O_RDONLY, 0)
-		require.NoError(t, err)
-	})
-}
-
 // TestUnlockOutlivesCopies: a lock that was closed is free also while a
 // process that is just being started has a copy of its descriptor.
 func TestUnlockOutlivesCopies(t *testing.T) {

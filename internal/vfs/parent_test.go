@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"os"
@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 func TestParent(t *testing.T) {
@@ -13,7 +16,7 @@ func TestParent(t *testing.T) {
 		"log": ".", "log/": ".", "log//": ".", "log/.": ".", "./log/": ".", "a/log/": "a",
 		"/log/": "/", "/": "/", ".": "..", "./": "..", "..": "../..", "a/..": "..",
 	} {
-		require.Equal(t, filepath.FromSlash(want), Parent(filepath.FromSlash(path)), path)
+		require.Equal(t, filepath.FromSlash(want), vfs.Parent(filepath.FromSlash(path)), path)
 	}
 }
 
@@ -25,15 +28,15 @@ func TestSyncParentOfALink(t *testing.T) {
 	if err := os.Symlink(filepath.Join(above, "log"), link); err != nil {
 		t.Skip("no symbolic links here: ", err)
 	}
-	var synced Info
-	fsys := NewFault(OS, func(op Op) (err error) {
-		if op.Kind == OpSyncDir {
-			synced, err = OS.Stat(op.Path)
+	var synced vfs.Info
+	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) (err error) {
+		if op.Kind == vfstest.OpSyncDir {
+			synced, err = vfs.OS.Stat(op.Path)
 		}
 		return err
 	})
-	require.NoError(t, SyncParent(fsys, link))
-	want, err := OS.Stat(above)
+	require.NoError(t, vfs.SyncParent(fsys, link))
+	want, err := vfs.OS.Stat(above)
 	require.NoError(t, err)
 	require.True(t, synced.Same(want))
 }

@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"fmt"
@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // syncOnce syncs a file and its directory.
 func syncOnce(dir string) {
-	f, err := OS.Open(filepath.Join(dir, "f"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	f, err := vfs.OS.Open(filepath.Join(dir, "f"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err == nil {
 		_, err = f.Write([]byte("x"))
 	}
@@ -20,7 +22,7 @@ func syncOnce(dir string) {
 		err = f.Sync()
 	}
 	if err == nil {
-		err = OS.SyncDir(dir)
+		err = vfs.OS.SyncDir(dir)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,6 +1,6 @@
 //go:build !windows
 
-package vfs
+package vfs_test
 
 import "testing"
 

@@ -1,8 +1,11 @@
-package vfs
+package vfs_test
 
 import (
 	"io/fs"
 	"runtime"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // onWindows are the answers that it may give where they are not those of
@@ -34,8 +37,8 @@ var posixNames = map[string]bool{
 
 // permOf is what becomes of permissions: Windows knows only those of the owner
 // to write, and the in-memory file system is the same everywhere.
-func permOf(fsys FS, perm fs.FileMode) fs.FileMode {
-	if _, mem := fsys.(*Mem); mem || runtime.GOOS != "windows" {
+func permOf(fsys vfs.FS, perm fs.FileMode) fs.FileMode {
+	if _, mem := fsys.(*vfstest.Mem); mem || runtime.GOOS != "windows" {
 		return perm
 	}
 	if perm.IsDir() {

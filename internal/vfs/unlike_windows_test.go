@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/windows"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // asUnix is the error by which the other systems say the same.
@@ -31,11 +33,11 @@ func asUnix(err error) error {
 // which syscall.ENOTDIR is here.
 func TestFileForDirectory(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
-	require.NoError(t, ReplaceFile(OS, name, nil, 0o600))
-	_, err := OS.List(name)
+	require.NoError(t, vfs.ReplaceFile(vfs.OS, name, nil, 0o600))
+	_, err := vfs.OS.List(name)
 	require.ErrorIs(t, err, windows.ERROR_DIRECTORY)
 	require.NotErrorIs(t, err, fs.ErrNotExist)
-	require.NotErrorIs(t, OS.SyncDir(name), fs.ErrNotExist)
+	require.NotErrorIs(t, vfs.OS.SyncDir(name), fs.ErrNotExist)
 }
 
 // needPOSIXNames skips a test under a Wine that does not let go of the name of

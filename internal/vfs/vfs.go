@@ -2,9 +2,8 @@
 // that storage does to files goes through [FS] and [File], so that tests can
 // put a file system beneath it that crashes, fills up or fails.
 //
-// There are two implementations: [OS], the operating system, and [Mem], a
-// file system in memory that can be crashed; [Fault] makes either of them
-// fail where a test wants it. [Mapper], [Networker], [Director] and, of a file,
+// [OS] implements it with the operating system; package vfstest has the test
+// implementations. [Mapper], [Networker], [Director] and, of a file,
 // [Labeler] are optional capabilities that a caller asserts for. [Replace] is the one way to change a
 // small file as a whole. [Like] gives new files the owner, group and mode of their log.
 package vfs

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/logsink"
 	"example.com/jlq/partition"
 )
@@ -55,8 +56,8 @@ func TestLoggers(t *testing.T) {
 	for name, newLogger := range loggers {
 		t.Run(name, func(t *testing.T) {
 			var full atomic.Bool
-			fsys := vfs.NewFault(vfs.OS, func(op vfs.Op) error {
-				if full.Load() && op.Kind == vfs.OpWrite {
+			fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
+				if full.Load() && op.Kind == vfstest.OpWrite {
 					return syscall.ENOSPC
 				}
 				return nil

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"example.com/jlq/internal/vfs"
 )
 
 var errNegative = errors.New("negative position")
@@ -62,8 +64,8 @@ type memFile struct {
 	closed bool
 }
 
-// Open implements [FS].
-func (m *Mem) Open(name string, flag int, perm fs.FileMode) (f File, err error) {
+// Open implements [vfs.FS].
+func (m *Mem) Open(name string, flag int, perm fs.FileMode) (f vfs.File, err error) {
 	err = m.do("open", name, func() error {
 		n, err := m.open(name, flag, perm)
 		if err == nil {
@@ -139,7 +141,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.write("writeat", p, func() (int64, error) {
 		switch {
 		case f.flag&os.O_APPEND != 0:
-			return 0, errAppend
+			return 0, vfs.ErrAppend
 		case off < 0:
 			return 0, errNegative
 		}
@@ -150,7 +152,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 func (f *memFile) Write(p []byte) (int, error) {
 	return f.write("write", p, func() (int64, error) {
 		if f.flag&os.O_APPEND == 0 {
-			return 0, errNoAppend
+			return 0, vfs.ErrNoAppend
 		}
 		return int64(len(f.node.data)), nil
 	})
@@ -192,7 +194,7 @@ func (f *memFile) Sync() error {
 	})
 }
 
-func (f *memFile) Stat() (info Info, err error) {
+func (f *memFile) Stat() (info vfs.Info, err error) {
 	err = f.do("stat", func() error {
 		info = f.node.info()
 		return nil
@@ -200,7 +202,7 @@ func (f *memFile) Stat() (info Info, err error) {
 	return info, err
 }
 
-// Label implements [Labeler].
+// Label implements [vfs.Labeler].
 func (f *memFile) Label() (text string, err error) {
 	err = f.do("label", func() error {
 		text = f.node.label
@@ -209,7 +211,7 @@ func (f *memFile) Label() (text string, err error) {
 	return text, err
 }
 
-// SetLabel implements [Labeler].
+// SetLabel implements [vfs.Labeler].
 func (f *memFile) SetLabel(text string) error {
 	return f.do("label", func() error {
 		f.node.label = text

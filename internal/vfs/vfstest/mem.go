@@ -1,7 +1,8 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // ErrCrashed is returned by a [Mem] that has crashed, by its files and its
@@ -159,7 +162,7 @@ func (c nameChange) touches(dir *node) bool {
 	return slices.ContainsFunc(c, func(e entry) bool { return e.dir == dir })
 }
 
-// Mkdir implements [FS].
+// Mkdir implements [vfs.FS].
 func (m *Mem) Mkdir(name string, perm fs.FileMode) error {
 	return m.do("mkdir", name, func() error {
 		dir, base, err := m.absent(name)
@@ -170,7 +173,7 @@ func (m *Mem) Mkdir(name string, perm fs.FileMode) error {
 	})
 }
 
-// Remove implements [FS]. A file goes on for those who have it open.
+// Remove implements [vfs.FS]. A file goes on for those who have it open.
 func (m *Mem) Remove(name string) error {
 	return m.do("remove", name, func() error {
 		n, err := m.find(name)
@@ -190,7 +193,7 @@ func (m *Mem) Remove(name string) error {
 	})
 }
 
-// Rename implements [FS].
+// Rename implements [vfs.FS].
 func (m *Mem) Rename(oldname, newname string) error {
 	err := m.do("rename", oldname, func() error { return m.rename(oldname, newname) })
 	if pe, ok := err.(*fs.PathError); ok {
@@ -228,7 +231,7 @@ func (m *Mem) rename(oldname, newname string) error {
 	return nil
 }
 
-// Link implements [FS].
+// Link implements [vfs.FS].
 func (m *Mem) Link(oldname, newname string) error {
 	err := m.do("link", oldname, func() error {
 		n, err := m.find(oldname)
@@ -252,8 +255,8 @@ func (m *Mem) Link(oldname, newname string) error {
 	return nil
 }
 
-// Stat implements [FS].
-func (m *Mem) Stat(name string) (info Info, err error) {
+// Stat implements [vfs.FS].
+func (m *Mem) Stat(name string) (info vfs.Info, err error) {
 	err = m.do("stat", name, func() error {
 		n, err := m.find(name)
 		if err == nil {
@@ -264,17 +267,17 @@ func (m *Mem) Stat(name string) (info Info, err error) {
 	return info, err
 }
 
-// Lstat implements [FS].
-func (m *Mem) Lstat(name string) (Info, error) { return m.Stat(name) }
+// Lstat implements [vfs.FS].
+func (m *Mem) Lstat(name string) (vfs.Info, error) { return m.Stat(name) }
 
-func (n *node) info() Info {
-	return Info{
+func (n *node) info() vfs.Info {
+	return vfs.Info{
 		Size: int64(len(n.data)), Mode: n.mode, ModTime: n.modTime,
 		Dev: 1, Ino: n.ino, Links: n.links,
 	}
 }
 
-// List implements [FS].
+// List implements [vfs.FS].
 func (m *Mem) List(dir string) (names []string, err error) {
 	err = m.do("list", dir, func() error {
 		n, err := m.findDir(dir)
@@ -294,7 +297,7 @@ func (m *Mem) findDir(name string) (*node, error) {
 	return n, err
 }
 
-// SyncDir implements [FS].
+// SyncDir implements [vfs.FS].
 func (m *Mem) SyncDir(dir string) error {
 	return m.do("syncdir", dir, func() error {
 		n, err := m.findDir(dir)
@@ -310,4 +313,9 @@ func (m *Mem) SyncDir(dir string) error {
 		})
 		return nil
 	})
+}
+
+// twoNames is the error of an operation on two names.
+func twoNames(op, oldname, newname string, err error) error {
+	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }

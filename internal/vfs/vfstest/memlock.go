@@ -1,12 +1,14 @@
-package vfs
+package vfstest
 
 import (
 	"io/fs"
 	"os"
+
+	"example.com/jlq/internal/vfs"
 )
 
-// Lock implements [FS].
-func (m *Mem) Lock(name string) (l Lock, err error) {
+// Lock implements [vfs.FS].
+func (m *Mem) Lock(name string) (l vfs.Lock, err error) {
 	busy := false
 	err = m.do("lock", name, func() error {
 		n, err := m.find(name)
@@ -20,7 +22,7 @@ func (m *Mem) Lock(name string) (l Lock, err error) {
 		return nil
 	})
 	if busy {
-		return nil, &LockedError{Path: name, PID: os.Getpid()}
+		return nil, &vfs.LockedError{Path: name, PID: os.Getpid()}
 	}
 	return l, err
 }
@@ -30,11 +32,11 @@ type memLock struct {
 	m      *Mem
 	node   *node
 	name   string
-	info   Info
+	info   vfs.Info
 	closed bool
 }
 
-func (l *memLock) Info() Info { return l.info }
+func (l *memLock) Info() vfs.Info { return l.info }
 
 func (l *memLock) Close() error {
 	return l.m.do("unlock", l.name, func() error {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+
+	"example.com/jlq/internal/vfs"
 )
 
 // OpKind is a kind of operation.
@@ -86,10 +88,10 @@ func CrashAt(n int) func(Op) error {
 }
 
 // Fault passes operations on to another file system and lets a hook fail
-// them. It remembers them all. It is neither a [Mapper] nor a [Networker], so
+// them. It remembers them all. It is neither a [vfs.Mapper] nor a [vfs.Networker], so
 // that nothing goes past the hook.
 type Fault struct {
-	fs   FS
+	fs   vfs.FS
 	hook func(Op) error
 	mu   sync.Mutex
 	ops  []Op
@@ -99,7 +101,7 @@ type Fault struct {
 // by the goroutine that does it; an error from it is returned and the
 // operation does not happen, except for a [ShortWrite], and for a close,
 // which happens all the same.
-func NewFault(fs FS, hook func(Op) error) *Fault { return &Fault{fs: fs, hook: hook} }
+func NewFault(fs vfs.FS, hook func(Op) error) *Fault { return &Fault{fs: fs, hook: hook} }
 
 // Ops returns the operations so far.
 func (f *Fault) Ops() []Op {
@@ -140,9 +142,9 @@ func get[T any](f *Fault, op Op, do func() (T, error)) (v T, err error) {
 	return do()
 }
 
-// Open implements [FS].
-func (f *Fault) Open(name string, flag int, perm fs.FileMode) (File, error) {
-	return get(f, Op{Kind: OpOpen, Path: name}, func() (File, error) {
+// Open implements [vfs.FS].
+func (f *Fault) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	return get(f, Op{Kind: OpOpen, Path: name}, func() (vfs.File, error) {
 		file, err := f.fs.Open(name, flag, perm)
 		if err != nil {
 			return nil, err
@@ -151,51 +153,51 @@ func (f *Fault) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	})
 }
 
-// Mkdir implements [FS].
+// Mkdir implements [vfs.FS].
 func (f *Fault) Mkdir(name string, perm fs.FileMode) error {
 	return f.run(Op{Kind: OpMkdir, Path: name}, func() error { return f.fs.Mkdir(name, perm) })
 }
 
-// Remove implements [FS].
+// Remove implements [vfs.FS].
 func (f *Fault) Remove(name string) error {
 	return f.run(Op{Kind: OpRemove, Path: name}, func() error { return f.fs.Remove(name) })
 }
 
-// Rename implements [FS].
+// Rename implements [vfs.FS].
 func (f *Fault) Rename(oldname, newname string) error {
 	return f.run(Op{Kind: OpRename, Path: oldname, To: newname},
 		func() error { return f.fs.Rename(oldname, newname) })
 }
 
-// Link implements [FS].
+// Link implements [vfs.FS].
 func (f *Fault) Link(oldname, newname string) error {
 	return f.run(Op{Kind: OpLink, Path: oldname, To: newname},
 		func() error { return f.fs.Link(oldname, newname) })
 }
 
-// Stat implements [FS].
-func (f *Fault) Stat(name string) (Info, error) {
-	return get(f, Op{Kind: OpStat, Path: name}, func() (Info, error) { return f.fs.Stat(name) })
+// Stat implements [vfs.FS].
+func (f *Fault) Stat(name string) (vfs.Info, error) {
+	return get(f, Op{Kind: OpStat, Path: name}, func() (vfs.Info, error) { return f.fs.Stat(name) })
 }
 
-// Lstat implements [FS].
-func (f *Fault) Lstat(name string) (Info, error) {
-	return get(f, Op{Kind: OpStat, Path: name}, func() (Info, error) { return f.fs.Lstat(name) })
+// Lstat implements [vfs.FS].
+func (f *Fault) Lstat(name string) (vfs.Info, error) {
+	return get(f, Op{Kind: OpStat, Path: name}, func() (vfs.Info, error) { return f.fs.Lstat(name) })
 }
 
-// List implements [FS].
+// List implements [vfs.FS].
 func (f *Fault) List(dir string) ([]string, error) {
 	return get(f, Op{Kind: OpList, Path: dir}, func() ([]string, error) { return f.fs.List(dir) })
 }
 
-// SyncDir implements [FS].
+// SyncDir implements [vfs.FS].
 func (f *Fault) SyncDir(dir string) error {
 	return f.run(Op{Kind: OpSyncDir, Path: dir}, func() error { return f.fs.SyncDir(dir) })
 }
 
-// Lock implements [FS].
-func (f *Fault) Lock(name string) (Lock, error) {
-	return get(f, Op{Kind: OpLock, Path: name}, func() (Lock, error) {
+// Lock implements [vfs.FS].
+func (f *Fault) Lock(name string) (vfs.Lock, error) {
+	return get(f, Op{Kind: OpLock, Path: name}, func() (vfs.Lock, error) {
 		l, err := f.fs.Lock(name)
 		if err != nil {
 			return nil, err
@@ -214,7 +216,7 @@ func (f *Fault) close(path string, do func() error) error {
 }
 
 type faultLock struct {
-	Lock
+	vfs.Lock
 	f    *Fault
 	name string
 }
@@ -223,7 +225,7 @@ func (l *faultLock) Close() error { return l.f.close(l.name, l.Lock.Close) }
 
 // faultFile is an open file of a [Fault].
 type faultFile struct {
-	File
+	vfs.File
 	f *Fault
 }
 
@@ -263,24 +265,24 @@ func (f *faultFile) Truncate(size int64) error {
 
 func (f *faultFile) Sync() error { return f.f.run(Op{Kind: OpSync, Path: f.Name()}, f.File.Sync) }
 
-func (f *faultFile) Stat() (Info, error) {
+func (f *faultFile) Stat() (vfs.Info, error) {
 	return get(f.f, Op{Kind: OpStat, Path: f.Name()}, f.File.Stat)
 }
 
-// Label implements [Labeler].
+// Label implements [vfs.Labeler].
 func (f *faultFile) Label() (string, error) {
 	return get(f.f, Op{Kind: OpStat, Path: f.Name()}, func() (string, error) {
-		if l, ok := f.File.(Labeler); ok {
+		if l, ok := f.File.(vfs.Labeler); ok {
 			return l.Label()
 		}
 		return "", f.noLabels()
 	})
 }
 
-// SetLabel implements [Labeler].
+// SetLabel implements [vfs.Labeler].
 func (f *faultFile) SetLabel(text string) error {
 	return f.f.run(Op{Kind: OpLabel, Path: f.Name(), Size: len(text)}, func() error {
-		if l, ok := f.File.(Labeler); ok {
+		if l, ok := f.File.(vfs.Labeler); ok {
 			return l.SetLabel(text)
 		}
 		return f.noLabels()
