@@ -20,17 +20,19 @@ var (
 	internalChange = regexp.MustCompile(`^(?:package \S+|\.)/internal/([\w/]+)(?:\.\(?\*?(\w+))?`)
 )
 
+// exportAPI returns a file that describes the API of the module in tree.
+func exportAPI(t *testing.T, tree string) string {
+	file := filepath.Join(t.TempDir(), "api")
+	module := strings.TrimSpace(tool(t, tree, "go", "list", "-m"))
+	tool(t, tree, "go", "run", apidiff, "-m", "-w", file, module)
+	return file
+}
+
 // compareAPI returns the incompatible changes to exported Go names. Internal
 // types count if a public package exports them under an alias; apidiff alone
 // does not follow aliases.
-func compareAPI(t *testing.T, oldTree, newTree string) (found []difference) {
-	export := func(tree string) string {
-		file := filepath.Join(t.TempDir(), "api")
-		module := strings.TrimSpace(tool(t, tree, "go", "list", "-m"))
-		tool(t, tree, "go", "run", apidiff, "-m", "-w", file, module)
-		return file
-	}
-	report := tool(t, root, "go", "run", apidiff, "-m", "-incompatible", "-allow-internal", export(oldTree), export(newTree))
+func compareAPI(t *testing.T, oldTree, newAPI string) (found []difference) {
+	report := tool(t, root, "go", "run", apidiff, "-m", "-incompatible", "-allow-internal", exportAPI(t, oldTree), newAPI)
 
 	files, err := filepath.Glob(filepath.Join(oldTree, "*", "*.go"))
 	require.NoError(t, err)

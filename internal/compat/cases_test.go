@@ -23,7 +23,11 @@ var volatile = regexp.MustCompile(`\.(last_append|created|time|reason|age_second
 // commands run in order on each fixture. Arguments are separated by spaces.
 var commands = slices.Concat(
 	product(
-		[]string{"cat log", "cat -r --ids log", "tail -n 7 log", "count --where .amount>100 log", `filter log .level=="debug"`, "grep --offsets payment log", "sample -n 5 --seed 1 log"},
+		[]string{
+			"cat log", "cat -r --ids log", "tail -n 7 log", "tail -n 7 --where .amount>100 log", "head -n 7 --where .amount>100 log",
+			"count --where .amount>100 log", `filter log .level=="debug"`, `filter -r log .level=="debug"`,
+			"grep --offsets payment log", "sample -n 5 --seed 1 log",
+		},
 		[]string{"", "-o 190:210", "-o -20", "-o @2026-03-02T08:05:00Z:", "--since 2026-03-02T08:03 --until 2026-03-02T08:09", "--on-bad skip"},
 	),
 	product(
@@ -39,7 +43,9 @@ var commands = slices.Concat(
 		"count log",
 		"count --since 2026-03-02T08:05 log",
 		"count --next log",
-		"tail -n 3 --where .amount>100 log",
+		"sample -n 5 --seed 3 --where .amount>100 log",
+		"cat -r --step 50 log",
+		"grep -r -m 5 payment log",
 		"grep -c -i -v PAYMENT log",
 		"grep -E -a -H -C 1 -m 3 refused log",
 		"grep --only-matching -w thermos|gloves log",
@@ -80,7 +86,8 @@ type fixture struct {
 	input  func(lines [][]byte) // changes the sample records; may be nil
 	plain  bool                 // the log starts as a copy of the input
 	setup  []string
-	damage func(records []byte) []byte // changes the last segment; may be nil
+	damage func(records []byte) []byte // changes the last segment of the last partition; may be nil
+	gzip   bool                        // compresses a plain log
 	remove string                      // pattern of files to delete
 }
 
@@ -101,13 +108,18 @@ var fixtures = []fixture{
 	{name: "trimmed-partition", setup: []string{appendSegments, "trim --before 200 --execute log"}},
 	{name: "unordered-partition", input: disorder, setup: []string{appendSegments}},
 	{name: "torn-partition", setup: []string{appendSegments}, damage: func(b []byte) []byte { return append(b, `{"ts":`...) }},
-	{name: "damaged-partition", setup: []string{appendSegments}, damage: func(b []byte) []byte {
-		clear(b[1000:1512])
-		return b
-	}},
+	{name: "damaged-partition", setup: []string{appendSegments}, damage: zeroSector},
 	{name: "missing-segment", setup: []string{appendSegments}, remove: "log/*200.*"},
 	{name: "topic", setup: []string{createTopic, appendKeyed}},
 	{name: "unordered-topic", input: disorder, setup: []string{createTopic, appendKeyed}},
+	{name: "damaged-topic", setup: []string{createTopic, "append log/0 more", "append log/2 input"}, damage: zeroSector},
+	{name: "topic-without-timestamps", setup: []string{createTopic, "append log/0 input", "append log/1 untimed"}},
+	{name: "gzip-file", plain: true, gzip: true},
+}
+
+func zeroSector(records []byte) []byte {
+	clear(records[1000:1512])
+	return records
 }
 
 // disorder moves some records out of time order and removes the timestamp of others.
@@ -133,6 +145,10 @@ func (f fixture) create(t *testing.T, binary string) string {
 	input := slices.Concat(lines[:500]...)
 	write("input", input)
 	write("more", lines[500])
+	write("untimed", bytes.ReplaceAll(slices.Concat(lines[:50]...), []byte(`"ts"`), []byte(`"xx"`)))
+	if f.gzip {
+		input = []byte(tool(t, dir, "gzip", "-nc", "input"))
+	}
 	if f.plain {
 		write("log", input)
 	}
@@ -141,7 +157,10 @@ func (f fixture) create(t *testing.T, binary string) string {
 		require.Zero(t, r.code, "%s: %s", command, r.stderr)
 	}
 	if f.damage != nil {
-		const last = "log/00000000000000000400.jsonl"
+		last := "log/00000000000000000400.jsonl"
+		if slices.Contains(f.setup, createTopic) {
+			last = "log/2/00000000000000000000.jsonl"
+		}
 		records, err := os.ReadFile(filepath.Join(dir, last))
 		require.NoError(t, err)
 		write(last, f.damage(records))

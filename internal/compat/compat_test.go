@@ -6,6 +6,11 @@
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
 // the git history, and skipped if the checkout does not contain it.
+//
+// For a quick check, compare only the output with an existing binary, optionally
+// on some fixtures and commands. This reports intended differences too.
+//
+//	go test ./internal/compat -run Binary/output/topic -binary /path/to/jlq -commands '^grep'
 package compat
 
 import (
@@ -16,13 +21,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-var releases = flag.Bool("releases", false, "build the earlier releases and compare the working tree with them")
+var (
+	releases = flag.Bool("releases", false, "build the earlier releases and compare the working tree with them")
+	earlier  = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
+	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
+)
 
 const root = "../.."
 
@@ -36,18 +46,19 @@ func TestReleases(t *testing.T) {
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
+	current, api := build(t, root), exportAPI(t, root)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
 		t.Run(release, func(t *testing.T) {
-			intended, err := os.ReadFile(file)
-			require.NoError(t, err)
 			tree := extract(t, release)
-			old, current := build(t, tree), build(t, root)
+			old := build(t, tree)
 
-			found := compareAPI(t, tree, root)
+			found := compareAPI(t, tree, api)
 			found = append(found, compareFlags(t, old, current)...)
-			found = append(found, compareOutput(t, old, current)...)
-			for _, problem := range unexplained(found, string(intended)) {
+			output, neverSucceeded := compareOutput(t, old, current, commands)
+			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
+			found = append(found, output...)
+			for _, problem := range unexplained(found, intended(t, release)) {
 				t.Error(problem)
 			}
 			if t.Failed() {
@@ -55,6 +66,29 @@ func TestReleases(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBinary(t *testing.T) {
+	if *earlier == "" {
+		t.Skip("needs the -binary flag")
+	}
+	pattern, err := regexp.Compile(*only)
+	require.NoError(t, err)
+	selected := slices.DeleteFunc(slices.Clone(commands), func(c string) bool { return !pattern.MatchString(c) })
+	require.NotEmpty(t, selected)
+	found, _ := compareOutput(t, *earlier, build(t, root), selected)
+	for _, d := range found {
+		t.Errorf("%s\n%s", d.name, d.detail)
+	}
+}
+
+// intended returns the text of a release file with its include lines expanded.
+func intended(t *testing.T, release string) string {
+	text, err := os.ReadFile(filepath.Join("releases", release+".txt"))
+	require.NoError(t, err)
+	return regexp.MustCompile(`(?m)^include \S+`).ReplaceAllStringFunc(string(text), func(line string) string {
+		return intended(t, strings.Fields(line)[1])
+	})
 }
 
 // extract returns a directory with the source of a release.

@@ -41,7 +41,7 @@ func run(t *testing.T, binary, dir string, args []string) result {
 // compareOutput runs every command on every fixture. The old binary on a log of
 // its own gives the expected result. The current binary must give that result
 // both on a log that the old one wrote and on a log that it wrote itself.
-func compareOutput(t *testing.T, old, current string) (found []difference) {
+func compareOutput(t *testing.T, old, current string, commands []string) (found []difference, neverSucceeded []string) {
 	var mu sync.Mutex
 	succeeded := map[string]bool{}
 	t.Run("output", func(t *testing.T) {
@@ -49,7 +49,10 @@ func compareOutput(t *testing.T, old, current string) (found []difference) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				reference := f.create(t, old)
-				dirs := map[string]string{"old": f.create(t, old), "new": f.create(t, current)}
+				dirs := map[string]string{"old": f.create(t, old)}
+				if len(f.setup) > 0 { // otherwise neither binary wrote the log
+					dirs["new"] = f.create(t, current)
+				}
 				for _, command := range commands {
 					args := strings.Fields(strings.TrimPrefix(command, prose))
 					want := run(t, old, reference, args)
@@ -68,11 +71,11 @@ func compareOutput(t *testing.T, old, current string) (found []difference) {
 	})
 	for _, command := range commands {
 		if !succeeded[command] {
-			t.Errorf("%q fails on every fixture, so it compares nothing", command)
+			neverSucceeded = append(neverSucceeded, command)
 		}
 	}
 	slices.SortFunc(found, func(a, b difference) int { return strings.Compare(a.name, b.name) })
-	return found
+	return found, neverSucceeded
 }
 
 // differs describes how got is incompatible with want, or returns "".
