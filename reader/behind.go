@@ -88,7 +88,7 @@ func (s *source) indexEnd() (int64, error) {
 }
 
 func (l *Log) countBehind(src *source, from, end int64) (lines uint64, size int64, err error) {
-	err = l.scan(l.life, src, from, end, func(at int64, p []byte) bool {
+	err = l.scan(l.ctx, src, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
 			size = at + int64(last) + 1 - from

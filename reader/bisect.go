@@ -23,6 +23,9 @@ func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) ([]Stretch, er
 		return nil, err
 	}
 	defer l.pool.release(src)
+	if r == nil {
+		r = &TimeRange{}
+	}
 	b := &bisector{ctx: ctx, log: l, src: src, size: size, want: r, slack: r.Slack}
 	if r.Slack == 0 {
 		b.slack = maxLate

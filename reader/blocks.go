@@ -25,12 +25,8 @@ type Lines struct {
 // and must not be modified.
 func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
-		if from >= to {
-			return
-		}
-		r := l.borrow()
+		r := l.borrowRange(from, true)
 		defer r.giveBack()
-		r.next, r.clamp, r.ranging = from, true, true
 		r.checksums = l.opts.Checksums && !l.place.Bare
 		r.blocks(r.bound(to), yield)
 	}

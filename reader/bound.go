@@ -1,57 +1,89 @@
 package reader
 
-import "math"
+import (
+	"io"
+	"math"
+)
 
-// bound makes the present high watermark, or to where that is lower, the end
-// of what is read.
+// startAt sets the offset of the next record, which may be Earliest.
+func (r *Reader) startAt(from uint64) {
+	r.next, r.floating = from, r.clamp
+	if from == Earliest {
+		r.next, r.floating = 0, true
+	}
+}
+
+// borrowRange returns a pooled Reader for a scan. With clamp, offsets outside the
+// log are ignored instead of being an error.
+func (l *Log) borrowRange(from uint64, clamp bool) *Reader {
+	r := l.borrow()
+	r.clamp, r.ranging = clamp, true
+	r.startAt(from)
+	return r
+}
+
+// bound ends the read at offset to or at the current high watermark, whichever is
+// lower. It returns io.EOF for an empty clamped range.
 func (r *Reader) bound(to uint64) error {
-	if r.bounded {
-		return nil
+	if r.clamp && r.next >= to {
+		return io.EOF
 	}
-	if err := r.begin(); err != nil {
-		return err
-	}
-	if r.log.indexed() {
-		return r.boundIndexed(to)
-	}
-	if r.lease.src == nil {
-		if err := r.enter(); err != nil {
+	if r.tail != nil {
+		if err := r.placeTail(); err != nil {
 			return err
 		}
 	}
-	size, err := r.lease.src.size()
-	r.limit, r.end, r.bounded = to, size, true
-	return err
-}
-
-func (r *Reader) boundIndexed(to uint64) error {
-	start, next, err := r.log.watermark()
-	if err != nil && !isAway(err) {
+	if !r.log.indexed() {
+		if r.lease.src == nil {
+			if err := r.enter(); err != nil {
+				return err
+			}
+		}
+		size, err := r.lease.src.size()
+		r.limit, r.end, r.bounded = to, size, true
 		return err
 	}
-	if err != nil {
-		// What is there is read first; then the error comes from the end.
-		next = math.MaxUint64
+	start, next, err := r.log.watermark()
+	if isAway(err) {
+		next = math.MaxUint64 // read up to the missing segment, then fail
+	} else if err != nil {
+		return err
 	}
+	r.floatTo(start)
 	if r.clamp {
-		r.next = min(max(r.next, start), next)
+		r.next = min(r.next, next)
 	}
 	if r.next > next {
 		if next, err = r.log.beyond(r.next); err != nil {
 			return err
 		}
 	}
-	r.limit, r.bounded = min(to, next), true
+	r.to, r.limit, r.bounded = to, min(to, next), true
 	return nil
 }
 
 // unbound ends what bound began.
 func (r *Reader) unbound() { r.limit, r.end, r.bounded = math.MaxUint64, math.MaxInt64, false }
 
-// begin finds the place of a Reader that Tail made.
+// begin resolves a start that is relative to either end of the log.
 func (r *Reader) begin() error {
-	if r.tail == nil {
-		return nil
+	switch {
+	case r.tail != nil:
+		return r.placeTail()
+	case r.floating && !r.bounded && r.log.indexed():
+		start, _, err := r.log.watermark()
+		if err != nil && !isAway(err) {
+			return err
+		}
+		r.floatTo(start)
 	}
-	return r.placeTail()
+	return nil
+}
+
+// floatTo moves a floating reader forward to the start of the log.
+func (r *Reader) floatTo(start uint64) {
+	if r.floating && r.next < start {
+		r.next = start
+		r.leaveSource()
+	}
 }

@@ -25,7 +25,7 @@ func (r *Reader) checksumsAhead() (blocks checksum.Blocks, n uint64) {
 	page := src.checksums.Load()
 	if page == nil || n < page.from || n >= page.to {
 		page = &checksumPage{from: n, to: src.count.Load()}
-		f, err := checksum.Open(r.log.fs, src.Checksums())
+		f, err := checksum.Open(r.log.opts.FS, src.Checksums())
 		if err == nil {
 			page.blocks, err = f.Page(n)
 			err = errors.Join(err, f.Close())

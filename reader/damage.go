@@ -52,7 +52,7 @@ func (r *Reader) Skip() error {
 		r.leaveSource()
 	}
 	r.next += r.step * r.bad.records
-	r.bad = badRange{}
+	r.bad, r.floating = badRange{}, false
 	return nil
 }
 

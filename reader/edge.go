@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-
-	"example.com/jlq/internal/segment"
 )
 
 // watermark returns the bounds of a log that is read through its index: a
@@ -37,7 +35,7 @@ func (l *Log) watermark() (start, next uint64, err error) {
 // is out of date: a segment follows, or the last one is gone.
 func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	if ly.away != nil {
-		if _, err := l.fs.Stat(ly.away.Path); err == nil {
+		if _, err := l.store.Stat(l.store.Pair(ly.away.Base)); err == nil {
 			return 0, true, nil // it is back
 		}
 		return ly.away.Base, false, ly.away
@@ -95,11 +93,11 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 // partition.json tells of the last. It is read only where it is not the file
 // that told of none when it was last read.
 func (l *Log) continued(s *slot, next uint64) (bool, error) {
-	_, err := l.fs.Stat(segment.PairAt(l.place.Path, next).Records)
+	_, err := l.store.Stat(l.store.Pair(next))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
 	}
-	info, err := l.fs.Stat(l.metaPath)
+	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
@@ -117,7 +115,7 @@ func (l *Log) continued(s *slot, next uint64) (bool, error) {
 
 // followed reports whether there is a segment behind s by its name.
 func (l *Log) followed(s *slot) (bool, error) {
-	pairs, err := l.place.Pairs(l.fs)
+	pairs, err := l.store.Pairs()
 	n := len(pairs)
 	return n > 0 && pairs[n-1].Base > s.Base, err
 }
@@ -134,25 +132,25 @@ func (l *Log) firstGone(ly *layout) (bool, error) {
 
 // gone reports whether the name of a segment is no longer there.
 func (l *Log) gone(s *slot) (bool, error) {
-	_, err := l.fs.Lstat(s.Records)
+	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
 
 // leadsNowhere reports whether the name of a segment is a link to nothing, such
 // as one into cold storage that is not mounted.
 func (l *Log) leadsNowhere(s *slot) (bool, error) {
-	info, err := l.fs.Lstat(s.Records)
+	info, err := l.store.Lstat(s.Pair)
 	if err != nil || info.Mode.Type() != fs.ModeSymlink {
 		return false, ignoreMissing(err)
 	}
-	_, err = l.fs.Stat(s.Records)
+	_, err = l.store.Stat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
 
 // edgeOfNone is edge for a partition that had no segment when it was looked
 // at.
 func (l *Log) edgeOfNone(ly *layout) (next uint64, more bool, err error) {
-	_, err = l.fs.Stat(segment.PairAt(l.place.Path, ly.start).Records)
+	_, err = l.store.Stat(l.store.Pair(ly.start))
 	return ly.start, err == nil, ignoreMissing(err)
 }
 

@@ -106,7 +106,7 @@ func (l *Log) sound(src *source, n uint64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	s := &search{log: l, ctx: l.life, src: src, size: size}
+	s := &search{log: l, ctx: l.ctx, src: src, size: size}
 	for at := n; at > 0; {
 		k := min(at, blockPosts)
 		if at == n {

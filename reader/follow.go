@@ -23,7 +23,7 @@ import (
 // cut or rewritten, from its beginning: offsets begin at 0 again, and
 // Options.Logger is told. One that is gone is waited for.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) { r.next = from })
+	return l.follow(ctx, func(r *Reader) { r.startAt(from) })
 }
 
 // FollowTail returns the last n records and then those that are appended, as
@@ -67,8 +67,9 @@ type follower struct {
 func (l *Log) newFollower(ctx context.Context) *follower {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(l.life, func() { cancel(context.Cause(l.life)) })
+	stopView := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
 	f := &follower{log: l, r: l.borrow(), ctx: ctx}
-	f.stop = func() { stop(); cancel(nil) }
+	f.stop = func() { stop(); stopView(); cancel(nil) }
 	f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
 	return f
 }
@@ -235,7 +236,7 @@ func (f *follower) wait() error {
 // interval.
 func (f *follower) compareName() error {
 	src := f.r.lease.src
-	info, err := f.log.fs.Stat(f.log.place.Path)
+	info, err := f.log.store.Stat(f.log.store.Pair(0))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if !f.missed {

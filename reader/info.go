@@ -65,11 +65,11 @@ func (i *Info) note(err error) {
 
 func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 	si := SegmentInfo{Base: s.Base, Records: s.Records, Index: s.Index}
-	st, err := l.fs.Stat(s.Records)
+	st, err := l.store.Stat(s.Pair)
 	if info.note(err); err == nil {
 		si.Bytes, si.ModTime = st.Size, st.ModTime
 	}
-	st, err = l.fs.Stat(s.Index)
+	st, err = l.store.StatIndex(s.Pair)
 	if info.note(err); err == nil {
 		si.IndexBytes = st.Size
 		si.Count = index.Count(st.Size)

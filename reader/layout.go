@@ -95,7 +95,7 @@ func (l *Log) Rolled(base uint64) {
 	ly := *l.layout.Load()
 	if s := ly.last(); s == nil || s.Base < base {
 		// Older layouts share the array, but none reads past its own length.
-		ly.slots = append(ly.slots, &slot{Pair: segment.PairAt(l.place.Path, base)})
+		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
 	}
 	ly.away, ly.synced = nil, segment.Mark{Base: base}
 	l.rolled = base
@@ -140,7 +140,7 @@ func (l *Log) change(now *layout, gone []*slot) {
 // created before it was written.
 func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if l.place.Bare {
-		return &layout{limit: l.opts.limit(0)}, []segment.Pair{segment.BarePair(l.place.Path)}, nil
+		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
 	}
 	seen, err := l.statMeta()
 	if err != nil {
@@ -151,12 +151,12 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 		return nil, nil, err
 	}
 	if pairs == nil {
-		if pairs, err = l.place.Pairs(l.fs); err != nil {
+		if pairs, err = l.store.Pairs(); err != nil {
 			return nil, nil, err
 		}
 	}
 	if !known && len(pairs) == 0 {
-		if err := segment.RefuseLost(l.fs, l.place.Path); err != nil {
+		if err := segment.RefuseLost(l.opts.FS, l.place.Path); err != nil {
 			return nil, nil, err
 		}
 		return nil, nil, &fs.PathError{Op: "open", Path: l.place.Path, Err: segment.ErrNotLog}
@@ -192,7 +192,7 @@ func (l *Log) statMeta() (*vfs.Info, error) {
 	if l.metaPath == "" {
 		return nil, nil
 	}
-	info, err := l.fs.Stat(l.metaPath)
+	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {
 		return nil, ignoreMissing(err)
 	}
@@ -202,7 +202,7 @@ func (l *Log) statMeta() (*vfs.Info, error) {
 // readMeta reads partition.json. One that is damaged promises nothing, and a
 // reader can do without it: the log must be readable to be rescued.
 func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
-	meta, known, err = segment.ReadMeta(l.fs, l.place.Path)
+	meta, known, err = segment.ReadMeta(l.opts.FS, l.place.Path)
 	if bad, ok := errors.AsType[*segment.CorruptError](err); ok {
 		l.warnMeta.Do(func() { l.log.Warn("partition.json is damaged; reading without it", "error", bad) })
 		return segment.Meta{}, false, nil
@@ -224,7 +224,7 @@ func (l *Log) lastAway(meta segment.Meta, pairs []segment.Pair) *segment.Segment
 }
 
 func (l *Log) awayError(base uint64) *segment.SegmentAwayError {
-	return &segment.SegmentAwayError{Path: segment.PairAt(l.place.Path, base).Records, Base: base}
+	return &segment.SegmentAwayError{Path: l.store.Pair(base).Records, Base: base}
 }
 
 // find returns the segment that holds offset, looking at the names again
@@ -271,7 +271,7 @@ func (l *Log) notThere(ly *layout, offset uint64) error {
 // rangeError makes a RangeError with the present bounds. Where these cannot
 // be had, the reason is more to the point.
 func (l *Log) rangeError(offset uint64) error {
-	start, next, err := l.Bounds(l.life)
+	start, next, err := l.Bounds(l.ctx)
 	if err != nil && !isAway(err) {
 		return err
 	}

@@ -53,7 +53,7 @@ func (r *Reader) gap(src *source) error {
 	if left, err := r.leaveMoved(src, r.next); left || err != nil {
 		return err // what was missing is back, or cannot be looked for
 	}
-	if fresh, err := src.Fresh(r.log.fs); err != nil || !fresh {
+	if fresh, err := r.log.store.Fresh(src.Handle); err != nil || !fresh {
 		return errors.Join(err, r.renew(r.next))
 	}
 	n, err := src.recount()

@@ -46,12 +46,12 @@ func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bo
 // something is another program's then; that the one before has a record where
 // it begins must be beyond doubt.
 func (l *Log) overgrown(before, pair segment.Pair) (bool, error) {
-	info, err := l.fs.Stat(pair.Records)
+	info, err := l.store.Stat(pair)
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
 	empty := info.Size == 0
-	info, err = l.fs.Stat(before.Index)
+	info, err = l.store.StatIndex(before)
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
@@ -64,12 +64,12 @@ func (l *Log) overgrown(before, pair segment.Pair) (bool, error) {
 
 // hasRecord reports whether record k of a segment proves itself.
 func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
-	h, err := segment.OpenHandle(l.fs, pair)
+	h, err := l.store.Open(pair)
 	if err != nil || h.Idx == nil {
 		return false, ignoreMissing(err)
 	}
 	defer h.Close() // it was only read
-	s := &search{log: l, ctx: l.life, src: &source{Handle: h, counts: new(segmentCounts)}, size: h.RecInfo.Size, limit: l.opts.limit(0)}
+	s := &search{log: l, ctx: l.ctx, src: &source{Handle: h, counts: new(segmentCounts)}, size: h.RecInfo.Size, limit: l.opts.limit(0)}
 	entries, err := s.entries(k, 2)
 	if err != nil || entries.len() < 2 {
 		return false, err

@@ -97,7 +97,7 @@ func (r *Reader) renew(offset uint64) error {
 	}
 	src := r.lease.src
 	src.random.maps.Store(nil) // the files themselves are read
-	fresh, err := src.Fresh(r.log.fs)
+	fresh, err := r.log.store.Fresh(src.Handle)
 	if err != nil || fresh {
 		return err
 	}

@@ -16,12 +16,18 @@ import (
 // Log is a log that is open for reading: a partition directory or a bare
 // file. It is safe for use by many goroutines; whoever opened it closes it.
 type Log struct {
-	place  segment.Place
-	live   *segment.Live // nil: the writer, if any, is another process
+	*shared
 	opts   Options
-	fs     vfs.FS
-	mapper vfs.Mapper // nil: this file system cannot map
-	log    *slog.Logger
+	ctx    context.Context // life, or the context of a view
+	isView bool
+}
+
+// shared is the state that a Log shares with its views.
+type shared struct {
+	place segment.Place
+	live  *segment.Live // nil: the writer, if any, is another process
+	store segment.Store
+	log   *slog.Logger
 
 	surveying sync.Mutex
 	rolled    uint64 // the last segment that the writer of this process made; surveying guards it
@@ -58,13 +64,13 @@ func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts 
 }
 
 func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	l := &Log{place: place, live: live, opts: opts, fs: opts.FS, log: opts.Logger}
+	l := &Log{shared: &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger}, opts: opts}
 	if live == nil {
 		l.metaPath = filepath.Join(place.Path, segment.MetaName)
 	}
-	l.mapper, _ = opts.FS.(vfs.Mapper)
 	l.pool.all = map[*source]struct{}{}
 	l.life, l.end = context.WithCancelCause(context.Background())
+	l.ctx = l.life
 	if err := l.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -101,19 +107,29 @@ func (l *Log) probe(pairs []segment.Pair) error {
 // Close closes the files and ends every follower. It does not wait for
 // goroutines that are reading; these get errors that match [ErrClosed].
 func (l *Log) Close() error {
-	l.end(l.closedError())
+	if l.isView {
+		return nil
+	}
+	l.end(&fs.PathError{Op: "read", Path: l.place.Path, Err: ErrClosed})
 	l.ended.Store(true)
 	return l.pool.close()
 }
 
-func (l *Log) closedError() error {
-	return &fs.PathError{Op: "read", Path: l.place.Path, Err: ErrClosed}
+// alive returns an error once the log is closed or the view's context is done. It
+// is small enough to be inlined into point reads.
+func (l *Log) alive() error {
+	if l.isView || l.ended.Load() {
+		return l.cause()
+	}
+	return nil
 }
 
-// alive returns an error once the log is closed.
-func (l *Log) alive() error {
-	if l.ended.Load() {
+func (l *Log) cause() error {
+	switch {
+	case l.ended.Load():
 		return context.Cause(l.life)
+	case l.ctx.Err() != nil:
+		return context.Cause(l.ctx)
 	}
 	return nil
 }
@@ -147,7 +163,7 @@ func (l *Log) acquireFresh(s *slot) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := src.Fresh(l.fs)
+	fresh, err := l.store.Fresh(src.Handle)
 	if err == nil && fresh && l.place.Bare && l.live == nil {
 		fresh, err = src.holds()
 	}

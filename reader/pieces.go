@@ -4,8 +4,6 @@ import (
 	"context"
 	"iter"
 	"sync"
-
-	"example.com/jlq/internal/segment"
 )
 
 const (
@@ -26,6 +24,9 @@ type Piece = iter.Seq2[Lines, error]
 // drops while the first piece is not begun are left out; later, that is an
 // error too.
 func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
+	if from == Earliest {
+		from = 0
+	}
 	if l.place.Bare || l.opts.Skip != nil {
 		return copies(l.Blocks(from, to))
 	}
@@ -36,13 +37,10 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 			return
 		}
 		from, to := max(from, start), min(to, next)
+		gaps := &gapGuard{firstRead: UnknownOffset}
 		for at := from; at < to; {
 			end := l.pieceEnd(at, to)
-			piece := l.Blocks(at, end)
-			if at > from {
-				piece = l.unless(at, piece)
-			}
-			if !yield(piece) {
+			if !yield(l.piece(at, end, gaps)) {
 				return
 			}
 			at = end
@@ -68,37 +66,51 @@ func (l *Log) pieceEnd(from, to uint64) uint64 {
 	return from + n
 }
 
-// unless is a piece from offset at on, which is not the first: that it was
-// dropped before it was read is an error. It lies in one segment, and these are
-// dropped as a whole.
-func (l *Log) unless(at uint64, piece Piece) Piece {
-	return func(yield func(Lines, error) bool) {
-		empty := true
-		for lines, err := range piece {
-			empty = false
-			if !yield(lines, err) {
-				return
-			}
-		}
-		if empty {
-			if err := l.dropped(at); err != nil {
-				yield(Lines{}, err)
-			}
-		}
-	}
+// gapGuard ensures that the pieces that a trim silently removes from a scan form a
+// prefix of it, in whatever order the pieces are read.
+type gapGuard struct {
+	mu          sync.Mutex
+	firstRead   uint64 // start of the lowest piece that has yielded
+	lastOmitted uint64 // start of the highest piece that was omitted
 }
 
-// dropped returns an error where the log begins behind offset at by now.
-func (l *Log) dropped(at uint64) error {
-	start := l.layout.Load().start
-	if start <= at {
-		return nil
+// read reports whether the piece at from may yield its records.
+func (g *gapGuard) read(from uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if from < g.lastOmitted {
+		return false
 	}
-	_, next, err := l.watermark()
-	if err != nil {
-		return err
+	g.firstRead = min(g.firstRead, from)
+	return true
+}
+
+// omit reports whether the trimmed piece at from may be omitted without an error.
+func (g *gapGuard) omit(from uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if from > g.firstRead {
+		return false
 	}
-	return &segment.RangeError{Offset: at, Start: start, Next: max(next, start)}
+	g.lastOmitted = max(g.lastOmitted, from)
+	return true
+}
+
+// piece reads [from, to). The range lies in one segment, so a trim removes all of
+// it or nothing.
+func (l *Log) piece(from, to uint64, gaps *gapGuard) Piece {
+	return func(yield func(Lines, error) bool) {
+		empty := true
+		for lines, err := range l.Blocks(from, to) {
+			if empty && !gaps.read(from) || !yield(lines, err) {
+				return
+			}
+			empty = false
+		}
+		if empty && from < l.layout.Load().start && !gaps.omit(from) {
+			yield(Lines{}, l.rangeError(from))
+		}
+	}
 }
 
 // copied is memory for blocks that outlive the reading of the next one.

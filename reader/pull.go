@@ -16,16 +16,8 @@ type Pull struct {
 	err     error // what it ended with
 }
 
-// Pull returns the records of [from, to) that are there when the first one is
-// taken, as [Log.Range] does.
-func (l *Log) Pull(from, to uint64) *Pull {
-	p := &Pull{r: l.borrow(), to: to}
-	p.r.next, p.r.clamp, p.r.ranging = from, true, true
-	if from >= to {
-		p.err = io.EOF
-	}
-	return p
-}
+// Pull returns the records of [Log.Range] one call at a time.
+func (l *Log) Pull(from, to uint64) *Pull { return &Pull{r: l.borrowRange(from, true), to: to} }
 
 // PullBackward returns the records before-1, before-2 and so on, as
 // [Log.Backward] does.

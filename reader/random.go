@@ -32,7 +32,6 @@ type maps struct {
 	idx, rec vfs.Mapping
 	count    uint64
 	limit    int64 // longest record
-	noNUL    bool
 	reads    *mappedCount
 }
 
@@ -66,7 +65,7 @@ var scratches = sync.Pool{New: func() any { return new([]byte) }}
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
 		if src := s.src.Load(); src != nil {
-			if data, ok := src.mapped(dst[:0], offset-s.Base); ok {
+			if data, ok := src.mapped(dst[:0], offset-s.Base, l.noNUL()); ok {
 				return data, l.alive()
 			}
 		}
@@ -79,7 +78,7 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 
 // mapped reads record k from the mapping. ok is false where that is not to be
 // had there, or is not what it should be; the caller then reads the files.
-func (s *source) mapped(dst []byte, k uint64) (data []byte, ok bool) {
+func (s *source) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	m := s.random.maps.Load()
 	if m == nil || k >= m.count {
 		return nil, false
@@ -87,7 +86,7 @@ func (s *source) mapped(dst []byte, k uint64) (data []byte, ok bool) {
 	if !s.used.Load() {
 		s.used.Store(true)
 	}
-	data, ok = m.get(dst, k)
+	data, ok = m.get(dst, k, noNUL)
 	if ok {
 		m.reads.count(k, len(data))
 	}
@@ -101,7 +100,7 @@ func (s *source) mapped(dst []byte, k uint64) (data []byte, ok bool) {
 // No branch on the way to a good record depends on what the record's bytes are,
 // as it would if the newline were searched for: the processor goes on to the
 // next call while the bytes of this one are still on their way from memory.
-func (m *maps) get(dst []byte, k uint64) (data []byte, ok bool) {
+func (m *maps) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	fault := false
 	dst, ok = m.copyLine(dst, k, &fault)
 	if !ok || fault {
@@ -109,7 +108,7 @@ func (m *maps) get(dst []byte, k uint64) (data []byte, ok bool) {
 	}
 	last := len(dst) - 1
 	data = dst[:last]
-	if dst[last] != '\n' || bytes.IndexByte(data, '\n') >= 0 || m.noNUL && bytes.IndexByte(data, 0) >= 0 {
+	if dst[last] != '\n' || bytes.IndexByte(data, '\n') >= 0 || noNUL && bytes.IndexByte(data, 0) >= 0 {
 		return nil, false
 	}
 	return data, true
@@ -196,7 +195,7 @@ func (l *Log) mapWhenDue(src *source) {
 // program writes may be replaced at any time, and a read from the mapping does
 // not look at names.
 func (l *Log) mayMap(src *source) bool {
-	return l.mapper != nil && src.believed && l.indexed()
+	return src.believed && l.indexed()
 }
 
 // remap maps the source as it is now. That it cannot be mapped is not an error.
@@ -207,30 +206,15 @@ func (l *Log) remap(src *source) {
 	defer src.random.making.Unlock()
 	src.random.misses.Store(0)
 	src.random.scanned.Store(0)
-	m, err := l.mapSource(src)
-	if err != nil || m == nil {
+	idx, rec, ok := l.store.Map(src.Handle)
+	if !ok {
 		return
 	}
 	l.stats.maps.Add(1)
-	src.random.maps.Store(m)
-}
-
-// mapSource maps the index first: what it describes at that moment is in the
-// records file by then. Files that are no longer those of the source are not
-// used.
-func (l *Log) mapSource(src *source) (*maps, error) {
-	idx, err := l.mapper.Map(src.Index)
-	if err != nil || !idx.Info().Same(src.IdxInfo) {
-		return nil, err
-	}
-	rec, err := l.mapper.Map(src.Records)
-	if err != nil || !rec.Info().Same(src.RecInfo) {
-		return nil, err
-	}
-	return &maps{
+	src.random.maps.Store(&maps{
 		idx: idx, rec: rec, count: index.Count(idx.Len()),
-		limit: l.layout.Load().limit, noNUL: l.noNUL(), reads: src.counts.mapping(),
-	}, nil
+		limit: l.layout.Load().limit, reads: src.counts.mapping(),
+	})
 }
 
 // Locate returns where record offset lies on disk: the records file, the
@@ -238,7 +222,7 @@ func (l *Log) mapSource(src *source) (*maps, error) {
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
 	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
 		defer h.Release()
-		return l.pairAt(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
+		return l.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
 	}
 	r := l.borrow()
 	defer r.giveBack()

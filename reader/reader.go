@@ -36,15 +36,17 @@ type Reader struct {
 	// How far to read: below offset limit and, in a bare file, below
 	// position end.
 	limit   uint64
+	to      uint64 // the limit that the caller asked for
 	end     int64
 	bounded bool // both were taken from the log when the range began
 	clamp   bool // an offset beyond the end is an empty range
 	whole   bool // a last line without newline is no record
 
-	tail *uint64  // Tail was asked for this many and has not begun
-	bad  badRange // what the last error was about
-	skip func(Damage) error
-	ctx  context.Context // stops the counting of lines
+	floating bool     // nothing was read yet, and a trim moves the start forward
+	tail     *uint64  // Tail was asked for this many and has not begun
+	bad      badRange // what the last error was about
+	skip     func(Damage) error
+	ctx      context.Context // stops the counting of lines
 
 	retries   int  // left for a save in progress; see fill
 	checksums bool // it sets Lines.Valid
@@ -66,7 +68,7 @@ func (r *Reader) init(l *Log) {
 		log: l, buffers: r.buffers, lease: r.lease, line: linePlace{lead: r.line.lead[:0]},
 		window: window{posts: r.window.posts[:0], raw: r.window.raw},
 		step:   1, limit: math.MaxUint64, end: math.MaxInt64,
-		whole: l.opts.WholeLines, skip: l.opts.skip(), ctx: l.life,
+		whole: l.opts.WholeLines, skip: l.opts.skip(), ctx: l.ctx,
 	}
 	r.lease.pool = &l.pool
 }
@@ -85,7 +87,7 @@ func (r *Reader) giveBack() {
 func (l *Log) Reader(from uint64) *Reader {
 	r := &Reader{lease: new(lease)}
 	r.init(l)
-	r.next = from
+	r.startAt(from)
 	runtime.AddCleanup(r, func(held *lease) { held.set(nil) }, r.lease)
 	return r
 }
@@ -93,7 +95,7 @@ func (l *Log) Reader(from uint64) *Reader {
 // Offset returns the offset of the record that Next gives next, or
 // [UnknownOffset].
 func (r *Reader) Offset() uint64 {
-	if r.tail != nil && r.begin() != nil {
+	if r.begin() != nil {
 		return UnknownOffset
 	}
 	return r.next
@@ -181,8 +183,9 @@ func (r *Reader) Seek(offset uint64) error {
 		return err
 	}
 	r.finish()
-	r.next, r.step, r.tail, r.byLine, r.bad = offset, 1, nil, false, badRange{}
-	if r.lease.src != nil && (offset < r.lease.src.Base || offset >= r.srcEnd) {
+	r.startAt(offset)
+	r.step, r.tail, r.byLine, r.bad = 1, nil, false, badRange{}
+	if r.lease.src != nil && (r.next < r.lease.src.Base || r.next >= r.srcEnd) {
 		r.leaveSource()
 	}
 	return nil
@@ -253,7 +256,7 @@ func (r *Reader) gone(s *slot, offset uint64, err error) error {
 	if now != s {
 		return nil // another turn finds what there is instead
 	}
-	if _, err := r.log.fs.Stat(s.Records); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := r.log.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
 		return err // it was away, and is back
 	}
 	r.absent(s.Base, offset, end)

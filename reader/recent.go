@@ -22,7 +22,7 @@ func (l *Log) hold(ly *layout, offset uint64) (h segment.Held, next uint64, ok b
 	}
 	// The watermark moves after the lines are there.
 	next = l.live.Next()
-	if offset >= next || offset < ly.start || l.ended.Load() {
+	if offset >= next || offset < ly.start || l.alive() != nil {
 		return h, next, false
 	}
 	h, ok = l.live.Hold(offset)
@@ -90,15 +90,7 @@ func (r *Reader) loadRecentBack() (done bool, err error) {
 // tooLarge is checkLimit for a line that is held.
 func (r *Reader) tooLarge(h segment.Held, offset uint64) error {
 	start := h.Position(offset)
-	return r.checkLimit(r.log.pairAt(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
-}
-
-// pairAt is the names of the segment with that base.
-func (l *Log) pairAt(base uint64) segment.Pair {
-	if l.place.Bare {
-		return segment.BarePair(l.place.Path)
-	}
-	return segment.PairAt(l.place.Path, base)
+	return r.checkLimit(r.log.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
 }
 
 // take makes lines that are held the block.

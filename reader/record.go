@@ -11,6 +11,12 @@ import (
 // file without an index, where counting the lines before it was not asked for.
 const UnknownOffset = math.MaxUint64
 
+// Earliest is a start offset that means the first retained record. Unlike offset 0,
+// it remains valid after a trim. It is resolved when reading starts, and again if a
+// trim removes that record before it is read. A trim that overtakes the reader
+// later is still an error. Get, GetInto and Locate do not accept Earliest.
+const Earliest uint64 = math.MaxUint64 - 1
+
 // Record is one record of a log.
 //
 // Data is valid until the next step only: the end of the loop body, or the

@@ -15,7 +15,7 @@ func (r *Reader) Replaced() (bool, error) {
 	if !r.log.place.Bare || src == nil {
 		return false, nil
 	}
-	info, err := r.log.fs.Stat(r.log.place.Path)
+	info, err := r.log.store.Stat(r.log.store.Pair(0))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

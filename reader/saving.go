@@ -21,6 +21,17 @@ const (
 func (r *Reader) fill() error {
 	for {
 		err := r.fillOnce()
+		if err == nil || err == io.EOF {
+			r.floating = false
+		} else if e, ok := errors.AsType[*segment.RangeError](err); ok && r.floating && e.Gone() > 0 {
+			// A trim came first. Start over as if the read had begun after it.
+			if r.floatTo(e.Start); r.bounded {
+				if err := r.bound(r.to); err != nil {
+					return err
+				}
+			}
+			continue
+		}
 		if err == io.EOF {
 			// A damaged log uses up the retries once, not at every damaged record.
 			r.retries = saveRetries

@@ -26,12 +26,9 @@ func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 
 func (l *Log) sequenceSkipping(from, to uint64, clamp bool, skip func(Damage) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		if clamp && from >= to {
-			return
-		}
-		r := l.borrow()
+		r := l.borrowRange(from, clamp)
 		defer r.giveBack()
-		r.next, r.clamp, r.skip, r.ranging = from, clamp, skip, true
+		r.skip = skip
 		r.records(r.bound(to), yield)
 	}
 }

@@ -38,7 +38,7 @@ type source struct {
 
 // openSource opens the files that the names of s denote now.
 func (l *Log) openSource(s *slot) (*source, error) {
-	h, err := segment.OpenHandle(l.fs, s.Pair)
+	h, err := l.store.Open(s.Pair)
 	if l.place.Bare && errors.Is(err, fs.ErrPermission) {
 		h, err = l.openWithoutIndex(s, err)
 	}
@@ -58,7 +58,7 @@ func (l *Log) openSource(s *slot) (*source, error) {
 // are all there is to a bare file, so it is read by them. Where the records
 // are what may not be read, that error comes again.
 func (l *Log) openWithoutIndex(s *slot, cause error) (*segment.Handle, error) {
-	h, err := segment.OpenHandle(l.fs, segment.Pair{Base: s.Base, Records: s.Records})
+	h, err := l.store.Open(segment.Pair{Base: s.Base, Records: s.Records})
 	if err == nil {
 		l.log.Warn("index cannot be read; reading the lines without it", "path", s.Index, "error", cause)
 	}

@@ -231,7 +231,7 @@ func (l *Log) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
 			c.size.Store(size)
 		}
 	} else if last || c.size.Load() == 0 {
-		if info, err := l.fs.Stat(s.Records); err == nil {
+		if info, err := l.store.Stat(s.Pair); err == nil {
 			c.size.Store(info.Size)
 		}
 	}

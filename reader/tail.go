@@ -29,6 +29,7 @@ func (r *Reader) placeTail() error {
 		return r.backLines(n)
 	}
 	start := r.log.layout.Load().start
+	r.floating = n > 0
 	r.next -= min(n, r.next-min(start, r.next))
 	if r.lease.src != nil && r.next < r.lease.src.Base {
 		r.leaveSource()

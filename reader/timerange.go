@@ -43,6 +43,9 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	if err != nil || start == next {
 		return nil, err
 	}
+	if r == nil {
+		r = &TimeRange{}
+	}
 	c := &timeChooser{want: r}
 	c.s = timeSearch{log: l, ctx: ctx, field: r.Field, slack: r.Slack, start: start, next: next}
 	if r.Slack == 0 {

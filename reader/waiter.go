@@ -116,7 +116,7 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 
 // subscribe watches the target of l. It returns nil if l has to be polled.
 func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
-	if l.fs != vfs.OS {
+	if l.opts.FS != vfs.OS {
 		return nil
 	}
 	var err error

@@ -2,188 +2,162 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
-// Follow yields the records of all partitions that consumers see and waits for
-// more, until ctx ends: its cause is the error of the last pair. from has
-// where to begin in partitions; the others begin with their first record,
-// also those that are added later. What is there already comes in the order
-// that opts say (its Spans and Backward do not count); what is appended from
-// then on comes as it is found. It starts a goroutine for each partition,
-// which ends with the range.
+// Follow yields the records of all partitions that are visible to consumers and
+// then waits for more. When ctx is done, it yields the context's cause and stops.
+//
+// from maps partitions to start offsets. Other partitions, including those added
+// later, start at their first retained record. Existing records come in the order
+// that opts selects; its Spans and Backward are ignored. New records come in order
+// of arrival. Follow runs one goroutine per partition until the loop ends.
 func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptions) iter.Seq2[Record, error] {
+	o := opts.orDefault()
+	o.Backward = false
 	return func(yield func(Record, error) bool) {
-		f := &follower{t: t, name: t.Meta().Name, next: map[int]uint64{}, arrivals: make(chan arrival), leave: map[int]context.CancelFunc{}}
-		if opts != nil {
-			f.opts = ReadOptions{ByPartition: opts.ByPartition, TimeField: opts.TimeField, Dropped: opts.Dropped}
+		next := map[int]uint64{}
+		maps.Copy(next, from)
+		maps.DeleteFunc(next, func(_ int, offset uint64) bool { return offset == reader.Earliest })
+		err := t.catchUp(ctx, next, o, yield)
+		if err == nil {
+			err = t.follow(ctx, next, o, yield)
 		}
-		for i, offset := range from {
-			f.next[i] = offset
+		if err != errStopped {
+			yield(Record{}, err)
 		}
-		if !f.catchUp(ctx, yield) {
-			return
-		}
-		f.live(ctx, yield)
 	}
 }
 
-// follower is one Follow.
-type follower struct {
-	t        *Topic
-	name     string
-	opts     ReadOptions
-	next     map[int]uint64 // where each partition goes on
-	arrivals chan arrival
-	leave    map[int]context.CancelFunc // of the partitions that are followed
-	running  sync.WaitGroup
-}
-
-// arrival is a record, or the error that a partition ends with.
-type arrival struct {
-	partition int
-	rec       partition.Record
-	err       error
-}
-
-// catchUp yields what is there.
-func (f *follower) catchUp(ctx context.Context, yield func(Record, error) bool) (more bool) {
-	all, err := f.t.spans(ctx, nil)
-	if err != nil {
-		yield(Record{}, err)
-		return false
+// catchUp yields the existing records and advances next past them.
+func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, o ReadOptions, yield func(Record, error) bool) (err error) {
+	if o.Spans, err = t.spans(ctx, nil); err != nil {
+		return err
 	}
-	for i, s := range all {
-		s.From = max(s.From, f.next[i])
-		f.next[i] = max(s.To, f.next[i])
-		all[i] = s
+	for i, s := range o.Spans {
+		o.Spans[i] = Span{max(s.From, next[i]), s.To}
+		next[i] = max(s.To, next[i])
 	}
-	f.opts.Spans = all
-	for rec, err := range f.t.Records(&f.opts) {
+	for rec, err := range t.Records(&o) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}
 		if err != nil {
-			yield(Record{}, err)
-			return false
-		}
-		if !yield(rec, nil) {
-			return false
-		}
-	}
-	return true
-}
-
-// live yields what comes.
-func (f *follower) live(ctx context.Context, yield func(Record, error) bool) {
-	inner, stop := context.WithCancel(ctx)
-	defer f.running.Wait()
-	defer stop()
-	tick := time.NewTicker(f.t.opts.Reload)
-	defer tick.Stop()
-	if err := f.join(inner); err != nil {
-		yield(Record{}, err)
-		return
-	}
-	for {
-		select {
-		case a := <-f.arrivals:
-			if !f.take(ctx, inner, a, yield) {
-				return
-			}
-		case <-tick.C:
-			err := f.t.Refresh()
-			if err == nil {
-				err = f.join(inner)
-			}
-			if err != nil {
-				yield(Record{}, err)
-				return
-			}
-		case <-ctx.Done():
-			yield(Record{}, context.Cause(ctx))
-			return
-		}
-	}
-}
-
-// take yields what a partition brought. The end of one that consumers see no
-// more is none of the topic.
-func (f *follower) take(ctx, inner context.Context, a arrival, yield func(Record, error) bool) (more bool) {
-	switch {
-	case a.err == nil:
-		f.next[a.partition] = a.rec.Offset + 1
-		return yield(Record{a.rec, ID{f.name, a.partition, a.rec.Offset}}, nil)
-	case ctx.Err() != nil:
-		yield(Record{}, context.Cause(ctx))
-		return false
-	}
-	err := f.t.explain(a.partition, a.err)
-	if out, gone := dropped(err); gone && f.opts.Dropped != nil {
-		f.opts.Dropped(a.partition, out)
-		f.part(a.partition)
-		f.next[a.partition] = out.Start
-		if err = f.join(inner); err == nil {
-			return true
-		}
-	}
-	m := f.t.Meta()
-	if f.t.now.Load().gone == nil && !slices.Contains(m.Consumed(), a.partition) {
-		f.part(a.partition)
-		return true
-	}
-	yield(Record{}, err)
-	return false
-}
-
-// join follows the partitions that consumers see by now, and no others.
-func (f *follower) join(ctx context.Context) error {
-	m := f.t.Meta()
-	seen := m.Consumed()
-	for i := range f.leave {
-		if !slices.Contains(seen, i) {
-			f.part(i)
-		}
-	}
-	for _, i := range seen {
-		if f.leave[i] != nil {
-			continue
-		}
-		p, err := f.t.Partition(i)
-		if err != nil {
 			return err
 		}
-		own, leave := context.WithCancel(ctx)
-		f.leave[i] = leave
-		from := f.next[i]
-		f.running.Go(func() { f.pump(own, i, p, from) })
+		if !yield(rec, nil) {
+			return errStopped
+		}
 	}
 	return nil
 }
 
-// part stops following a partition.
-func (f *follower) part(i int) {
-	if leave := f.leave[i]; leave != nil {
-		leave()
-	}
-	delete(f.leave, i)
+// arrival is a record, skipped damage or final error of one partition.
+type arrival struct {
+	partition int
+	rec       partition.Record
+	damage    *partition.Damage
+	err       error
 }
 
-// pump hands over the records of one partition. They wait for the range to
-// take them, so they have memory of their own.
-func (f *follower) pump(ctx context.Context, i int, p *partition.Partition, from uint64) {
-	for rec, err := range p.Follow(ctx, from) {
-		if ctx.Err() != nil {
-			return
+// follow yields new records from the offsets in next. Each partition waits in its
+// own [reader.Log.Follow], so an append costs nothing in the other partitions.
+func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, yield func(Record, error) bool) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	arrivals, stop := make(chan arrival), map[int]context.CancelFunc{}
+
+	// reconcile follows exactly the partitions that are visible to consumers.
+	reconcile := func() error {
+		m := t.Meta()
+		visible := m.Consumed()
+		for i := range stop {
+			if !slices.Contains(visible, i) {
+				stop[i]()
+				delete(stop, i)
+			}
 		}
+		for _, i := range visible {
+			if stop[i] != nil {
+				continue
+			}
+			p, err := t.Partition(i)
+			if err != nil {
+				return err
+			}
+			var own context.Context
+			own, stop[i] = context.WithCancel(ctx)
+			from, known := next[i]
+			if !known {
+				from = reader.Earliest
+			}
+			running.Go(func() { pump(own, i, p.Log(), from, o.Skip != nil, arrivals) })
+		}
+		return nil
+	}
+
+	tick := time.NewTicker(t.opts.Reload)
+	defer tick.Stop()
+	name, err := t.Meta().Name, reconcile()
+	for err == nil {
 		select {
-		case f.arrivals <- arrival{i, rec.Clone(), err}:
 		case <-ctx.Done():
+			err = context.Cause(ctx)
+		case <-tick.C:
+			if err = t.Refresh(); err == nil {
+				err = reconcile()
+			}
+		case a := <-arrivals:
+			switch i := a.partition; {
+			case stop[i] == nil || ctx.Err() != nil: // sent just before its pump was stopped
+			case a.damage != nil:
+				err = o.Skip(i, *a.damage)
+			case a.err == nil:
+				next[i] = a.rec.Offset + 1
+				if !yield(Record{a.rec, ID{name, i, a.rec.Offset}}, nil) {
+					err = errStopped
+				}
+			default:
+				stop[i]()
+				delete(stop, i)
+				err = t.explain(i, a.err)
+				if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 && o.Dropped != nil {
+					o.Dropped(i, e)
+					next[i] = e.Start
+					err = reconcile()
+				} else if v := t.now.Load(); v.gone == nil && !slices.Contains(v.meta.Consumed(), i) {
+					err = nil // the partition was hidden or deleted, but the topic remains
+				}
+			}
+		}
+	}
+	return err
+}
+
+// pump sends copies of the records of partition i until ctx is done.
+func pump(ctx context.Context, i int, log *reader.Log, from uint64, skip bool, to chan<- arrival) {
+	send := func(a arrival) error {
+		select {
+		case to <- a:
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	}
+	if skip {
+		log = skipping(log, func(d partition.Damage) error { return send(arrival{partition: i, damage: &d}) })
+	}
+	for rec, err := range log.Follow(ctx, from) {
+		if ctx.Err() != nil || send(arrival{partition: i, rec: rec.Clone(), err: err}) != nil {
 			return
 		}
 	}

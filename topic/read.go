@@ -4,22 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
+	"maps"
 	"math"
 	"slices"
+	"time"
 
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merge"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
-// Record is a record of a topic. Its Data is valid until the next step, as for
-// [partition.Record]; the position is that in a file of its partition.
+// Record is a record of a topic. Data is valid until the next iteration, as for
+// [partition.Record]. Position refers to a records file of the record's partition.
 type Record struct {
 	partition.Record
 	ID ID
 }
 
-// Clone returns a copy whose Data is the caller's own.
+// Clone returns a copy of r that owns its Data.
 func (r Record) Clone() Record {
 	r.Record = r.Record.Clone()
 	return r
@@ -28,70 +34,165 @@ func (r Record) Clone() Record {
 // Span is a half-open range of offsets of one partition.
 type Span struct{ From, To uint64 }
 
-// ReadOptions say what is read of a topic, and in which order. nil means
-// &ReadOptions{}: all that consumers see, in the order of time.
+// ReadOptions selects the records of a topic and their order. A nil or zero value
+// reads all partitions that are visible to consumers, merged by time.
 type ReadOptions struct {
-	// ByPartition reads one partition after the other, by number.
+	// ByPartition reads the partitions one after another, in numerical order.
 	ByPartition bool
 
-	// TimeField is the field with the time of a record; "" takes the first of
-	// ts, time, timestamp and @timestamp that holds one.
+	// TimeField names the timestamp field. The default is the first of ts, time,
+	// timestamp and @timestamp that holds a time.
 	TimeField string
 
 	// Backward reads the last record first.
 	Backward bool
 
-	// Spans are the offsets to read of each partition. What a partition does
-	// not hold of its span is left out. nil means all records of all partitions
-	// that consumers see.
+	// Spans maps each partition to read to a range of offsets. Offsets that the
+	// partition does not hold are ignored. Nil selects all records of all
+	// partitions that are visible to consumers.
 	Spans map[int]Span
 
-	// Dropped, where it is not nil, is told by Follow of records that
-	// retention dropped before they were read; Follow then goes on behind them.
-	// Without it they are the error that it ends with.
+	// Dropped is called by Follow when records were trimmed before they were read.
+	// Follow then continues after them. If Dropped is nil, Follow fails instead.
 	Dropped func(partition int, gone *partition.RangeError)
+
+	// Skip, if set, replaces the partitions' own Skip option for this read. It is
+	// called for each run of unreadable records, on the goroutine that iterates.
+	// Reading continues after the run unless Skip returns an error.
+	Skip func(partition int, d partition.Damage) error
 }
 
-// Records yields the records of several partitions up to the high watermarks
-// that it finds when the range begins. It may be ranged many times. An error is
-// the last pair.
+func (o *ReadOptions) orDefault() ReadOptions {
+	if o == nil {
+		return ReadOptions{}
+	}
+	return *o
+}
+
+// errStopped signals that the caller has left its loop.
+var errStopped = errors.New("iteration stopped")
+
+// Records yields the records of several partitions, up to their high watermarks at
+// the start of the iteration. The sequence can be reused. It ends after an error.
 //
-// In the order of time, the next record is always that of the partition whose
-// next record is the oldest; of equal times, that of the lowest partition. The
-// order within a partition stays: a record without a time comes right behind
-// the one before it, one that is late does not jump ahead. Each partition takes
-// one block of memory (256 KiB, or its largest record).
+// The merge by time always takes the partition whose next record is the oldest; ties
+// go to the lowest partition. Each partition keeps its own order: a record without a
+// timestamp directly follows its predecessor, and an out-of-order record is not moved
+// forward. Each partition uses one block of memory (256 KiB, or its largest record).
 func (t *Topic) Records(opts *ReadOptions) iter.Seq2[Record, error] {
-	o := ReadOptions{}
-	if opts != nil {
-		o = *opts
-	}
+	o := opts.orDefault()
 	return func(yield func(Record, error) bool) {
-		m := merge{t: t, opts: o}
-		defer m.close()
-		if err := m.open(); err != nil {
+		if err := t.scan(o, yield); err != nil && err != errStopped {
 			yield(Record{}, err)
-			return
 		}
-		m.run(yield)
 	}
+}
+
+func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
+	spans, err := t.spans(context.Background(), o.Spans)
+	if err != nil {
+		return err
+	}
+	type input struct {
+		partition int
+		from      uint64
+		records   *reader.Pull
+		head      partition.Record
+	}
+	var inputs []*input
+	for _, i := range slices.Sorted(maps.Keys(spans)) {
+		p, err := t.Partition(i)
+		if err != nil {
+			return err
+		}
+		log, s := p.Log(), spans[i]
+		if o.Skip != nil {
+			log = skipping(log, func(d partition.Damage) error { return o.Skip(i, d) })
+		}
+		in := &input{partition: i, from: s.From, head: partition.Record{Offset: s.To}}
+		if o.Backward {
+			in.records = log.PullBackward(s.To)
+		} else {
+			in.records = log.Pull(s.From, s.To)
+		}
+		defer in.records.Close()
+		inputs = append(inputs, in)
+	}
+
+	// A backward read stops at the start of its span without reading further.
+	exhausted := func(in *input) bool { return o.Backward && in.head.Offset <= in.from }
+	name := t.Meta().Name
+	// drain yields the rest of an input without parsing timestamps, and returns io.EOF.
+	drain := func(in *input) error {
+		if exhausted(in) {
+			return io.EOF
+		}
+		for rec, err := range in.records.Records() {
+			switch {
+			case err != nil:
+				return t.explain(in.partition, err)
+			case rec.Offset < in.from:
+				return io.EOF
+			case !yield(Record{rec, ID{name, in.partition, rec.Offset}}, nil):
+				return errStopped
+			case rec.Offset == in.from && o.Backward:
+				return io.EOF
+			}
+		}
+		return io.EOF
+	}
+	if o.ByPartition {
+		if o.Backward {
+			slices.Reverse(inputs)
+		}
+		for _, in := range inputs {
+			if err := drain(in); err != io.EOF {
+				return err
+			}
+		}
+		return nil
+	}
+
+	advance := func(k int, at *time.Time) (err error) {
+		in := inputs[k]
+		if at == nil || exhausted(in) {
+			return drain(in)
+		}
+		switch in.head, err = in.records.Next(); {
+		case err == io.EOF, err == nil && in.head.Offset < in.from:
+			return io.EOF
+		case err != nil:
+			return t.explain(in.partition, err)
+		}
+		if stamp, ok := jsonl.Time(in.head.Data, o.TimeField); ok {
+			*at = stamp
+		}
+		return nil
+	}
+	return merge.ByTime(len(inputs), o.Backward, advance, func(k int) error {
+		if in := inputs[k]; !yield(Record{in.head, ID{name, in.partition, in.head.Offset}}, nil) {
+			return errStopped
+		}
+		return nil
+	})
+}
+
+// skipping returns a view of log that behaves as if skip were partition.Options.Skip.
+func skipping(log *reader.Log, skip func(partition.Damage) error) *reader.Log {
+	return log.View(context.Background(), reader.ViewOptions{Skip: skip, RejectNUL: true})
 }
 
 // Tail returns the last n of the records that Records yields, in the same
-// order, and for each partition that was read the offset where its records
-// end.
+// order. It also returns the end offset of each partition that it read.
 func (t *Topic) Tail(ctx context.Context, n int, opts *ReadOptions) (last []Record, next map[int]uint64, err error) {
-	o := ReadOptions{}
-	if opts != nil {
-		o = *opts
-	}
+	o := opts.orDefault()
 	if o.Spans, err = t.spans(ctx, o.Spans); err != nil {
 		return nil, nil, err
 	}
 	next = map[int]uint64{}
 	for i, s := range o.Spans {
 		next[i] = s.To
-		// Not more than n of them can be among the last n.
+		// A partition contributes at most n records.
 		s.From = max(s.From, s.To-min(uint64(max(n, 0)), s.To))
 		o.Spans[i] = s
 	}
@@ -110,7 +211,7 @@ func (t *Topic) Tail(ctx context.Context, n int, opts *ReadOptions) (last []Reco
 	return last[max(0, len(last)-n):], next, nil
 }
 
-// spans cuts what is asked for to what is there by now.
+// spans clamps the requested spans to the current bounds of their partitions.
 func (t *Topic) spans(ctx context.Context, asked map[int]Span) (map[int]Span, error) {
 	if err := t.Refresh(); err != nil {
 		return nil, err
@@ -132,14 +233,17 @@ func (t *Topic) spans(ctx context.Context, asked map[int]Span) (map[int]Span, er
 		if err != nil {
 			return nil, t.explain(i, err)
 		}
+		if s.From == reader.Earliest {
+			s.From = start
+		}
 		to := max(start, min(s.To, next))
 		out[i] = Span{min(max(s.From, start), to), to}
 	}
 	return out, nil
 }
 
-// explain says of an error in a partition that was deleted meanwhile, that
-// this is the reason.
+// explain replaces a read error with its cause if the partition or the topic was
+// deleted or hidden during the read.
 func (t *Topic) explain(i int, err error) error {
 	refreshed := t.Refresh()
 	v := t.now.Load()
@@ -150,14 +254,7 @@ func (t *Topic) explain(i int, err error) error {
 	case refreshed == nil && !v.meta.Has(i):
 		return v.meta.need(t.dir, i)
 	case errors.Is(err, fs.ErrClosed) && v.meta.Has(i) && t.unseen(&v.meta, i):
-		return fmt.Errorf("%s: partition %d was closed when it was hidden from everyone: %w", t.dir, i, err)
+		return fmt.Errorf("%s: partition %d was closed because it is hidden from producers and consumers: %w", t.dir, i, err)
 	}
 	return err
-}
-
-// dropped returns the error about records that retention has dropped, if err
-// is one.
-func dropped(err error) (*partition.RangeError, bool) {
-	out, ok := errors.AsType[*partition.RangeError](err)
-	return out, ok && out.Gone() > 0
 }

@@ -163,7 +163,7 @@ func NotJoined(pair Pair, want uint64) error {
 // mend mends the segments in order, finishes a roll, and promises the last.
 func (c *chain) mend() (report Report, err error) {
 	for _, f := range c.strays {
-		if err := RemoveFiles(c.fsys, f); err != nil {
+		if err := (Store{FS: c.fsys}).Remove(f); err != nil {
 			return report, err
 		}
 	}
@@ -217,7 +217,7 @@ func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	if something || err != nil {
 		return err
 	}
-	return RemoveFiles(fsys, f)
+	return Store{FS: fsys}.Remove(f)
 }
 
 // foreignIndex reports whether a file of less than two entries is none that a
@@ -236,20 +236,5 @@ func foreignIndex(fsys vfs.FS, name string) (bool, error) {
 	return info.Size > index.EntrySize || !allNUL(entry), err
 }
 
-// RemoveFiles removes the files of a segment, in an order that is safe to
-// interrupt: no listing would find a checksum file alone, and readers ignore an
-// index without records.
-func RemoveFiles(fsys vfs.FS, f Files) error {
-	if err := removeChecksums(fsys, f.Pair); err != nil {
-		return err
-	}
-	if f.HasRecords {
-		if err := ignoreMissing(fsys.Remove(f.Records)); err != nil {
-			return err
-		}
-	}
-	if !f.HasIndex {
-		return nil
-	}
-	return ignoreMissing(fsys.Remove(f.Index))
-}
+// RemoveFiles is [Store.Remove].
+func RemoveFiles(fsys vfs.FS, f Files) error { return Store{FS: fsys}.Remove(f) }

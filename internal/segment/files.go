@@ -15,41 +15,11 @@ type Files struct {
 	HasIndex   bool
 }
 
-// Files lists the segments of a partition directory by base, also those of
-// which only one file is there, from one reading of its names. Names that are
-// not those of a segment are ignored.
-func (p Place) Files(fsys vfs.FS) ([]Files, error) {
-	names, err := fsys.List(p.Path)
-	if err != nil {
-		return nil, err
-	}
-	stem := stemOf(p.Path)
-	// Both files of a segment come one after the other, because names are sorted.
-	found := make([]Files, 0, len(names)/2)
-	for _, name := range names {
-		base, ext, ok := ParseName(name)
-		if !ok {
-			continue
-		}
-		if n := len(found); n == 0 || found[n-1].Base != base {
-			found = append(found, Files{Pair: pairOf(stem, base)})
-		}
-		f := &found[len(found)-1]
-		f.HasRecords = f.HasRecords || ext == recordsExt
-		f.HasIndex = f.HasIndex || ext == indexExt
-	}
-	return found, nil
-}
+// Files is [Store.List].
+func (p Place) Files(fsys vfs.FS) ([]Files, error) { return p.Store(fsys).List() }
 
-// Pairs lists the segments of the log, by base, of which the records file
-// exists.
-func (p Place) Pairs(fsys vfs.FS) ([]Pair, error) {
-	if p.Bare {
-		return []Pair{BarePair(p.Path)}, nil
-	}
-	found, err := p.Files(fsys)
-	return WithRecords(found), err
-}
+// Pairs is [Store.Pairs].
+func (p Place) Pairs(fsys vfs.FS) ([]Pair, error) { return p.Store(fsys).Pairs() }
 
 // WithRecords are the pairs of which the records file exists.
 func WithRecords(found []Files) []Pair {

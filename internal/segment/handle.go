@@ -2,7 +2,7 @@ package segment
 
 import (
 	"errors"
-	"io/fs"
+	"io"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
@@ -14,29 +14,21 @@ import (
 // while others still read and they take the new one.
 type Handle struct {
 	Pair
-	Rec     vfs.File
+	Rec     Blob
 	Idx     vfs.File // nil where there is no index file
 	RecInfo vfs.Info // as it was when opened
 	IdxInfo vfs.Info
 }
 
-// OpenHandle opens the two files of a pair for reading. A missing index is
-// not an error.
-func OpenHandle(fsys vfs.FS, pair Pair) (*Handle, error) {
-	h := &Handle{Pair: pair}
-	var err error
-	if h.Rec, h.RecInfo, err = vfs.OpenRegular(fsys, pair.Records); err != nil {
-		return nil, err
-	}
-	h.Idx, h.IdxInfo, err = vfs.OpenRegular(fsys, pair.Index)
-	if errors.Is(err, fs.ErrNotExist) {
-		h.Idx, err = nil, nil
-	}
-	if err != nil {
-		return nil, errors.Join(err, h.Rec.Close())
-	}
-	return h, nil
+// Blob is read access to the records of an open segment, however they are stored.
+type Blob interface {
+	io.ReaderAt
+	io.Closer
+	Stat() (vfs.Info, error)
 }
+
+// OpenHandle is [Store.Open].
+func OpenHandle(fsys vfs.FS, pair Pair) (*Handle, error) { return Store{FS: fsys}.Open(pair) }
 
 // Published returns how many records the index describes at this moment; 0
 // where there is no index.
@@ -49,31 +41,6 @@ func (h *Handle) Published() (uint64, error) {
 		return 0, err
 	}
 	return index.Count(info.Size), nil
-}
-
-// Fresh reports whether the names still denote the files that are open: not
-// so after a rebuilt index, an editor's save, or retention.
-func (h *Handle) Fresh(fsys vfs.FS) (bool, error) {
-	same, err := denotes(fsys, h.Records, h.RecInfo)
-	if err != nil || !same {
-		return false, err
-	}
-	if h.Idx != nil {
-		return denotes(fsys, h.Index, h.IdxInfo)
-	}
-	_, err = fsys.Stat(h.Index)
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
-	return false, err
-}
-
-func denotes(fsys vfs.FS, name string, info vfs.Info) (bool, error) {
-	now, err := fsys.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil && now.Same(info), err
 }
 
 // Close closes both files.

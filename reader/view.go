@@ -1,0 +1,25 @@
+package reader
+
+import "context"
+
+// ViewOptions holds the settings that can differ between views of one log. Each
+// field replaces the [Options] field of the same name, even if it is zero.
+type ViewOptions struct {
+	Skip      func(Damage) error
+	SkipLarge func(Damage) error
+	RejectNUL bool
+	Checksums bool
+}
+
+// View returns a Log that shares the open files, caches and statistics of l but has
+// its own context and damage policy. Once ctx is done, reads through the view fail
+// with the context's cause, at the latest after the current block.
+//
+// View does no I/O, so a program can create one per query. A view is valid until
+// the original Log is closed. Closing a view has no effect.
+func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
+	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true}
+	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
+	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
+	return v
+}
