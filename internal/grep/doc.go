@@ -1,31 +1,31 @@
-// Package grep finds the lines that patterns match, among many at a time:
+// Package grep finds the lines of a block that match a set of patterns:
 //
 //	m, err := grep.Compile([]string{`"level":"(error|fatal)"`}, nil)
 //	for start, end := range m.Runs(block) {
 //		use(block[start:end])
 //	}
 //
-// # The language
+// # Patterns
 //
-// A pattern is a regular expression of RE2, as package regexp reads it, or a fixed
-// text. It is matched against one line without its newline: ^ and $ are the ends
-// of the line, and nothing matches a newline. A carriage return before the newline
-// belongs to the line. Bytes that are not UTF-8 match what U+FFFD matches, so that .
-// and [^a] do and none of them hides the rest of the line.
+// A pattern is a fixed string or a regular expression in the syntax of package
+// regexp. It is matched against one line without its newline, so ^ and $ match at
+// the ends of the line. A carriage return before the newline is part of the line.
+// Invalid UTF-8 is matched as U+FFFD, so it matches . and [^a] and does not hide
+// the rest of the line.
 //
-// # How it is found
+// # Search strategies
 //
-// Three ways to look at a block of lines, the fastest first:
+// There are three strategies, which give the same results. The fastest is first:
 //
-//   - Where every match holds one of a few texts, the block is searched for the
-//     rarest byte of each, and only lines that hold a text are looked at. Where the
-//     pattern is such a text, that is all there is to do.
-//   - A table that says for each state of the search and each byte what the next
-//     state is. It is filled in as it is used, and runs across line ends.
+//   - Prefilter. If every match contains one of a few required literals, the
+//     block is scanned for the rarest byte of each. Only lines that contain a
+//     literal are matched further, and a literal pattern needs no further
+//     matching.
+//   - DFA. Its states are built on demand, and it runs across line boundaries.
 //   - Package regexp, line by line, for patterns that need too many states.
 //
-// The first gives way to the second where most lines hold the texts, the second to
-// the third where the table is filled faster than it is used. All three agree.
+// A search switches to the DFA if most lines pass the prefilter, and to package
+// regexp if the DFA's state cache fills too often.
 //
-// A Matcher is immutable and may be used by many goroutines at once.
+// A Matcher is immutable and safe for concurrent use.
 package grep

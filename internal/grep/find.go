@@ -2,9 +2,8 @@ package grep
 
 import "unicode/utf8"
 
-// Find calls each with the matches in a line, without its newline, as long as it
-// returns true: leftmost ones that do not overlap, of which alternatives that
-// stand first win. Empty ones are left out.
+// Find calls each for the non-empty, non-overlapping, leftmost-first matches in
+// line, until each returns false. line has no newline.
 func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 	if m.never {
 		return
@@ -20,9 +19,9 @@ func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 	}
 }
 
-// findWords is Find for whole words. The expression takes what stands before and
-// behind, so that the next match is looked for from the last character of the
-// one before on.
+// findWords is Find for whole words. The expression consumes the characters
+// around a word, so each search resumes at the last character of the previous
+// match.
 func (m *Matcher) findWords(line []byte, each func(start, end int) bool) {
 	from := 0
 	for at := m.re.FindSubmatchIndex(line); at != nil; at = m.rest.FindSubmatchIndex(line[from:]) {

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// Options say how patterns are read and what of a line they must match.
+// Options control how patterns are parsed and matched.
 type Options struct {
 	Fixed      bool // patterns are texts, not regular expressions
 	IgnoreCase bool
@@ -22,7 +22,7 @@ type Options struct {
 	Invert     bool // the lines that do not match are selected
 }
 
-// Error says what is wrong with a pattern.
+// Error reports an invalid pattern.
 type Error struct {
 	Pattern string
 	Err     error
@@ -45,23 +45,23 @@ func (e *Error) String() string {
 
 // Matcher finds the lines that any of some patterns matches.
 type Matcher struct {
-	invert bool
-	needs  [][]text // one of each set is in each match; none where nothing is known
-	whole  bool     // and is a match by itself
-	re     *regexp.Regexp
-	rest   *regexp.Regexp // with Word: finds matches behind the first, see [Matcher.Find]
-	word   bool
-	table  *machine // nil: re is asked about each line
-	never  bool     // there are no patterns
-	idle   sync.Pool
+	invert   bool
+	required [][]literal // every match contains a literal from each set
+	whole    bool        // each literal is a complete match
+	re       *regexp.Regexp
+	rest     *regexp.Regexp // with Word, finds the matches after the first
+	word     bool
+	nfa      *nfa // nil if the pattern is too large for a DFA
+	never    bool // there are no patterns
+	idle     sync.Pool
 }
 
 // notWord is what may stand beside a word.
 const notWord = `[^\pL\pM\pN_]`
 
-// Compile makes a Matcher of patterns; each line of one is a pattern of its own.
-// None at all match nothing, an empty one matches every line. The error is an
-// [*Error].
+// Compile returns a Matcher for patterns. Each line of a pattern is a separate
+// pattern. An empty list matches nothing, and an empty pattern matches every
+// line. The error is an [*Error].
 func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	if opts == nil {
 		opts = &Options{}
@@ -81,15 +81,15 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	case opts.Line:
 		first = `^(?:` + expr + `)$`
 	case opts.Word:
-		behind := `(` + expr + `)(?:$|` + notWord + `)`
-		first, rest = `(?:^|`+notWord+`)`+behind, notWord+behind
+		after := `(` + expr + `)(?:$|` + notWord + `)`
+		first, rest = `(?:^|`+notWord+`)`+after, notWord+after
 	}
 	if m.re, err = regexp.Compile(first); err != nil {
-		return nil, wrong(strings.Join(all, "|"), err)
+		return nil, patternError(strings.Join(all, "|"), err)
 	}
 	if rest != "" {
 		if m.rest, err = regexp.Compile(rest); err != nil {
-			return nil, wrong(strings.Join(all, "|"), err)
+			return nil, patternError(strings.Join(all, "|"), err)
 		}
 	}
 	return m, m.plan(first)
@@ -99,14 +99,14 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 func (m *Matcher) plan(expr string) error {
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
-		return wrong(expr, err)
+		return patternError(expr, err)
 	}
-	m.needs, m.whole = needs(tree.Simplify())
+	m.required, m.whole = requiredLiterals(tree.Simplify())
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
-		return wrong(expr, err)
+		return patternError(expr, err)
 	}
-	m.table = newMachine(prog)
+	m.nfa = newNFA(prog)
 	m.idle.New = func() any { return m.newSearch() }
 	return nil
 }
@@ -120,7 +120,7 @@ func join(patterns []string, opts *Options) (string, error) {
 	var out []string
 	for _, p := range patterns {
 		if !utf8.ValidString(p) {
-			return "", &Error{Pattern: p, Err: errors.New("not UTF-8, in which records are looked at"), at: -1}
+			return "", &Error{Pattern: p, Err: errors.New("invalid UTF-8"), at: -1}
 		}
 		if opts.Fixed {
 			p = regexp.QuoteMeta(p)
@@ -135,10 +135,10 @@ func join(patterns []string, opts *Options) (string, error) {
 func check(pattern string) error {
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return wrong(pattern, err)
+		return patternError(pattern, err)
 	}
 	if namesNewline(tree) {
-		return &Error{Pattern: pattern, Err: errors.New(`\n is in no record: each is one line`), at: max(-1, strings.Index(pattern, `\n`))}
+		return &Error{Pattern: pattern, Err: errors.New(`\n cannot match, because each record is a single line`), at: max(-1, strings.Index(pattern, `\n`))}
 	}
 	return nil
 }
@@ -152,9 +152,8 @@ func namesNewline(re *syntax.Regexp) bool {
 	return slices.ContainsFunc(re.Sub, namesNewline)
 }
 
-// wrong makes an [*Error] of one of package syntax, which shows the part of the
-// pattern that it is about.
-func wrong(pattern string, err error) error {
+// patternError converts an error of package syntax to an [*Error].
+func patternError(pattern string, err error) error {
 	out := &Error{Pattern: pattern, Err: err, at: -1}
 	if e, ok := errors.AsType[*syntax.Error](err); ok {
 		out.Err = fmt.Errorf("%s: %s", e.Code, e.Expr)

@@ -140,7 +140,7 @@ func TestErrors(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`a(b`:     "missing closing )\n  a(b\n  ^",
 		`é*[z-a]`: "invalid character class range: z-a\n  é*[z-a]\n     ^",
-		`a\nb`:    "\\n is in no record: each is one line\n  a\\nb\n   ^",
+		`a\nb`:    "\\n cannot match, because each record is a single line\n  a\\nb\n   ^",
 		`a**`:     "invalid nested repetition operator: **\n  a**\n   ^",
 	} {
 		_, err := Compile([]string{"fine", pattern}, nil)
@@ -151,7 +151,7 @@ func TestErrors(t *testing.T) {
 	}
 	for _, fixed := range []bool{false, true} {
 		_, err := Compile([]string{"\xff"}, &Options{Fixed: fixed})
-		require.EqualError(t, err, `pattern "\xff": not UTF-8, in which records are looked at`)
+		require.EqualError(t, err, `pattern "\xff": invalid UTF-8`)
 	}
 	_, err := Compile([]string{`a(b`}, &Options{Fixed: true})
 	require.NoError(t, err)
@@ -197,7 +197,7 @@ func requireAgree(t testing.TB, m *Matcher, block []byte) {
 	}
 	require.Equal(t, want, lines(m, block), "%q", m.re)
 	require.Equal(t, len(want), m.Count(block), "%q", m.re)
-	if m.table != nil {
+	if m.nfa != nil {
 		walks := m.newSearch()
 		var walked []string
 		for at := 0; at < len(block); {
@@ -293,10 +293,10 @@ func TestManyPatterns(t *testing.T) {
 		words = append(words, fmt.Sprintf("word%dx", i*7))
 	}
 	m := compile(t, Options{Fixed: true}, words...)
-	require.NotNil(t, m.table)
+	require.NotNil(t, m.nfa)
 	require.True(t, m.Matches([]byte("a word77x")))
 	require.False(t, m.Matches([]byte("a word78x")))
-	require.Nil(t, compile(t, Options{}, strings.Repeat(`\pL{500}`, 60)).table, "too large for a table")
+	require.Nil(t, compile(t, Options{}, strings.Repeat(`\pL{500}`, 60)).nfa, "too large for a table")
 }
 
 func FuzzAgree(f *testing.F) {

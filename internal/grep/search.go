@@ -7,49 +7,49 @@ import (
 	"example.com/jlq/internal/rare"
 )
 
-// search is what one goroutine needs to look through blocks.
+// search is the state of one goroutine's search.
 type search struct {
-	m      *Matcher
-	table  *table // nil: the regular expression is asked
-	texts  []text // what is looked for; none: every line is looked at
-	chosen bool
-	since  int // bytes that were searched since they were chosen
-	hunt   hunt
-	common rare.Tally
+	m         *Matcher
+	dfa       *dfa      // nil means use package regexp
+	literals  []literal // for the prefilter; empty disables it
+	chosen    bool
+	since     int // bytes that were searched since they were chosen
+	prefilter prefilter
+	common    rare.Tally
 }
 
 func (m *Matcher) newSearch() *search {
 	s := &search{m: m}
-	if m.table != nil {
-		s.table = newTable(m.table)
+	if m.nfa != nil {
+		s.dfa = newDFA(m.nfa)
 	}
 	return s
 }
 
-func (m *Matcher) borrow() *search    { return m.idle.Get().(*search) }
-func (m *Matcher) giveBack(s *search) { s.hunt.block = nil; m.idle.Put(s) }
+func (m *Matcher) acquire() *search  { return m.idle.Get().(*search) }
+func (m *Matcher) release(s *search) { s.prefilter.block = nil; m.idle.Put(s) }
 
 // Selects reports whether a line, without its newline, is selected.
 func (m *Matcher) Selects(line []byte) bool { return m.Matches(line) != m.invert }
 
-// Matches reports whether any pattern matches a line, without its newline,
-// whether such lines are selected or the others.
+// Matches reports whether any pattern matches line, which has no newline. It
+// ignores Options.Invert.
 func (m *Matcher) Matches(line []byte) bool {
 	if m.never {
 		return false
 	}
-	s := m.borrow()
-	defer m.giveBack(s)
+	s := m.acquire()
+	defer m.release(s)
 	return s.matches(line)
 }
 
-// Runs returns the selected lines of a block of whole lines, of which the last may
-// lack its newline: where each begins, and where it ends with its newline. With
-// Invert these are runs of several lines.
+// Runs yields the byte range of each selected line of block, including its
+// newline. The last line may lack one. With Options.Invert, a range may span
+// several lines.
 func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
-		s := m.borrow()
-		defer m.giveBack(s)
+		s := m.acquire()
+		defer m.release(s)
 		s.begin(block)
 		for at := 0; at < len(block); {
 			start, end := s.next(block, at)
@@ -83,25 +83,24 @@ func (m *Matcher) Count(block []byte) (n int) {
 var newline = []byte{'\n'}
 
 func (s *search) begin(block []byte) {
-	if s.m.needs == nil {
+	if s.m.required == nil {
 		return
 	}
-	if s.since += len(block); !s.chosen || s.since > choiceHolds {
+	if s.since += len(block); !s.chosen || s.since > resampleBytes {
 		s.choose(block)
 		s.since = 0
 	}
-	s.hunt.begin(s.texts, block)
+	s.prefilter.begin(s.literals, block)
 }
 
-// next returns the first line that matches, from the one at at on: where it
-// begins and where it ends, with its newline. Both are the end of the block where
-// there is none.
+// next returns the byte range of the first matching line at or after at. If there
+// is none, both results are len(block).
 func (s *search) next(block []byte, at int) (start, end int) {
 	if s.m.never {
 		return len(block), len(block)
 	}
-	for len(s.texts) > 0 && (s.m.whole || !s.common.Most()) {
-		hit, sure := s.hunt.from(at)
+	for len(s.literals) > 0 && (s.m.whole || !s.common.Most()) {
+		hit, sure := s.prefilter.from(at)
 		if hit >= len(block) {
 			return len(block), len(block)
 		}
@@ -118,10 +117,10 @@ func (s *search) next(block []byte, at int) (start, end int) {
 	return s.walk(block, at)
 }
 
-// walk is next for all lines, one after the other.
+// walk is next without the prefilter.
 func (s *search) walk(block []byte, at int) (start, end int) {
-	if s.tabled() {
-		hit, ok := s.table.find(block, at)
+	if s.useDFA() {
+		hit, ok := s.dfa.find(block, at)
 		if ok && hit < 0 {
 			return len(block), len(block)
 		}
@@ -140,18 +139,17 @@ func (s *search) walk(block []byte, at int) (start, end int) {
 }
 
 func (s *search) matches(line []byte) bool {
-	if s.tabled() {
-		if hit, ok := s.table.find(line, 0); ok {
+	if s.useDFA() {
+		if hit, ok := s.dfa.find(line, 0); ok {
 			return hit >= 0
 		}
 	}
 	return s.m.re.Match(line)
 }
 
-func (s *search) tabled() bool { return s.table != nil && !s.table.useless }
+func (s *search) useDFA() bool { return s.dfa != nil && !s.dfa.disabled }
 
-// lineEnd is the place behind the newline of the line that at is in, or the end
-// of the block.
+// lineEnd returns the position after the next newline, or len(block).
 func lineEnd(block []byte, at int) int {
 	if i := bytes.IndexByte(block[at:], '\n'); i >= 0 {
 		return at + i + 1

@@ -1,12 +1,10 @@
-// Package rare finds texts in logs by their rarest byte, and tells where that is
-// worth it. In JSON this is several times as fast as bytes.Index for a key, which
-// begins with a quote, as so much else does.
+// Package rare searches for a string by its rarest byte. For a JSON key this is
+// several times as fast as bytes.Index, which stops at every quote.
 package rare
 
 import "bytes"
 
-// common is what every line is made of, then letters by how often English has
-// them.
+// common lists JSON punctuation and digits, then letters by frequency in English.
 const common = `"0123456789 :,.-_{}[]etaoinsrhldcumfpgwybvkxjqz`
 
 var rank = func() (rank [256]uint8) {
@@ -19,11 +17,11 @@ var rank = func() (rank [256]uint8) {
 	return rank
 }()
 
-// Rank is how seldom a byte comes in logs, by and large.
+// Rank estimates how rare c is in logs. Higher is rarer.
 func Rank(c byte) int { return int(rank[c]) }
 
-// Index returns the first place of text in data from i on, or the end of data. It
-// looks for the byte text[at].
+// Index returns the first position of text in data at or after i, or len(data).
+// It scans for the byte text[at].
 func Index(data []byte, text string, at, i int) int {
 	rarest := text[at]
 	for i += at; i < len(data); i++ {
@@ -40,16 +38,15 @@ func Index(data []byte, text string, at, i int) int {
 	return len(data)
 }
 
-// Tally tells whether most lines are looked at all the same: then it only costs
-// to look for what they must hold.
+// Tally detects a prefilter that rejects too few lines to be worth running.
 type Tally struct {
 	passed, read int // bytes
 }
 
-// fairSample is how many bytes are read before it is judged by them.
+// fairSample is the number of bytes to read before judging a prefilter.
 const fairSample = 16 << 10
 
-// Add counts bytes of lines that were passed over, and of those that were read.
+// Add counts the bytes of skipped lines and of lines that were read.
 func (t *Tally) Add(passed, read int) {
 	t.passed += passed
 	t.read += read

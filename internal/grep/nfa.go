@@ -7,17 +7,17 @@ import (
 	"unicode/utf8"
 )
 
-// machine is a compiled expression with its alphabet: characters that no part of
-// the expression tells apart are one class.
-type machine struct {
-	prog   *syntax.Prog
-	ascii  [256]uint8 // the class of a byte; of those that are not ASCII, the class beyond
-	bounds []rune     // where classes change, ascending, from 0
-	class  []uint8    // of the characters from the bound of the same place on
-	wordy  []bool     // whether a class is of word characters, as \b sees them
-	shift  uint8      // a state's row in the table is 1<<shift long
-	beyond uint8      // the class of bytes that are not ASCII; the last
-	member []bool     // whether an instruction takes a class: [pc<<shift + class]
+// nfa is a compiled expression and its alphabet. Characters that no instruction
+// distinguishes share a class.
+type nfa struct {
+	prog      *syntax.Prog
+	ascii     [256]uint8 // the class of each byte; multibyte if it is not ASCII
+	bounds    []rune     // where classes change, ascending, from 0
+	class     []uint8    // class[i] applies from bounds[i] on
+	isWord    []bool     // whether a class is of word characters, as \b sees them
+	shift     uint8      // a state's row in the table is 1<<shift long
+	multibyte uint8      // the class of bytes that are not ASCII; the last
+	member    []bool     // whether an instruction accepts a class: [pc<<shift + class]
 }
 
 const (
@@ -27,20 +27,20 @@ const (
 	maxMembers = 1 << 22
 )
 
-// newMachine returns nil where the expression is too large for a table.
-func newMachine(prog *syntax.Prog) *machine {
+// newNFA returns nil if the expression is too large for a DFA.
+func newNFA(prog *syntax.Prog) *nfa {
 	if len(prog.Inst) > maxProgram {
 		return nil
 	}
-	m := &machine{prog: prog}
+	m := &nfa{prog: prog}
 	sets, setOf := runeSets(prog)
 	m.findBounds(sets)
 	takes, ok := m.findClasses(sets)
 	if !ok {
 		return nil
 	}
-	m.beyond = uint8(len(m.wordy))
-	for 1<<m.shift <= int(m.beyond) {
+	m.multibyte = uint8(len(m.isWord))
+	for 1<<m.shift <= int(m.multibyte) {
 		m.shift++
 	}
 	if len(prog.Inst)<<m.shift > maxMembers {
@@ -53,7 +53,7 @@ func newMachine(prog *syntax.Prog) *machine {
 		}
 	}
 	for c := range m.ascii {
-		m.ascii[c] = m.beyond
+		m.ascii[c] = m.multibyte
 		if c < utf8.RuneSelf {
 			m.ascii[c] = m.classOf(rune(c))
 		}
@@ -62,8 +62,8 @@ func newMachine(prog *syntax.Prog) *machine {
 	return m
 }
 
-// runeSets lists the different sets of characters that instructions take, an
-// instruction for each, and which one each instruction has; -1 for none.
+// runeSets returns one instruction for each distinct character set, and the index
+// of each instruction's set, or -1.
 func runeSets(prog *syntax.Prog) (sets []*syntax.Inst, setOf []int) {
 	known := map[string]int{}
 	for pc := range prog.Inst {
@@ -86,8 +86,8 @@ func runeSets(prog *syntax.Prog) (sets []*syntax.Inst, setOf []int) {
 	return sets, setOf
 }
 
-// findBounds finds where the answer of any set may change.
-func (m *machine) findBounds(sets []*syntax.Inst) {
+// findBounds finds the characters at which membership in a set may change.
+func (m *nfa) findBounds(sets []*syntax.Inst) {
 	m.bounds = []rune{0, '\n', '\n' + 1, '0', '9' + 1, 'A', 'Z' + 1, '_', '_' + 1, 'a', 'z' + 1, utf8.RuneSelf}
 	for _, inst := range sets {
 		switch {
@@ -108,13 +108,13 @@ func (m *machine) findBounds(sets []*syntax.Inst) {
 	m.bounds = slices.Compact(m.bounds)
 }
 
-// findClasses gives each stretch between bounds its class, and tells which sets
-// have it: takes[class][set].
-func (m *machine) findClasses(sets []*syntax.Inst) (takes [][]bool, ok bool) {
+// findClasses assigns a class to each range between bounds. takes[class][set]
+// reports whether the set contains the class.
+func (m *nfa) findClasses(sets []*syntax.Inst) (takes [][]bool, ok bool) {
 	wordMatters := slices.ContainsFunc(m.prog.Inst, func(inst syntax.Inst) bool {
 		return inst.Op == syntax.InstEmptyWidth && syntax.EmptyOp(inst.Arg)&(syntax.EmptyWordBoundary|syntax.EmptyNoWordBoundary) != 0
 	})
-	takes, m.wordy = [][]bool{make([]bool, len(sets))}, []bool{false} // the end of the line
+	takes, m.isWord = [][]bool{make([]bool, len(sets))}, []bool{false} // the end of the line
 	known := map[string]uint8{}
 	key := make([]byte, len(sets)+1)
 	for _, r := range m.bounds {
@@ -123,8 +123,8 @@ func (m *machine) findClasses(sets []*syntax.Inst) (takes [][]bool, ok bool) {
 			has[i] = inst.MatchRune(r)
 			key[i] = bit(has[i])
 		}
-		wordy := wordMatters && syntax.IsWordChar(r)
-		key[len(sets)] = bit(wordy)
+		isWord := wordMatters && syntax.IsWordChar(r)
+		key[len(sets)] = bit(isWord)
 		class, ok := known[string(key)]
 		if !ok {
 			if len(takes) == maxClasses {
@@ -132,7 +132,7 @@ func (m *machine) findClasses(sets []*syntax.Inst) (takes [][]bool, ok bool) {
 			}
 			class = uint8(len(takes))
 			known[string(key)] = class
-			takes, m.wordy = append(takes, has), append(m.wordy, wordy)
+			takes, m.isWord = append(takes, has), append(m.isWord, isWord)
 		}
 		m.class = append(m.class, class)
 	}
@@ -147,7 +147,7 @@ func bit(b bool) byte {
 }
 
 // classOf returns the class of a character.
-func (m *machine) classOf(r rune) uint8 {
+func (m *nfa) classOf(r rune) uint8 {
 	i, found := slices.BinarySearch(m.bounds, r)
 	if !found {
 		i--

@@ -5,50 +5,49 @@ import (
 	"unicode/utf8"
 )
 
-// table is a machine's deterministic automaton, as far as it was needed. A state
-// is a set of instructions; where it leads to is found in its row of the table by
-// the class of the next character.
+// dfa is a lazily built deterministic automaton. Each state has a row of
+// transitions, indexed by character class.
 //
-// All that is looked for is whether a line matches: the first character that
-// decides it ends the search. A line that ends undecided leads to the first state
-// again, so that the search runs on from line to line.
-type table struct {
-	m      *machine
-	next   []int32 // rows: where another row begins, or one of the marks
+// It only decides whether a line matches, so it stops at the first character that
+// settles this. A newline leads back to the start state, so one search covers
+// many lines.
+type dfa struct {
+	m      *nfa
+	next   []int32 // transitions: the index of a row, or a mark
 	states []state // of each row
 	known  map[string]int32
 	first  int32 // at the beginning of a line
-	bytes  int   // what the states take
-	maker
+	bytes  int   // memory used by the states
+	stateBuilder
 
-	read    int // bytes, since the table was emptied
-	useless bool
+	read     int // bytes searched since the last reset
+	disabled bool
 }
 
-// Marks that stand in the place of a row.
+// Marks are transitions that do not lead to a row.
 const (
-	unknown = 0  // not found out yet
+	unknown = 0  // not computed yet
 	matched = -1 // the line matches
-	over    = -2 // nothing in the rest of the line can match
+	dead    = -2 // nothing in the rest of the line can match
 	full    = -3 // there is no room for another state
 )
 
 const (
-	// maxTable bounds the memory of a table.
-	maxTable = 4 << 20
-	// fairUse is how many bytes a state must have been good for, in the mean,
-	// when the table is full.
-	fairUse = 32
+	// maxDFABytes limits the size of the state cache.
+	maxDFABytes = 4 << 20
+	// minBytesPerState is the average input per state below which a full cache
+	// disables the DFA instead of being reset.
+	minBytesPerState = 32
 )
 
-func newTable(m *machine) *table {
-	t := &table{m: m, maker: newMaker(m)}
-	t.empty()
+func newDFA(m *nfa) *dfa {
+	t := &dfa{m: m, stateBuilder: newStateBuilder(m)}
+	t.reset()
 	return t
 }
 
-// empty forgets all states but the first.
-func (t *table) empty() {
+// reset discards all states except the start state.
+func (t *dfa) reset() {
 	t.next = append(t.next[:0], make([]int32, 1<<t.m.shift)...) // a row 0 would be unknown
 	t.states = append(t.states[:0], state{})
 	t.known, t.bytes, t.read = map[string]int32{}, 0, 0
@@ -56,7 +55,7 @@ func (t *table) empty() {
 }
 
 // row returns the row of a state.
-func (t *table) row(s state, mark int32) int32 {
+func (t *dfa) row(s state, mark int32) int32 {
 	if mark != unknown {
 		return mark
 	}
@@ -65,7 +64,7 @@ func (t *table) row(s state, mark int32) int32 {
 		return row
 	}
 	t.bytes += 4<<t.m.shift + 8*len(s.insts) + 64
-	if t.bytes > maxTable && len(t.states) > 2 {
+	if t.bytes > maxDFABytes && len(t.states) > 2 {
 		return full
 	}
 	s.insts = append([]uint32(nil), s.insts...)
@@ -76,15 +75,14 @@ func (t *table) row(s state, mark int32) int32 {
 	return row
 }
 
-// find returns the place at which the first line that matches, from the one at
-// at on, is known to; it is in the line, or its newline, or the end of the
-// block. It is -1 where no line matches. Where ok is false the table is of no
-// use, and nothing is known.
-func (t *table) find(block []byte, at int) (place int, ok bool) {
+// find returns a position in the first matching line at or after at, or -1. The
+// position may be that of the line's newline, or len(block). If ok is false, the
+// DFA has been disabled and there is no result.
+func (t *dfa) find(block []byte, at int) (pos int, ok bool) {
 	switch t.first {
 	case matched:
 		return at, true
-	case over:
+	case dead:
 		return -1, true
 	}
 	s, i, restarted := t.first, at, -1
@@ -95,16 +93,16 @@ func (t *table) find(block []byte, at int) (place int, ok bool) {
 		case matched:
 			t.read += i - at
 			return i, true
-		case over:
+		case dead:
 			t.read += i - at
 			return -1, true
 		case full:
 			i = bytes.LastIndexByte(block[at:i], '\n') + 1 + at
-			if i == restarted || t.read+i-at < fairUse*len(t.states) {
-				t.useless = true
+			if i == restarted || t.read+i-at < minBytesPerState*len(t.states) {
+				t.disabled = true
 				return 0, false
 			}
-			t.empty()
+			t.reset()
 			at, restarted, s = i, i, t.first
 		}
 	}
@@ -115,15 +113,15 @@ func (t *table) find(block []byte, at int) (place int, ok bool) {
 	return -1, true
 }
 
-// run goes on from state s and place i to the end of the block, or to where
-// there is a mark that it is not up to.
-func (t *table) run(s int32, block []byte, i int) (int32, int, int32) {
+// run advances from state s at position i until the block ends or it reaches a
+// mark that find must handle.
+func (t *dfa) run(s int32, block []byte, i int) (int32, int, int32) {
 	next, ascii := t.next, &t.m.ascii
 	for i < len(block) {
 		n := next[int(s)+int(ascii[block[i]])]
 		if n == s {
-			// Most of a line does not lead anywhere else. These steps do not wait for
-			// each other, as those from state to state do.
+			// Most bytes leave the state unchanged. Their lookups do not depend on each
+			// other, so the processor can overlap them.
 			for i++; i < len(block) && next[int(s)+int(ascii[block[i]])] == s; i++ {
 			}
 			continue
@@ -134,7 +132,7 @@ func (t *table) run(s int32, block []byte, i int) (int32, int, int32) {
 			continue
 		}
 		class, size := ascii[block[i]], 1
-		if class == t.m.beyond {
+		if class == t.m.multibyte {
 			var r rune
 			r, size = utf8.DecodeRune(block[i:])
 			class = t.m.classOf(r)
@@ -144,9 +142,9 @@ func (t *table) run(s int32, block []byte, i int) (int32, int, int32) {
 		switch n {
 		case matched, full:
 			return s, i, n
-		case over:
+		case dead:
 			if i = orEnd(bytes.IndexByte(block[i:], '\n'), i, block); i == len(block) {
-				return s, i, over
+				return s, i, dead
 			}
 			s, size = t.first, 1
 		default:
@@ -157,8 +155,8 @@ func (t *table) run(s int32, block []byte, i int) (int32, int, int32) {
 	return s, min(i, len(block)), unknown
 }
 
-// fill returns where a state and a class lead to.
-func (t *table) fill(s int32, class uint8) int32 {
+// fill returns the transition from s on class, and computes it if necessary.
+func (t *dfa) fill(s int32, class uint8) int32 {
 	if n := t.next[int(s)+int(class)]; n != unknown {
 		return n
 	}

@@ -1,0 +1,111 @@
+package grep
+
+import (
+	"cmp"
+	"regexp/syntax"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// maxLiterals limits how many literals the prefilter searches for at once.
+const maxLiterals = 4
+
+// literal is a string that a match must contain.
+type literal struct {
+	text     string // with fold, ASCII letters are in lower case
+	fold     bool   // ignore case
+	nonASCII bool   // with fold, an occurrence may contain non-ASCII bytes
+	at       int    // index of the anchor byte, or -1 to search for the whole string
+}
+
+// requiredLiterals returns sets of literals such that every match of re contains
+// a literal from each set. whole reports that there is one set and that each of
+// its literals is a complete match.
+func requiredLiterals(re *syntax.Regexp) (sets [][]literal, whole bool) {
+	switch re.Op {
+	case syntax.OpLiteral:
+		if t, ok := newLiteral(re); ok {
+			return [][]literal{{t}}, true
+		}
+	case syntax.OpCapture:
+		return requiredLiterals(re.Sub[0])
+	case syntax.OpPlus:
+		sets, _ = requiredLiterals(re.Sub[0])
+	case syntax.OpRepeat:
+		if re.Min > 0 {
+			sets, _ = requiredLiterals(re.Sub[0])
+		}
+	case syntax.OpConcat:
+		for _, sub := range re.Sub {
+			some, _ := requiredLiterals(sub)
+			sets = append(sets, some...)
+		}
+	case syntax.OpAlternate:
+		return alternativeLiterals(re.Sub)
+	}
+	return sets[:min(len(sets), maxSets)], false
+}
+
+// maxSets bounds how many sets there are to choose from.
+const maxSets = 8
+
+// alternativeLiterals combines the longest required literals of each alternative.
+func alternativeLiterals(subs []*syntax.Regexp) (sets [][]literal, whole bool) {
+	var all []literal
+	whole = true
+	for _, sub := range subs {
+		some, is := requiredLiterals(sub)
+		if len(some) == 0 {
+			return nil, false
+		}
+		longest := slices.MaxFunc(some, func(a, b []literal) int { return cmp.Compare(shortest(a), shortest(b)) })
+		if all, whole = append(all, longest...), whole && is; len(all) > maxLiterals {
+			return nil, false
+		}
+	}
+	return [][]literal{all}, whole
+}
+
+func shortest(literals []literal) int {
+	least := len(literals[0].text)
+	for _, t := range literals {
+		least = min(least, len(t.text))
+	}
+	return least
+}
+
+// newLiteral converts an OpLiteral. It fails if the literal has no anchor byte,
+// or contains U+FFFD, which also matches invalid UTF-8.
+func newLiteral(re *syntax.Regexp) (t literal, ok bool) {
+	t = literal{text: string(re.Rune), fold: re.Flags&syntax.FoldCase != 0}
+	if strings.ContainsRune(t.text, utf8.RuneError) {
+		return t, false
+	}
+	if t.fold {
+		t.text = strings.Map(lowerASCII, t.text)
+	}
+	for i := range len(t.text) {
+		if t.anchors(i) {
+			ok = true
+		} else {
+			t.nonASCII = true
+		}
+	}
+	return t, ok
+}
+
+// anchors reports whether every occurrence contains byte i, in either case. k and
+// s do not qualify, because they also fold to U+212A and U+017F.
+func (t *literal) anchors(i int) bool {
+	c := t.text[i]
+	return !t.fold || c < utf8.RuneSelf && c != 'k' && c != 's'
+}
+
+func lowerASCII(r rune) rune {
+	if r < utf8.RuneSelf {
+		return unicode.ToLower(r)
+	}
+	return r
+}
