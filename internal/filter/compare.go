@@ -57,11 +57,11 @@ func compareValues(a, b []byte) int {
 	}
 	switch k {
 	case kindNumber:
-		return compareNumbers(a, b)
+		return CompareNumbers(a, b)
 	case kindString:
 		return compareStrings(inside(a), inside(b))
 	case kindArray:
-		return compareArrays(a, b)
+		return slices.CompareFunc(slices.Collect(jsonl.Elements(a)), slices.Collect(jsonl.Elements(b)), compareValues)
 	case kindObject:
 		return compareObjects(a, b)
 	}
@@ -78,10 +78,6 @@ func compareStrings(a, b []byte) int {
 	return bytes.Compare(jsonl.AppendUnescaped(x[:0], a), jsonl.AppendUnescaped(y[:0], b))
 }
 
-func compareArrays(a, b []byte) int {
-	return slices.CompareFunc(elementsOf(a), elementsOf(b), compareValues)
-}
-
 // compareObjects compares the sorted keys first, and then the values in the
 // order of the keys.
 func compareObjects(a, b []byte) int {
@@ -93,43 +89,18 @@ func compareObjects(a, b []byte) int {
 	return slices.CompareFunc(x, y, func(m, n member) int { return compareValues(m.value, n.value) })
 }
 
-// elementsOf returns the elements of an array.
-func elementsOf(raw []byte) (out [][]byte) {
-	for i := jsonl.SkipSpace(raw, 1); i < len(raw) && jsonl.BeginsValue(raw[i]); {
-		end := jsonl.SkipValue(raw, i)
-		out = append(out, raw[i:end:end])
-		if i = jsonl.SkipSpace(raw, end); i < len(raw) {
-			i = jsonl.SkipSpace(raw, i+1) // the comma
-		}
-	}
-	return out
-}
-
 type member struct {
 	key   string
 	value []byte
-	place int
 }
 
-// membersOf returns the members of an object sorted by key. Of those with the
-// same key, the last one counts.
-func membersOf(raw []byte) []member {
-	var all []member
-	for i := jsonl.SkipSpace(raw, 1); i < len(raw) && raw[i] == '"'; {
-		stop := jsonl.SkipString(raw, i)
-		key := string(jsonl.AppendUnescaped(nil, inside(raw[i:stop])))
-		start := jsonl.SkipSpace(raw, stop)
-		if start = jsonl.SkipSpace(raw, min(start+1, len(raw))); start == len(raw) {
-			break
-		}
-		end := jsonl.SkipValue(raw, start)
-		all = append(all, member{key, raw[start:end:end], len(all)})
-		if i = jsonl.SkipSpace(raw, end); i < len(raw) {
-			i = jsonl.SkipSpace(raw, i+1)
-		}
-	}
-	slices.SortFunc(all, func(m, n member) int {
-		return cmp.Or(cmp.Compare(m.key, n.key), cmp.Compare(n.place, m.place))
+// membersOf returns the members of an object, sorted by key. Of duplicate keys,
+// it keeps the last.
+func membersOf(raw []byte) (all []member) {
+	jsonl.Members(raw, func(key, value []byte) {
+		all = append(all, member{string(jsonl.AppendUnescaped(nil, key)), value})
 	})
+	slices.Reverse(all)
+	slices.SortStableFunc(all, func(m, n member) int { return cmp.Compare(m.key, n.key) })
 	return slices.CompactFunc(all, func(m, n member) bool { return m.key == n.key })
 }

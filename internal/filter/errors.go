@@ -7,12 +7,12 @@ import (
 	"unicode/utf8"
 )
 
-// Error says where an expression does not compile, and why.
+// Error reports where and why an expression does not compile.
 type Error struct {
 	Expr     string
-	Position int    // the byte of Expr that is wrong; its length where more is wanted
+	Position int    // index of the offending byte in Expr, or len(Expr) if it is incomplete
 	Reason   string // one line
-	What     string // what Expr is; "": a filter
+	What     string // the kind of expression; "" means "filter"
 }
 
 // Error is one line with the column, in characters from 1.

@@ -208,13 +208,9 @@ func (e *expr) holds(text []byte) bool {
 
 // hasElement reports whether an element of the array is the string text.
 func (e *expr) hasElement(array []byte) bool {
-	for i := jsonl.SkipSpace(array, 1); i < len(array) && jsonl.BeginsValue(array[i]); {
-		end := jsonl.SkipValue(array, i)
-		if array[i] == '"' && jsonl.StringIs(inside(array[i:end]), string(e.text)) {
+	for v := range jsonl.Elements(array) {
+		if v[0] == '"' && jsonl.StringIs(inside(v), string(e.text)) {
 			return true
-		}
-		if i = jsonl.SkipSpace(array, end); i < len(array) {
-			i = jsonl.SkipSpace(array, i+1)
 		}
 	}
 	return false

@@ -35,7 +35,7 @@ func ExampleError() {
 		fmt.Println(wrong)
 	}
 	// Output:
-	// filter: = does not compare, == does, column 8
+	// filter: unknown operator =; use == to compare, column 8
 }
 
 func ExampleFilter_Select() {

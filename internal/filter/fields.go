@@ -40,7 +40,7 @@ func (f *Fields) Add(text string) (int, error) {
 		}
 		t.path = f.slot(path)
 	case text == "":
-		return 0, &Error{Expr: text, Reason: "want the name of a field"}
+		return 0, &Error{Expr: text, Reason: "expected a field name"}
 	default:
 		t.literal = f.slot([]step{{key: text}})
 		if path := loosePath(text); len(path) > 1 {
@@ -120,11 +120,11 @@ type path []step
 func ParsePath(text string) (path, error) {
 	p := &parser{src: text, now: time.Time{}}
 	if !strings.HasPrefix(text, ".") {
-		return nil, p.fail(0, "a path begins with a dot")
+		return nil, p.fail(0, "a path must begin with a dot")
 	}
 	o, err := p.path()
 	if err == nil && p.pos < len(text) {
-		err = p.fail(p.pos, "%s does not belong to a path", quoted(text[p.pos:]))
+		err = p.fail(p.pos, "unexpected %s after the path", quoted(text[p.pos:]))
 	}
 	return o.path, err
 }

@@ -62,15 +62,15 @@ func (n *need) next(block []byte, at int) int {
 // met reports whether there may be a value behind i, where a key ends, of which
 // the condition is true. What is no value is for who reads the line to tell.
 func (n *need) met(block []byte, i int) bool {
-	if i = space(block, i); i == len(block) || block[i] != ':' {
+	if i = jsonl.SkipSpace(block, i); i == len(block) || block[i] != ':' {
 		return false // the text was a value itself
 	}
-	i = space(block, i+1)
+	i = jsonl.SkipSpace(block, i+1)
 	if i == len(block) || block[i] == '{' || block[i] == '[' || !jsonl.BeginsValue(block[i]) {
 		return true
 	}
 	d := doc{plain: true}
-	end := d.skipValue(block, i)
+	end := jsonl.SkipValue(block, i)
 	var inline [inlineSlots][]byte
 	d.slots = inline[:]
 	d.slots[n.leaf.left.slot] = block[i:end:end]

@@ -92,8 +92,9 @@ func order(greater, less bool) int {
 	return 0
 }
 
-// compareNumbers compares two JSON numbers by value, exactly.
-func compareNumbers(a, b []byte) int {
+// CompareNumbers compares two JSON numbers of any size exactly. It returns -1, 0
+// or 1, like [cmp.Compare].
+func CompareNumbers(a, b []byte) int {
 	n, small := parseNumber(a)
 	if small {
 		if m, ok := parseNumber(b); ok {

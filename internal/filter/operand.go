@@ -16,7 +16,7 @@ import (
 func (p *parser) operand() (operand, error) {
 	rest := p.rest()
 	if rest == "" {
-		return operand{}, p.fail(p.pos, "the filter ends where a path or a value should be")
+		return operand{}, p.fail(p.pos, "unexpected end; expected a path or a value")
 	}
 	switch c := rest[0]; {
 	case c == '.':
@@ -31,14 +31,14 @@ func (p *parser) operand() (operand, error) {
 		return p.json()
 	case "":
 	case "not":
-		return operand{}, p.fail(p.pos, "not is written !")
+		return operand{}, p.fail(p.pos, "unknown operator not; use !")
 	default:
-		return operand{}, p.fail(p.pos, "%s where a path or a value should be; a field is .%s, a string \"%s\"", quoted(rest), word, word)
+		return operand{}, p.fail(p.pos, "unexpected %s; use .%s for a field or \"%s\" for a string", quoted(rest), word, word)
 	}
 	if rest[0] == '\'' {
-		return operand{}, p.fail(p.pos, "strings are in double quotes")
+		return operand{}, p.fail(p.pos, "strings need double quotes")
 	}
-	return operand{}, p.fail(p.pos, "%s where a path or a value should be", quoted(rest))
+	return operand{}, p.fail(p.pos, "unexpected %s; expected a path or a value", quoted(rest))
 }
 
 // quoted names what comes next: a word, or a character.
@@ -74,7 +74,7 @@ func (p *parser) path() (operand, error) {
 		}
 		path = append(path, s)
 		if len(path) > maxNesting {
-			return operand{}, p.fail(p.pos, "a path of more than %d steps", maxNesting)
+			return operand{}, p.fail(p.pos, "the path has more than %d components", maxNesting)
 		}
 		if p.pos < len(p.src) && p.src[p.pos] == '?' {
 			p.pos++ // as in jq; what is not there is no error here anyhow
@@ -110,9 +110,9 @@ func (p *parser) step(first bool) (s step, ok bool, err error) {
 	case first && (rest == "" || rest[0] != '.' && !('0' <= rest[0] && rest[0] <= '9') && strings.IndexByte("@$#%&*-+/", rest[0]) < 0):
 		return s, false, nil
 	case rest != "" && '0' <= rest[0] && rest[0] <= '9' && first:
-		return s, false, p.fail(p.pos-1, "a number has a digit before its point: 0%s; an element is .[%c]", p.src[p.pos-1:], rest[0])
+		return s, false, p.fail(p.pos-1, "a key cannot begin with a digit; use 0%s for a number or .[%c] for an array element", p.src[p.pos-1:], rest[0])
 	}
-	return s, false, p.fail(p.pos, `want a key; one with other characters than letters, digits and _ is in quotes: ."odd key"`)
+	return s, false, p.fail(p.pos, `expected a key; quote a key that has characters other than letters, digits and _: ."odd key"`)
 }
 
 // oddKey refuses a key of n bytes that goes on in a way that jq would take for
@@ -120,7 +120,7 @@ func (p *parser) step(first bool) (s step, ok bool, err error) {
 func (p *parser) oddKey(n int) error {
 	rest := p.src[p.pos:]
 	if len(rest) > 1 && strings.IndexByte("-@$/+*", rest[0]) >= 0 {
-		return p.fail(p.pos, `a key with %c in it is in quotes: ."%s%c..."`, rest[0], p.src[p.pos-n:p.pos], rest[0])
+		return p.fail(p.pos, `a key that contains %c must be quoted: ."%s%c..."`, rest[0], p.src[p.pos-n:p.pos], rest[0])
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (p *parser) bracket() (step, bool, error) {
 	if strings.HasPrefix(p.rest(), `"`) {
 		key, err := p.text()
 		if err == nil && !p.take("]") {
-			err = p.fail(p.pos, "want ] behind the key")
+			err = p.fail(p.pos, "expected ] after the key")
 		}
 		return step{key: key}, err == nil, err
 	}
@@ -140,10 +140,10 @@ func (p *parser) bracket() (step, bool, error) {
 	digits := strings.TrimSpace(rest[:max(n, 0)])
 	index, err := strconv.ParseInt(digits, 10, 32)
 	if n == 0 {
-		return step{}, false, p.fail(p.pos, "[] is each element, which takes --jq 'select(any(.a[]; . == 1))'; [0] is the first")
+		return step{}, false, p.fail(p.pos, "[] is not supported; use [0] for the first element, or --jq 'select(any(.a[]; . == 1))' to test every element")
 	}
 	if n < 0 || err != nil || digits[0] == '+' {
-		return step{}, false, p.fail(p.pos, `want a number or a "key" and ]`)
+		return step{}, false, p.fail(p.pos, `expected an index or a "key", followed by ]`)
 	}
 	p.pos += n + 1
 	return step{element: true, index: int(index)}, true, nil
@@ -189,7 +189,7 @@ func (p *parser) badLiteral(err error) error {
 		at, reason = p.pos+e.Position, e.Reason
 	}
 	if strings.HasSuffix(reason, "in an escape of a string") {
-		reason += `; a backslash is written \\`
+		reason += `; use \\ for a backslash`
 	}
 	return p.fail(min(at, len(p.src)), "%s", reason)
 }
@@ -197,7 +197,7 @@ func (p *parser) badLiteral(err error) error {
 // text reads a string literal.
 func (p *parser) text() (string, error) {
 	if !strings.HasPrefix(p.rest(), `"`) {
-		return "", p.fail(p.pos, `want a string in double quotes`)
+		return "", p.fail(p.pos, `expected a string in double quotes`)
 	}
 	o, err := p.json()
 	return o.text, err

@@ -298,8 +298,8 @@ func TestNumbersProperty(t *testing.T) {
 		x, ok := new(big.Rat).SetString(a)
 		y, ok2 := new(big.Rat).SetString(b)
 		require.True(t, ok && ok2)
-		require.Equal(t, x.Cmp(y), compareNumbers([]byte(a), []byte(b)), "%s %s", a, b)
-		require.Equal(t, y.Cmp(x), compareNumbers([]byte(b), []byte(a)), "%s %s", a, b)
+		require.Equal(t, x.Cmp(y), CompareNumbers([]byte(a), []byte(b)), "%s %s", a, b)
+		require.Equal(t, y.Cmp(x), CompareNumbers([]byte(b), []byte(a)), "%s %s", a, b)
 	})
 }
 

@@ -62,7 +62,7 @@ func (p *parser) takeWord(word string) bool {
 // parse reads the whole of an expression.
 func (p *parser) parse() (*expr, error) {
 	if p.rest() == "" {
-		return nil, p.fail(p.pos, `an empty filter; true takes every record`)
+		return nil, p.fail(p.pos, `the expression is empty; use true to match every record`)
 	}
 	e, err := p.or()
 	if err == nil && p.rest() != "" {
@@ -113,7 +113,7 @@ func (p *parser) condition() (*expr, error) {
 		e, err := p.nested(p.or)
 		if err == nil && !p.take(")") {
 			if p.rest() == "" {
-				return nil, p.fail(open, "a ( without its )")
+				return nil, p.fail(open, "unmatched (")
 			}
 			return nil, p.unexpected()
 		}
@@ -162,7 +162,7 @@ func (p *parser) comparison(start int, left operand) (*expr, error) {
 			e = &expr{op: c.flipped, left: right, right: left}
 		}
 		if e.left.isTime || e.right.isTime && !e.left.isPath {
-			return nil, p.fail(start, "a time compares with a path")
+			return nil, p.fail(start, "a time can only be compared with a path")
 		}
 		return e, nil
 	}
@@ -178,7 +178,7 @@ func (p *parser) alone(start int, left operand) (*expr, error) {
 		if p.rest() != "" && p.src[p.pos] == '=' {
 			return nil, p.unexpected()
 		}
-		return nil, p.fail(start, "a value alone is no condition; compare it with a path")
+		return nil, p.fail(start, "a value is not a condition; compare it with a path")
 	case left.kind == kindTrue:
 		return &expr{op: opTrue}, nil
 	}
@@ -188,7 +188,7 @@ func (p *parser) alone(start int, left operand) (*expr, error) {
 // onPath refuses what only a path can stand before.
 func (p *parser) onPath(start int, left operand, what string) error {
 	if !left.isPath {
-		return p.fail(start, "%s wants a path such as .a before it", what)
+		return p.fail(start, "the left side of %s must be a path such as .a", what)
 	}
 	return nil
 }
@@ -208,12 +208,12 @@ func (p *parser) in(start int, left operand) (*expr, error) {
 		return nil, err
 	}
 	if !p.take("[") {
-		return nil, p.fail(p.pos, "in wants a list such as [1, 2]")
+		return nil, p.fail(p.pos, "expected a list such as [1, 2] after in")
 	}
 	e := &expr{op: opIn, left: left}
 	for !p.take("]") {
 		if len(e.list) > 0 && !p.take(",") {
-			return nil, p.fail(p.pos, "want , or ] in the list")
+			return nil, p.fail(p.pos, "expected , or ] in the list")
 		}
 		p.space()
 		at := p.pos
@@ -222,7 +222,7 @@ func (p *parser) in(start int, left operand) (*expr, error) {
 			return nil, err
 		}
 		if o.isPath || o.isTime {
-			return nil, p.fail(at, "a list holds values only")
+			return nil, p.fail(at, "a list may contain only JSON values")
 		}
 		e.list = append(e.list, o)
 	}
@@ -246,10 +246,10 @@ func (p *parser) call() (*expr, error) {
 	}
 	f, known := functions[word]
 	if !known {
-		if instead := functionsOfJq[word]; instead != "" {
-			return nil, p.fail(p.pos, "no %s here: %s", word, instead)
+		if instead := functionHints[word]; instead != "" {
+			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
 		}
-		return nil, p.fail(p.pos, "no function %s; there are exists, startswith, endswith, contains", word)
+		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith or contains", word)
 	}
 	p.pos += len(word)
 	p.take("(")
@@ -257,14 +257,14 @@ func (p *parser) call() (*expr, error) {
 	start := p.pos
 	left, err := p.operand()
 	if err == nil && !left.isPath {
-		err = p.fail(start, "%s wants a path such as .a first", word)
+		err = p.fail(start, "the first argument of %s must be a path such as .a", word)
 	}
 	e := &expr{op: f.op, left: left}
 	if err == nil && f.text {
 		e.text, err = p.argument(word)
 	}
 	if err == nil && !p.take(")") {
-		err = p.fail(p.pos, "want ) behind the arguments of %s", word)
+		err = p.fail(p.pos, "expected ) after the arguments of %s", word)
 	}
 	return e, err
 }
@@ -272,7 +272,7 @@ func (p *parser) call() (*expr, error) {
 // argument reads the text behind the path of a call.
 func (p *parser) argument(word string) ([]byte, error) {
 	if !p.take(",") {
-		return nil, p.fail(p.pos, `%s wants a path and a string: %s(.a, "x")`, word, word)
+		return nil, p.fail(p.pos, `%s takes a path and a string: %s(.a, "x")`, word, word)
 	}
 	text, err := p.text()
 	return []byte(text), err

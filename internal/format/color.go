@@ -1,6 +1,10 @@
 package format
 
-import "bytes"
+import (
+	"bytes"
+
+	"example.com/jlq/internal/jsonl"
+)
 
 // class is what kind of token stands in JSON.
 type class uint8
@@ -47,60 +51,29 @@ func (p *Palette) off(c class) string {
 	return p[colorOff]
 }
 
-// AppendColored appends valid JSON of one or more lines as a terminal may
-// have it: with these colours, and everything else that would act on the
-// terminal escaped.
+// AppendColored appends src, valid JSON of one or more lines, in the colors of p.
+// It escapes characters that a terminal would interpret.
 func AppendColored(dst, src []byte, p Palette) []byte {
-	for len(src) > 0 {
-		n, class := token(src)
-		if class == plainText {
-			dst = append(dst, src[:n]...)
-		} else {
-			dst = append(dst, p[class]...)
-			dst = AppendVisible(dst, src[:n])
-			dst = append(dst, p[colorOff]...)
+	for i := 0; i < len(src); {
+		class := wordText
+		switch c := src[i]; c {
+		case ' ', '\n', '{', '}', '[', ']', ':', ',':
+			dst = append(dst, c)
+			i++
+			continue
+		case '"':
+			class = stringText
+		case '-', '0', '1', '2', '3', '4', '5', '6', '7', '8', '9':
+			class = numberText
 		}
-		src = src[n:]
+		end := jsonl.SkipToken(src, i)
+		if class == stringText && bytes.HasPrefix(src[jsonl.SkipSpace(src, end):], []byte{':'}) {
+			class = keyText
+		}
+		dst = append(dst, p[class]...)
+		dst = AppendVisible(dst, src[i:end])
+		dst = append(dst, p[colorOff]...)
+		i = end
 	}
 	return dst
-}
-
-// token measures and classifies what src begins with.
-func token(src []byte) (int, class) {
-	switch c := src[0]; {
-	case c == '"':
-		n := stringEnd(src)
-		if bytes.HasPrefix(bytes.TrimLeft(src[n:], " \n"), []byte{':'}) {
-			return n, keyText
-		}
-		return n, stringText
-	case c == ' ' || c == '\n' || bytes.IndexByte([]byte("{}[]:,"), c) >= 0:
-		return 1, plainText
-	case c == '-' || c >= '0' && c <= '9':
-		return wordEnd(src), numberText
-	}
-	return wordEnd(src), wordText
-}
-
-// stringEnd is the length of the string that src begins with.
-func stringEnd(src []byte) int {
-	for i := 1; i < len(src); i++ {
-		switch src[i] {
-		case '\\':
-			i++
-		case '"':
-			return i + 1
-		}
-	}
-	return len(src)
-}
-
-// wordEnd is the length of the number or word that src begins with.
-func wordEnd(src []byte) int {
-	for i, c := range src {
-		if i > 0 && bytes.IndexByte([]byte(" \t\r\n,:{}[]\""), c) >= 0 {
-			return i
-		}
-	}
-	return len(src)
 }

@@ -1,27 +1,26 @@
-// Package format lays out records as people and programs want to see them:
+// Package format renders records in an output format:
 //
 //	raw       the stored bytes
-//	json      one compact value a line
-//	pretty    a value with each member on a line of its own
-//	log       time, level, message and the other fields as key=value
-//	csv, tsv  a heading, and a row of fields for each record
-//	%o %v\n   a template: text in which %-tokens stand for parts of a record
+//	json      one compact value per line
+//	pretty    indented JSON
+//	log       time, level, message, and the other fields as key=value
+//	csv, tsv  a header, then one row per record
+//	%o %v\n   a template, in which each % token expands to a part of the record
 //
-// A [Layout] is one of them with all that was chosen about it: which fields,
-// what stands in front of each record, colours, and whether what would act on a
-// terminal is escaped. It keeps its buffers, so that a record costs no
-// allocation.
+// A [Layout] is a format with its options: the fields, the prefix of each record,
+// colors, and escaping of terminal control characters. It reuses its buffers, so
+// it does not allocate per record.
 //
 // # Tables
 //
-// The columns are the fields that were asked for, or the members of the first
-// record. Strings stand as what they stand for, numbers as they are spelt, arrays
-// and objects as compact JSON. A field that is null or missing is empty. In csv a
-// value is quoted where RFC 4180 asks for it, and so is the empty string, which is
-// how readers that care tell it from null; lines end in a newline alone. In tsv a
-// tab, newline, carriage return and backslash are written \t \n \r \\.
+// The columns are the requested fields, or else the keys of the first record.
+// Strings are unescaped, numbers are copied unchanged, and arrays and objects
+// become compact JSON. A null or missing field is an empty cell. csv quotes
+// values as RFC 4180 requires, and quotes the empty string to distinguish it from
+// null. Lines end in LF. tsv writes tab, newline, carriage return and backslash
+// as \t, \n, \r and \\.
 //
-// Unless [Options.RawCells] is set, a string or heading that a spreadsheet could
+// Unless [Options.RawCells] is set, a string or header that a spreadsheet could
 // run as a formula gets a leading apostrophe, and a tsv cell that starts with a
 // double quote is quoted as in csv.
 package format

@@ -31,7 +31,7 @@ func parseFields(list string) ([]column, error) {
 		}
 		text := strings.TrimSpace(list[from:end])
 		if text == "" {
-			return nil, &SpotError{Expr: list, Position: from, Reason: "want the name of a field", What: "fields"}
+			return nil, &SpotError{Expr: list, Position: from, Reason: "expected a field name", What: "fields"}
 		}
 		if strings.HasPrefix(text, ".") {
 			if _, err := filter.ParsePath(text); err != nil {
@@ -125,7 +125,7 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 			return dst, err
 		}
 	} else {
-		f.shaped = appendCompact(f.shaped[:0], f.buf)
+		f.shaped = jsonl.AppendCompact(f.shaped[:0], f.buf)
 	}
 	if f.opts.Visible {
 		return AppendColored(dst, f.shaped, f.opts.Palette), nil
@@ -149,23 +149,3 @@ func appendQuoted(dst []byte, text string) []byte {
 	}
 	return append(dst, '"')
 }
-
-// appendCompact appends JSON that was checked without the white space between
-// its tokens.
-func appendCompact(dst, src []byte) []byte {
-	for i := 0; i < len(src); {
-		begin := i
-		for i < len(src) && !isSpace(src[i]) {
-			if src[i] == '"' {
-				i = jsonl.SkipString(src, i)
-			} else {
-				i++
-			}
-		}
-		dst = append(dst, src[begin:i]...)
-		i = jsonl.SkipSpace(src, i)
-	}
-	return dst
-}
-
-func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }

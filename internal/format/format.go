@@ -98,15 +98,15 @@ func (l *Layout) newForm(fields []column) (form, error) {
 		return t, err
 	case "log":
 		if len(fields) > 0 {
-			return nil, fmt.Errorf("log shows all fields; fields are chosen of raw, json, pretty, csv and tsv")
+			return nil, fmt.Errorf("the log format shows all fields; use raw, json, pretty, csv or tsv to select fields")
 		}
 		return newLog(o), nil
 	}
 	if !strings.Contains(o.Format, "%") {
-		return nil, fmt.Errorf("want %s, or a template such as '%%o %%v\\n'", strings.Join(Names, ", "))
+		return nil, fmt.Errorf("unknown format; use %s, or a template such as '%%o %%v\\n'", strings.Join(Names, ", "))
 	}
 	if len(fields) > 0 || o.Prefix != NoPrefix {
-		return nil, fmt.Errorf("a template names its fields, %%o and %%i itself")
+		return nil, fmt.Errorf("a template cannot be combined with a field list or a prefix; use %%{field}, %%o or %%i in the template")
 	}
 	l.end = ""
 	return newTemplate(o)

@@ -34,7 +34,7 @@ func TestTableOnTerminal(t *testing.T) {
 func TestTableTellsOnce(t *testing.T) {
 	var told string
 	layOut(t, Options{Format: "csv", Extra: func(text string) { told = text }}, `{"a":1}`, `{"b":1,"c":2,"b":3}`)
-	require.Contains(t, told, "b, c of record 1 are in no column")
+	require.Contains(t, told, "b, c of record 1 are omitted")
 }
 
 func TestCells(t *testing.T) {
@@ -69,13 +69,13 @@ func TestColumns(t *testing.T) {
 	opts := Options{Format: "csv", Extra: func(text string) { told = append(told, text) }}
 	got := layOut(t, opts, `{"a":1,"b":2,"a":3}`, `{"b":4,"a":5}`, `{"\u0062":6}`, `{"c":1,"d":2}`, `{"e":1}`, `17`, `{"a":`)
 	require.Equal(t, "a,b\n3,2\n5,4\n,6\n,\n,\n"+
-		"! is no object, which has a name for each column\n! invalid record at byte 5: unexpected end where a value should be\n", got)
+		"! is not an object, so it has no column names\n! invalid record at byte 5: unexpected end where a value should be\n", got)
 	require.Len(t, told, 1)
-	require.Contains(t, told[0], "c, d of record 3 are in no column")
+	require.Contains(t, told[0], "c, d of record 3 are omitted")
 
 	// The first record that is an object makes the heading.
 	got = layOut(t, Options{Format: "tsv"}, `{}`, `{"a":1}`, `{}`)
-	require.Equal(t, "! is an object without members, of which there are no columns\na\n1\n\n", got)
+	require.Equal(t, "! is an empty object, so it has no columns\na\n1\n\n", got)
 }
 
 func TestParseFields(t *testing.T) {

@@ -80,7 +80,7 @@ func (v *logView) timeFrom(rec *Record) {
 // appends them to v.out, or else it takes the places that they have.
 func (v *logView) walk(obj []byte, show bool) {
 	begin := len(v.name)
-	for key, value, next := jsonl.NextMember(obj, 1); value != nil; key, value, next = jsonl.NextMember(obj, next) {
+	jsonl.Members(obj, func(key, value []byte) {
 		v.name = v.name[:begin]
 		if begin > 0 {
 			v.name = append(v.name, '.')
@@ -94,7 +94,7 @@ func (v *logView) walk(obj []byte, show bool) {
 		case !v.placed(value):
 			v.appendPair(value)
 		}
-	}
+	})
 	v.name = v.name[:begin]
 }
 
@@ -107,7 +107,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	}
 	v.look(rec)
 	if v.roles[levelRole] == nil && v.roles[messageRole] == nil {
-		v.buf = appendCompact(v.buf[:0], rec.json())
+		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
 		return v.shown(dst, v.buf), nil
 	}
 	v.out, v.lines = v.out[:0], v.lines[:0]
@@ -192,7 +192,7 @@ func (v *logView) appendPair(raw []byte) {
 	case raw[0] == '"' && bare(raw[1:len(raw)-1]):
 		raw = raw[1 : len(raw)-1]
 	case raw[0] == '[':
-		v.buf = appendCompact(v.buf[:0], raw)
+		v.buf = jsonl.AppendCompact(v.buf[:0], raw)
 		raw = v.buf
 	}
 	v.out = v.cut(v.out, raw)

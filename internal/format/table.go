@@ -81,8 +81,8 @@ func (t *table) shown(dst []byte) []byte {
 }
 
 var (
-	errNoObject = errors.New("is no object, which has a name for each column")
-	errNoMember = errors.New("is an object without members, of which there are no columns")
+	errNoObject = errors.New("is not an object, so it has no column names")
+	errNoMember = errors.New("is an empty object, so it has no columns")
 )
 
 // learn makes columns of the members of rec.
@@ -189,7 +189,7 @@ func (t *table) tell(rec *Record) {
 	if len(names) > shown {
 		names, more = names[:shown], fmt.Sprintf(" and %d more", len(names)-shown)
 	}
-	t.opts.Extra(fmt.Sprintf("%s%s of record %s %s in no column; those are the fields of the first record, unless --fields names them",
+	t.opts.Extra(fmt.Sprintf("%s%s of record %s %s omitted, because the first record determines the columns; use --fields to choose them",
 		strings.Join(names, ", "), more, rec.appendOffset(nil), verb))
 }
 
@@ -217,7 +217,7 @@ func (t *table) value(raw []byte) {
 		}
 		t.text(raw)
 	case raw[0] == '{' || raw[0] == '[':
-		t.cell = appendCompact(t.cell[:0], raw)
+		t.cell = jsonl.AppendCompact(t.cell[:0], raw)
 		t.text(t.cell)
 	default:
 		t.row = append(t.row, raw...)
@@ -261,7 +261,7 @@ func appendCSV(dst, text []byte) []byte {
 }
 
 func needsQuotes(text []byte) bool {
-	if len(text) == 0 || isSpace(text[0]) || isSpace(text[len(text)-1]) {
+	if len(text) == 0 || jsonl.IsSpace(text[0]) || jsonl.IsSpace(text[len(text)-1]) {
 		return true
 	}
 	for _, c := range text {

@@ -88,7 +88,7 @@ func (t *template) appendField(dst, raw []byte) []byte {
 	case len(raw) == 0:
 		return dst
 	case raw[0] == '{' || raw[0] == '[':
-		t.cell = appendCompact(t.cell[:0], raw)
+		t.cell = jsonl.AppendCompact(t.cell[:0], raw)
 		raw = t.cell
 	case raw[0] == '"' && len(raw) > 1:
 		raw = raw[1 : len(raw)-1]

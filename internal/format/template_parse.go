@@ -61,7 +61,7 @@ func (p *templateParser) token() error {
 	rest := p.src[p.pos+1:]
 	switch {
 	case rest == "":
-		return p.fail(p.pos, "a %% alone; one that is meant is %%%%")
+		return p.fail(p.pos, "incomplete token; use %%%% for a percent sign")
 	case rest[0] == '%':
 		p.literal("%", 2)
 		return nil
@@ -75,11 +75,11 @@ func (p *templateParser) token() error {
 	r, _ := utf8.DecodeRuneInString(rest)
 	switch r {
 	case 's':
-		return p.fail(p.pos, "no token %%s; the stored bytes are %%v, their size %%S")
+		return p.fail(p.pos, "unknown token %%s; use %%v for the record or %%S for its size")
 	case 'T':
-		return p.fail(p.pos, "no token %%T; the time is %%t")
+		return p.fail(p.pos, "unknown token %%T; use %%t for the time")
 	}
-	return p.fail(p.pos, "no token %%%c", r)
+	return p.fail(p.pos, "unknown token %%%c", r)
 }
 
 // field reads %{path}.
@@ -87,7 +87,7 @@ func (p *templateParser) field() error {
 	begin := p.pos + 2
 	n := unquoted(p.src[begin:], '}')
 	if n < 0 {
-		return p.fail(p.pos, "%%{ without its }")
+		return p.fail(p.pos, "unmatched %%{")
 	}
 	text := p.src[begin : begin+n]
 	number, err := p.t.fields.Add(text)
@@ -106,7 +106,7 @@ var escapes = map[byte]string{'n': "\n", 't': "\t", 'r': "\r", '\\': `\`, '0': "
 func (p *templateParser) escape() error {
 	rest := p.src[p.pos+1:]
 	if rest == "" {
-		return p.fail(p.pos, `a \ alone; one that is meant is \\`)
+		return p.fail(p.pos, `incomplete escape; use \\ for a backslash`)
 	}
 	if text, ok := escapes[rest[0]]; ok {
 		p.literal(text, 2)
@@ -120,7 +120,7 @@ func (p *templateParser) escape() error {
 	}
 	r, _ := utf8.DecodeRuneInString(rest)
 	if r == 'x' {
-		return p.fail(p.pos, `\x wants two hexadecimal digits`)
+		return p.fail(p.pos, `expected two hexadecimal digits after \x`)
 	}
-	return p.fail(p.pos, `no escape \%c; there are \n \t \r \\ \0 \e \xHH`, r)
+	return p.fail(p.pos, `unknown escape \%c; use one of \n \t \r \\ \0 \e \xHH`, r)
 }

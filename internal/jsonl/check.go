@@ -48,7 +48,7 @@ func checkSize(rec []byte, maxBytes int) error {
 		maxBytes = DefaultMaxBytes
 	}
 	if maxBytes > 0 && len(rec) > maxBytes {
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, len(rec), maxBytes)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(rec), maxBytes)
 	}
 	return nil
 }
@@ -70,8 +70,8 @@ func checkFrame(rec []byte) error {
 // size: whether a last line without its newline can be taken for whole. A
 // number or a word cannot, since more of it might have been meant to follow.
 func Complete(rec []byte) bool {
-	rec = skipBOM(rec)
-	i := skipSpace(rec, 0)
+	rec = SkipBOM(rec)
+	i := SkipSpace(rec, 0)
 	if i == len(rec) || rec[i] != '{' && rec[i] != '[' {
 		return false
 	}

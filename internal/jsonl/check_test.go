@@ -86,7 +86,7 @@ func TestCheckSize(t *testing.T) {
 	for _, check := range []func([]byte, int) error{CheckStrict, CheckFrame} {
 		require.NoError(t, check([]byte("1234"), 4))
 		require.ErrorIs(t, check([]byte("12345"), 4), ErrTooLarge)
-		require.EqualError(t, check([]byte("12345"), 4), "record too large: 5 bytes, at most 4")
+		require.EqualError(t, check([]byte("12345"), 4), "record too large: 5 bytes, the limit is 4")
 		require.ErrorIs(t, check([]byte("12345\n"), 4), ErrTooLarge)
 		require.ErrorIs(t, check(big, 0), ErrTooLarge)
 		require.NoError(t, check(big, -1))

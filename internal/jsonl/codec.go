@@ -40,7 +40,7 @@ func Marshal(v any) ([]byte, error) {
 // touched, with a [*SyntaxError]; what does not fit into v is refused with the
 // error of encoding/json, which names the field.
 func Unmarshal(rec []byte, v any) error {
-	text := skipBOM(rec)
+	text := SkipBOM(rec)
 	if pos, reason := scan(text, true); reason != "" {
 		e := syntaxError(text, pos, reason)
 		e.Position += len(rec) - len(text)

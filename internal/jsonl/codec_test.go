@@ -139,7 +139,7 @@ func FuzzUnmarshal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, d []byte) {
 		var got, want any
 		err := Unmarshal(d, &got)
-		require.Equal(t, checkText(skipBOM(d)) == nil && json.Unmarshal(skipBOM(d), &want) == nil, err == nil, "%v", err)
+		require.Equal(t, checkText(SkipBOM(d)) == nil && json.Unmarshal(SkipBOM(d), &want) == nil, err == nil, "%v", err)
 		if err == nil {
 			require.Equal(t, want, got)
 			_, err = Marshal(got)

@@ -1,35 +1,37 @@
-// Package jsonl knows what a record is: one JSON value on one line.
+// Package jsonl validates, scans and formats records. A record is one JSON value
+// on one line.
 //
-// A record is checked before it is stored, in one of two ways. [CheckStrict]
-// admits exactly one JSON text (RFC 8259) in valid UTF-8; [CheckFrame] admits
-// anything that can be told from its neighbours again. Both refuse what would
-// break the file for everyone else:
+// # Validation
 //
-//	{"id":1}\n        the bytes of a line: the record and the newline that
-//	{"id":2}\r\n      ends it. A CR before the newline belongs to the record
-//	                  and is white space to JSON.
+// [CheckStrict] accepts exactly one JSON text (RFC 8259) in valid UTF-8.
+// [CheckFrame] accepts any bytes that can be stored as one line. A carriage
+// return before the newline is part of the record, and JSON treats it as white
+// space. Both functions reject:
 //
-//	newline           would make two records of one
-//	NUL               is what a crash leaves in place of data
-//	no bytes          is a blank line
-//	too many bytes    would have to be held in memory by every reader
+//   - a newline, which would split the record in two
+//   - a NUL byte, which is what a crash leaves in place of data
+//   - an empty record, which would be a blank line
+//   - a record over the size limit, which every reader would have to buffer
 //
-// What JSON leaves to the implementation is decided like this. Lone surrogates
-// (\ud800), duplicate keys and numbers of any size are accepted and kept byte
-// for byte, since nothing here decodes them. Invalid UTF-8 is refused, and so
-// is UTF-16. Nesting deeper than [MaxDepth] is refused. A byte order mark is
-// refused by what admits or makes records ([CheckStrict], [Compact], [Indent],
-// [Marshal]) and stepped over by what only looks at them ([Complete], [Field],
-// [Time], [Unmarshal]), because files that others wrote begin with one.
+// Strict validation accepts lone surrogates (\ud800), duplicate keys and numbers
+// of any size, and they are stored unchanged. It rejects invalid UTF-8, UTF-16
+// and nesting deeper than [MaxDepth].
 //
-// [Compact] and [Indent] change white space and nothing else. [Field] and
-// [Time] find a value without decoding the rest.
+// Functions that accept or produce records ([CheckStrict], [Compact], [Indent],
+// [Marshal]) reject a byte order mark. Functions that only read records
+// ([Complete], [Field], [Time], [Unmarshal]) skip it, because files from other
+// programs may begin with one.
 //
-// Size and depth are limited before memory or stack is spent: nothing here
-// recurses, and the checks allocate nothing unless they refuse. All functions
-// may be called by many goroutines at once, and none keeps the bytes it is
-// given.
+// # Scanning
 //
-// This is the only package that imports sonic. It encodes and decodes with
-// it, but does not leave the check to it: see scan.
+// The validating scanner reports the first invalid byte. The skipping scanner
+// ([SkipValue], [Members], [Elements]) only finds where values end, and is safe
+// on invalid input. [Field] and [Time] use it to find one value without decoding
+// the rest. [Compact] and [Indent] change only white space.
+//
+// The scanners do not recurse, and validation allocates only when it fails. All
+// functions are safe for concurrent use, and none retains its arguments.
+//
+// This is the only package that imports sonic. It uses sonic to encode and
+// decode, but not to validate, because sonic accepts some invalid input.
 package jsonl

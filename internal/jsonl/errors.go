@@ -8,29 +8,29 @@ import (
 	"unicode/utf8"
 )
 
-// What a record is refused for, where the kind matters to callers. All but
-// [ErrTooLarge] come inside a [*SyntaxError].
+// Reasons for rejecting a record. All except [ErrTooLarge] are wrapped in a
+// [*SyntaxError].
 var (
-	ErrNewline  = errors.New("newline in a record")       // by both checks
-	ErrNUL      = errors.New("NUL byte in a record")      // by both checks
-	ErrEmpty    = errors.New("empty record")              // no bytes; in the strict check also only white space
-	ErrTooLarge = errors.New("record too large")          // by both checks, before they look at a byte
-	ErrDepth    = errors.New("record nested too deep")    // beyond MaxDepth
-	ErrUTF8     = errors.New("invalid UTF-8 in a record") // anywhere, not only in strings
+	ErrNewline  = errors.New("newline in a record")         // by both checks
+	ErrNUL      = errors.New("NUL byte in a record")        // by both checks
+	ErrEmpty    = errors.New("empty record")                // no bytes; in the strict check also only white space
+	ErrTooLarge = errors.New("record too large")            // by both checks, before they look at a byte
+	ErrDepth    = errors.New("record is nested too deeply") // beyond MaxDepth
+	ErrUTF8     = errors.New("invalid UTF-8 in a record")   // anywhere, not only in strings
 )
 
-// SyntaxError says where bytes stop being a record, and why.
+// SyntaxError reports where and why a record is invalid.
 type SyntaxError struct {
-	// Position is the first byte, from 0, with which no record can go on. It
-	// is the length of the record where that ends too early.
+	// Position is the index of the first invalid byte, or the length of the record if
+	// it is incomplete.
 	Position int
-	// Reason is one line for people, without control characters.
+	// Reason is a one-line description without control characters.
 	Reason string
 	// Err is the sentinel for the kind, or nil for plain bad syntax.
 	Err error
 }
 
-// Error names the place and the reason.
+// Error implements error.
 func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("invalid record at byte %d: %s", e.Position, e.Reason)
 }

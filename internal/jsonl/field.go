@@ -7,15 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// Field returns the bytes of a field of rec as they stand there: of the member
-// named path[0] of the object, of the member named path[1] of that, and so on;
-// without a path, of the whole value. Names are compared by value, so that
-// "a" finds "\u0061" too. Where a name is there twice, the last one counts,
-// as in encoding/json. ok is false when a name is missing, when there is no
-// object to look in, and when rec is so broken that its end is not found;
-// otherwise rec is not checked. raw shares memory with rec.
+// Field returns the raw value at path in rec, or the whole value if path is
+// empty. The result shares memory with rec. Keys are compared after unescaping,
+// and the last of duplicate keys wins, as in encoding/json. ok is false if a key
+// is missing, or if a value on the path is not a complete object. Field does not
+// otherwise validate rec.
 func Field(rec []byte, path ...string) (raw []byte, ok bool) {
-	raw, ok = soleValue(skipBOM(rec))
+	raw, ok = soleValue(SkipBOM(rec))
 	for _, name := range path {
 		if !ok {
 			break
@@ -27,9 +25,9 @@ func Field(rec []byte, path ...string) (raw []byte, ok bool) {
 
 // soleValue returns d without the white space around its value.
 func soleValue(d []byte) (raw []byte, ok bool) {
-	start := skipSpace(d, 0)
+	start := SkipSpace(d, 0)
 	end := len(d)
-	for end > start && isSpace(d[end-1]) {
+	for end > start && IsSpace(d[end-1]) {
 		end--
 	}
 	return d[start:end:end], start < end
@@ -37,64 +35,16 @@ func soleValue(d []byte) (raw []byte, ok bool) {
 
 // member returns the value of the last member of obj that is called name.
 func member(obj []byte, name string) (raw []byte, ok bool) {
-	whole := members(obj, func(key, value []byte) {
-		if keyIs(key, name) {
+	whole := Members(obj, func(key, value []byte) {
+		if StringIs(key, name) {
 			raw = value
 		}
 	})
 	return raw, whole && raw != nil
 }
 
-// members calls visit with the spelling of each key, without quotes, and with
-// each value of the object obj. It reports whether obj is an object to its
-// end.
-func members(obj []byte, visit func(key, value []byte)) bool {
-	if len(obj) < 2 || obj[0] != '{' {
-		return false
-	}
-	i := skipSpace(obj, 1)
-	if i < len(obj) && obj[i] == '}' {
-		return i == len(obj)-1
-	}
-	for {
-		key, value, next := nextMember(obj, i)
-		if value == nil {
-			return false
-		}
-		visit(key, value)
-		switch {
-		case obj[next] == ',':
-			i = skipSpace(obj, next+1)
-		default:
-			return obj[next] == '}' && next == len(obj)-1
-		}
-	}
-}
-
-// nextMember returns the member of obj that begins at i and the place of the
-// next token behind it, which is inside obj. value is nil when there is none.
-func nextMember(obj []byte, i int) (key, value []byte, next int) {
-	if i >= len(obj) || obj[i] != '"' {
-		return nil, nil, 0
-	}
-	end := skipString(obj, i)
-	colon := skipSpace(obj, end)
-	if colon >= len(obj) || obj[colon] != ':' {
-		return nil, nil, 0
-	}
-	start := skipSpace(obj, colon+1)
-	if start >= len(obj) || allows[obj[start]]&wantValue == 0 {
-		return nil, nil, 0
-	}
-	stop := skipValue(obj, start)
-	if next = skipSpace(obj, stop); next >= len(obj) {
-		return nil, nil, 0
-	}
-	return obj[i+1 : end-1], obj[start:stop:stop], next
-}
-
-// keyIs reports whether the spelling raw of a key stands for name.
-func keyIs(raw []byte, name string) bool {
+// StringIs reports whether raw, the contents of a JSON string, decodes to name.
+func StringIs(raw []byte, name string) bool {
 	if len(raw) <= len(name) {
 		// An escape is longer than what it stands for, so there is none here.
 		return string(raw) == name && !strings.Contains(name, `\`)
@@ -103,12 +53,12 @@ func keyIs(raw []byte, name string) bool {
 		return false
 	}
 	var buf [64]byte
-	return string(appendUnescaped(buf[:0], raw)) == name
+	return string(AppendUnescaped(buf[:0], raw)) == name
 }
 
-// appendUnescaped appends what the spelling raw of a string stands for. A lone
-// surrogate becomes U+FFFD, as in encoding/json.
-func appendUnescaped(dst, raw []byte) []byte {
+// AppendUnescaped decodes raw, the contents of a JSON string, and appends the
+// result to dst. A lone surrogate becomes U+FFFD, as in encoding/json.
+func AppendUnescaped(dst, raw []byte) []byte {
 	for {
 		i := bytes.IndexByte(raw, '\\')
 		if i < 0 || i+1 == len(raw) {

@@ -14,13 +14,23 @@ func Compact(dst, src []byte) ([]byte, error) {
 	if err := checkText(src); err != nil {
 		return dst, err
 	}
-	dst = slices.Grow(dst, len(src))
-	for i := skipSpace(src, 0); i < len(src); i = skipSpace(src, i) {
-		end := skipToken(src, i)
-		dst = append(dst, src[i:end]...)
-		i = end
+	return AppendCompact(slices.Grow(dst, len(src)), src), nil
+}
+
+// AppendCompact is [Compact] for src that is known to be valid.
+func AppendCompact(dst, src []byte) []byte {
+	for i := 0; i < len(src); i = SkipSpace(src, i) {
+		begin := i
+		for i < len(src) && !IsSpace(src[i]) {
+			if src[i] == '"' {
+				i = SkipString(src, i)
+			} else {
+				i++
+			}
+		}
+		dst = append(dst, src[begin:i]...)
 	}
-	return dst, nil
+	return dst
 }
 
 // maxIndented is how long the pretty form of a short record may get.
@@ -42,9 +52,9 @@ func Indent(dst, src []byte, indent string) ([]byte, error) {
 // after the line with which it has appended more than limit bytes.
 func appendIndented(dst, src []byte, indent string, limit int) ([]byte, error) {
 	p := printer{dst: dst, indent: indent}
-	for i := skipSpace(src, 0); i < len(src); i = skipSpace(src, i) {
-		end := skipToken(src, i)
-		if next := skipSpace(src, end); isEmpty(src, i, next) {
+	for i := SkipSpace(src, 0); i < len(src); i = SkipSpace(src, i) {
+		end := SkipToken(src, i)
+		if next := SkipSpace(src, end); isEmpty(src, i, next) {
 			p.dst = append(p.dst, src[i], src[next])
 			end = next + 1
 		} else {

@@ -17,13 +17,13 @@ var timeEndings = [...]string{"time", "stamp", "date", "created", "updated", "_a
 // order; those of objects within are paths with dots, as [Time] takes them. It is
 // for telling people what they may have meant.
 func LikelyTimes(rec []byte) []string {
-	obj, _ := soleValue(skipBOM(rec))
+	obj, _ := soleValue(SkipBOM(rec))
 	return likelyTimes(nil, "", obj, likelyDepth)
 }
 
 func likelyTimes(names []string, prefix string, obj []byte, depth int) []string {
-	members(obj, func(key, value []byte) {
-		name := prefix + string(appendUnescaped(nil, key))
+	Members(obj, func(key, value []byte) {
+		name := prefix + string(AppendUnescaped(nil, key))
 		switch {
 		case len(names) >= likelyMost || len(value) == 0:
 		case value[0] == '{' && depth > 1:
@@ -38,7 +38,7 @@ func likelyTimes(names []string, prefix string, obj []byte, depth int) []string 
 // likelyTime reports whether a value reads as a time of these decades. A number
 // must be called a time, too.
 func likelyTime(name string, value []byte) bool {
-	t, ok := parseTime(value)
+	t, ok := ValueTime(value)
 	if !ok || t.Year() < 1990 || t.Year() > 2100 {
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const momentHelp = "want RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a duration back from now (-3h, 3h ago), now, today or yesterday"
+const momentHelp = "use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a relative time (-3h, 3h ago), now, today or yesterday"
 
 // ParseMoment reads a time as people write it on a command line: one that [Time]
 // reads in a record, a time of day, -3h, 2d ago or 1 week ago for so long before now, now, or
@@ -16,7 +16,7 @@ const momentHelp = "want RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day 
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	switch {
 	case text == "":
-		return time.Time{}, errors.New("no time behind the @; " + momentHelp)
+		return time.Time{}, errors.New("missing time after @; " + momentHelp)
 	case text == "now":
 		return now, nil
 	case text[0] == '-':
@@ -24,7 +24,7 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	case strings.HasSuffix(text, " ago"):
 		return parseAgo(abbreviated(strings.TrimSuffix(text, " ago")), now)
 	case isYear(text):
-		return time.Time{}, fmt.Errorf("%q is a year; want %s-01-01, or %s.0 for the unix second", text, text, text)
+		return time.Time{}, fmt.Errorf("%q looks like a year; use %s-01-01, or %s.0 for the unix second", text, text, text)
 	}
 	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[text]; ok {
 		return wallTime(midnight(now).AddDate(0, 0, days), now.Location()), nil
@@ -84,7 +84,7 @@ func abbreviated(text string) string {
 func ParseAge(text string) (time.Duration, error) {
 	var total time.Duration
 	rest := text
-	wrong := fmt.Errorf("%q is not a duration, such as 3h, 90m or 2d", text)
+	wrong := fmt.Errorf("%q is not a duration; use a value such as 3h, 90m or 2d", text)
 	for _, unit := range []struct {
 		name string
 		d    time.Duration

@@ -51,8 +51,8 @@ func TestParseMoment(t *testing.T) {
 
 func TestParseMomentRefuses(t *testing.T) {
 	for text, reason := range map[string]string{
-		"":                    "no time behind the @",
-		"2026":                "is a year",
+		"":                    "missing time after @",
+		"2026":                "looks like a year",
 		"lately":              "is not a time",
 		"long ago":            "is not a duration",
 		" ago":                "is not a duration",
@@ -128,7 +128,7 @@ func FuzzParseMoment(f *testing.F) {
 		if err != nil {
 			require.True(t, got.IsZero())
 		}
-		if want, ok := parseTime([]byte(text)); ok && !strings.HasPrefix(text, "-") && !isYear(text) && text != "" && text[0] != '"' {
+		if want, ok := ValueTime([]byte(text)); ok && !strings.HasPrefix(text, "-") && !isYear(text) && text != "" && text[0] != '"' {
 			require.NoError(t, err)
 			require.True(t, want.Equal(got), "%q: %s, %s", text, want, got)
 		}

@@ -1,75 +1,124 @@
 package jsonl
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"math/bits"
+)
 
-// The functions here walk over JSON that has been checked. On bytes that are
-// not JSON they return some place inside the bytes or their length, so that a
-// caller who has not checked can still not leave them.
+// This file is the skipping scanner. It finds the ends of tokens and values
+// without validating them. Even on invalid input, every position that it returns
+// is at most len(d).
 
-// skipBOM returns d without the byte order mark that it may begin with.
-func skipBOM(d []byte) []byte { return bytes.TrimPrefix(d, []byte(BOM)) }
+var (
+	isDelimiter = byteSet(" \t\r\n,:{}[]\"")
+	isScalar    = byteSet("0123456789+-.eEtrufalsn") // occurs in a number, true, false or null
+)
 
-// isSpace reports whether c is white space between tokens.
-func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+func byteSet(members string) (set [256]bool) {
+	for _, c := range []byte(members) {
+		set[c] = true
+	}
+	return set
+}
 
-// skipSpace returns the first place from i on without white space.
-func skipSpace(d []byte, i int) int {
-	for i < len(d) && isSpace(d[i]) {
+// SkipBOM returns d without a leading byte order mark.
+func SkipBOM(d []byte) []byte { return bytes.TrimPrefix(d, []byte(BOM)) }
+
+// IsSpace reports whether c is JSON white space.
+func IsSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+
+// BeginsValue reports whether a value can begin with c.
+func BeginsValue(c byte) bool { return allows[c]&wantValue != 0 }
+
+// SkipSpace returns the first position at or after i that is not white space.
+func SkipSpace(d []byte, i int) int {
+	// The comparison with ' ' lets compact JSON leave the loop in one branch.
+	for i < len(d) && d[i] <= ' ' && IsSpace(d[i]) {
 		i++
 	}
 	return i
 }
 
-// skipString returns the place behind the string whose opening quote is d[i].
-func skipString(d []byte, i int) int {
-	for i++; ; {
-		i = plain(d, i)
-		if i >= len(d) {
-			return len(d)
+// SkipString returns the position after the string whose opening quote is d[i],
+// or len(d) if the string is unterminated.
+func SkipString(d []byte, i int) int {
+	// Most strings are short, so testing two words beats a call of IndexByte.
+	if i++; i+16 <= len(d) {
+		w := d[i : i+16 : i+16]
+		m := quotes(binary.LittleEndian.Uint64(w))
+		if m == 0 {
+			m = quotes(binary.LittleEndian.Uint64(w[8:]))
+			i += 8
 		}
+		if i += bits.TrailingZeros64(m) / 8; m != 0 && d[i-1] != '\\' {
+			return i + 1
+		}
+	}
+	n := bytes.IndexByte(d[i:], '"')
+	if n < 0 {
+		return len(d)
+	}
+	if i += n; d[i-1] != '\\' {
+		return i + 1
+	}
+	// The quote may be escaped. Decode from the first backslash before it. More
+	// escaped quotes usually follow, too close together for IndexByte.
+	for d[i-1] == '\\' {
+		i--
+	}
+	for ; i < len(d); i = plain(d, i+1) {
 		switch d[i] {
 		case '"':
 			return i + 1
 		case '\\':
 			i++
 		}
-		i++
 	}
+	return len(d)
 }
 
-// skipToken returns the place behind the token at i < len(d): a string, a
-// number, a word or one byte of punctuation.
-func skipToken(d []byte, i int) int {
-	switch d[i] {
-	case '"':
-		return skipString(d, i)
-	case '{', '}', '[', ']', ',', ':':
+// quotes sets the high bit of each byte of w that is a double quote. Only the
+// lowest bit that it sets is exact.
+func quotes(w uint64) uint64 {
+	const lo, hi = 0x0101010101010101, 0x8080808080808080
+	w ^= lo * '"'
+	return (w - lo) &^ w & hi
+}
+
+// SkipToken returns the position after the token at i < len(d): a string, one
+// byte of punctuation or white space, or any other bytes up to the next of these.
+func SkipToken(d []byte, i int) int {
+	switch c := d[i]; {
+	case c == '"':
+		return SkipString(d, i)
+	case isDelimiter[c]:
 		return i + 1
 	}
-	for i++; i < len(d) && !isDelimiter(d[i]); {
+	for i < len(d) && !isDelimiter[d[i]] {
 		i++
 	}
 	return i
 }
 
-// isDelimiter reports whether c ends a number or a word.
-func isDelimiter(c byte) bool {
-	switch c {
-	case ' ', '\t', '\r', '\n', ',', ':', '{', '}', '[', ']', '"':
-		return true
-	}
-	return false
-}
-
-// skipValue returns the place behind the value that begins at i < len(d).
-func skipValue(d []byte, i int) int {
-	if d[i] != '{' && d[i] != '[' {
-		return skipToken(d, i)
+// SkipValue returns the position after the value that begins at i < len(d), or
+// len(d) if the value is unterminated. A number or keyword ends at the first byte
+// that cannot be part of one, so the caller sees any garbage that follows it.
+func SkipValue(d []byte, i int) int {
+	switch c := d[i]; {
+	case c == '"':
+		return SkipString(d, i)
+	case c != '{' && c != '[':
+		for i++; i < len(d) && isScalar[d[i]]; {
+			i++
+		}
+		return i
 	}
 	for depth := 0; i < len(d); {
 		switch d[i] {
 		case '"':
-			i = skipString(d, i)
+			i = SkipString(d, i)
 			continue
 		case '{', '[':
 			depth++
@@ -81,4 +130,55 @@ func skipValue(d []byte, i int) int {
 		i++
 	}
 	return len(d)
+}
+
+// Elements yields the elements of the array that begins at d[0]. It stops at the
+// end of the array or where the array is malformed.
+func Elements(d []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for i := SkipSpace(d, 1); i < len(d) && BeginsValue(d[i]); i = SkipSpace(d, i+1) {
+			end := SkipValue(d, i)
+			if !yield(d[i:end:end]) {
+				return
+			}
+			if i = SkipSpace(d, end); i == len(d) || d[i] != ',' {
+				return
+			}
+		}
+	}
+}
+
+// Members calls visit for each member of obj, with the key as it appears between
+// its quotes. It reports whether obj is one complete object. obj must have no
+// white space around it.
+func Members(obj []byte, visit func(key, value []byte)) bool {
+	if len(obj) < 2 || obj[0] != '{' {
+		return false
+	}
+	i := SkipSpace(obj, 1)
+	if i < len(obj) && obj[i] == '}' {
+		return i == len(obj)-1
+	}
+	for ; i < len(obj) && obj[i] == '"'; i = SkipSpace(obj, i+1) {
+		end := SkipString(obj, i)
+		colon := SkipSpace(obj, end)
+		start := SkipSpace(obj, colon+1)
+		if start >= len(obj) || obj[colon] != ':' || !BeginsValue(obj[start]) {
+			return false
+		}
+		key := obj[i+1 : end-1]
+		if c := obj[start]; c == '{' || c == '[' {
+			end = SkipValue(obj, start)
+		} else {
+			end = SkipToken(obj, start) // a value such as -Infinity must not hide the other members
+		}
+		if i = SkipSpace(obj, end); i == len(obj) {
+			return false
+		}
+		visit(key, obj[start:end:end])
+		if obj[i] != ',' {
+			return obj[i] == '}' && i == len(obj)-1
+		}
+	}
+	return false
 }

@@ -35,20 +35,20 @@ func Time(rec []byte, field string) (time.Time, bool) {
 	if !ok {
 		return time.Time{}, false
 	}
-	return parseTime(raw)
+	return ValueTime(raw)
 }
 
 // firstTime returns the first time in timeFields.
 func firstTime(rec []byte) (time.Time, bool) {
-	obj, _ := soleValue(skipBOM(rec))
+	obj, _ := soleValue(SkipBOM(rec))
 	var raws [len(timeFields)][]byte
-	whole := members(obj, func(key, value []byte) {
+	whole := Members(obj, func(key, value []byte) {
 		if i := timeField(key); i >= 0 {
 			raws[i] = value
 		}
 	})
 	for _, raw := range raws {
-		if t, ok := parseTime(raw); ok && whole {
+		if t, ok := ValueTime(raw); ok && whole {
 			return t, true
 		}
 	}
@@ -67,18 +67,18 @@ func timeField(key []byte) int {
 		}
 		return -1
 	}
-	return slices.IndexFunc(timeFields[:], func(name string) bool { return keyIs(key, name) })
+	return slices.IndexFunc(timeFields[:], func(name string) bool { return StringIs(key, name) })
 }
 
-// parseTime reads the time in a raw JSON value.
-func parseTime(raw []byte) (time.Time, bool) {
+// ValueTime parses a raw JSON value as a timestamp, in the formats of [Time].
+func ValueTime(raw []byte) (time.Time, bool) {
 	var buf [64]byte
 	text := raw
 	if len(raw) > 1 && raw[0] == '"' {
 		if raw = raw[1 : len(raw)-1]; len(raw) > 6*len(buf) {
 			return time.Time{}, false
 		}
-		text = bytes.TrimSpace(appendUnescaped(buf[:0], raw))
+		text = bytes.TrimSpace(AppendUnescaped(buf[:0], raw))
 	}
 	if t, ok := parseUnix(text); ok {
 		return t, true

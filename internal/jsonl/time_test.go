@@ -154,7 +154,7 @@ func FuzzTime(f *testing.F) {
 	f.Fuzz(func(t *testing.T, d []byte, field string) {
 		Time(d, "")
 		Time(d, field)
-		parseTime(d)
+		ValueTime(d)
 		if got, err := time.Parse(time.RFC3339Nano, string(d)); err == nil {
 			mine, ok := parseClock(d)
 			require.True(t, ok && mine.Equal(got), "%q: %s", d, mine)

@@ -1,38 +1,35 @@
-// Package program runs programs in the language of jq over records, keeping
-// what they do not change as it is stored.
+// Package program runs jq programs on records. Values that a program does not
+// change keep their stored bytes.
 //
-// The programs are gojq's. What gojq and jq lose between reading a value and
-// printing it is kept here:
+// Programs run on gojq. This package preserves what gojq and jq lose between
+// decoding a value and printing it:
 //
-//	record                program        printed here           by jq 1.6
-//	{"n":1.10}            .n             1.10                   1.1
-//	{"n":9007199254740993} .n            9007199254740993       9007199254740992
-//	{"b":1,"a":"\u0041"}  .              {"b":1,"a":"\u0041"}   {"b":1,"a":"A"}
-//	{"b":1,"a":1,"a":2}   {x:.}          {"x":{"b":1,"a":1,"a":2}} {"x":{"b":1,"a":2}}
-//	{"b":1,"a":1}         .c = 2         {"b":1,"a":1,"c":2}    the same
-//	{"b":1,"a":1}         {time:.b,id:.a} {"time":1,"id":1}     the same
+//	record                  program          output                     jq 1.6
+//	{"n":1.10}              .n               1.10                       1.1
+//	{"n":9007199254740993}  .n               9007199254740993           9007199254740992
+//	{"b":1,"a":"\u0041"}    .                {"b":1,"a":"\u0041"}       {"b":1,"a":"A"}
+//	{"b":1,"a":1,"a":2}     {x:.}            {"x":{"b":1,"a":1,"a":2}}  {"x":{"b":1,"a":2}}
+//	{"b":1,"a":1}           .c = 2           {"b":1,"a":1,"c":2}        the same
+//	{"b":1,"a":1}           {time:.b,id:.a}  {"time":1,"id":1}          the same
 //
-// A record is decoded into the values that gojq works on: numbers are
-// json.Number, which gojq passes on as they are spelt and converts where it
-// calculates; strings without escapes are parts of one copy of the line. Of
-// each object, array and string with escapes it is remembered where it stands.
-// gojq never changes a value that it was given, so a value of the result that is
-// one of those (the same memory, the same length) is printed as the bytes that
-// it was made of.
+// Numbers are decoded as json.Number, which gojq converts only for arithmetic.
+// Strings without escapes are substrings of one copy of the line. The decoder
+// records the byte range of each object, array and escaped string. gojq never
+// modifies its input, so a result with the same address and length as a decoded
+// value is printed by copying that range.
 //
-// An object that the program made is a Go map and has no order. Its members are
-// printed in the order of the object in the program that names them all; else
-// those of the record first, in its order, then those that the program names,
-// then the others by name.
+// An object that the program builds is an unordered Go map. If an object literal
+// in the program names all its keys, they are printed in that order. Otherwise
+// the record's keys come first, then the keys that the program names, then the
+// rest in sorted order.
 //
-// # What a program may not do
+// # Restrictions
 //
-// It sees one record, and variables that say which ($offset, $partition, $id).
-// It has no environment (env, $ENV), no files (import, include) and no further
-// input (input, inputs): these do not compile. What debug and stderr say is
-// handed to the caller as a [Runner]'s Note. Results are nested at most
-// [jsonl.MaxDepth] deep, as records are. A program that does not end is ended
-// by its context.
+// A program can read the current record and the variables $offset, $partition and
+// $id. Using the environment (env, $ENV), modules (import, include) or other
+// records (input, inputs) is a compile error. The output of debug and stderr goes
+// to the [Runner]'s Note. Results may be nested at most [jsonl.MaxDepth] deep.
+// Canceling the context stops a running program.
 //
 // # Memory
 //
@@ -40,8 +37,8 @@
 // [Compile] plus 100 times the size of the largest record so far. This also
 // limits recursion, because gojq keeps its call stack on the heap. Growth beyond
 // the limit is a [LimitError]. The heap is sampled, so the limit is approximate.
-// An array index or string repetition that cannot fit is a [Failure] instead,
-// and allocates nothing.
+// An array index or string repetition that cannot fit is a [Failure] instead, and
+// allocates nothing.
 //
-// A Program may be used by many goroutines, each with its own [Runner].
+// A Program is safe for concurrent use. Each goroutine needs its own [Runner].
 package program

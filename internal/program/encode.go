@@ -48,7 +48,7 @@ func (e *encoder) value(v any, depth int) error {
 	case bool, int, float64, *big.Int:
 		return e.other(v)
 	default:
-		return &Failure{fmt.Sprintf("the result is a %T, which is no JSON", v)}
+		return &Failure{fmt.Sprintf("the result is a %T, which cannot be encoded as JSON", v)}
 	}
 	return nil
 }

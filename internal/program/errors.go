@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Error says where a program does not compile, and why.
+// Error reports where and why a program does not compile.
 type Error struct {
 	Text     string
 	Position int    // the byte of Text that is wrong; its length where more is wanted
@@ -38,7 +38,7 @@ func (e *Error) line() (text string, number, at int) {
 	return text, strings.Count(e.Text[:start], "\n") + 1, at - start
 }
 
-// Failure says that a program failed on a record.
+// Failure reports that a program failed on a record.
 type Failure struct{ Reason string }
 
 // Error is the reason.
@@ -54,13 +54,13 @@ type LimitError struct {
 // Error names the limit.
 func (e *LimitError) Error() string { return "the program exceeds " + e.limit }
 
-// Halt says that a program ended everything, with halt or halt_error.
+// Halt reports that a program called halt or halt_error.
 type Halt struct {
-	Code int    // the exit code that it asked for; 5 where halt_error named none
-	Text string // what halt_error had to say; "" for halt
+	Code int    // the requested exit code; halt_error defaults to 5
+	Text string // the message of halt_error; "" for halt
 }
 
-// Error is what it had to say.
+// Error implements error.
 func (h *Halt) Error() string {
 	if h.Text == "" {
 		return "halted"

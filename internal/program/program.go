@@ -26,7 +26,7 @@ var variables = []string{"$offset", "$partition", "$id"}
 // package comment. A mistake in the program is an [*Error].
 func Compile(text string, memory int64) (*Program, error) {
 	if strings.TrimSpace(text) == "" {
-		return nil, &Error{Text: text, Position: len(text), Reason: "want a program; . is the whole record"}
+		return nil, &Error{Text: text, Position: len(text), Reason: "the program is empty; use . for the whole record"}
 	}
 	query, err := gojq.Parse(text)
 	if err != nil {
@@ -81,7 +81,7 @@ func parseError(text string, err error) error {
 		wrong.Position = start
 	}
 	if parse.Token == "" {
-		wrong.Reason = strings.Replace(wrong.Reason, "unexpected EOF", "the program ends too early", 1)
+		wrong.Reason = strings.Replace(wrong.Reason, "unexpected EOF", "unexpected end of program", 1)
 	}
 	return wrong
 }

@@ -9,8 +9,8 @@ import (
 
 func TestCompileRefuses(t *testing.T) {
 	for _, c := range []struct{ program, want string }{
-		{"", "jq: want a program; . is the whole record, column 1\n    \n    ^"},
-		{".a |", "jq: the program ends too early, column 5\n    .a |\n        ^"},
+		{"", "jq: the program is empty; use . for the whole record, column 1\n    \n    ^"},
+		{".a |", "jq: unexpected end of program, column 5\n    .a |\n        ^"},
 		{".a | )", "jq: unexpected token \")\", column 6\n    .a | )\n         ^"},
 		{"é | .é", "jq: unexpected token \"é\", column 1\n    é | .é\n    ^"},
 		{`"abc`, "jq: unterminated string literal, column 5\n    \"abc\n        ^"},
@@ -19,11 +19,11 @@ func TestCompileRefuses(t *testing.T) {
 		{"$x", "jq: variable not defined: $x, column 1\n    $x\n    ^"},
 		{".a | @foo", "jq: format not defined: @foo, column 6\n    .a | @foo\n         ^"},
 		{"break $out", "jq: label not defined: $out, column 7\n    break $out\n          ^"},
-		{".a, env.HOME", "jq: env: programs see no environment, column 5\n    .a, env.HOME\n        ^"},
-		{"$ENV", "jq: $ENV: programs see no environment, column 1\n    $ENV\n    ^"},
-		{"[inputs]", "jq: inputs: a program sees one record, no further input, column 2\n    [inputs]\n     ^"},
-		{`import "a" as a; .`, "jq: import: programs load no modules, column 1\n    import \"a\" as a; .\n    ^"},
-		{`include "a"; .`, "jq: include: programs load no modules, column 1\n    include \"a\"; .\n    ^"},
+		{".a, env.HOME", "jq: env: environment variables are not available, column 5\n    .a, env.HOME\n        ^"},
+		{"$ENV", "jq: $ENV: environment variables are not available, column 1\n    $ENV\n    ^"},
+		{"[inputs]", "jq: inputs: a program can read only the current record, column 2\n    [inputs]\n     ^"},
+		{`import "a" as a; .`, "jq: import: modules are not supported, column 1\n    import \"a\" as a; .\n    ^"},
+		{`include "a"; .`, "jq: include: modules are not supported, column 1\n    include \"a\"; .\n    ^"},
 		{`"\(foo)"`, "jq: function not defined: foo/0, column 4\n    \"\\(foo)\"\n       ^"},
 	} {
 		_, err := Compile(c.program, DefaultMemory)

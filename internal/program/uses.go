@@ -136,19 +136,19 @@ func unique(names []string) (once []string) {
 
 // withheld are what jq has and a program here does not, and why.
 var withheld = []struct{ name, reason string }{
-	{"env", "programs see no environment"},
-	{"$ENV", "programs see no environment"},
-	{"input", "a program sees one record, no further input"},
-	{"inputs", "a program sees one record, no further input"},
-	{"input_filename", "a program sees one record, not its file; $id and $offset say which it is"},
-	{"input_line_number", "a program sees one record; $offset is its number"},
-	{"get_search_list", "programs load no modules"},
+	{"env", "environment variables are not available"},
+	{"$ENV", "environment variables are not available"},
+	{"input", "a program can read only the current record"},
+	{"inputs", "a program can read only the current record"},
+	{"input_filename", "the file name is not available; use $id or $offset to identify the record"},
+	{"input_line_number", "the line number is not available; use $offset"},
+	{"get_search_list", "modules are not supported"},
 }
 
 // refused returns an [*Error] about what a program may not do.
 func (u *uses) refused(text string) error {
 	if u.imports != "" {
-		return &Error{Text: text, Position: wordAt(text, u.imports), Reason: u.imports + ": programs load no modules"}
+		return &Error{Text: text, Position: wordAt(text, u.imports), Reason: u.imports + ": modules are not supported"}
 	}
 	for _, format := range u.formats {
 		if err := unknownFormat(format); err != nil {
