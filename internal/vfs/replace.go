@@ -27,7 +27,7 @@ func OpenRegular(fsys FS, name string) (File, Info, error) {
 }
 
 // ErrTooLarge is returned by [ReadFile] for a file beyond the limit.
-var ErrTooLarge = errors.New("file is larger than allowed")
+var ErrTooLarge = errors.New("file is too large")
 
 // maxTemps bounds the search for a free temporary name. Each crash within a
 // Replace leaves one behind, and nothing says that its process is dead.

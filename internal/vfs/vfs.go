@@ -1,11 +1,10 @@
-// Package vfs is the one seam between jlq and the file system: everything
-// that storage does to files goes through [FS] and [File], so that tests can
-// put a file system beneath it that crashes, fills up or fails.
+// Package vfs abstracts the file system. All storage code uses [FS] and [File],
+// so that tests can simulate crashes, full disks and I/O errors.
 //
-// [OS] implements it with the operating system; package vfstest has the test
-// implementations. [Mapper], [Networker], [Director] and, of a file,
-// [Labeler] are optional capabilities that a caller asserts for. [Replace] is the one way to change a
-// small file as a whole. [Like] gives new files the owner, group and mode of their log.
+// [OS] is the real file system, and package vfstest has the test implementations.
+// [Mapper], [Networker], [Director] and [Labeler] are optional interfaces.
+// [Replace] replaces a small file atomically. [Like] gives new files the owner,
+// group and mode of their log.
 package vfs
 
 import (
@@ -159,10 +158,10 @@ var (
 	ErrLocked = errors.New("locked by another writer")
 
 	// ErrMapFault is returned for mapped bytes that are no longer there.
-	ErrMapFault = errors.New("file was cut short while mapped")
+	ErrMapFault = errors.New("file was truncated while mapped")
 )
 
-// LockedError says who holds a lock.
+// LockedError reports which process holds a lock.
 type LockedError struct {
 	Path string
 	PID  int // 0 where it is not known
