@@ -149,10 +149,10 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	}
 	// Both files are open for writing before any input is taken: what could
 	// not be stored is not consumed.
-	bar := c.startProgress("index " + path)
-	opts.Progress = bar.set
+	bar := c.ui.Progress("index " + path)
+	opts.Progress = bar.Set
 	p, err := partition.Open(path, opts)
-	bar.finish()
+	bar.Finish()
 	if err != nil {
 		return c.taken(damaged(path, err))
 	}

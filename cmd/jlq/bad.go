@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 )
 
 // badLines does with invalid lines what --on-bad says.
@@ -93,23 +94,23 @@ func badLine(name string, it item) error {
 	if ok {
 		pos, reason = syntax.Position, syntax.Reason
 	}
-	s := spotAt(it.raw, pos)
+	s := ui.Locate(it.raw, pos)
 	if errors.Is(it.err, jsonl.ErrEmpty) {
 		return fmt.Errorf("%s:%d: blank line", name, it.line)
 	}
 	if !ok {
-		return fmt.Errorf("%s:%d: %s\n%s", name, it.line+s.line, reason, s.excerpt())
+		return fmt.Errorf("%s:%d: %s\n%s", name, it.line+s.Line, reason, s.Excerpt())
 	}
-	return fmt.Errorf("%s:%d: %s, column %d\n%s", name, it.line+s.line, reason, s.column, s.excerpt())
+	return fmt.Errorf("%s:%d: %s, column %d\n%s", name, it.line+s.Line, reason, s.Column, s.Excerpt())
 }
 
 func (b *badLines) tell() {
 	switch {
 	case b.count == 0 || b.policy == "fail":
 	case b.file == nil:
-		b.app.report("%s skipped", countText(b.count, "invalid line"))
+		b.app.report("%s skipped", ui.Count(b.count, "invalid line"))
 	default:
-		b.app.report("%s set aside in %s", countText(b.count, "invalid line"), b.policy)
+		b.app.report("%s set aside in %s", ui.Count(b.count, "invalid line"), b.policy)
 	}
 }
 

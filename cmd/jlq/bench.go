@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/ui"
 )
 
 const benchLong = `bench measures how fast a log is read. It never writes to LOG or locks it.
@@ -155,19 +157,19 @@ func (c *benchCommand) print() error {
 		}
 		return nil
 	}
-	t := table{right: []bool{false, true, true, true, true, true, true, true}}
+	t := ui.NewTable("lrrrrrrr")
 	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
 	if c.results[0].BaselineSeconds > 0 {
 		heading = append(heading, "read(2)", "ratio")
 	}
-	t.add(heading...)
+	t.Add(heading...)
 	for _, r := range c.results {
-		row := []string{r.Workload, strconv.Itoa(r.Readers), uintText(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
-			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), bytesText(int64(r.BytesPerSecond)) + "/s"}
+		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
+			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
 		if r.BaselineSeconds > 0 {
-			row = append(row, bytesText(int64(float64(r.Bytes)/r.BaselineSeconds))+"/s", fmt.Sprintf("%.2f", r.Ratio))
+			row = append(row, ui.Bytes(int64(float64(r.Bytes)/r.BaselineSeconds))+"/s", fmt.Sprintf("%.2f", r.Ratio))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
-	return c.out.WriteText(t.text(""))
+	return c.out.WriteText(t.Text(""))
 }

@@ -84,12 +84,12 @@ func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
 // benchProgress starts a progress bar for all runs of a workload and its baseline.
 // advance counts bytes and reports an interrupt; it is safe for concurrent use.
 func (c *benchCommand) benchProgress(ctx context.Context, r benchResult) (advance func(bytes int) error, finish func()) {
-	bar, total := c.startProgress(r.Workload), 2*r.Bytes*int64(c.rounds+1)
+	bar, total := c.ui.Progress(r.Workload), 2*r.Bytes*int64(c.rounds+1)
 	var done atomic.Int64
 	return func(bytes int) error {
-		bar.set(done.Add(int64(bytes)), total)
+		bar.Set(done.Add(int64(bytes)), total)
 		return ctx.Err()
-	}, bar.finish
+	}, bar.Finish
 }
 
 // benchScan measures readers that each scan an equal share of every range.

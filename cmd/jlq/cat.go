@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 )
 
@@ -159,7 +160,7 @@ func downTo(records iter.Seq2[reader.Record, error], last uint64) iter.Seq2[read
 // written, so that is where it ends.
 type interruptible struct {
 	ctx     context.Context
-	out     *output
+	out     *ui.Output
 	reading *reading
 }
 

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/profile"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -171,17 +172,17 @@ func completeOffsets(args []string, _ string) ([]string, cobra.ShellCompDirectiv
 	if meta, err := topic.ReadMeta(vfs.OS, args[0]); err == nil {
 		// ReadMeta rejects a topic name that holds shell syntax.
 		for _, n := range meta.All() {
-			offered = append(offered, meta.Name+"-"+uintText(uint64(n))+"@\tin partition "+uintText(uint64(n)))
+			offered = append(offered, meta.Name+"-"+ui.Int(n)+"@\tin partition "+ui.Int(n))
 		}
 		return offered, noFiles | cobra.ShellCompDirectiveNoSpace
 	}
 	eachLog(args[0], func(ctx context.Context, log *reader.Log) {
 		start, next, err := log.Bounds(ctx)
 		if err == nil && next > start {
-			offered = append(offered, uintText(next-1)+"\tthe last that is there")
+			offered = append(offered, ui.Int(next-1)+"\tthe last that is there")
 		}
 		if err == nil && start > 0 && next > start {
-			offered = append(offered, uintText(start)+"\tthe first that is there")
+			offered = append(offered, ui.Int(start)+"\tthe first that is there")
 		}
 	})
 	return offered, noFiles

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/ui"
 )
 
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record
@@ -64,7 +66,7 @@ func TestCompletionRunsNothing(t *testing.T) {
 				{"cat u.jsonl --fields=user,l\t", "level"},
 			} {
 				// The shell echoes the marker after it has handled every Tab.
-				marker := "end" + uintText(uint64(i))
+				marker := "end" + ui.Int(i)
 				r.tmux("send-keys", "-l", "jlq "+c.keys+" "+marker)
 				screen := r.await(marker)
 				require.NoFileExists(t, filepath.Join(dir, "M"), "%q\n%s", c.keys, screen)

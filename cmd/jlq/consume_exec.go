@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/ui"
 )
 
 // pool runs a command for each record, several at a time where that was asked
@@ -113,7 +114,7 @@ func (p *pool) begin(msg *group.Message) {
 func (p *pool) one(msg *group.Message) {
 	err := p.command.run(append(msg.Data, '\n'),
 		"JLQ_LOG="+p.path, "JLQ_GROUP="+p.name, "JLQ_PARTITION="+strconv.Itoa(msg.Partition()),
-		"JLQ_OFFSET="+uintText(msg.Offset), "JLQ_ATTEMPTS="+strconv.Itoa(msg.Attempts))
+		"JLQ_OFFSET="+ui.Int(msg.Offset), "JLQ_ATTEMPTS="+strconv.Itoa(msg.Attempts))
 	finished := true
 	switch _, cannot := errors.AsType[*cannotRunError](err); {
 	case err == nil:

@@ -7,12 +7,12 @@ import (
 	"iter"
 	"os"
 	"strings"
-	"syscall"
 	"time"
 
 	"example.com/jlq/group"
 	groups "example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
@@ -39,7 +39,7 @@ func (e *idleError) Unwrap() error { return os.ErrDeadlineExceeded }
 func (c *consumer) run(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	c.out.follow(cancel)
+	c.out.Follow(cancel)
 	if c.timeout > 0 {
 		c.idle = time.AfterFunc(time.Duration(c.timeout), func() { cancel(&idleError{time.Duration(c.timeout)}) })
 		defer c.idle.Stop()
@@ -57,7 +57,7 @@ func (c *consumer) run(parent context.Context) error {
 		c.quiet.wait()
 	}
 	// Only now: what ends for this reason has something to commit.
-	watchHangup(c.out.raw, func() { cancel(&outputError{syscall.EPIPE}) })
+	c.out.OnHangup(cancel)
 	err = c.deliver(ctx, cancel)
 	if idle, ok := errors.AsType[*idleError](err); ok {
 		err = c.whyIdle(parent, idle)
@@ -89,7 +89,7 @@ func (c *consumer) about(err error) error {
 	if err == nil || quiet(err) {
 		return err
 	}
-	if _, failed := errors.AsType[*outputError](err); failed {
+	if _, failed := errors.AsType[*ui.OutputError](err); failed {
 		return err
 	}
 	if one, ok := errors.AsType[*group.PartitionError](err); ok && strings.HasPrefix(one.Err.Error(), c.path) {
@@ -215,8 +215,8 @@ func (c *consumer) tellBuried() {
 	n := c.buried.Load() + c.unasked.Load()
 	switch {
 	case n > 0 && c.noCommit:
-		c.report("%s: %s left out, not JSON", c.path, recordsText(n))
+		c.report("%s: %s left out, not JSON", c.path, ui.Records(n))
 	case n > 0:
-		c.report("%s: %s went to the dead letters: jlq dead list -g %s %s", c.path, recordsText(n), c.name, c.path)
+		c.report("%s: %s went to the dead letters: jlq dead list -g %s %s", c.path, ui.Records(n), c.name, c.path)
 	}
 }

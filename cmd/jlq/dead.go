@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/topic"
 
 	consumed "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/ui"
 )
 
 const deadLong = `dead tells about the dead letters of the consumer groups of a log: the records that a
@@ -173,7 +174,7 @@ func (a *app) deadChoiceCmd(done string, do func(*group.Group, context.Context, 
 		}
 		n, err := do(g, cmd.Context(), c.chosen)
 		if n > 0 || err == nil {
-			c.report("%s: %s "+done, args[0], recordsText(uint64(n)), c.name)
+			c.report("%s: %s "+done, args[0], ui.Records(n), c.name)
 		}
 		if err != nil {
 			return namedFull(args[0], err)
@@ -210,7 +211,7 @@ func (c *deadChoice) chosen(l group.DeadLetter) bool {
 		return false
 	}
 	named := c.all
-	for _, name := range []string{uintText(l.Offset), l.Partition + "@" + uintText(l.Offset)} {
+	for _, name := range []string{ui.Int(l.Offset), l.Partition + "@" + ui.Int(l.Offset)} {
 		if _, ok := c.found[name]; ok {
 			c.found[name], named = true, true
 		}

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/ui"
 )
 
 // deadShown is how many characters of a record or an error the table shows.
@@ -13,20 +14,20 @@ const deadShown = 60
 
 // deadTable is dead letters for people.
 func deadTable(letters []group.DeadLetter) string {
-	t := table{right: []bool{false, true, true, true, false, false, false, false}}
-	t.add("group", "partition", "offset", "attempts", "time", "record", "error", "")
+	t := ui.NewTable("lrrrllll")
+	t.Add("group", "partition", "offset", "attempts", "time", "record", "error", "")
 	for i := range letters {
 		l := &letters[i]
-		t.add(l.Group, strconv.Itoa(l.From), uintText(l.Offset), strconv.Itoa(l.Attempts),
+		t.Add(l.Group, strconv.Itoa(l.From), ui.Int(l.Offset), strconv.Itoa(l.Attempts),
 			l.Time.Local().Format(time.RFC3339), deadRecord(l), shortened(l.Error), deadState(l))
 	}
-	return t.text("")
+	return t.Text("")
 }
 
 func deadRecord(l *group.DeadLetter) string {
 	switch {
 	case l.Lost > 0:
-		return recordsText(l.Lost) + " lost"
+		return ui.Records(l.Lost) + " lost"
 	case l.Left:
 		return "(too large to show)"
 	}
@@ -42,7 +43,7 @@ func deadState(l *group.DeadLetter) string {
 
 // shortened is the beginning of a text, on one line, in what a table has room for.
 func shortened(text string) string {
-	text = string(appendVisible(nil, []byte(text)))
+	text = ui.Visible(text)
 	if utf8.RuneCountInString(text) <= deadShown {
 		return text
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"example.com/jlq/internal/ui"
 )
 
 // editors lists the arguments that open FILE at LINE, read-only where the editor
@@ -50,7 +52,7 @@ func editorArgs(command, file string, line uint64) (args []string) {
 		}
 		programs = append(programs, word)
 	}
-	fill := strings.NewReplacer("FILE", file, "LINE", uintText(line))
+	fill := strings.NewReplacer("FILE", file, "LINE", ui.Int(line))
 	for _, program := range programs {
 		name, _, _ := strings.Cut(strings.ToLower(filepath.Base(program)), ".") // vim.basic, code.cmd
 		for _, editor := range editors {
@@ -67,7 +69,7 @@ func editorArgs(command, file string, line uint64) (args []string) {
 
 // openEditor shows a line of a file in the user's editor and waits for it to exit.
 func (a *app) openEditor(file string, line uint64) error {
-	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), defaultPager)
+	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), "less")
 	if strings.HasPrefix(file, "-") || strings.HasPrefix(file, "+") {
 		file = "./" + file // not an option or an editor command
 	}
@@ -87,7 +89,7 @@ func (a *app) openEditor(file string, line uint64) error {
 	} else {
 		editor = exec.Command("sh", append([]string{"-c", "trap : INT QUIT; " + command + ` "$@"`, "sh"}, args...)...)
 	}
-	editor.Stdin, editor.Stdout, editor.Stderr = a.stdin, a.out.raw, a.stderr
+	editor.Stdin, editor.Stdout, editor.Stderr = a.stdin, a.out.Raw, a.ui.Stderr
 
 	// Keyboard signals belong to the editor. They are caught, here and in the
 	// shell, because the editor would inherit ignored signals.

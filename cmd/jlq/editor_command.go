@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 )
@@ -88,8 +89,8 @@ func (c *editorCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	if c.print {
 		location := fmt.Appendf(nil, "%s:%d", c.file, c.line)
-		if c.out.tty {
-			location = appendVisible(nil, location)
+		if c.out.Terminal {
+			location = format.AppendVisible(nil, location)
 		}
 		err = c.out.WriteLine(location, "\n")
 	} else {

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -123,6 +124,6 @@ func refused(err error) bool {
 
 // brokenPipe reports whether err says that the reader of stdout is gone.
 func brokenPipe(err error) bool {
-	w, ok := errors.AsType[*outputError](err)
-	return ok && errors.Is(w.err, syscall.EPIPE)
+	w, ok := errors.AsType[*ui.OutputError](err)
+	return ok && errors.Is(w, syscall.EPIPE)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -177,5 +178,25 @@ func (c *countFlag) Set(text string) error {
 		return fmt.Errorf("%q is not a number of records", text)
 	}
 	*c = countFlag(n)
+	return nil
+}
+
+// pagerFlag is --pager.
+type pagerFlag string
+
+func (f *pagerFlag) add(cmd *cobra.Command) {
+	*f = "auto"
+	cmd.Flags().Var(f, "pager", "what shows output that does not fit on a terminal: auto ($PAGER, or less), never, or a command")
+}
+
+func (f *pagerFlag) String() string    { return string(*f) }
+func (f *pagerFlag) Type() string      { return "auto|never|CMD" }
+func (f *pagerFlag) offered() []string { return []string{"auto", "never", "less"} }
+
+func (f *pagerFlag) Set(text string) error {
+	if text == "" {
+		return errors.New("want auto, never or a command")
+	}
+	*f = pagerFlag(text)
 	return nil
 }

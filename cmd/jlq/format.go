@@ -43,8 +43,8 @@ func (a *app) layout(f *formatFlags, opts format.Options) (*format.Layout, error
 	case f.offsets:
 		opts.Prefix = format.OffsetPrefix
 	}
-	opts.Human = opts.Human && a.out.tty
-	opts.Visible = a.out.tty || f.color.value == "always"
+	opts.Human = opts.Human && a.out.Terminal
+	opts.Visible = a.out.Terminal || f.color.value == "always"
 	opts.Palette = a.colors(f.color.value)
 	l, err := format.New(opts)
 	if wrong, ok := errors.AsType[*format.SpotError](err); ok {
@@ -62,7 +62,7 @@ func (a *app) colors(when string) format.Palette {
 	switch {
 	case when == "always":
 		return format.Colors
-	case when == "never", !a.out.tty, env("NO_COLOR") != "", env("CLICOLOR") == "0", env("TERM") == "dumb", runtime.GOOS == "windows":
+	case when == "never", !a.out.Terminal, env("NO_COLOR") != "", env("CLICOLOR") == "0", env("TERM") == "dumb", runtime.GOOS == "windows":
 		return format.Palette{}
 	}
 	return format.Colors

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -88,10 +89,10 @@ func (g *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if err != nil {
 		return err
 	}
-	g.paginate(string(g.pager))
+	g.out.Paginate(string(g.pager))
 	if len(args) == 1 && args[0] == "-" {
 		g.places = placesFrom(ctx, g.stdin, zoneOf(cmd).now)
-		g.out.follow(cancel)
+		g.out.Follow(cancel)
 	} else if g.places, err = placesOf(args, zoneOf(cmd).now()); err != nil {
 		return err
 	}
@@ -261,7 +262,7 @@ func (g *getCommand) fromEnd(r *resolver, p *printer, n uint64) error {
 		}
 	}
 	if found < n {
-		return missing("%s: offset -%d is not there: the file holds %s", p.name, n, recordsText(found))
+		return missing("%s: offset -%d is not there: the file holds %s", p.name, n, ui.Records(found))
 	}
 	return g.printOne(r, p, first)
 }

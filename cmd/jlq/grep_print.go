@@ -33,7 +33,7 @@ func (g *grepCommand) begin(several bool) {
 		g.before, g.after = -1, -1
 	}
 	when := g.format.color.value
-	if g.visible = g.out.tty || when == "always"; g.app.colors(when) != (format.Palette{}) {
+	if g.visible = g.out.Terminal || when == "always"; g.app.colors(when) != (format.Palette{}) {
 		g.colors = allGrepColors
 	}
 }
@@ -159,7 +159,7 @@ func (r *grepRun) appendMatch(dst, text []byte) []byte {
 // shown on one.
 func (r *grepRun) appendText(dst, text []byte) []byte {
 	if r.visible {
-		return appendVisible(dst, text)
+		return format.AppendVisible(dst, text)
 	}
 	return append(dst, text...)
 }

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/ui"
 )
 
 const groupLong = `group tells about the consumer groups of a log, and moves or removes them. How far a
@@ -76,12 +77,12 @@ func summaries(rows []groupRow) (out []groupSummary) {
 }
 
 func summaryTable(groups []groupSummary) string {
-	t := table{right: []bool{false, true, true, true}}
-	t.add("group", "partitions", "lag", "members")
+	t := ui.NewTable("lrrr")
+	t.Add("group", "partitions", "lag", "members")
 	for _, g := range groups {
-		t.add(g.Group, strconv.Itoa(g.Partitions), uintText(g.Lag), strconv.Itoa(g.Members))
+		t.Add(g.Group, strconv.Itoa(g.Partitions), ui.Int(g.Lag), strconv.Itoa(g.Members))
 	}
-	return t.text("")
+	return t.Text("")
 }
 
 type groupShowCommand struct {
@@ -142,8 +143,8 @@ func (c *groupShowCommand) show(ctx context.Context, args []string) error {
 func (a *app) every(ctx context.Context, interval time.Duration, n int, look func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.out.follow(cancel)
-	watchHangup(a.out.raw, func() { cancel(&outputError{syscall.EPIPE}) })
+	a.out.Follow(cancel)
+	a.out.OnHangup(cancel)
 	ticks := time.NewTicker(interval)
 	defer ticks.Stop()
 	for i := 1; ; i++ {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/ui"
 )
 
 const groupCommitLong = `commit says that a group has consumed everything before OFFSET, which is of the usual
@@ -58,10 +59,10 @@ func (c *groupCommitCommand) run(ctx context.Context, path, name string, to grou
 }
 
 func commitTable(rows []resetRow) string {
-	t := table{right: []bool{false, true, true, true}}
-	t.add("group", "partition", "from", "to")
+	t := ui.NewTable("lrrr")
+	t.Add("group", "partition", "from", "to")
 	for _, r := range rows {
-		t.add(r.Group, uintText(uint64(r.Partition)), uintText(r.From), uintText(r.To))
+		t.Add(r.Group, ui.Int(r.Partition), ui.Int(r.From), ui.Int(r.To))
 	}
-	return t.text("")
+	return t.Text("")
 }

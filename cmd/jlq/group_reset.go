@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -175,20 +176,20 @@ func resetRows(name string, moved []group.Moved) []resetRow {
 }
 
 func resetTable(rows []resetRow) string {
-	t := table{right: []bool{false, true, true, true, false}}
-	t.add("group", "partition", "from", "to", "")
+	t := ui.NewTable("lrrrl")
+	t.Add("group", "partition", "from", "to", "")
 	for _, r := range rows {
-		t.add(r.Group, strconv.Itoa(r.Partition), uintText(r.From), uintText(r.To), r.means())
+		t.Add(r.Group, strconv.Itoa(r.Partition), ui.Int(r.From), ui.Int(r.To), r.means())
 	}
-	return t.text("")
+	return t.Text("")
 }
 
 func (r *resetRow) means() string {
 	switch {
 	case r.To < r.From:
-		return recordsText(r.From-r.To) + " again"
+		return ui.Records(r.From-r.To) + " again"
 	case r.To > r.From:
-		return recordsText(r.To-r.From) + " passed over"
+		return ui.Records(r.To-r.From) + " passed over"
 	}
 	return "same offset; any later acks are discarded"
 }

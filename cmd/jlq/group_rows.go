@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/ui"
 )
 
 // groupRow is where one group stands on one partition; its JSON names are
@@ -22,7 +23,7 @@ func rowOf(name string, l group.PartitionLag, now time.Time) groupRow {
 	case l.Err != nil:
 		row.Problem = l.Err.Error()
 	case l.Lost > 0:
-		row.Problem = recordsText(l.Lost) + " dropped before they were consumed"
+		row.Problem = ui.Records(l.Lost) + " dropped before they were consumed"
 	case l.Member == nil && l.Held:
 		row.Problem = "its consumer died with records in hand"
 	}
@@ -41,12 +42,12 @@ func (r *groupRow) pid() int {
 
 // groupTable is rows for people.
 func groupTable(rows []groupRow) string {
-	t := table{right: []bool{false, true, true, true, true, true, true, false}}
-	t.add("group", "partition", "committed", "next", "lag", "oldest", "member", "")
+	t := ui.NewTable("lrrrrrrl")
+	t.Add("group", "partition", "committed", "next", "lag", "oldest", "member", "")
 	for _, r := range rows {
-		t.add(r.cells()...)
+		t.Add(r.cells()...)
 	}
-	return t.text("")
+	return t.Text("")
 }
 
 func (r *groupRow) cells() []string {
@@ -59,10 +60,10 @@ func (r *groupRow) cells() []string {
 	}
 	note := r.Problem
 	if note == "" && r.Acked > 0 {
-		note = recordsText(r.Acked) + " acknowledged above the committed offset"
+		note = ui.Records(r.Acked) + " acknowledged above the committed offset"
 	}
 	return []string{
-		r.Group, strconv.Itoa(r.Partition), uintText(r.Committed), uintText(r.Next), uintText(r.Lag), age, pid, note,
+		r.Group, strconv.Itoa(r.Partition), ui.Int(r.Committed), ui.Int(r.Next), ui.Int(r.Lag), age, pid, note,
 	}
 }
 
@@ -82,7 +83,7 @@ func durationText(d time.Duration) string {
 }
 
 // printRows prints a table, or one JSON object a line.
-func printRows[R any](out *output, asJSON bool, rows []R, table func([]R) string) error {
+func printRows[R any](out *ui.Output, asJSON bool, rows []R, table func([]R) string) error {
 	if !asJSON {
 		if len(rows) == 0 {
 			return nil

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/ui"
 )
 
 const groupWatchLong = `watch looks each interval how far a group is behind, over all partitions, and prints a
@@ -129,7 +131,7 @@ func (c *groupWatchCommand) command(args []string, b backlog) {
 	}
 	err := c.newRunner(c.exec).run(nil,
 		"JLQ_STATE="+c.state(), "JLQ_LOG="+args[0], "JLQ_GROUP="+args[1],
-		"JLQ_LAG="+uintText(b.lag), "JLQ_AGE="+strconv.FormatInt(int64(b.age/time.Second), 10))
+		"JLQ_LAG="+ui.Int(b.lag), "JLQ_AGE="+strconv.FormatInt(int64(b.age/time.Second), 10))
 	if err != nil {
 		c.report("--exec: %v", err)
 	}

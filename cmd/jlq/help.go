@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/ui"
 )
 
 // helpCmd shows the help of a command or of a topic.
@@ -72,10 +74,10 @@ func (a *app) showHelp(cmd *cobra.Command, _ []string) {
 
 // helpWidth is how long lines of help may be; on paper, as they were written.
 func (a *app) helpWidth() int {
-	if !a.out.tty {
+	if !a.out.Terminal {
 		return longestHelp
 	}
-	return min(max(40, columns(a.out.raw)), longestHelp)
+	return min(max(40, ui.Columns(a.out.Raw)), longestHelp)
 }
 
 // longestHelp is the most letters of a line of help.
@@ -83,7 +85,7 @@ const longestHelp = 96
 
 // page prints text, through the pager where there is one.
 func (a *app) page(text string) error {
-	a.paginate(os.Getenv(variableName("pager")))
+	a.out.Paginate(os.Getenv(variableName("pager")))
 	return a.out.WriteText(text)
 }
 

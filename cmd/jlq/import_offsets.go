@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	committed "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -40,7 +41,7 @@ func (c *importCommand) offsets(from, to string, all []committed.Flat) error {
 		c.report("%s: group %s reads offset %d of %s next", to, group, one.Next(), place.Key(one.Partition))
 	}
 	if n := len(all) - len(mine); n > 0 {
-		c.report("%s: left out, because they are of other topics: %s", from, countText(uint64(n), "offset"))
+		c.report("%s: left out, because they are of other topics: %s", from, ui.Count(n, "offset"))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -67,9 +68,9 @@ func (c *importCommand) noteStaleLock(from string) {
 // leaves that dies.
 func (c *importCommand) compareIndex(ctx context.Context, from string) error {
 	name := index.Path(from)
-	bar := c.startProgress("check " + name)
-	rep, problems, err := index.CheckFile(ctx, from, name, &index.Options{MaxProblems: 2, Progress: bar.set})
-	bar.finish()
+	bar := c.ui.Progress("check " + name)
+	rep, problems, err := index.CheckFile(ctx, from, name, &index.Options{MaxProblems: 2, Progress: bar.Set})
+	bar.Finish()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		c.report("%s is not there: every line counts", name)
@@ -87,7 +88,7 @@ func (c *importCommand) compareIndex(ctx context.Context, from string) error {
 		return silent(exitInvalid)
 	}
 	if rep.Behind > 0 {
-		c.report("%s ends at offset %d: %s behind it imported as well", name, rep.Records, countText(rep.Behind, "whole line"))
+		c.report("%s ends at offset %d: %s behind it imported as well", name, rep.Records, ui.Count(rep.Behind, "whole line"))
 	}
 	return nil
 }
@@ -110,10 +111,10 @@ type importing struct {
 func (i *importing) all(ctx context.Context, src *importSource) error {
 	i.start, i.there = i.p.Bounds()
 	i.old = i.p.Reader(i.start)
-	bar := i.c.startProgress("import " + src.path)
-	defer bar.finish()
+	bar := i.c.ui.Progress("import " + src.path)
+	defer bar.Finish()
 	err := src.each(ctx, func(record []byte, end int64) error {
-		bar.set(end, src.size)
+		bar.Set(end, src.size)
 		i.seen++
 		return i.take(record)
 	})
@@ -167,7 +168,7 @@ func (i *importing) flush() error {
 }
 
 func (i *importing) tell() {
-	what := recordsText(i.stored) + " imported"
+	what := ui.Records(i.stored) + " imported"
 	if i.there > 0 {
 		what += fmt.Sprintf(", %d were there already", i.there)
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -28,14 +29,14 @@ func (s *importSource) check(ctx context.Context) error {
 	if s.c.kind() == partition.Frame {
 		check = jsonl.CheckFrame
 	}
-	bar := s.c.startProgress("check " + s.path)
-	defer bar.finish()
+	bar := s.c.ui.Progress("check " + s.path)
+	defer bar.Finish()
 	var n, bad uint64
 	var first error
 	end := int64(0)
 	err := s.each(ctx, func(record []byte, at int64) error {
 		end = at
-		bar.set(at, s.size)
+		bar.Set(at, s.size)
 		if err := check(record, int(s.c.max)); err != nil {
 			if bad++; bad == 1 {
 				first = fmt.Errorf("%s: record %d: %w", s.path, n, err)
@@ -58,7 +59,7 @@ func (s *importSource) check(ctx context.Context) error {
 
 func (s *importSource) refuse(first error, bad, n uint64) error {
 	s.c.report("%v", first)
-	s.c.report("nothing is imported: %d of %s cannot be stored like that", bad, recordsText(n))
+	s.c.report("nothing is imported: %d of %s cannot be stored like that", bad, ui.Records(n))
 	if !s.c.wrap {
 		s.c.hint("--wrap stores each record as a JSON string; --validate frame stores lines as they are, unless they are empty or hold NUL bytes")
 	}

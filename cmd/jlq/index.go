@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -89,9 +90,9 @@ func checkIndexable(path string) error {
 func (c *indexCommand) build(ctx context.Context, path, name string) error {
 	_, noIndex := os.Stat(name)
 	begun := time.Now()
-	bar := c.startProgress("index " + path)
-	rep, err := index.BuildFile(ctx, path, name, &index.Options{Progress: bar.set})
-	bar.finish()
+	bar := c.ui.Progress("index " + path)
+	rep, err := index.BuildFile(ctx, path, name, &index.Options{Progress: bar.Set})
+	bar.Finish()
 	if err != nil {
 		return c.buildError(name, err)
 	}
@@ -102,9 +103,9 @@ func (c *indexCommand) build(ctx context.Context, path, name string) error {
 	case rep.Rebuilt:
 		what = "built"
 	case rep.Extended:
-		what = fmt.Sprintf("extended by %s", recordsText(rep.Added))
+		what = fmt.Sprintf("extended by %s", ui.Records(rep.Added))
 	}
-	c.report("%s: %s of %s, %s (%.2f s)", name, recordsText(rep.Records), bytesText(rep.End), what, time.Since(begun).Seconds())
+	c.report("%s: %s of %s, %s (%.2f s)", name, ui.Records(rep.Records), ui.Bytes(rep.End), what, time.Since(begun).Seconds())
 	c.noteTail(path, rep)
 	return nil
 }
@@ -124,9 +125,9 @@ func (c *indexCommand) noteTail(path string, rep index.Report) {
 }
 
 func (c *indexCommand) compare(ctx context.Context, path, name string) error {
-	bar := c.startProgress("check " + name)
-	rep, problems, err := index.CheckFile(ctx, path, name, &index.Options{Progress: bar.set})
-	bar.finish()
+	bar := c.ui.Progress("check " + name)
+	rep, problems, err := index.CheckFile(ctx, path, name, &index.Options{Progress: bar.Set})
+	bar.Finish()
 	if errors.Is(err, fs.ErrNotExist) {
 		return &codeError{exitMissing, err}
 	}
@@ -148,10 +149,10 @@ func (c *indexCommand) verdict(path, name string, rep index.Report, problems int
 		c.report("%s: is not the index of %s; jlq repair %s shows how to mend it", name, path, path)
 		return silent(exitIndex)
 	case rep.Behind > 0:
-		c.report("%s: right, but not complete: %s not in it; jlq index %s adds them", name, countText(rep.Behind, "whole line"), path)
+		c.report("%s: right, but not complete: %s not in it; jlq index %s adds them", name, ui.Count(rep.Behind, "whole line"), path)
 		return silent(exitMissing)
 	}
-	c.report("%s: right, %s", name, recordsText(rep.Records))
+	c.report("%s: right, %s", name, ui.Records(rep.Records))
 	return nil
 }
 

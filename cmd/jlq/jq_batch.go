@@ -120,7 +120,7 @@ func (b *jqBatch) results(result []byte) {
 // where a string is printed as what it says and to a terminal, since a newline in a
 // record is shown escaped there.
 func (a *app) shownLines(result []byte, plain bool) iter.Seq[[]byte] {
-	if plain && a.out.tty {
+	if plain && a.out.Terminal {
 		return bytes.SplitSeq(result, []byte{'\n'})
 	}
 	return func(yield func([]byte) bool) { yield(result) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/ui"
 )
 
 // jqLimitError ends a command whose program exceeded a limit on the log name.
@@ -15,7 +16,7 @@ func jqLimitError(name string, limit *program.LimitError) error {
 	if limit.Record.Offset == program.UnknownOffset {
 		record = "offset unknown"
 	} else if record == fmt.Sprintf("%d@%d", limit.Record.Partition, limit.Record.Offset) {
-		record = "offset " + uintText(limit.Record.Offset) // the log is not in a topic
+		record = "offset " + ui.Int(limit.Record.Offset) // the log is not in a topic
 	}
 	return &codeError{exitInvalid, &usageError{
 		fmt.Errorf("%s: %s: jq: %w", name, record, limit),
@@ -30,7 +31,7 @@ func (a *app) jqAbort(name string) func(*program.LimitError) {
 		// Memory keeps growing, so do not wait long for a blocked stdout.
 		flushed := make(chan error, 1)
 		go func() { flushed <- a.out.Show() }()
-		direct := newApp(nil, nil, a.stderr) // a.report may wait for stdout or the pager
+		direct := newApp(nil, nil, a.ui.Stderr) // a.report may wait for stdout or the pager
 		select {
 		case err := <-flushed:
 			direct.complain(err)

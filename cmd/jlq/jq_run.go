@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/inorder"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -29,7 +30,7 @@ type jqRun struct {
 // is no limit. Without one many records are worked on at once, unless a log is
 // followed, or the program says something, which is to come in order.
 func (j *jqRun) rows(ctx context.Context, records stream, limit int64) stream {
-	if limit < 0 && !j.app.out.isLive() && !j.program.Speaks() {
+	if limit < 0 && !j.app.out.Following() && !j.program.Speaks() {
 		return j.parallel(ctx, records)
 	}
 	return func(yield func(topic.Record, error) bool) {
@@ -160,7 +161,7 @@ func recordText(rec topic.Record) string {
 	if rec.Offset == reader.UnknownOffset {
 		return "offset unknown"
 	}
-	return "offset " + uintText(rec.Offset)
+	return "offset " + ui.Int(rec.Offset)
 }
 
 // fails takes a record that the program failed on.
@@ -189,7 +190,7 @@ func (a *app) halted(name string, rec topic.Record, halt *program.Halt) error {
 // outcome is that of having run the program on every record.
 func (j *jqRun) outcome() error {
 	if j.failed > badReports {
-		j.app.report("%s: jq failed on %s", j.where.name, recordsText(j.failed))
+		j.app.report("%s: jq failed on %s", j.where.name, ui.Records(j.failed))
 	}
 	if j.failed > 0 {
 		return silent(exitInvalid)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io"
 	"os"
-	"sync"
-	"sync/atomic"
+
+	"example.com/jlq/internal/ui"
 )
 
 func main() {
@@ -30,10 +30,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	a.complain(err)
 	a.blameEnvironment(err)
-	a.mu.Lock()
-	_, _ = stderr.Write(a.later) // there is no one left to tell where that fails
-	a.mu.Unlock()
-	if a.out.paged() && brokenPipe(err) {
+	a.ui.FlushReports()
+	if a.out.Paged() && brokenPipe(err) {
 		return exitOK // the pager was left
 	}
 	return exitCode(err)
@@ -42,20 +40,17 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 // app is one run of the program.
 type app struct {
 	stdin   io.Reader
-	out     *output                  // stdout, buffered
-	stderr  io.Writer                // written to by report and by the progress bar only
-	bar     atomic.Pointer[progress] // the one on stderr, or nil
-	reading *reading                 // how far a log is read, where that is shown
-	told    error                    // the last one that was reported
-	skip    *skipper                 // of --on-bad skip; nil without
-	warned  sync.Map                 // the messages that warner passed on
+	out     *ui.Output  // stdout, buffered
+	ui      *ui.Console // stderr: messages and progress bars
+	reading *reading    // how far a log is read, where that is shown
+	told    error       // the last one that was reported
+	skip    *skipper    // of --on-bad skip; nil without
 
-	mu      sync.Mutex
-	later   []byte   // reports that wait for the pager to be left
 	args    []string // the command line
 	fromEnv []string // the variables that flags were taken from
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
-	return &app{stdin: stdin, out: newOutput(stdout), stderr: stderr}
+	console := ui.New(stdout, stderr)
+	return &app{stdin: stdin, out: console.Out, ui: console}
 }

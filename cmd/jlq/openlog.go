@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 )
@@ -57,8 +58,8 @@ func (a *app) withLog(ctx context.Context, path string, flags readFlags, do func
 	} else if flags.lenient.goesOn() {
 		opts.SkipLarge = flags.lenient.tooLarge
 	}
-	count := &counting{app: a, path: path}
-	opts.Counting = count.set
+	count := a.ui.Counting(path)
+	opts.Counting = count.Set
 	log, err := reader.Open(path, opts)
 	if err != nil {
 		return noLog(path, err)
@@ -76,7 +77,7 @@ func (a *app) withLog(ctx context.Context, path string, flags readFlags, do func
 		err = closed
 	}
 	if err == nil {
-		count.tell()
+		count.Hint()
 	}
 	if code := exitCode(err); incomplete != exitOK && (code == exitOK || code == exitMissing) {
 		err = &codeError{incomplete, err}
@@ -171,9 +172,9 @@ func (a *app) checkIndexEnd(log *reader.Log, path string) (code int) {
 	case unindexed:
 		code = exitIndex
 		a.report("%s: the index is not whole: %s%s (%s) behind it not shown; opening the log for appending, or jlq repair %s, derives it from the records",
-			path, least, countText(lines, "record"), countText(uint64(size), "byte"), path)
+			path, least, ui.Count(lines, "record"), ui.Count(size, "byte"), path)
 	case lines > 0 && ahead == 0:
-		a.report("%s: %s%s (%s) behind the index not shown; opening the log for appending makes records of those that are valid", path, least, countText(lines, "whole line"), countText(uint64(size), "byte"))
+		a.report("%s: %s%s (%s) behind the index not shown; opening the log for appending makes records of those that are valid", path, least, ui.Count(lines, "whole line"), ui.Count(size, "byte"))
 	}
 	if ahead > 0 {
 		a.report("%s: at the end of its index, %s no record, which is not counted; run 'jlq repair %s' to preview a repair", path, entriesText(ahead), path)

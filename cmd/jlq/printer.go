@@ -6,6 +6,7 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -81,7 +82,7 @@ func (p *printer) refuse(rec reader.Record, err error) error {
 	}
 	where := "offset unknown"
 	if rec.Offset != reader.UnknownOffset {
-		where = "offset " + uintText(rec.Offset)
+		where = "offset " + ui.Int(rec.Offset)
 	}
 	p.app.report("%s: %s: not shown: %v", p.name, where, err)
 	return nil

@@ -2,10 +2,10 @@ package main
 
 import (
 	"iter"
-	"os"
 	"sync/atomic"
 
 	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -15,7 +15,7 @@ const readingStep = 1 << 20
 // reading is how far a command has come that reads a log through. Nil shows
 // nothing. It is safe for concurrent use.
 type reading struct {
-	bar   *progress
+	bar   *ui.Progress
 	total int64 // bytes; -1 where it is not known how many will be read
 	done  atomic.Int64
 	next  atomic.Int64 // at which the bar is looked at
@@ -28,31 +28,21 @@ type reading struct {
 // first byte that is printed: a screen, and what a pipe leads to, may be what
 // stderr is shown on.
 func (a *app) showReading(name string, f *pickFlags, size func() int64, atEnd bool) (end func()) {
-	bar := a.startProgress("read " + name)
-	if bar.app != nil {
+	bar := a.ui.Progress("read " + name)
+	if bar != nil {
 		a.reading = &reading{bar: bar, total: -1}
 		if size != nil && !f.offsets.given && !f.times.given() {
 			a.reading.total = size()
 		}
 		a.reading.next.Store(readingStep) // for less there is no need
 	}
-	if !atEnd && !a.out.isFile() {
-		a.out.begins(bar.finish)
+	if !atEnd && !a.out.IsFile() {
+		a.out.BeforeWrite(bar.Finish)
 	}
 	return func() {
-		bar.finish()
+		bar.Finish()
 		a.reading = nil
 	}
-}
-
-// isFile reports whether stdout is a file on disk.
-func (o *output) isFile() bool {
-	f, ok := o.raw.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode().IsRegular()
 }
 
 // add takes note of bytes that were read.
@@ -62,7 +52,7 @@ func (r *reading) add(n int) {
 	}
 	done := r.done.Add(int64(n))
 	if next := r.next.Load(); done >= next && r.next.CompareAndSwap(next, done+readingStep) {
-		r.bar.set(done, r.total)
+		r.bar.Set(done, r.total)
 	}
 }
 

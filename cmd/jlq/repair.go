@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
 
@@ -83,11 +85,11 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	if err := checkPlain(path); err != nil {
 		return err
 	}
-	bar := c.startProgress("repair " + path)
+	bar := c.ui.Progress("repair " + path)
 	report, err := partition.Repair(ctx, path, &partition.Options{
-		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.set,
+		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set,
 	}, c.how)
-	bar.finish()
+	bar.Finish()
 	if err != nil && report.Begun {
 		c.report("%s: broken off half-way; no record is lost by that, and repair goes on where it is called again", path)
 	}
@@ -132,7 +134,7 @@ type repairObstacle struct {
 
 func (c *repairCommand) line(v any, text string) error {
 	if !c.json {
-		return c.out.WriteLine(appendVisible(nil, []byte(text)), "\n")
+		return c.out.WriteLine(format.AppendVisible(nil, []byte(text)), "\n")
 	}
 	return c.out.WriteJSON(v)
 }
@@ -162,7 +164,7 @@ func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
 		c.report("%s: nothing to repair", path)
 		return nil
 	case r.Done && n > 0:
-		c.report("%s: %s done, %s lost", path, countText(n, "repair"), recordsText(lost))
+		c.report("%s: %s done, %s lost", path, ui.Count(n, "repair"), ui.Records(lost))
 	case len(r.Shifts) > 0 && !c.how.Renumber:
 		c.report("%s: nothing was changed; jlq repair --renumber --execute %s accepts other offsets", path, path)
 	case n > 0:
@@ -170,7 +172,7 @@ func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
 		if len(r.Shifts) > 0 {
 			renumber = "--renumber "
 		}
-		c.report("%s: %s to make, %s lost; nothing was changed yet: jlq repair %s--execute %s", path, countText(n, "repair"), recordsText(lost), renumber, path)
+		c.report("%s: %s to make, %s lost; nothing was changed yet: jlq repair %s--execute %s", path, ui.Count(n, "repair"), ui.Records(lost), renumber, path)
 	}
 	if r.Done && len(r.Left) == 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -61,7 +62,7 @@ func (a *app) roll(path string) error {
 	if err != nil {
 		return err
 	}
-	a.report("%s: sealed segment %d, %s, %s; the next one begins at offset %d", path, sealed.Base, countText(next-sealed.Base, "record"), bytesText(info.Size), next)
+	a.report("%s: sealed segment %d, %s, %s; the next one begins at offset %d", path, sealed.Base, ui.Count(next-sealed.Base, "record"), ui.Bytes(info.Size), next)
 	return nil
 }
 

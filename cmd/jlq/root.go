@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/ui"
 )
 
 // firstSteps is what the bare command shows.
@@ -55,7 +57,7 @@ func (a *app) root() *cobra.Command {
 		},
 	}
 	root.SetOut(a.out)
-	root.SetErr(a.stderr)
+	root.SetErr(a.ui.Stderr)
 	root.SetIn(a.stdin)
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpCommand(a.helpCmd())
@@ -178,7 +180,7 @@ func wantArgs(least, most int, what string) cobra.PositionalArgs {
 			return nil
 		}
 		return &usageError{
-			err:  fmt.Errorf("%s: want %s, got %s", cmd.Name(), what, countText(uint64(len(args)), "argument")),
+			err:  fmt.Errorf("%s: want %s, got %s", cmd.Name(), what, ui.Count(len(args), "argument")),
 			hint: argsHint(cmd, args),
 		}
 	}

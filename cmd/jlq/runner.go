@@ -24,7 +24,7 @@ type runner struct {
 }
 
 func (a *app) newRunner(text string) *runner {
-	return &runner{text: text, stdout: a.out.raw, stderr: &lockedWriter{w: a.stderr}}
+	return &runner{text: text, stdout: a.out.Raw, stderr: &lockedWriter{w: a.ui.Stderr}}
 }
 
 // cannotRunError says that the command itself is wrong, or what it needs is

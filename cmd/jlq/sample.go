@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/sample"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -126,9 +127,9 @@ func (c *sampleCommand) pass(ctx context.Context, v *view, bytes int64, records 
 	if c.offsets.given || c.times.given() {
 		bytes = -1 // it is not known what is read of it
 	}
-	bar := c.startProgress(v.name)
+	bar := c.ui.Progress(v.name)
 	kept, err := c.reservoir(ctx, v.where.rows(v.kept(progressing(records, bar, bytes))))
-	bar.finish()
+	bar.Finish()
 	if err == nil {
 		err = v.printChosen(ctx, sequence(kept))
 	}
@@ -136,13 +137,13 @@ func (c *sampleCommand) pass(ctx context.Context, v *view, bytes int64, records 
 }
 
 // progressing shows on bar how much of records was read.
-func progressing(records stream, bar *progress, bytes int64) stream {
+func progressing(records stream, bar *ui.Progress, bytes int64) stream {
 	return func(yield func(topic.Record, error) bool) {
 		done, count := int64(0), 0
 		for rec, err := range records {
 			done += int64(len(rec.Data)) + 1
 			if count++; count%4096 == 0 {
-				bar.set(done, bytes)
+				bar.Set(done, bytes)
 			}
 			if !yield(rec, err) {
 				return
@@ -181,7 +182,7 @@ func (f *seedFlag) String() string {
 	if !f.given {
 		return ""
 	}
-	return uintText(f.value)
+	return ui.Int(f.value)
 }
 
 func (f *seedFlag) Set(text string) (err error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -138,13 +139,13 @@ func (c *seekCommand) in(r *resolver, o offsets, id *topic.ID) error {
 	if err != nil {
 		return err
 	}
-	text := uintText(s.from)
+	text := ui.Int(s.from)
 	if id != nil {
 		id.Offset = s.from
 		text = string(id.Append(nil))
 	}
 	if !o.single {
-		text += ":" + uintText(min(s.to, next))
+		text += ":" + ui.Int(min(s.to, next))
 	}
 	if s.from < next {
 		c.found++

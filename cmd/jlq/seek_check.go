@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 )
 
@@ -17,11 +18,11 @@ const defaultSlack = 2048
 func (c *seekCommand) order(cmd *cobra.Command, path string) error {
 	return c.eachPartition(cmd.Context(), path, false, func(path string) error {
 		return c.withLog(cmd.Context(), path, c.readFlags, func(log *reader.Log) error {
-			bar, bytes := c.startProgress("check "+path), sizeOf(log)
+			bar, bytes := c.ui.Progress("check "+path), sizeOf(log)
 			o, err := log.CheckOrder(cmd.Context(), string(c.field), func(done, total uint64) {
-				bar.set(int64(float64(bytes)*float64(done)/float64(total)), bytes)
+				bar.Set(int64(float64(bytes)*float64(done)/float64(total)), bytes)
 			})
-			bar.finish()
+			bar.Finish()
 			if err != nil {
 				return err
 			}
@@ -46,11 +47,11 @@ func orderText(path string, o *reader.Order) string {
 	}
 	line("late", "%d", o.Late)
 	if o.Late > 0 {
-		line("most", "%s behind the first that is later; %s before the latest", countText(o.MostRecords, "place"), o.MostTime)
+		line("most", "%s behind the first that is later; %s before the latest", ui.Count(o.MostRecords, "place"), o.MostTime)
 	}
 	for _, p := range o.Places {
 		fmt.Fprintf(&b, "  offset %d has %s, %s behind the first that is later; %s before %s\n",
-			p.Offset, stamp(p.Time), countText(p.Behind, "place"), p.Latest.Sub(p.Time).Round(time.Microsecond), stamp(p.Latest))
+			p.Offset, stamp(p.Time), ui.Count(p.Behind, "place"), p.Latest.Sub(p.Time).Round(time.Microsecond), stamp(p.Latest))
 	}
 	if more := o.Late - uint64(len(o.Places)); more > 0 {
 		fmt.Fprintf(&b, "  and %d more\n", more)
@@ -62,7 +63,7 @@ func orderText(path string, o *reader.Order) string {
 func (c *seekCommand) orderVerdict(path string, o *reader.Order) error {
 	slack := c.times.slack
 	if slack.records == 0 && slack.time == 0 {
-		slack.records, slack.text = defaultSlack, uintText(defaultSlack)
+		slack.records, slack.text = defaultSlack, ui.Int(defaultSlack)
 	}
 	exact := o.MostRecords <= slack.records
 	if slack.time > 0 {

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 )
 
@@ -97,7 +98,7 @@ func (s *skipper) notJSON(rec reader.Record) {
 
 // tellAtOnce tells while following, which has no end.
 func (s *skipper) tellAtOnce() {
-	if s.app.out.isLive() {
+	if s.app.out.Following() {
 		s.tell()
 	}
 }
@@ -169,7 +170,7 @@ func (g *gaps) text() string {
 	slices.SortFunc(g.runs, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	for _, run := range g.runs {
 		if run.to-run.from == 1 {
-			about = append(about, uintText(run.from))
+			about = append(about, ui.Int(run.from))
 		} else {
 			about = append(about, fmt.Sprintf("%d to %d", run.from, run.to-1))
 		}
@@ -185,7 +186,7 @@ func (g *gaps) text() string {
 		about = append(about, fmt.Sprintf("and %d more", g.others))
 	}
 	if g.bytes > 0 {
-		about = append(about, countText(uint64(g.bytes), "byte"))
+		about = append(about, ui.Count(g.bytes, "byte"))
 	}
-	return fmt.Sprintf("%s (%s)", recordsText(g.count), strings.Join(about, ", "))
+	return fmt.Sprintf("%s (%s)", ui.Records(g.count), strings.Join(about, ", "))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -155,7 +156,7 @@ func (c *statCommand) stat(ctx context.Context, path string) error {
 		return err
 	}
 	if s.outside.Segments > 0 {
-		c.report("%s", s.outside.Text(bytesText))
+		c.report("%s", s.outside.Text(ui.Bytes))
 	}
 	if len(s.Problems) == 0 {
 		return nil
@@ -185,7 +186,7 @@ func (c *statCommand) print(s *logStat) error {
 		return c.out.WriteJSON(s)
 	}
 	most := len(s.Segments)
-	if c.out.tty && !c.segments {
+	if c.out.Terminal && !c.segments {
 		most = shownSegments
 	}
 	return c.out.WriteText(s.text(most))

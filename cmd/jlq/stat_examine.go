@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -142,5 +143,5 @@ func entriesText(n uint64) string {
 	if n == 1 {
 		return "1 entry fits"
 	}
-	return uintText(n) + " entries fit"
+	return ui.Int(n) + " entries fit"
 }

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/inorder"
 	"example.com/jlq/internal/profile"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 )
 
@@ -23,7 +24,7 @@ type fieldsCommand struct {
 	*statCommand
 	where   *where
 	profile *profile.Profile
-	bar     *progress
+	bar     *ui.Progress
 	bytes   int64 // of the log, or -1
 	done    int64 // of them
 	invalid uint64
@@ -65,11 +66,11 @@ func (c *statCommand) showFields(cmd *cobra.Command, path string) (err error) {
 		return err
 	}
 	c.lenient = f.where
-	f.bar = c.startProgress(path)
-	defer f.bar.finish()
+	f.bar = c.ui.Progress(path)
+	defer f.bar.Finish()
 	name := path
 	err = c.pick(cmd, &c.pickFlags, path, func(path string) { name = path }, f.readTopic, f.readLog)
-	f.bar.finish()
+	f.bar.Finish()
 	if code := exitCode(err); err != nil && code != exitInvalid {
 		return err
 	}
@@ -155,7 +156,7 @@ func (f *fieldsCommand) read(ctx context.Context, log *reader.Log, spans []span)
 			return p.err
 		}
 		f.done += p.bytes
-		f.bar.set(f.done, f.bytes)
+		f.bar.Set(f.done, f.bytes)
 	}
 	return context.Cause(ctx)
 }

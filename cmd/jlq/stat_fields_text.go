@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/profile"
+	"example.com/jlq/internal/ui"
 )
 
 // fieldsReport is what stat --fields prints; its JSON names are those of --json.
@@ -98,21 +99,21 @@ func (c *statCommand) printFields(r *fieldsReport) error {
 
 // text is what people read.
 func (r *fieldsReport) text() string {
-	t := table{right: []bool{false, true, true, false, true, false}}
-	t.add("field", "records", "of all", "types", "distinct", "values")
+	t := ui.NewTable("lrrlrl")
+	t.Add("field", "records", "of all", "types", "distinct", "values")
 	for i := range r.Fields {
 		if i == 0 && r.Fields[0].Types["object"] == r.Records {
 			continue // that all records are objects goes without saying
 		}
 		f := &r.Fields[i]
-		t.add(cutText(f.Path, shownPath), uintText(f.Records), shareText(f.Records, r.Records), f.typesText(), f.distinctText(), f.valuesText())
+		t.Add(ui.TruncateLeft(f.Path, shownPath), ui.Int(f.Records), shareText(f.Records, r.Records), f.typesText(), f.distinctText(), f.valuesText())
 	}
-	text := fmt.Sprintf("%s: %s, %s\n", r.Log, recordsText(r.Records), countText(uint64(max(0, len(r.Fields)-1)), "field"))
+	text := fmt.Sprintf("%s: %s, %s\n", r.Log, ui.Records(r.Records), ui.Count(uint64(max(0, len(r.Fields)-1)), "field"))
 	if len(r.Fields) > 1 {
-		text += t.text("")
+		text += t.Text("")
 	}
 	if r.Unpathed > 0 {
-		text += fmt.Sprintf("%s not shown: the limits are %d fields and %d bytes per path\n", countText(r.Unpathed, "value"), profile.MaxPaths, profile.MaxPathBytes)
+		text += fmt.Sprintf("%s not shown: the limits are %d fields and %d bytes per path\n", ui.Count(r.Unpathed, "value"), profile.MaxPaths, profile.MaxPathBytes)
 	}
 	return text
 }
@@ -152,7 +153,7 @@ func (f *fieldReport) typesText() string {
 	}
 	texts := make([]string, len(all))
 	for i, c := range all {
-		texts[i] = c.name + " " + uintText(c.count)
+		texts[i] = c.name + " " + ui.Int(c.count)
 	}
 	return strings.Join(texts, ", ")
 }
@@ -162,9 +163,9 @@ func (f *fieldReport) distinctText() string {
 	case f.Distinct == 0:
 		return ""
 	case !f.About:
-		return uintText(f.Distinct)
+		return ui.Int(f.Distinct)
 	}
-	return "~" + uintText(min(rough(f.Distinct), f.Values))
+	return "~" + ui.Int(min(rough(f.Distinct), f.Values))
 }
 
 // rough is n with two digits that say something.
@@ -195,7 +196,7 @@ func (f *fieldReport) valuesText() string {
 	}
 	var texts []string
 	if f.Length != nil {
-		texts = append(texts, fmt.Sprintf("%d to %s", f.Length.Min, countText(f.Length.Max, "element")))
+		texts = append(texts, fmt.Sprintf("%d to %s", f.Length.Min, ui.Count(f.Length.Max, "element")))
 	}
 	if f.Number != nil {
 		texts = append(texts, between(string(f.Number.Min), string(f.Number.Max)))
@@ -212,7 +213,7 @@ func (f *fieldReport) valuesText() string {
 // commonText shows values and how often each came, as many as have room.
 func commonText(values []valueReport) (text string) {
 	for i, v := range values {
-		one := cutBehind(string(v.Value), shownLetters) + " ×" + uintText(v.Count)
+		one := cutBehind(string(v.Value), shownLetters) + " ×" + ui.Int(v.Count)
 		if i == shownValues || i > 0 && len(text)+len(one) > shownRow {
 			return text + ", …"
 		}

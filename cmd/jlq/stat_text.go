@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"example.com/jlq/internal/ui"
 )
 
 // Of many segments a terminal shows the first and the last ones.
@@ -22,7 +24,7 @@ func (s *logStat) text(most int) string {
 	}
 	line("log", "%s (%s)", s.Log, s.Kind)
 	line("records", "%d, offsets %d to %d (next)", s.Records, s.Start, s.Next)
-	line("bytes", "%d (%s), index %d (%s)", s.Bytes, bytesText(s.Bytes), s.IdxBytes, bytesText(s.IdxBytes))
+	line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IdxBytes, ui.Bytes(s.IdxBytes))
 	if s.Sizes != nil {
 		line("sizes", "%s", s.Sizes.text())
 	}
@@ -77,9 +79,9 @@ func (s *logStat) indexText() string {
 	case s.Behind == 0:
 		return s.Index
 	case s.Kind == "partition":
-		return fmt.Sprintf("behind: %s not in it; opening for appending adopts those that are valid", countText(s.Behind, "whole line"))
+		return fmt.Sprintf("behind: %s not in it; opening for appending adopts those that are valid", ui.Count(s.Behind, "whole line"))
 	}
-	return fmt.Sprintf("behind: %s not in it; jlq index %s adds them", countText(s.Behind, "whole line"), s.Log)
+	return fmt.Sprintf("behind: %s not in it; jlq index %s adds them", ui.Count(s.Behind, "whole line"), s.Log)
 }
 
 func (s *logStat) promiseText() string {
@@ -101,19 +103,19 @@ func (s *logStat) segmentTable(most int) string {
 	if len(s.Segments) == 0 {
 		return ""
 	}
-	t := table{right: []bool{true, true, true, true, false, false, false, false}}
-	t.add("base", "records", "bytes", "index bytes", "last append", "state", "index", "file")
+	t := ui.NewTable("rrrrllll")
+	t.Add("base", "records", "bytes", "index bytes", "last append", "state", "index", "file")
 	for i, seg := range s.Segments {
 		if len(s.Segments) <= most || i < firstSegments || i >= len(s.Segments)-lastSegments {
-			t.add(seg.cells()...)
+			t.Add(seg.cells()...)
 		} else if i == firstSegments {
-			t.note(fmt.Sprintf("… %d more; --segments shows all", len(s.Segments)-firstSegments-lastSegments))
+			t.Note(fmt.Sprintf("… %d more; --segments shows all", len(s.Segments)-firstSegments-lastSegments))
 		}
 	}
 	if len(s.Segments) > 1 {
-		t.add("total", uintText(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10))
+		t.Add("total", ui.Int(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10))
 	}
-	return t.text("  ")
+	return t.Text("  ")
 }
 
 func (s *segmentStat) cells() []string {
@@ -122,7 +124,7 @@ func (s *segmentStat) cells() []string {
 		appended = s.LastAppend.Local().Format("2006-01-02 15:04:05 MST")
 	}
 	return []string{
-		uintText(s.Base), uintText(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10),
+		ui.Int(s.Base), ui.Int(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10),
 		appended, s.State, s.Index, filepath.Base(s.File),
 	}
 }

@@ -66,7 +66,7 @@ func (s *store) begin(c *appendCommand) (err error) {
 	if s.expect, s.conditional, err = c.expected(); err != nil {
 		return err
 	}
-	if f, ok := s.app.out.raw.(*os.File); ok {
+	if f, ok := s.app.out.Raw.(*os.File); ok {
 		if err := s.refuseOwn("stdout", f); err != nil {
 			return err
 		}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"sync/atomic"
+
+	"example.com/jlq/internal/ui"
 )
 
 // file takes in one input.
@@ -18,13 +20,13 @@ func (s *store) file(ctx context.Context, name string) error {
 	if c, ok := f.(io.Closer); ok && name != "-" {
 		defer c.Close() // it was only read
 	}
-	bar := s.app.startProgress("append " + label)
-	defer bar.finish()
+	bar := s.app.ui.Progress("append " + label)
+	defer bar.Finish()
 	counted := &countingReader{r: f}
 	in := newInput(ctx, label, &unpacker{raw: counted}, s.compact, s.max)
 	size, isFile := regularSize(f)
 	in.patient = isFile
-	return s.input(ctx, in, func() { bar.set(counted.n.Load(), size) })
+	return s.input(ctx, in, func() { bar.Set(counted.n.Load(), size) })
 }
 
 // open opens an input; label is its name in messages.
@@ -37,7 +39,7 @@ func (s *store) open(name string) (r io.Reader, label string, err error) {
 		}
 	}
 	if f, ok := r.(*os.File); ok {
-		if isTerminal(f) {
+		if ui.IsTerminal(f) {
 			s.app.report("reading records from the terminal; end with Ctrl-D")
 		}
 		if err := s.refuseOwn(label, f); err != nil {

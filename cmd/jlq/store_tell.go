@@ -1,6 +1,9 @@
 package main
 
-import "example.com/jlq/partition"
+import (
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+)
 
 // tell says what is stored, and what was not.
 func (s *store) tell() {
@@ -27,7 +30,7 @@ func (s *store) tell() {
 // tellDropped says what --keep-records and the like dropped.
 func (s *store) tellDropped(p *partition.Partition) {
 	if r := p.Stats().Retention; r.Segments > 0 {
-		s.app.report("%s: dropped %s with %s (%s), as the limits say", p.Path(), countText(r.Segments, "segment"), recordsText(r.Records), bytesText(r.Bytes))
+		s.app.report("%s: dropped %s with %s (%s), as the limits say", p.Path(), ui.Count(r.Segments, "segment"), ui.Records(r.Records), ui.Bytes(r.Bytes))
 	}
 	s.tellHeld(p)
 }
@@ -39,7 +42,7 @@ func (s *store) tellHeld(p *partition.Partition) {
 		s.app.report("%s: segments stay beyond the limits: %s needs offset %d", p.Path(), h.Name, h.Offset)
 	}
 	if r.Lost > 0 {
-		s.app.report("%s: %s of what was dropped were still needed by a group", p.Path(), recordsText(r.Lost))
+		s.app.report("%s: %s of what was dropped were still needed by a group", p.Path(), ui.Records(r.Lost))
 	}
 	if r.Error != "" {
 		s.app.report("%s: segments stay beyond the limits: %s", p.Path(), r.Error)

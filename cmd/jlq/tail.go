@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -128,8 +127,8 @@ func (t *tailCommand) last(r *resolver, numbered bool) (iter.Seq2[reader.Record,
 func (t *tailCommand) live(r *resolver, v *view) error {
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	defer cancel(nil)
-	t.out.follow(cancel)
-	watchHangup(t.out.raw, func() { cancel(&outputError{syscall.EPIPE}) })
+	t.out.Follow(cancel)
+	t.out.OnHangup(cancel)
 	live := *r
 	live.ctx = ctx
 	records, err := t.following(&live, v)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -62,7 +63,7 @@ and the exit code is 2. A create that was interrupted is done by the next one.`,
 			if err := topic.Create(args[0], n, opts); err != nil {
 				return topicNameError(args[0], err)
 			}
-			a.report("%s: created with %s", args[0], countText(uint64(n), "partition"))
+			a.report("%s: created with %s", args[0], ui.Count(n, "partition"))
 			return nil
 		},
 	}
@@ -102,7 +103,7 @@ appended from then on may overtake older ones of the same key.`,
 			if err != nil {
 				return topicError(args[0], err)
 			}
-			a.report("%s: added %s, from number %d on; the topic has %d now", args[0], countText(uint64(n), "partition"), m.Partitions-n, len(m.All()))
+			a.report("%s: added %s, from number %d on; the topic has %d now", args[0], ui.Count(n, "partition"), m.Partitions-n, len(m.All()))
 			return nil
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -102,9 +103,9 @@ func (k *topicSink) acknowledge(s *store, ids []topic.ID) error {
 
 // tell says what is stored where.
 func (k *topicSink) tell(s *store) {
-	s.app.report("%s: %s stored%s", s.path, recordsText(s.stored), k.spread())
+	s.app.report("%s: %s stored%s", s.path, ui.Records(s.stored), k.spread())
 	if k.keyless > 0 {
-		s.app.report("%s: %s without %s went to the partitions in turn", s.path, recordsText(k.keyless), k.field)
+		s.app.report("%s: %s without %s went to the partitions in turn", s.path, ui.Records(k.keyless), k.field)
 	}
 }
 

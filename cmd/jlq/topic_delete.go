@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -82,13 +83,13 @@ func (a *app) showDeletion(plan *topic.DeletePlan, asJSON bool) error {
 	if asJSON {
 		return a.out.WriteJSON(plan)
 	}
-	t := table{right: []bool{true, true, true, true, true}}
-	t.add("partition", "start", "next", "records", "bytes")
+	t := ui.NewTable("rrrrr")
+	t.Add("partition", "start", "next", "records", "bytes")
 	for i := range plan.Partitions {
 		p := &plan.Partitions[i]
-		t.add(strconv.Itoa(p.Partition), uintText(p.Start), uintText(p.Next), uintText(p.Records), bytesText(p.Bytes))
+		t.Add(strconv.Itoa(p.Partition), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Records), ui.Bytes(p.Bytes))
 	}
-	if err := a.out.WriteText(t.text("")); err != nil {
+	if err := a.out.WriteText(t.Text("")); err != nil {
 		return err
 	}
 	return a.out.Flush()
@@ -96,11 +97,11 @@ func (a *app) showDeletion(plan *topic.DeletePlan, asJSON bool) error {
 
 func (a *app) tellLoss(path string, plan *topic.DeletePlan, verb string) {
 	records, bytes := plan.Lost()
-	what := countText(uint64(len(plan.Partitions)), "partition")
+	what := ui.Count(len(plan.Partitions), "partition")
 	if plan.Whole {
 		what = "the topic, " + what
 	}
-	a.report("%s: %s with %s (%s) %s", path, what, recordsText(records), bytesText(bytes), verb)
+	a.report("%s: %s with %s (%s) %s", path, what, ui.Records(records), ui.Bytes(bytes), verb)
 	for _, why := range plan.Against() {
 		a.report("%s: %s", path, why)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -40,8 +41,8 @@ func (a *app) topicList(root string, asJSON bool) error {
 	if err != nil {
 		return err
 	}
-	t := table{right: []bool{false, true, true, true, false}}
-	t.add("topic", "partitions", "hidden", "deleted", "path")
+	t := ui.NewTable("lrrrl")
+	t.Add("topic", "partitions", "hidden", "deleted", "path")
 	failed := exitOK
 	for i := range found {
 		l := &found[i]
@@ -59,14 +60,14 @@ func (a *app) topicList(root string, asJSON bool) error {
 			}
 		} else if l.Err == nil {
 			all := len(l.Meta.All())
-			t.add(l.Meta.Name, strconv.Itoa(all), strconv.Itoa(all-min(len(l.Meta.Produced()), len(l.Meta.Consumed()))), strconv.Itoa(len(l.Meta.Deleted)), l.Dir)
+			t.Add(l.Meta.Name, strconv.Itoa(all), strconv.Itoa(all-min(len(l.Meta.Produced()), len(l.Meta.Consumed()))), strconv.Itoa(len(l.Meta.Deleted)), l.Dir)
 		}
 	}
 	switch {
 	case len(found) == 0:
 		return missing("%s: no topics", root)
-	case !asJSON && len(t.rows) > 1:
-		if err := a.out.WriteText(t.text("")); err != nil {
+	case !asJSON && t.Len() > 1:
+		if err := a.out.WriteText(t.Text("")); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
@@ -141,22 +142,22 @@ func (s *topicStat) add(p partitionStat) {
 
 func (s *topicStat) text() string {
 	text := fmt.Sprintf("%-9s %s (%s)\n%-9s %d\n%-9s %d (%s), index %d (%s)\n", "topic", s.Name, s.Log, "records", s.Records,
-		"bytes", s.Bytes, bytesText(s.Bytes), s.IdxBytes, bytesText(s.IdxBytes))
+		"bytes", s.Bytes, ui.Bytes(s.Bytes), s.IdxBytes, ui.Bytes(s.IdxBytes))
 	if len(s.Deleted) > 0 {
 		text += fmt.Sprintf("%-9s %v\n", "deleted", s.Deleted)
 	}
-	t := table{right: []bool{true, true, true, true, true, true, false, false, false}}
-	t.add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
+	t := ui.NewTable("rrrrrrlll")
+	t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		hidden := p.Hidden
 		if hidden == "" {
 			hidden = "no"
 		}
-		t.add(strconv.Itoa(p.Partition), uintText(p.Records), uintText(p.Start), uintText(p.Next), strconv.FormatInt(p.Bytes, 10),
+		t.Add(strconv.Itoa(p.Partition), ui.Int(p.Records), ui.Int(p.Start), ui.Int(p.Next), strconv.FormatInt(p.Bytes, 10),
 			strconv.Itoa(len(p.Segments)), p.lastAppend(), p.Index, hidden)
 	}
-	return text + t.text("  ") + groupsText(s.Groups)
+	return text + t.Text("  ") + groupsText(s.Groups)
 }
 
 // lastAppend is when the log was appended to last, where it holds anything.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"slices"
-	"syscall"
 
 	"example.com/jlq/topic"
 )
@@ -83,8 +82,8 @@ func (v *topicView) lastParts(t *tailCommand, to *view, opts *topic.ReadOptions)
 func (v *topicView) live(t *tailCommand, to *view, next map[int]uint64) error {
 	ctx, cancel := context.WithCancelCause(v.ctx)
 	defer cancel(nil)
-	v.app.out.follow(cancel)
-	watchHangup(v.app.out.raw, func() { cancel(&outputError{syscall.EPIPE}) })
+	v.app.out.Follow(cancel)
+	v.app.out.OnHangup(cancel)
 	v.parts = nil // they are about what was there
 	return unlessIdle(to.print(ctx, t.end.untilIdle(timely(v.pick.wanted(), v.rows(v.t.Follow(ctx, next, &v.opts))), cancel)))
 }

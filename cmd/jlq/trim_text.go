@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
 
@@ -33,19 +34,19 @@ const trimShown = 10
 
 // trimTable is the plan for people.
 func trimTable(plan *partition.TrimPlan) string {
-	t := table{right: make([]bool, 6)}
-	t.add("segment", "records", "bytes", "last append", "action", "reason")
+	t := ui.NewTable("llllll")
+	t.Add("segment", "records", "bytes", "last append", "action", "reason")
 	segs := plan.Segments
 	for i := 0; i < len(segs); i++ {
 		s := &segs[i]
-		t.add(uintText(s.Base), uintText(s.Records), trimBytes(s), trimTime(s), s.Action, s.Reason)
+		t.Add(ui.Int(s.Base), ui.Int(s.Records), trimBytes(s), trimTime(s), s.Action, s.Reason)
 		if run := sameAction(segs[i:]); i >= trimShown && run > 2*trimShown && alike(segs[i-trimShown:i+1]) {
 			skipped := run - trimShown
-			t.add("…", "", "", "", s.Action, fmt.Sprintf("%d more segments, all of them with --json", skipped))
+			t.Add("…", "", "", "", s.Action, fmt.Sprintf("%d more segments, all of them with --json", skipped))
 			i += skipped
 		}
 	}
-	return t.text("")
+	return t.Text("")
 }
 
 // sameAction is how many segments behind the first share its fate.
@@ -62,7 +63,7 @@ func trimBytes(s *partition.TrimSegment) string {
 	if s.Away {
 		return "away"
 	}
-	return bytesText(s.Bytes)
+	return ui.Bytes(s.Bytes)
 }
 
 func trimTime(s *partition.TrimSegment) string {
@@ -79,7 +80,7 @@ func (c *trimCommand) losses(path string, plan *partition.TrimPlan) {
 		loses = "has lost"
 	}
 	for _, l := range plan.Lost {
-		c.report("%s: %s %s %s from offset %d on", path, l.Name, loses, recordsText(l.Records), l.Offset)
+		c.report("%s: %s %s %s from offset %d on", path, l.Name, loses, ui.Records(l.Records), l.Offset)
 	}
 	if plan.HoldsUnknown != "" {
 		c.report("%s: it is not known who %s records: %s", path, loses, plan.HoldsUnknown)
@@ -93,7 +94,7 @@ func (c *trimCommand) verdict(path string, plan *partition.TrimPlan) {
 	}
 	c.losses(path, plan)
 	n, records, bytes := plan.Dropped()
-	what := fmt.Sprintf("%s, %s (%s)", countText(uint64(n), "segment"), recordsText(records), bytesText(bytes))
+	what := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), ui.Bytes(bytes))
 	switch {
 	case n == 0 && len(plan.Segments) == 0:
 		c.report("%s: nothing to drop: there are no segments", path)

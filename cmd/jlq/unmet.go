@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 
+	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/profile"
 )
 
@@ -62,7 +63,7 @@ func (u *unmet) tell(p *printer) {
 		if name != "" {
 			name = dot + name
 		}
-		p.app.report("%s: no record that was printed has %s%s", p.name, appendVisible(nil, []byte(field)), meant(name))
+		p.app.report("%s: no record that was printed has %s%s", p.name, format.AppendVisible(nil, []byte(field)), meant(name))
 	}
 }
 

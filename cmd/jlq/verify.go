@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
 
@@ -67,9 +69,9 @@ and saved names the file that has what a gap has lost.`,
 }
 
 func (c *verifyCommand) run(ctx context.Context, path string) error {
-	bar := c.startProgress("verify " + path)
-	defer bar.finish()
-	p, err := c.openReadOnly(path, c.readFlags, bar.set)
+	bar := c.ui.Progress("verify " + path)
+	defer bar.Finish()
+	p, err := c.openReadOnly(path, c.readFlags, bar.Set)
 	if err != nil {
 		return err
 	}
@@ -83,7 +85,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	bar.finish()
+	bar.Finish()
 	return c.verdict(p, read)
 }
 
@@ -114,12 +116,10 @@ func (c *verifyCommand) show(p partition.Problem) error {
 	if err == nil {
 		err = c.out.WriteLine(line, "\n")
 	}
-	if err != nil || !c.out.tty {
+	if err != nil || !c.out.Terminal {
 		return err
 	}
-	if bar := c.bar.Load(); bar != nil {
-		bar.clear()
-	}
+	c.ui.ClearProgress()
 	return c.out.Flush() // whoever looks on sees it at once, and not across the bar
 }
 
@@ -127,7 +127,7 @@ func (c *verifyCommand) line(p partition.Problem) ([]byte, error) {
 	if c.json {
 		return json.Marshal(p)
 	}
-	return appendVisible(nil, []byte(problemText(p))), nil
+	return format.AppendVisible(nil, []byte(problemText(p))), nil
 }
 
 // problemText says a problem in one line:
@@ -146,7 +146,7 @@ func problemText(p partition.Problem) string {
 		text += fmt.Sprintf("offset %d, ", p.Offset)
 	}
 	if p.Length > 0 {
-		text += fmt.Sprintf("%s from position %d: ", countText(uint64(p.Length), "byte"), p.Position)
+		text += fmt.Sprintf("%s from position %d: ", ui.Count(p.Length, "byte"), p.Position)
 	} else {
 		text += fmt.Sprintf("position %d: ", p.Position)
 	}
@@ -160,10 +160,10 @@ func (c *verifyCommand) verdict(p *partition.Partition, read partition.Verified)
 	}
 	problems := "no problems"
 	if c.problems > 0 {
-		problems = countText(c.problems, "problem")
+		problems = ui.Count(c.problems, "problem")
 	}
 	if c.notes > 0 {
-		problems += " and " + countText(c.notes, "note")
+		problems += " and " + ui.Count(c.notes, "note")
 	}
 	// Each other problem says for itself what to do; of these there may be
 	// millions.
@@ -172,9 +172,9 @@ func (c *verifyCommand) verdict(p *partition.Partition, read partition.Verified)
 		advice = "; jlq repair " + p.Path() + " shows what can be done"
 	}
 	if read.Unchecksummed > 0 {
-		advice = " (" + bytesText(read.Unchecksummed) + " without a checksum)" + advice
+		advice = " (" + ui.Bytes(read.Unchecksummed) + " without a checksum)" + advice
 	}
-	c.report("%s: %s in %s, %s%s", p.Path(), problems, recordsText(read.Records), bytesText(read.Bytes), advice)
+	c.report("%s: %s in %s, %s%s", p.Path(), problems, ui.Records(read.Records), ui.Bytes(read.Bytes), advice)
 	if c.problems == 0 {
 		return nil
 	}

@@ -139,7 +139,7 @@ func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (e
 	// A filter passes on only valid JSON, and so does a program unless it prints text.
 	v.printer.checked = v.where != nil && !v.jq.plain
 	v.printer.halts = cmd.Flags().Changed("on-bad") && f.onBad.value == "fail"
-	a.paginate(string(f.pager))
+	a.out.Paginate(string(f.pager))
 	return a.pick(cmd, &f.pickFlags, path, func(path string) {
 		v.name, v.printer.name = path, path
 	}, func(t *topicView) error {

@@ -161,7 +161,7 @@ func (w *walking) skip() { w.held, w.first, w.left, w.apart = w.held[:0], 0, 0, 
 // separate tells a terminal that records are left out here. In a pipe it would be
 // a line that is no record.
 func (p *printer) separate() {
-	if p.app.out.tty {
+	if p.app.out.Terminal {
 		_ = p.app.out.WriteLine([]byte("--"), "\n") // the error comes again with the next record
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -26,7 +27,7 @@ func (f *stepFlag) String() string {
 	if *f == 0 {
 		return ""
 	}
-	return uintText(uint64(*f))
+	return ui.Int(uint64(*f))
 }
 
 func (f *stepFlag) Set(text string) error {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
 )
 
@@ -41,8 +43,8 @@ func (f *locationFlags) apply(v *view) error {
 	v.printer.prefix = func(rec topic.Record) []byte {
 		file, line := v.locate(rec)
 		prefix := []byte(file)
-		if v.out.tty {
-			prefix = appendVisible(nil, prefix)
+		if v.out.Terminal {
+			prefix = format.AppendVisible(nil, prefix)
 		}
 		return append(strconv.AppendUint(append(prefix, ':'), line, 10), ":1:"...)
 	}
@@ -55,7 +57,7 @@ func (v *view) locate(rec topic.Record) (file string, line uint64) {
 }
 
 // writePrefixed prints every line of text after prefix.
-func writePrefixed(out *output, prefix, text []byte) error {
+func writePrefixed(out *ui.Output, prefix, text []byte) error {
 	for line := range bytes.Lines(text) {
 		if err := out.WriteLine(append(prefix, record(line)...), "\n"); err != nil {
 			return err

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
-	"syscall"
 	"time"
 
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
@@ -29,8 +29,8 @@ func (c *statCommand) watchLog(ctx context.Context, path string) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	c.out.follow(cancel)
-	watchHangup(c.out.raw, func() { cancel(&outputError{syscall.EPIPE}) })
+	c.out.Follow(cancel)
+	c.out.OnHangup(cancel)
 	if whole {
 		return c.watchTopic(ctx, &topicWatcher{fs: vfs.OS, path: path})
 	}
@@ -151,14 +151,14 @@ func (r *rates) line(g growth) error {
 	if r.json {
 		return r.out.WriteJSON(g)
 	}
-	if r.out.tty && r.lines%headingEvery == 0 {
+	if r.out.Terminal && r.lines%headingEvery == 0 {
 		heading := fmt.Sprintf(lineFormat, "time", r.what, "records/s", "bytes/s", "next", "size", "age")
 		if err := r.out.WriteLine([]byte(heading), "\n"); err != nil {
 			return err
 		}
 	}
 	r.lines++
-	return r.out.WriteLine([]byte(g.text(r.out.tty)), "\n")
+	return r.out.WriteLine([]byte(g.text(r.out.Terminal)), "\n")
 }
 
 const lineFormat = "%-8s %12s %12s %12s %14s %12s %8s"
@@ -170,20 +170,20 @@ func (g growth) text(people bool) string {
 	case g.Part != nil:
 		segment = strconv.Itoa(*g.Part)
 	case g.Segment != nil:
-		segment = uintText(*g.Segment)
+		segment = ui.Int(*g.Segment)
 	}
 	if g.RecordsPerSecond != nil {
 		records = fmt.Sprintf("%.1f", *g.RecordsPerSecond)
 	}
 	if g.Next != nil {
-		next = uintText(*g.Next)
+		next = ui.Int(*g.Next)
 	}
 	if !people {
 		return fmt.Sprintf(lineFormat, g.Time.Format(time.RFC3339), segment, records,
 			fmt.Sprintf("%.1f", g.BytesPerSecond), next, fmt.Sprint(g.Size), fmt.Sprintf("%.1f", g.Age))
 	}
 	return fmt.Sprintf(lineFormat, g.Time.Local().Format(time.TimeOnly), segment, records,
-		bytesText(int64(g.BytesPerSecond)), next, bytesText(g.Size), ageText(g.Age))
+		ui.Bytes(int64(g.BytesPerSecond)), next, ui.Bytes(g.Size), ageText(g.Age))
 }
 
 // ageText says how long ago something was: 0.3s, 12m0s.

@@ -367,7 +367,7 @@ func TestWatchText(t *testing.T) {
 
 	var stdout bytes.Buffer
 	r := rates{statCommand: &statCommand{app: newApp(nil, &stdout, nil)}}
-	r.out.tty = true
+	r.out.Terminal = true
 	for range headingEvery + 1 {
 		require.NoError(t, r.line(g))
 	}

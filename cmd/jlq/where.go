@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -128,7 +129,7 @@ func (w *where) addLarge(offset uint64, size int64, err error) {
 	if offset == reader.UnknownOffset && w.far == nil {
 		w.far = err
 	}
-	if w.app.out.isLive() {
+	if w.app.out.Following() {
 		w.tellLarge()
 	}
 }
@@ -147,7 +148,7 @@ func (w *where) refuse(rec reader.Record, size int64, err error) error {
 	}
 	w.met.Store(true)
 	w.invalid.add(rec.Offset, 1, size+1)
-	if w.app.out.isLive() {
+	if w.app.out.Following() {
 		w.tell()
 	}
 	return nil
@@ -157,7 +158,7 @@ func (w *where) refuse(rec reader.Record, size int64, err error) error {
 func notJSON(name string, rec reader.Record, err error) error {
 	where := "a line"
 	if rec.Offset != reader.UnknownOffset {
-		where = "offset " + uintText(rec.Offset)
+		where = "offset " + ui.Int(rec.Offset)
 	}
 	return &codeError{exitInvalid, &usageError{fmt.Errorf("%s: %s is not JSON: %w", name, where, err), "--on-bad skip leaves it out"}}
 }

@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"bufio"
@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/term"
@@ -21,18 +22,18 @@ const (
 	flushDelay = 2 * time.Millisecond
 )
 
-// outputError is a failure of stdout: fatal, and silent when its reader went
+// OutputError is a failure of stdout: fatal, and silent when its reader went
 // away.
-type outputError struct{ err error }
+type OutputError struct{ err error }
 
-func (e *outputError) Error() string { return e.err.Error() }
-func (e *outputError) Unwrap() error { return e.err }
+func (e *OutputError) Error() string { return e.err.Error() }
+func (e *OutputError) Unwrap() error { return e.err }
 
-// output is stdout, buffered. Its first error is sticky. It is safe for
+// Output is stdout, buffered. Its first error is sticky. It is safe for
 // concurrent use, because the timer of a live output flushes too.
-type output struct {
-	raw io.Writer
-	tty bool // a terminal: what is printed must not drive it
+type Output struct {
+	Raw      io.Writer
+	Terminal bool // a terminal: what is printed must not drive it
 
 	mu      sync.Mutex
 	buf     *bufio.Writer
@@ -45,18 +46,18 @@ type output struct {
 	pager   *pager // what the buffer goes to on a terminal; nil without one
 }
 
-func newOutput(w io.Writer) *output {
-	return &output{raw: w, tty: isTerminal(w), buf: bufio.NewWriterSize(w, outputBuffer)}
+func newOutput(w io.Writer) *Output {
+	return &Output{Raw: w, Terminal: IsTerminal(w), buf: bufio.NewWriterSize(w, outputBuffer)}
 }
 
-// isTerminal reports whether a stream is a terminal.
-func isTerminal(stream any) bool {
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Write implements [io.Writer]. On a terminal, p must hold whole UTF-8 characters.
-func (o *output) Write(p []byte) (int, error) {
+func (o *Output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err := o.write(p, ""); err != nil {
@@ -66,14 +67,14 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 // WriteLine writes p and then end, which is a newline or nothing.
-func (o *output) WriteLine(p []byte, end string) error {
+func (o *Output) WriteLine(p []byte, end string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.write(p, end)
 }
 
 // WriteJSON writes a value as JSON, on a line.
-func (o *output) WriteJSON(v any) error {
+func (o *Output) WriteJSON(v any) error {
 	line, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -83,20 +84,20 @@ func (o *output) WriteJSON(v any) error {
 
 // WriteText writes lines of text in which names may be anything, as it may be
 // shown on a terminal.
-func (o *output) WriteText(text string) error {
+func (o *Output) WriteText(text string) error {
 	for line := range strings.Lines(text) {
-		if err := o.WriteLine(appendVisible(nil, []byte(strings.TrimSuffix(line, "\n"))), "\n"); err != nil {
+		if err := o.WriteLine(format.AppendVisible(nil, []byte(strings.TrimSuffix(line, "\n"))), "\n"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *output) write(p []byte, end string) error {
+func (o *Output) write(p []byte, end string) error {
 	if o.err != nil {
 		return o.err
 	}
-	if o.tty {
+	if o.Terminal {
 		// JSON encoders leave C1 and bidirectional controls unescaped. Escaping
 		// them here covers every command.
 		o.escaped = format.AppendVisibleKeepC0(o.escaped[:0], p)
@@ -118,13 +119,13 @@ func (o *output) write(p []byte, end string) error {
 }
 
 // Flush writes what is buffered.
-func (o *output) Flush() error {
+func (o *Output) Flush() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.flush()
 }
 
-func (o *output) flush() error {
+func (o *Output) flush() error {
 	if o.err != nil {
 		return o.err
 	}
@@ -132,9 +133,9 @@ func (o *output) flush() error {
 }
 
 // setErr makes the first error sticky and tells whoever follows.
-func (o *output) setErr(err error) error {
+func (o *Output) setErr(err error) error {
 	if err != nil && o.err == nil {
-		o.err = &outputError{err}
+		o.err = &OutputError{err}
 		if o.failed != nil {
 			o.failed(o.err)
 		}
@@ -142,9 +143,9 @@ func (o *output) setErr(err error) error {
 	return o.err
 }
 
-// follow makes the output live: nothing stays in the buffer for longer than
+// Follow makes the output live: nothing stays in the buffer for longer than
 // flushDelay, and failed is told at once when stdout fails.
-func (o *output) follow(failed func(error)) {
+func (o *Output) Follow(failed func(error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.live, o.failed = true, failed
@@ -155,22 +156,22 @@ func (o *output) follow(failed func(error)) {
 	o.timer = time.AfterFunc(flushDelay, func() { _ = o.Flush() })
 }
 
-// begins lets do be called before the next byte is written.
-func (o *output) begins(do func()) {
+// BeforeWrite lets do be called before the next byte is written.
+func (o *Output) BeforeWrite(do func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.first = do
 }
 
-// isLive reports whether the output follows a log.
-func (o *output) isLive() bool {
+// Following reports whether the output follows a log.
+func (o *Output) Following() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.live
 }
 
 // through lets what is written go through p, which stdout is behind.
-func (o *output) through(p *pager) {
+func (o *Output) through(p *pager) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.pager == nil && !o.live && o.flush() == nil {
@@ -179,15 +180,15 @@ func (o *output) through(p *pager) {
 	}
 }
 
-// paged reports whether a pager has the terminal.
-func (o *output) paged() bool {
+// Paged reports whether a pager has the terminal.
+func (o *Output) Paged() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.pager.started()
 }
 
 // Show is Flush, and shows what a pager would hold back.
-func (o *output) Show() error {
+func (o *Output) Show() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	err := o.flush()
@@ -199,7 +200,7 @@ func (o *output) Show() error {
 
 // Close flushes and closes stdout: some file systems tell only then that the
 // data could not be stored.
-func (o *output) Close() error {
+func (o *Output) Close() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.live {
@@ -211,10 +212,27 @@ func (o *output) Close() error {
 			err = o.setErr(closed)
 		}
 	}
-	if f, ok := o.raw.(*os.File); ok {
+	if f, ok := o.Raw.(*os.File); ok {
 		if closed := f.Close(); closed != nil && !errors.Is(closed, os.ErrClosed) {
 			err = o.setErr(closed)
 		}
 	}
 	return err
+}
+
+// IsFile reports whether stdout is a file on disk.
+func (o *Output) IsFile() bool {
+	f, ok := o.Raw.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular()
+}
+
+// OnHangup calls gone with a broken-pipe error as soon as the reader of a pipe
+// exits, so that following an idle log ends without waiting for the next record.
+// It works on Linux only; elsewhere the next write fails.
+func (o *Output) OnHangup(gone func(error)) {
+	watchHangup(o.Raw, func() { gone(&OutputError{syscall.EPIPE}) })
 }

@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"strings"
@@ -34,11 +34,11 @@ func TestSpotAt(t *testing.T) {
 			"..." + long[:32] + "?" + long[:28] + "...\n" + strings.Repeat(" ", 35) + "^"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := spotAt([]byte(test.raw), test.pos)
-			require.Equal(t, test.line, s.line)
-			require.Equal(t, test.column, s.column)
+			s := Locate([]byte(test.raw), test.pos)
+			require.Equal(t, test.line, s.Line)
+			require.Equal(t, test.column, s.Column)
 			want := "    " + strings.ReplaceAll(test.excerpt, "\n", "\n    ")
-			require.Equal(t, want, s.excerpt())
+			require.Equal(t, want, s.Excerpt())
 		})
 	}
 }
@@ -46,7 +46,7 @@ func TestSpotAt(t *testing.T) {
 func FuzzExcerpt(f *testing.F) {
 	f.Add([]byte("{\"a\":\x1b\xff}\n"), 3)
 	f.Fuzz(func(t *testing.T, raw []byte, pos int) {
-		line, caret, ok := strings.Cut(spotAt(raw, pos).excerpt(), "\n")
+		line, caret, ok := strings.Cut(Locate(raw, pos).Excerpt(), "\n")
 		require.True(t, ok)
 		require.LessOrEqual(t, len([]rune(line)), 4+excerptColumns+3)
 		require.LessOrEqual(t, len(caret), 4+excerptColumns+1)

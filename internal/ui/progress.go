@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"fmt"
@@ -18,14 +18,14 @@ const (
 	progressWidth  = 20
 )
 
-// progress is a bar on stderr, if that is a terminal and the work is long.
-// The zero value shows nothing.
+// Progress is a bar on stderr, if that is a terminal and the work is long.
+// A nil Progress shows nothing.
 //
 // It is written by hand because a library for it brings a web server along:
 // half of the program's size, and a sixth of the time that it takes to start.
-type progress struct {
-	app  *app
-	what string
+type Progress struct {
+	console *Console
+	what    string
 
 	mu         sync.Mutex
 	begun      time.Time
@@ -38,23 +38,22 @@ type progress struct {
 	terminator string     // takes the rest of a line away
 }
 
-// startProgress prepares a bar for work that begins now.
-func (a *app) startProgress(what string) *progress {
-	if !isTerminal(a.stderr) || os.Getenv("TERM") == "dumb" {
-		return &progress{}
+// Progress prepares a bar for work that begins now.
+func (a *Console) Progress(what string) *Progress {
+	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+		return nil
 	}
-	// A path may hold what would drive the terminal.
-	bar := newProgress(a, string(appendVisible(nil, []byte(what))))
+	bar := newProgress(a, Visible(what))
 	a.bar.Store(bar)
 	return bar
 }
 
-func newProgress(a *app, what string) *progress {
-	return &progress{app: a, what: what, begun: time.Now(), width: func() int { return columns(a.stderr) }, terminator: "\x1b[K"}
+func newProgress(a *Console, what string) *Progress {
+	return &Progress{console: a, what: what, begun: time.Now(), width: func() int { return Columns(a.Stderr) }, terminator: "\x1b[K"}
 }
 
-// columns is the width of a terminal, or what most have.
-func columns(stream any) int {
+// Columns is the width of a terminal, or what most have.
+func Columns(stream any) int {
 	if f, ok := stream.(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
 			return width
@@ -63,10 +62,10 @@ func columns(stream any) int {
 	return 80
 }
 
-// set shows how far the work is, in bytes. Where total is -1, as it is of a
+// Set shows how far the work is, in bytes. Where total is -1, as it is of a
 // pipe, the bar shows the rate.
-func (p *progress) set(done, total int64) {
-	if p.app == nil {
+func (p *Progress) Set(done, total int64) {
+	if p == nil {
 		return
 	}
 	p.mu.Lock()
@@ -85,16 +84,16 @@ func (p *progress) set(done, total int64) {
 	p.drawn, p.onScreen = now, true
 	text := p.text(done, total, now.Sub(p.begun))
 	// A bar that cannot be drawn does no harm.
-	_, _ = fmt.Fprintf(p.app.stderr, "\r%s%s", cutText(text, p.width()-1), p.terminator)
+	_, _ = fmt.Fprintf(p.console.Stderr, "\r%s%s", TruncateLeft(text, p.width()-1), p.terminator)
 }
 
 // text is the bar: what is done, how much of it, how fast, and how long it
 // will take.
-func (p *progress) text(done, total int64, took time.Duration) string {
+func (p *Progress) text(done, total int64, took time.Duration) string {
 	rate := float64(done-p.first) / took.Seconds()
-	speed := bytesText(int64(rate)) + "/s"
+	speed := Bytes(int64(rate)) + "/s"
 	if total <= 0 {
-		return fmt.Sprintf("%s  %s  %s", p.what, bytesText(done), speed)
+		return fmt.Sprintf("%s  %s  %s", p.what, Bytes(done), speed)
 	}
 	part := min(1, float64(done)/float64(total))
 	full := int(part * progressWidth)
@@ -103,7 +102,7 @@ func (p *progress) text(done, total int64, took time.Duration) string {
 		eta = etaText(time.Duration(float64(max(0, total-done)) / rate * float64(time.Second)))
 	}
 	return fmt.Sprintf("%s %3.0f%% [%s%s] %s of %s  %s  ETA %s", p.what, part*100,
-		strings.Repeat("=", full), strings.Repeat(" ", progressWidth-full), bytesText(done), bytesText(total), speed, eta)
+		strings.Repeat("=", full), strings.Repeat(" ", progressWidth-full), Bytes(done), Bytes(total), speed, eta)
 }
 
 // etaText is a length of time to the second: 7s, 1m20s, 2h05m.
@@ -118,9 +117,9 @@ func etaText(d time.Duration) string {
 	}
 }
 
-// cutText cuts a line to what a terminal of so many columns has room for: in
+// TruncateLeft cuts a line to what a terminal of so many columns has room for: in
 // front, because what changes is behind.
-func cutText(text string, most int) string {
+func TruncateLeft(text string, most int) string {
 	letters := []rune(text)
 	if len(letters) <= most {
 		return text
@@ -132,25 +131,25 @@ func cutText(text string, most int) string {
 }
 
 // clear makes room for a report; the bar is drawn again with the next step.
-func (p *progress) clear() { p.clearAnd(false) }
+func (p *Progress) clear() { p.clearAnd(false) }
 
-func (p *progress) clearAnd(over bool) {
-	if p.app == nil {
+func (p *Progress) clearAnd(over bool) {
+	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.over = p.over || over
 	if p.onScreen {
-		_, _ = fmt.Fprint(p.app.stderr, "\r"+p.terminator)
+		_, _ = fmt.Fprint(p.console.Stderr, "\r"+p.terminator)
 		p.onScreen = false
 	}
 }
 
-// finish takes the bar away for good.
-func (p *progress) finish() {
+// Finish takes the bar away for good.
+func (p *Progress) Finish() {
 	p.clearAnd(true)
-	if p.app != nil {
-		p.app.bar.CompareAndSwap(p, nil)
+	if p != nil {
+		p.console.bar.CompareAndSwap(p, nil)
 	}
 }

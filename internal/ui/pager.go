@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"errors"
@@ -9,32 +9,10 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
-
-	"github.com/spf13/cobra"
 )
 
 // defaultPager shows what does not fit on the screen.
 const defaultPager = "less"
-
-// pagerFlag is --pager.
-type pagerFlag string
-
-func (f *pagerFlag) add(cmd *cobra.Command) {
-	*f = "auto"
-	cmd.Flags().Var(f, "pager", "what shows output that does not fit on a terminal: auto ($PAGER, or less), never, or a command")
-}
-
-func (f *pagerFlag) String() string    { return string(*f) }
-func (f *pagerFlag) Type() string      { return "auto|never|CMD" }
-func (f *pagerFlag) offered() []string { return []string{"auto", "never", "less"} }
-
-func (f *pagerFlag) Set(text string) error {
-	if text == "" {
-		return errors.New("want auto, never or a command")
-	}
-	*f = pagerFlag(text)
-	return nil
-}
 
 // pagerCommand is the command line of the pager; "" for none.
 func pagerCommand(flag string, getenv func(string) string) string {
@@ -56,13 +34,13 @@ func pagerCommand(flag string, getenv func(string) string) string {
 	return flag
 }
 
-// paginate lets a pager show what is printed from now on, if stdout is a terminal
+// Paginate lets a pager show what is printed from now on, if stdout is a terminal
 // on which that has no room.
-func (a *app) paginate(flag string) {
-	if !a.out.tty {
+func (o *Output) Paginate(flag string) {
+	if !o.Terminal {
 		return
 	}
-	terminal, ok := a.out.raw.(*os.File)
+	terminal, ok := o.Raw.(*os.File)
 	if !ok {
 		return
 	}
@@ -71,7 +49,7 @@ func (a *app) paginate(flag string) {
 	if command == "" || err != nil || rows < 2 || columns < 1 || !pagerThere(command) {
 		return
 	}
-	a.out.through(&pager{terminal: terminal, command: command, columns: columns, room: rows - 1})
+	o.through(&pager{terminal: terminal, command: command, columns: columns, room: rows - 1})
 }
 
 // pagerThere reports whether a command can be run, as far as its name tells.

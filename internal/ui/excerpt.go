@@ -1,40 +1,42 @@
-package main
+package ui
 
 import (
 	"bytes"
 	"strings"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/format"
 )
 
 // excerptColumns is how much of a bad line is shown.
 const excerptColumns = 64
 
-// spot is a place in text of one or more lines.
-type spot struct {
-	line   int // newlines before it
-	column int // characters before it in its line, plus 1
+// Spot is a place in text of one or more lines.
+type Spot struct {
+	Line   int // newlines before it
+	Column int // characters before it in its line, plus 1
 	text   []byte
 	at     int // byte within text, its line
 }
 
-func spotAt(raw []byte, pos int) spot {
+func Locate(raw []byte, pos int) Spot {
 	pos = max(0, min(pos, len(raw)))
 	begin := bytes.LastIndexByte(raw[:pos], '\n') + 1
 	end := len(raw)
 	if i := bytes.IndexByte(raw[pos:], '\n'); i >= 0 {
 		end = pos + i
 	}
-	return spot{
-		line:   bytes.Count(raw[:pos], newline),
-		column: utf8.RuneCount(raw[begin:pos]) + 1,
+	return Spot{
+		Line:   bytes.Count(raw[:pos], []byte("\n")),
+		Column: utf8.RuneCount(raw[begin:pos]) + 1,
 		text:   raw[begin:end],
 		at:     pos - begin,
 	}
 }
 
-// excerpt shows the line cut to excerptColumns around the spot, escaped, and
+// Excerpt shows the line cut to excerptColumns around the spot, escaped, and
 // below it a caret under the spot.
-func (s spot) excerpt() string {
+func (s Spot) Excerpt() string {
 	from, cut := s.window()
 	line, caret := make([]byte, 0, excerptColumns), -1
 	if cut {
@@ -47,7 +49,7 @@ func (s spot) excerpt() string {
 		if pos >= s.at && caret < 0 {
 			caret = width
 		}
-		cell := appendVisible(nil, rest[:size])
+		cell := format.AppendVisible(nil, rest[:size])
 		if width+utf8.RuneCount(cell) > excerptColumns {
 			line = append(line, "..."...)
 			break
@@ -64,12 +66,12 @@ func (s spot) excerpt() string {
 
 // window chooses where the excerpt begins: at the beginning of the line, or
 // so that the spot is about in the middle.
-func (s spot) window() (from int, cut bool) {
+func (s Spot) window() (from int, cut bool) {
 	const before = excerptColumns / 2
 	from = s.at
 	for width := 0; from > 0; {
 		_, size := utf8.DecodeLastRune(s.text[:from])
-		width += utf8.RuneCount(appendVisible(nil, s.text[from-size:from]))
+		width += utf8.RuneCount(format.AppendVisible(nil, s.text[from-size:from]))
 		if width > before {
 			break
 		}

@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"bytes"
@@ -14,13 +14,13 @@ func TestCountingHint(t *testing.T) {
 		told  bool
 	}{{longCount - 1, false}, {longCount, true}} {
 		var screen bytes.Buffer
-		count := &counting{app: newApp(nil, nil, &screen), path: "a.jsonl"}
-		count.set(1, 4*longCount)
-		count.set(1+c.bytes/2, 4*longCount)
-		count.set(4*longCount, 4*longCount) // and later again
-		count.set(1, 4*longCount)
-		count.set(1+c.bytes-c.bytes/2, 4*longCount)
-		count.tell()
+		count := &Counting{console: New(nil, &screen), path: "a.jsonl"}
+		count.Set(1, 4*longCount)
+		count.Set(1+c.bytes/2, 4*longCount)
+		count.Set(4*longCount, 4*longCount) // and later again
+		count.Set(1, 4*longCount)
+		count.Set(1+c.bytes-c.bytes/2, 4*longCount)
+		count.Hint()
 		if !c.told {
 			require.Empty(t, screen.String())
 			continue
@@ -32,18 +32,18 @@ func TestCountingHint(t *testing.T) {
 // TestFirstByte: a bar beside what is printed ends for good with the first byte.
 func TestFirstByte(t *testing.T) {
 	var out, screen bytes.Buffer
-	app := newApp(nil, &out, &screen)
-	bar := newProgress(app, "read log")
+	console := New(&out, &screen)
+	bar := newProgress(console, "read log")
 	bar.begun = bar.begun.Add(-progressDelay)
-	app.out.begins(bar.finish)
-	bar.set(1, 2)
+	console.Out.BeforeWrite(bar.Finish)
+	bar.Set(1, 2)
 	require.NotEmpty(t, screen.String())
-	require.NoError(t, app.out.WriteLine(nil, ""))
+	require.NoError(t, console.Out.WriteLine(nil, ""))
 	require.NotContains(t, screen.String(), "\r\x1b[K")
-	require.NoError(t, app.out.WriteLine([]byte("{}"), "\n"))
+	require.NoError(t, console.Out.WriteLine([]byte("{}"), "\n"))
 	shown := screen.String()
 	require.Contains(t, shown, "\r\x1b[K")
 	bar.drawn = bar.begun
-	bar.set(2, 2)
+	bar.Set(2, 2)
 	require.Equal(t, shown, screen.String())
 }
