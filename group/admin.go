@@ -12,21 +12,22 @@ import (
 	"example.com/jlq/topic"
 )
 
-// adminWait is how long a claim is waited for that a member may only be
-// trying: one that cannot take its partition looks again from time to time.
+// adminWait is how long Reset, Commit and Unregister wait for a claim. A member
+// that cannot consume a partition still locks it briefly on each retry.
 const adminWait = time.Second
 
-// Moved says what a reset did to one partition, or would do.
+// Moved describes a change of the committed offset of one partition.
 type Moved struct {
 	Partition int    `json:"partition"`
-	From      uint64 `json:"from"`
-	To        uint64 `json:"to"`
+	From      uint64 `json:"from"` // committed offset before the change
+	To        uint64 `json:"to"`   // committed offset after the change
 }
 
-// Reset sets the group's committed offsets, of the partitions named or, where
-// none is, of all that consumers see. It is refused with a [*HeldError] while a
-// member has one of them. All are changed, or none. Acks and attempt counts at
-// and above the new offset are discarded, even if the offset stays the same.
+// Reset sets the committed offsets of the given partitions, or of all partitions
+// visible to consumers if none is given. The change is atomic. It fails with a
+// [*HeldError] while a member holds one of the partitions. Acks and attempt
+// counts at and above the new offset are discarded, even if the offset stays the
+// same.
 func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
 	return g.move(ctx, to, partitions, false)
 }
@@ -79,7 +80,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 	return moved, err
 }
 
-// PlanReset says what Reset would do, and does nothing. Members are not asked.
+// PlanReset returns the changes that [Group.Reset] would make, without making
+// them. It does not check whether members hold the partitions.
 func (g *Group) PlanReset(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
 	return g.preview(ctx, to, partitions, g.opts.CreateOnReset)
 }
@@ -136,9 +138,9 @@ func checksOf(claims []*claim, moved []Moved) ([]string, error) {
 	return checks, nil
 }
 
-// Unregister forgets the group: retention does not keep anything for it any
-// more. It is refused with a [*HeldError] while it has members. Its dead letters
-// stay; the directories of its locks go, but for what somebody uses at this moment.
+// Unregister deletes the group, so that retention no longer keeps records for
+// it. It fails with a [*HeldError] while the group has members. The group's dead
+// letters are kept. Its lock directories are removed unless they are in use.
 func (g *Group) Unregister(ctx context.Context) error {
 	file, err := g.read()
 	if err != nil {
@@ -166,9 +168,9 @@ func (g *Group) Unregister(ctx context.Context) error {
 	})
 }
 
-// clear removes the directories of a group that is forgotten, whose claims are
-// held, where they are empty: a member that begins meanwhile has its file in one,
-// or makes it again. They hold nothing that anybody needs, so an error is none.
+// clear removes the empty lock directories of a deleted group. A member that
+// joins concurrently has its file in one of them or recreates it. Errors are
+// ignored because the directories hold no state.
 func (g *Group) clear(claims []*claim) {
 	for _, c := range claims {
 		if !c.named() {

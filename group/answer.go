@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ack settles a message whose answer the stream has to be told of.
+// ack finishes a message that could not take the lock-free path of Message.Ack.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()
 	ok := m.answer()
@@ -20,14 +20,14 @@ func (s *stream) ack(m *Message) {
 	}
 }
 
-// forget: m is answered, so the next read need not look at it.
+// forget clears the current message if it is m, so that the next read skips it.
 func (s *stream) forget(m *Message) {
 	if s.cur == m {
 		s.cur = nil
 	}
 }
 
-// nack lets a message wait for its next attempt, or makes it a dead letter.
+// nack schedules a retry of m, or dead-letters it after its last attempt.
 func (s *stream) nack(m *Message, err error) {
 	s.mu.Lock()
 	if !m.answer() || m.session != s.now {
@@ -47,8 +47,8 @@ func (s *stream) nack(m *Message, err error) {
 	poke(s.m.wake)
 }
 
-// attemptsBefore are attempts that a redriven message had before it was asked
-// for again: the wait begins anew.
+// attemptsBefore returns the attempts that m had before it was redriven. They do
+// not count towards the backoff.
 func (s *stream) attemptsBefore(m *Message) int {
 	if m.limit() > s.opts.MaxAttempts {
 		return m.limit() - s.opts.MaxAttempts
@@ -58,8 +58,8 @@ func (s *stream) attemptsBefore(m *Message) int {
 
 func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax} }
 
-// wait lets the record of m come again, as another message, when it is due. It
-// stays in flight meanwhile, so that no commit passes it.
+// wait schedules the record of m for redelivery as a new message. The record
+// stays in flight, so the committed offset cannot pass it.
 func (s *stream) wait(m *Message, due time.Time, attempts int) *Message {
 	m.detach()
 	s.forget(m)
@@ -83,10 +83,9 @@ func (s *stream) deadLetter(m *Message, reason error) {
 	}
 }
 
-// bury writes the dead letter of a message, which is answered, and settles it
-// once that is on the disk: from then on a commit may pass it. A crash between
-// leaves the letter and the record uncommitted: it is delivered again, and may
-// leave a second letter.
+// bury writes the dead letter of m, and finishes m once the dead letter is
+// durable. After a crash between the write and the next commit, the record is
+// delivered again and may produce a second dead letter.
 func (s *stream) bury(m *Message, reason error) {
 	err := s.dead.write(s.letterOf(m, reason))
 	s.mu.Lock()
@@ -100,24 +99,24 @@ func (s *stream) bury(m *Message, reason error) {
 	}
 	s.mu.Unlock()
 	if _, deaths := errors.AsType[deathsError](reason); deaths && err == nil {
-		s.opts.Logger.Warn("a record that its consumers died with went to the dead letters", "path", s.claim.path,
+		s.opts.Logger.Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
 			"group", s.m.g.name, "offset", m.Offset, "attempts", m.Attempts)
 	}
 	poke(s.m.wake)
 }
 
-// deathsError is why a record is a dead letter whose consumers died with it, so
-// many times: nobody else is there who could tell of it.
+// deathsError is the dead-letter reason of a record that crashed its consumers
+// this many times. No consumer sees it, so it is also logged.
 type deathsError int
 
 func (n deathsError) Error() string {
-	return fmt.Sprintf("its consumer died with it, %d times", int(n))
+	return fmt.Sprintf("consumer crashed %d times while processing the record", int(n))
 }
 
-// buryLater tries again to write a dead letter, and has the consumer told why.
-// The record stays in flight, so that it is not lost, and is not given out again.
+// buryLater reports that a dead letter could not be written and schedules
+// another try. The record stays in flight and is not delivered again.
 func (s *stream) buryLater(m *Message, reason, err error) {
-	s.untold = append(s.untold, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("record %s cannot be made a dead letter: %w", m, err)})
+	s.untold = append(s.untold, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 	s.failures++
 	again := s.wait(m, time.Now().Add(s.backoff().delay(s.failures)), m.Attempts)
 	again.more = m.moreWith(func(x *more) { x.doom = reason })

@@ -23,7 +23,7 @@ const (
 	failedFor = 3 * time.Second
 )
 
-// ErrHidden: the partition is not shown to consumers any more, or was deleted.
+// ErrHidden reports that a partition was hidden from consumers or deleted.
 var ErrHidden = errors.New("hidden from consumers, or deleted")
 
 // run shares out and commits until the member ends.
@@ -98,7 +98,7 @@ func (m *Member) sayOnce(chore int, err error) {
 	switch {
 	case err == nil || again:
 	case lockedOut(err):
-		m.g.opts.Logger.Warn("offsets cannot be saved for now; going on, what was finished is saved later", "group", m.g.name, "error", err)
+		m.g.opts.Logger.Warn("the offsets file is locked; consumption continues and the commit will be retried", "group", m.g.name, "error", err)
 	default:
 		m.report(err)
 	}
@@ -202,7 +202,7 @@ func (m *Member) giveUp(numbers []int) error {
 	drainAll(streams, m.g.opts.DrainTimeout)
 	err := m.saveLast(streams)
 	for _, s := range streams {
-		m.g.opts.Logger.Info("gave up a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)
+		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)
 		err = errors.Join(err, s.release())
 	}
 	return err

@@ -206,7 +206,7 @@ func (c *claim) raise(f *offsets.File) error {
 func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
 	e, ok := f.Lookup(c.g.name, c.key)
 	if !ok || e.Gen != c.gen {
-		return e, fmt.Errorf("%w: group %s, partition %d, claim %d; it is at %d", ErrFenced, c.g.name, c.number, c.gen, e.Gen)
+		return e, fmt.Errorf("%w: group %s, partition %d: generation %d was superseded by %d", ErrFenced, c.g.name, c.number, c.gen, e.Gen)
 	}
 	return e, nil
 }

@@ -5,25 +5,27 @@ import (
 	"time"
 )
 
-// Pause stops the delivery of partitions, of all that the member has where none
-// is named, until Resume. What is in flight goes on. A partition that comes
-// later is not paused.
+// Pause stops delivery from the given partitions until [Member.Resume] is
+// called. With no arguments it pauses all partitions that the member holds now.
+// Messages in flight and partitions assigned later are not affected.
 func (m *Member) Pause(partitions ...int) { m.each(partitions, func(s *stream) { s.pause(true) }) }
 
-// Resume goes on with what Pause stopped.
+// Resume restarts delivery from the given partitions, or from all partitions if
+// none is given.
 func (m *Member) Resume(partitions ...int) { m.each(partitions, func(s *stream) { s.pause(false) }) }
 
-// Seek goes on at another offset of a partition that the member has. Records in
-// flight are void: answers that come late do nothing. The commits that follow
-// never move the group backwards, so a Seek to an offset before the committed one
-// has records delivered again, and no more; [Group.Reset] moves the group. One
-// beyond the end is a [*RangeError], and nothing changes. Seek discards the acks
-// and nack counts above the committed offset.
+// Seek continues delivery at offset in a partition that the member holds. It
+// invalidates the messages in flight: acks and nacks for them are ignored. It
+// also discards the acks and nack counts above the committed offset.
+//
+// Seeking before the committed offset redelivers records but does not lower that
+// offset; use [Group.Reset] to lower it. An offset past the end of the log fails
+// with a [*RangeError] and changes nothing.
 func (m *Member) Seek(partition int, offset uint64) error {
 	var found *stream
 	m.each([]int{partition}, func(s *stream) { found = s })
 	if found == nil {
-		return fmt.Errorf("group %s: seek: partition %d is not this member's", m.g.name, partition)
+		return fmt.Errorf("group %s: seek: this member does not hold partition %d", m.g.name, partition)
 	}
 	start, next, err := found.claim.log.Bounds(m.life)
 	if err == nil && offset > next {
@@ -54,19 +56,19 @@ func (m *Member) each(partitions []int, do func(*stream)) {
 	}
 }
 
-// InFlight says what of one partition was delivered and is not finished.
+// InFlight describes the delivered but unfinished records of one partition.
 type InFlight struct {
 	Partition int       `json:"partition"`
-	Next      uint64    `json:"next"`    // below it everything was delivered
-	Done      uint64    `json:"done"`    // below it everything is finished
-	Records   int       `json:"records"` // not finished, those that wait for another attempt among them
-	Bytes     int64     `json:"bytes"`
-	Waiting   int       `json:"waiting"`        // for another attempt
-	Since     time.Time `json:"since,omitzero"` // how long Done has not moved, where something is in flight
+	Next      uint64    `json:"next"`           // all records below this offset were delivered
+	Done      uint64    `json:"done"`           // all records below this offset are finished
+	Records   int       `json:"records"`        // unfinished records, including Waiting
+	Bytes     int64     `json:"bytes"`          // total size of the unfinished records
+	Waiting   int       `json:"waiting"`        // records waiting for a retry
+	Since     time.Time `json:"since,omitzero"` // when Done was first seen at this value; zero if Records is 0
 }
 
-// InFlight says what the member has in flight, by partition: a handler that
-// never answers is the record Done.
+// InFlight returns the state of each partition that the member holds. If a
+// handler is stuck, Done is the offset of its record.
 func (m *Member) InFlight() []InFlight {
 	var out []InFlight
 	m.each(nil, func(s *stream) { out = append(out, s.inFlight(time.Now())) })

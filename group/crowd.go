@@ -6,15 +6,15 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// A claim is a lock, and a lock an open file: a member of a group of very many
-// partitions takes no more of them than leave it handles to read and to commit.
+// Each claim keeps a lock file open. A member limits its claims so that file
+// descriptors remain for reads and commits.
 
-// claimsFor is how many claims a member has at most, where its process may have so
-// many files open: half of them. 0 is no bound.
+// claimsFor returns the claim limit for a limit on open files. Zero means no
+// limit.
 func claimsFor(files int) int { return files / 2 }
 
-// fitting is how many of count partitions the member may still take. That it is
-// not all is told once, as the error of the first one that is left.
+// fitting returns how many of count partitions the member may still claim. It
+// reports a shortfall once, as an error of the first partition left out.
 func (m *Member) fitting(numbers []int, count int) int {
 	most, held := claimsFor(m.g.files), len(m.Partitions())
 	if count == 0 || most == 0 || held+count <= most {
@@ -29,12 +29,12 @@ func (m *Member) fitting(numbers []int, count int) int {
 	return room
 }
 
-// crowded says of claims that are all needed at once what to do where the system
-// has no more handles for them.
+// crowded adds advice to err if an operation that needs all claims at once ran
+// out of file descriptors.
 func (g *Group) crowded(claims int, err error) error {
 	if !vfs.Exhausted(err) {
 		return err
 	}
-	return fmt.Errorf("group %s: %d partitions are claimed at once, each with an open file, and this process may have %d: allow more (ulimit -n): %w",
+	return fmt.Errorf("group %s: locking %d partitions needs one open file each, and the open-file limit is %d; raise it with ulimit -n: %w",
 		g.name, claims, g.files, err)
 }

@@ -15,28 +15,27 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Letter is one dead letter: a record that the group could not deal with, and
-// why. It is one line of the partition of dead letters. A record that is not
-// JSON has its bytes in Base64.
+// Letter is the stored form of a dead letter: a record that the group failed to
+// process, and the reason. It is one line of the dead-letter partition.
 type Letter struct {
-	Time      time.Time       `json:"time"`
+	Time      time.Time       `json:"time"` // when the record was dead-lettered
 	Group     string          `json:"group"`
-	Partition string          `json:"partition"` // as in the offsets file: orders-0
-	Offset    uint64          `json:"offset"`
+	Partition string          `json:"partition"` // key in the offsets file, such as orders-0
+	Offset    uint64          `json:"offset"`    // offset of the original record
 	Attempts  int             `json:"attempts"`
-	Error     string          `json:"error"`
-	Record    json.RawMessage `json:"record,omitempty"`
-	RecordB64 []byte          `json:"record_b64,omitempty"`
+	Error     string          `json:"error"`                // last error, truncated to 4 KiB
+	Record    json.RawMessage `json:"record,omitempty"`     // the record, if it can be embedded as JSON
+	RecordB64 []byte          `json:"record_b64,omitempty"` // the record otherwise
 
-	// Lost is how many records from Offset on could not be read, where it was
-	// that: there is no record then.
+	// Lost is the number of unreadable records starting at Offset. If it is not
+	// zero, the dead letter contains no record.
 	Lost uint64 `json:"lost,omitempty"`
-	// Left is set where the record is too large for a letter: it has to be
-	// read where it lies.
+	// Left reports that the record was too large to include. Read it from the
+	// original partition.
 	Left bool `json:"left,omitempty"`
 }
 
-// Data is the bytes of the record.
+// Data returns Record or RecordB64, whichever is set.
 func (l *Letter) Data() []byte {
 	if l.Record != nil {
 		return l.Record

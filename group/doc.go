@@ -1,5 +1,6 @@
-// Package group lets processes share the work of reading a log: each record
-// goes to one member of a group, and the group's place is kept on the disk.
+// Package group implements consumer groups. The members of a group share the
+// partitions of a log, each record is delivered at least once, and the group's
+// offsets are stored on disk.
 //
 //	g, err := group.Open("orders", "billing", nil)
 //	...
@@ -11,60 +12,63 @@
 //		msg.Ack()
 //	}
 //
-// What is consumed is a topic, a lone partition directory or a bare file. A
-// partition directory of a topic is consumed as the topic's.
+// A group consumes a topic, a standalone partition directory or a plain file. A
+// group opened on one partition of a topic uses the topic's offsets.
 //
 // # Files
 //
-//	orders/offsets.json                  where each group is
-//	orders/offsets.json.lock             held while that is changed
-//	orders/groups/billing/0/             locked by the member that has partition 0
-//	orders/groups/billing/0/holder       which member that is
-//	orders/groups/billing/members/ID     locked by the member for as long as it lives
+//	orders/offsets.json                committed offsets of all groups
+//	orders/offsets.json.lock           locked while offsets.json is updated
+//	orders/groups/billing/0/           locked by the holder of partition 0
+//	orders/groups/billing/0/holder     member ID of that holder
+//	orders/groups/billing/members/ID   locked while the member is alive
+//	orders/dead/billing/0/             dead letters of partition 0
 //
-// A lone partition has them in its own directory, a bare file F beside it, as
-// F.offsets.json and F.groups/. The locks are the kernel's: they end with the
-// process, however it ends. No directory of these holds anything that is needed
-// to go on; offsets.json does, and package offsets keeps it.
+// A standalone partition keeps these files in its own directory. A plain file F
+// uses F.offsets.json, F.groups/ and F.dead/. The kernel releases the locks when
+// a process exits for any reason. The groups directory holds no durable state.
 //
-// # Protocol
+// # Rebalancing
 //
-// A member registers the group first, then announces itself with its locked
-// file, then takes partitions. Twice a second it looks which members live: each
-// may have its share of the partitions, the oldest members one more where
-// they do not divide evenly. Who has too many gives up some, who has too few
-// takes free ones. A member that asked for one partition alone goes before those
-// that take any. Nobody decides for others, so there is nobody to be lost.
+// There is no coordinator. A member registers the group, creates and locks its
+// membership file, and then claims partitions. Twice a second it lists the live
+// members, computes its share, and releases or claims partitions to match. If
+// the partitions do not divide evenly, the oldest members get one more. A member
+// opened on a single partition has priority for that partition.
 //
-// Taking a partition: lock its directory; compare the committed offset with the
-// log; durably add one to its generation, and one to its attempts where the
-// last holder died with records in its hands. Before the first record is
-// delivered, the entry is durably marked as held, and with it those of other
-// partitions whose first record is about to be; a commit that finds no
-// message awaiting an ack or nack clears the mark. Giving up: no more deliveries; wait for
-// those in flight, for a bounded time; commit; unlock.
+// To claim a partition, a member locks its directory, validates the committed
+// offset against the log, and durably increments the partition's generation. It
+// also increments the attempt count if the previous holder crashed with records
+// in flight. To release a partition, it stops delivery, waits a bounded time for
+// messages in flight, commits and unlocks.
 //
-// A commit compares the generation under the lock of the offsets: a member that
-// lost its partition, because somebody removed the lock directory or reset the
-// group, gets [ErrFenced] and changes nothing. Commits of several partitions are
-// one replacement of the file.
+// Before a member delivers the first record, it durably marks the partition as
+// held. The same write marks its other partitions that are about to deliver. A
+// commit clears the mark if no message is awaiting an ack or nack.
+//
+// A commit checks the generation under the lock of the offsets file. If the
+// member lost the partition, because the lock directory was removed or the group
+// was reset, the commit fails with [ErrFenced] and leaves its offset unchanged.
+// One atomic file replacement commits all of a member's partitions.
 //
 // # Delivery
 //
-// The loop over [Member.Messages] pulls: it reads on its own goroutine, and an
-// ack costs one atomic operation. What is delivered and not answered is in
-// flight, bounded by [Options.MaxInFlight]; no commit passes it. What failed comes
-// again behind others, later each time, and then becomes a dead letter, in the
-// partition orders/dead/billing/0/, which is on the disk before a commit passes
-// the record:
+// [Member.Messages] reads records on the calling goroutine, and an ack costs one
+// atomic operation. A delivered record is in flight until it is finished, which
+// means acked or dead-lettered. Options.MaxInFlight limits these records, and
+// the committed offset never passes one.
+//
+// A nacked record is retried with exponential backoff while later records
+// continue. After its last attempt it is appended to the dead-letter partition.
+// The dead letter is durable before the record is committed:
 //
 //	{"time":"…","group":"billing","partition":"orders-0","offset":42,"attempts":5,"error":"…","record":{…}}
 //
-// Beside it, redrive.json has the numbers of letters that are to be delivered
-// again (wanted), how often they were (tried), and that are dealt with (settled).
-// It is replaced as a whole, under redrive.json.lock. A letter is marked as tried
-// before it is delivered, and as settled when it is acked or a new letter is on
-// the disk.
+// In that partition's directory, redrive.json lists the dead letters to redrive
+// (wanted), their delivery counts (tried), and those that are done (settled). It
+// is replaced atomically under redrive.json.lock. A delivery is counted before
+// it happens. A dead letter is settled once it is acked or a new dead letter for
+// its record is durable.
 //
 // # Restarts
 //
@@ -80,20 +84,23 @@
 //
 // # Crashes
 //
-//	died after                           the next holder
-//	registering the group                begins at its start position, as this one would have
-//	making the lock directories          the same
-//	taking the generation                begins at the committed offset; nothing was delivered
-//	marking it as held                   delivers again from the committed offset, one record at a time,
-//	                                     and counts an attempt: the record may be what killed it
-//	delivering, before the commit        the same: at least once
-//	a commit of acks and nacks above     skips the acked records and continues the nack counts; counts no
-//	the committed offset                 attempt if all unfinished records were waiting for a retry
-//	writing a dead letter, before the    the same; a second letter may come of it, which counts instead
-//	commit
-//	acking a redriven letter, before     delivers it once more
-//	it is marked as settled
-//	the commit's rename, before the      begins at the old or the new offset: the same, or
-//	directory was synced (power loss)    nothing twice
-//	the commit, before unlocking         begins at the new offset
+// The next holder's behavior depends on the last step before the crash:
+//
+//   - The group was registered or its lock directories were created. Delivery
+//     begins at the registered start offset.
+//   - The generation was incremented. Nothing was delivered, so delivery begins
+//     at the committed offset.
+//   - The partition was marked as held, or records were delivered but not
+//     committed. A record may have caused the crash, so the next holder counts an
+//     attempt and redelivers from the committed offset, one record at a time.
+//   - Acks and nacks above the committed offset were committed. Acked records
+//     are skipped and nack counts continue. No attempt is counted if all
+//     unfinished records were waiting for a retry.
+//   - A dead letter was written but not committed. The record is redelivered. A
+//     second dead letter for it supersedes the first.
+//   - A redriven record was acked but not marked as settled. It is delivered
+//     once more.
+//   - A commit renamed the file, and power failed before the directory sync.
+//     Delivery begins at the old or the new offset.
+//   - A commit completed. Delivery begins at the new offset.
 package group

@@ -10,71 +10,71 @@ import (
 	"example.com/jlq/partition"
 )
 
-// RangeError says that an offset is not there, and what is.
+// RangeError reports an offset outside the log. See [partition.RangeError].
 type RangeError = partition.RangeError
 
 // ErrLogTruncated is matched by every [*TruncatedError].
-var ErrLogTruncated = errors.New("the log is not the one that was consumed")
+var ErrLogTruncated = errors.New("the log was truncated or rewritten")
 
-// ErrFenced: another member, or a reset, has taken the partition since; what
-// this member finished meanwhile is not committed.
+// ErrFenced reports that another member or a reset took over the partition. The
+// member's uncommitted acks for that partition are discarded.
 var ErrFenced = offsets.ErrFenced
 
-// ErrNotRegistered: the group is not in the offsets file.
+// ErrNotRegistered reports that the group is not in the offsets file.
 var ErrNotRegistered = errors.New("no such group")
 
-// TruncatedError says that what a group had consumed of a partition is not
-// what the log holds now: the log was cut, emptied or written anew. The other
-// partitions go on. To go on with this one, say where: jlq group reset.
+// TruncatedError reports that a partition no longer contains the records that
+// the group consumed, because it was truncated or rewritten. Other partitions
+// are not affected. To resume, set a new offset with [Group.Reset] or jlq group
+// reset.
 type TruncatedError struct {
 	Group     string
-	Path      string // of the partition
+	Path      string // path of the partition
 	Partition int
-	Committed uint64 // the next record of the group
-	Next      uint64 // the next record of the log
+	Committed uint64 // the group's committed offset
+	Next      uint64 // the log's next offset
 }
 
 // Error implements error.
 func (e *TruncatedError) Error() string {
-	what := fmt.Sprintf("record %d is another one than the group consumed", e.Committed-1)
+	what := fmt.Sprintf("record %d differs from the one that the group consumed", e.Committed-1)
 	if e.Committed > e.Next {
 		what = fmt.Sprintf("the log ends at %d", e.Next)
 	}
-	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was cut or written anew; set where to go on: jlq group reset %s %s OFFSET",
+	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was truncated or rewritten; run 'jlq group reset %s %s OFFSET' to set a new offset",
 		e.Path, e.Group, e.Committed, what, e.Path, e.Group)
 }
 
 // Is reports whether target is [ErrLogTruncated].
 func (e *TruncatedError) Is(target error) bool { return target == ErrLogTruncated }
 
-// LostError says that records were dropped from a partition, by a limit or by
-// hand, before the group had consumed them. Messages tells of it once and
-// goes on at To.
+// LostError reports that records were trimmed, by retention or manually, before
+// the group consumed them. [Member.Messages] yields it once and continues at To.
 type LostError struct {
 	Group     string
-	Path      string // of the partition
+	Path      string // path of the partition
 	Partition int
-	From, To  uint64 // records [From, To) are gone
+	From, To  uint64 // records [From, To) were trimmed
 }
 
 // Error implements error.
 func (e *LostError) Error() string {
-	return fmt.Sprintf("%s: %s from offset %d on were dropped before group %s consumed them; going on at %d",
+	return fmt.Sprintf("%s: lost %s starting at offset %d: trimmed before group %s consumed them; continuing at offset %d",
 		e.Path, segment.Plural(e.To-e.From, "record"), e.From, e.Group, e.To)
 }
 
-// HeldError says that another member has a partition, or that a group has
-// members.
+// HeldError reports that another member holds a partition, or that a group still
+// has members.
 type HeldError struct {
 	Group     string
-	Partition int        // -1 where it is about no partition
-	Holder    MemberInfo // what is known of it; PID is 0 where nothing is
+	Partition int        // -1 if the error concerns the whole group
+	Holder    MemberInfo // its PID is 0 if the holder is unknown
 }
 
 // Error implements error.
 func (e *HeldError) Error() string {
 	if e.Partition < 0 {
-		return fmt.Sprintf("group %s: is consumed by %s", e.Group, e.Holder)
+		return fmt.Sprintf("group %s is in use by %s", e.Group, e.Holder)
 	}
 	return fmt.Sprintf("group %s: partition %d is held by %s", e.Group, e.Partition, e.Holder)
 }
@@ -82,7 +82,7 @@ func (e *HeldError) Error() string {
 // Is reports whether target is [partition.ErrLocked].
 func (e *HeldError) Is(target error) bool { return target == partition.ErrLocked }
 
-// SaveError says that the place of a group cannot be kept, where, and why.
+// SaveError reports that a group's offsets could not be saved.
 type SaveError struct {
 	Group string
 	Path  string // the offsets file
@@ -91,32 +91,32 @@ type SaveError struct {
 
 // Error implements error.
 func (e *SaveError) Error() string {
-	return fmt.Sprintf("group %s: its offsets cannot be saved in %s: %v", e.Group, e.Path, e.Err)
+	return fmt.Sprintf("group %s: cannot save offsets in %s: %v", e.Group, e.Path, e.Err)
 }
 
 // Unwrap returns Err.
 func (e *SaveError) Unwrap() error { return e.Err }
 
-// CrowdedError says that a member takes no more partitions, because each takes an
-// open file and the system allows the process only so many. Those that are left
-// wait for another member.
+// CrowdedError reports that a member cannot claim more partitions because of the
+// process's open-file limit. The remaining partitions wait for another member.
 type CrowdedError struct {
 	Group string
-	Held  int // partitions that the member has
-	Left  int // that it would take
-	Files int // that the process may have open
+	Held  int // partitions that the member holds
+	Left  int // partitions that it could not claim
+	Files int // the open-file limit
 }
 
 // Error implements error.
 func (e *CrowdedError) Error() string {
-	return fmt.Sprintf("group %s: this member has %s and leaves %d to others, because its process may have %d files open: allow more (ulimit -n), or start more members",
+	return fmt.Sprintf("group %s: this member holds %s and cannot claim %d more because the open-file limit is %d; raise it with ulimit -n, or start more members",
 		e.Group, segment.Plural(uint64(e.Held), "partition"), e.Left, e.Files)
 }
 
 // Is reports whether target is [syscall.EMFILE].
 func (e *CrowdedError) Is(target error) bool { return target == syscall.EMFILE }
 
-// PartitionError is an error of one partition; the others go on.
+// PartitionError is an error that affects one partition. Delivery from the other
+// partitions continues.
 type PartitionError struct {
 	Partition int
 	Err       error

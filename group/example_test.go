@@ -11,8 +11,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// A program that deals with each record once it has it, and goes on after a
-// restart where it was.
+// This consumer acknowledges each record after processing it. After a restart it
+// resumes at the committed offset.
 func Example() {
 	path, remove := orders(3)
 	defer remove()
@@ -47,7 +47,7 @@ func Example() {
 	// committed 3 lag 0
 }
 
-// The committed offsets are set while nobody consumes.
+// Offsets can be reset only while no member holds the partition.
 func ExampleGroup_Reset() {
 	path, remove := orders(5)
 	defer remove()
@@ -61,7 +61,7 @@ func ExampleGroup_Reset() {
 		log.Fatal(err)
 	}
 	_, err = g.Reset(context.Background(), group.ToStart())
-	fmt.Println("while a member has it:", err != nil)
+	fmt.Println("refused while a member is active:", err != nil)
 	if err := m.Close(); err != nil {
 		log.Fatal(err)
 	}
@@ -73,13 +73,14 @@ func ExampleGroup_Reset() {
 		fmt.Printf("%s: from %d to %d\n", to, moved[0].From, moved[0].To)
 	}
 	// Output:
-	// while a member has it: true
+	// refused while a member is active: true
 	// -2 records: from 5 to 3
 	// the start: from 3 to 0
 	// offset 4: from 0 to 4
 }
 
-// Groups are listed, and forgotten so that retention keeps nothing for them.
+// Deleting an unused group lets retention remove the records that it has not
+// consumed.
 func ExampleGroup_Unregister() {
 	path, remove := orders(1)
 	defer remove()
@@ -111,7 +112,7 @@ func ExampleGroup_Unregister() {
 	// [billing] <nil>
 }
 
-// orders makes a log of n records, in a directory that remove removes.
+// orders creates a temporary log with n records.
 func orders(n int) (path string, remove func()) {
 	dir, err := os.MkdirTemp("", "jlq")
 	if err != nil {

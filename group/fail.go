@@ -10,7 +10,7 @@ import (
 
 // errReplaced: offsets of the old file mean nothing in the new one, unless that
 // begins with the same records, which a new claim finds out.
-var errReplaced = errors.New("the file was replaced by another one")
+var errReplaced = errors.New("the file was replaced")
 
 // failed is fail for who does not have the lock.
 func (s *stream) failed(err error) error {

@@ -8,9 +8,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Group is one consumer group of what it was opened on: what joins it and what
-// administers it. It holds nothing open, so it has no Close. It is safe for
-// concurrent use.
+// Group is a handle for joining and administering a consumer group. It keeps no
+// files open and needs no Close. It is safe for concurrent use.
 type Group struct {
 	name  string
 	opts  Options
@@ -18,9 +17,9 @@ type Group struct {
 	files int // that this process may have open; 0: it is not known
 }
 
-// Open names the group of what path denotes: a topic, a partition directory or
-// a JSON-lines file. It takes no lock and writes nothing; whether the group is
-// registered already is not asked.
+// Open returns a handle for the named group of the topic, partition directory or
+// JSON-lines file at path. It takes no lock and writes nothing. The group need
+// not be registered yet.
 func Open(path, name string, opts *Options) (*Group, error) {
 	o := opts.withDefaults()
 	if err := offsets.CheckName(name); err != nil {
@@ -37,9 +36,9 @@ func Open(path, name string, opts *Options) (*Group, error) {
 // they get the owner, group and mode of the log.
 func (g *Group) inherit() vfs.FS { return vfs.Like(g.src.fs, g.src.place.Model()) }
 
-// OpenOn is [Open] for a partition that this process has open already, which
-// must stay open for as long as the group is used. Members read it through the
-// writer's memory, and are woken by it.
+// OpenOn is like [Open] for a partition that is already open in this process.
+// Members read recent records from the writer's memory, and appends wake them
+// directly. The partition must stay open while the group is in use.
 func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) {
 	g, err := Open(p.Path(), name, opts)
 	if err != nil {
@@ -49,7 +48,7 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 	return g, nil
 }
 
-// Name is the group's name.
+// Name returns the name of the group.
 func (g *Group) Name() string { return g.name }
 
 // claimDir is the directory whose lock is the claim of a partition.
@@ -57,6 +56,6 @@ func (g *Group) claimDir(number int) string { return g.src.place.ClaimDir(g.name
 
 func (g *Group) membersDir() string { return g.src.place.MembersDir(g.name) }
 
-// DeadPath is the partition of the group's dead letters of partition number. It
-// need not be there.
+// DeadPath returns the directory that holds the group's dead letters for a
+// partition. The directory may not exist.
 func (g *Group) DeadPath(number int) string { return g.src.place.DeadDir(g.name, number) }

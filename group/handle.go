@@ -8,39 +8,41 @@ import (
 	"sync"
 )
 
-// PanicError says that a handler panicked, with which record, and where.
+// PanicError reports that a handler panicked.
 type PanicError struct {
-	Record string // its partition and offset
-	Value  any    // of the panic
+	Record string // ID of the record, such as orders-0@42
+	Value  any    // the value passed to panic
 	Stack  []byte
 }
 
-// Error implements error. The stack is part of it.
+// Error implements error. The message includes the stack trace.
 func (e *PanicError) Error() string {
 	return fmt.Sprintf("group: the handler of record %s panicked: %v\n%s", e.Record, e.Value, e.Stack)
 }
 
-// Handle calls fn for each message, Options.Workers at a time, until ctx ends,
-// and returns its cause, or why the member cannot go on. Where fn returns nil the
-// message is acked, else nacked; fn may also answer it itself.
+// Handle calls fn for each message, on up to Options.Workers goroutines. It runs
+// until ctx is done or the member fails, and returns the cause. A message is
+// acked if fn returns nil and nacked otherwise, unless fn has already acked,
+// nacked or dead-lettered it.
 //
-// Messages of one partition come in order, one at a time, unless
-// Options.Parallel is set. The message and its Data are fn's own until it
-// returns.
+// The messages of a partition are handled in order, one at a time, unless
+// Options.Parallel is set. A message and its Data are valid until fn returns.
 //
-// The end of ctx stops Handle from taking more; it waits for what is in hands.
-// The context that fn is given does not end with that, but when the member has
-// lost the partition: then another one has the record.
+// When ctx is done, Handle stops fetching messages and waits for the running
+// calls. The context passed to fn is not canceled with ctx. It is canceled when
+// the member loses the partition, because another member then receives the
+// record.
 //
-// A panic of fn ends Handle with a [*PanicError], when the others are done.
-// The record counts as one that killed its consumer: it is delivered again with
-// one attempt more, alone, to whoever has the partition next.
+// If fn panics, Handle waits for the other calls and returns a [*PanicError].
+// The panic counts as a consumer crash: the next holder of the partition
+// receives the record alone, with its attempt count increased.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, pump{})
 }
 
-// HandleToEnd is [Member.Handle], but returns nil where each partition ended
-// when it came to it, as soon as every record is dealt with.
+// HandleToEnd is like [Member.Handle], but stops at the end offset that each
+// partition had when it was first read. It returns nil once all those records
+// are finished.
 func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, pump{toEnd: true, finish: true})
 }

@@ -15,35 +15,35 @@ import (
 	"example.com/jlq/reader"
 )
 
-// PartitionLag says how far a group is in one partition.
+// PartitionLag describes a group's progress in one partition.
 type PartitionLag struct {
 	Partition int    `json:"partition"`
-	Start     uint64 `json:"start"`     // first record that is kept
-	Committed uint64 `json:"committed"` // next record of the group
+	Start     uint64 `json:"start"`     // offset of the first retained record
+	Committed uint64 `json:"committed"` // offset of the first unfinished record
 	Next      uint64 `json:"next"`      // high watermark
-	Lag       uint64 `json:"lag"`       // records that are there and not consumed
-	Lost      uint64 `json:"lost"`      // records that were dropped before they were consumed
+	Lag       uint64 `json:"lag"`       // retained records that are not consumed
+	Lost      uint64 `json:"lost"`      // records trimmed before they were consumed
 
 	// Acked counts the finished records above Committed. Lag excludes them.
 	Acked uint64 `json:"acked,omitempty"`
 
-	// Oldest is the time of the first record that is not consumed: the one it
-	// has in it, or, where Estimated, when its segment was last written to. Zero
-	// where there is no such record.
+	// Oldest is the timestamp of the first unconsumed record, or zero if Lag is 0.
+	// If the record has no timestamp, Oldest is the time of the last append to its
+	// segment and Estimated is true.
 	Oldest    time.Time `json:"oldest,omitzero"`
 	Estimated bool      `json:"estimated,omitempty"`
 
-	Attempts int         `json:"attempts,omitempty"` // times that a consumer died with the record at Committed in its hands
-	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member died
-	Member   *MemberInfo `json:"member,omitempty"`   // who has it, where somebody has
+	Attempts int         `json:"attempts,omitempty"` // consumer crashes with the record at Committed in flight
+	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member crashed
+	Member   *MemberInfo `json:"member,omitempty"`   // holder of the partition, or nil
 
-	// Err is why the partition cannot be consumed, such as a [*TruncatedError];
-	// nil where it can.
+	// Err is non-nil if the partition cannot be consumed. It may be a
+	// [*TruncatedError].
 	Err error `json:"-"`
 }
 
-// Age is how old the first record that is not consumed is; 0 where there is
-// none, or where it has a time that is still to come.
+// Age returns the age of the first unconsumed record. It returns 0 if there is
+// no such record or its timestamp is in the future.
 func (l PartitionLag) Age(now time.Time) time.Duration {
 	if l.Oldest.IsZero() {
 		return 0
@@ -51,9 +51,9 @@ func (l PartitionLag) Age(now time.Time) time.Duration {
 	return max(0, now.Sub(l.Oldest))
 }
 
-// Lag says how far the group is in each partition that consumers see. It
-// takes no claim and writes nothing. Who has a partition is not said to a user who
-// may not look at the group's locks.
+// Lag returns the group's progress in each partition visible to consumers. It
+// claims no partition and writes nothing. PartitionLag.Member is nil if the
+// caller lacks permission to read the group's lock files.
 func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
 	file, err := g.read()
 	if err != nil {
@@ -154,12 +154,11 @@ func (l *PartitionLag) measure(c *claim, e offsets.Entry, info func() reader.Inf
 	}
 }
 
-// Members are those of the group that live, the oldest first, also when they
-// have no partition or are stopped.
+// Members returns the live members of the group, oldest first. It includes
+// members that hold no partition or whose process is suspended.
 func (g *Group) Members() ([]MemberInfo, error) { return newRoster(g, nil).live() }
 
-// List returns the names of the groups that are registered on what path
-// denotes, in order.
+// List returns the sorted names of the groups registered on the log at path.
 func List(path string, opts *Options) ([]string, error) {
 	o := opts.withDefaults()
 	_, file, err := readGroups(path, &o)

@@ -13,19 +13,20 @@ import (
 	"example.com/jlq/partition"
 )
 
-// DeadLetter is a dead letter of a group that nobody has dealt with yet.
+// DeadLetter is a pending dead letter: one that has been neither redriven
+// successfully nor dropped.
 type DeadLetter struct {
-	Number    uint64 `json:"number"`          // its offset in the partition of dead letters
-	From      int    `json:"from"`            // the number of the partition that the record lies in
-	Redriving bool   `json:"redriving"`       // it is asked for again, and not finished
-	Tried     int    `json:"tried,omitempty"` // how often it was delivered again
-	Path      string `json:"path,omitempty"`  // of the partition of dead letters
+	Number    uint64 `json:"number"`          // offset in the dead-letter partition
+	From      int    `json:"from"`            // partition of the original record
+	Redriving bool   `json:"redriving"`       // a redrive was requested and has not finished
+	Tried     int    `json:"tried,omitempty"` // deliveries since the redrive request
+	Path      string `json:"path,omitempty"`  // directory of the dead-letter partition
 	Letter
 }
 
-// DeadLetters yields what waits for somebody to decide, oldest first, of each
-// partition in turn. Of several letters of one record, which a crash can leave,
-// the last one counts. It takes no lock and may be ranged over many times.
+// DeadLetters yields the pending dead letters, by partition and then oldest
+// first. If a crash left several dead letters for one record, it yields only the
+// last. The iterator takes no lock and can be reused.
 func (g *Group) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return func(yield func(DeadLetter, error) bool) {
 		numbers, err := g.deadNumbers()
@@ -41,7 +42,7 @@ func (g *Group) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	}
 }
 
-// deadNumbers are the partitions that have dead letters.
+// deadNumbers returns the partitions that have dead letters.
 func (g *Group) deadNumbers() (out []int, err error) {
 	names, err := g.src.fs.List(filepath.Dir(g.DeadPath(0)))
 	if err != nil {
@@ -58,8 +59,8 @@ func (g *Group) deadNumbers() (out []int, err error) {
 	return out, nil
 }
 
-// lettersOf yields the letters of one partition; more is false where the loop
-// was left.
+// lettersOf yields the dead letters of one partition. more is false if yield
+// stopped the iteration.
 func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter, error) bool) (more bool, err error) {
 	d := g.deadLetters(number)
 	m, err := d.marks()
@@ -68,7 +69,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	}
 	p, err := partition.OpenReader(d.dir, &partition.Options{MaxRecordBytes: maxLetter, FS: g.opts.FS, Logger: g.opts.Logger})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
-		return true, nil // who was to write the first one died before
+		return true, nil // the writer crashed before the first dead letter
 	}
 	if err != nil {
 		return false, err
@@ -100,7 +101,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	return true, nil
 }
 
-// lastLetters is, by the offset of a record, the number of its last letter.
+// lastLetters maps each record offset to the number of its last dead letter.
 func lastLetters(ctx context.Context, p *partition.Partition) (map[uint64]uint64, error) {
 	last := map[uint64]uint64{}
 	for rec, err := range p.Records(0) {
@@ -111,23 +112,24 @@ func lastLetters(ctx context.Context, p *partition.Partition) (map[uint64]uint64
 			return nil, err
 		}
 		var l struct{ Offset uint64 }
-		if rec.Decode(&l) == nil { // else it is told where it is yielded
+		if rec.Decode(&l) == nil { // lettersOf reports the error
 			last[l.Offset] = rec.Offset
 		}
 	}
 	return last, nil
 }
 
-// ErrNoRecord: a dead letter of records that could not be read cannot be
-// delivered. When the log is repaired, they can be had by an offset.
-var ErrNoRecord = errors.New("the dead letter has no record: it is about damage")
+// ErrNoRecord reports an attempt to redrive a dead letter that stands for
+// unreadable records. Repair the log, then read those records by offset.
+var ErrNoRecord = errors.New("the dead letter has no record because the log was damaged")
 
-// Redrive asks for dead letters to be delivered again, those that choose returns
-// true for, all where it is nil, and returns how many. The members that have
-// their partitions, now or later, deliver them, within a second or two, as
-// messages with the offset that the record has in its partition, and with
-// Options.MaxAttempts more attempts. One that fails again is a dead letter again.
-// Nothing is appended to the log that is consumed.
+// Redrive requests redelivery of the dead letters for which choose returns true,
+// or of all if choose is nil. It returns their number.
+//
+// The current or next holder of each partition delivers them within about two
+// seconds. Each message has its original offset and gets Options.MaxAttempts
+// more attempts. If those fail, it is dead-lettered again. Nothing is appended
+// to the consumed log.
 func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.mark(ctx, choose, (*marks).want, func(l DeadLetter) error {
 		if l.Lost > 0 {
@@ -137,15 +139,17 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 	})
 }
 
-// DropDead settles dead letters, as [Group.Redrive] chooses them: they are
-// not listed or delivered any more. Their lines stay where they are.
+// DropDead marks dead letters as settled, so that they are no longer listed or
+// redriven. It selects and counts them like [Group.Redrive]. They remain in the
+// dead-letter partition.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.mark(ctx, choose, (*marks).settle, func(DeadLetter) error { return nil })
 }
 
 func (l *DeadLetter) name() string { return fmt.Sprintf("%s@%d", l.Partition, l.Offset) }
 
-// mark marks what is chosen and not refused, a partition at a time.
+// mark applies do to the selected dead letters that refuse accepts, one
+// partition at a time.
 func (g *Group) mark(ctx context.Context, choose func(DeadLetter) bool, do func(*marks, uint64), refuse func(DeadLetter) error) (n int, err error) {
 	chosen := map[int][]uint64{}
 	var refused error

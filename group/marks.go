@@ -13,14 +13,13 @@ import (
 	"example.com/jlq/partition"
 )
 
-// marks say what became of dead letters: they are in redrive.json, beside
-// them. A letter that is in none of them is waiting for somebody to decide.
-// Numbers are offsets in the partition of dead letters.
+// marks is the content of redrive.json. It identifies dead letters by their
+// offsets in the dead-letter partition. An unlisted dead letter is pending.
 type marks struct {
 	Format  int            `json:"format"`
-	Wanted  ranges         `json:"wanted,omitempty"`  // to be delivered again
-	Settled ranges         `json:"settled,omitempty"` // dealt with, or dropped
-	Tried   map[uint64]int `json:"tried,omitempty"`   // of those wanted, how often they were
+	Wanted  ranges         `json:"wanted,omitempty"`  // redrive requested
+	Settled ranges         `json:"settled,omitempty"` // redriven or dropped
+	Tried   map[uint64]int `json:"tried,omitempty"`   // deliveries of each wanted dead letter
 }
 
 const (
@@ -55,7 +54,7 @@ func (m *marks) try(n uint64) {
 
 func (d *deadLetters) marksPath() string { return filepath.Join(d.dir, marksName) }
 
-// marks reads them.
+// marks reads redrive.json.
 func (d *deadLetters) marks() (marks, error) {
 	data, err := vfs.ReadFile(d.opts.FS, d.marksPath(), maxMarksBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +66,7 @@ func (d *deadLetters) marks() (marks, error) {
 	var m marks
 	if err := json.Unmarshal(data, &m); err != nil || m.Format < 1 {
 		return m, &partition.CorruptError{Path: d.marksPath(), End: int64(len(data)),
-			Err: errors.Join(errors.New("not a file of marks; where it is removed, no dead letter counts as dealt with"), err)}
+			Err: errors.Join(errors.New("invalid redrive state; restore the file, or remove it to make all dead letters pending again"), err)}
 	}
 	if m.Format > marksFormat {
 		return m, fmt.Errorf("%s: %w", d.marksPath(), partition.ErrNewerFormat)
@@ -75,8 +74,8 @@ func (d *deadLetters) marks() (marks, error) {
 	return m, nil
 }
 
-// change changes the marks, durably, under a lock: members and those who ask for
-// letters change them at the same time.
+// change updates redrive.json durably. It takes a lock because members and
+// Redrive calls update the file concurrently.
 func (d *deadLetters) change(do func(*marks)) (err error) {
 	lock, err := d.lockMarks()
 	if err != nil {
@@ -95,8 +94,8 @@ func (d *deadLetters) change(do func(*marks)) (err error) {
 	return vfs.ReplaceFile(vfs.Like(d.opts.FS, d.model), d.marksPath(), append(data, '\n'), d.opts.Mode)
 }
 
-// lockMarks waits for the lock. Its file is never removed, so that everybody
-// locks the same one.
+// lockMarks waits for the lock. The lock file is never removed, so all processes
+// lock the same file.
 func (d *deadLetters) lockMarks() (vfs.Lock, error) {
 	name := d.marksPath() + ".lock"
 	f, err := vfs.Like(d.opts.FS, d.model).Open(name, os.O_RDWR|os.O_CREATE, d.opts.Mode)

@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// Member is one consumer of a group. [Member.Messages] belongs to one
-// goroutine; everything else is safe for concurrent use. It must be closed.
+// Member is one consumer in a group. Only one goroutine at a time may iterate
+// over its messages. All other methods are safe for concurrent use.
 //
-// Its one goroutine shares the partitions out and commits.
+// A background goroutine rebalances partitions and commits offsets. Call
+// [Member.Close] to stop it.
 type Member struct {
 	g    *Group
 	info atomic.Pointer[MemberInfo] // nil with Options.NoCommit
@@ -58,10 +59,11 @@ type failure struct {
 // errMemberClosed is the cause of what ends because of Close.
 var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClosed)
 
-// Join makes this process, or another consumer in it, a member of the group,
-// and takes the share of the partitions that is free already. A group that is
-// new is registered. More comes as others give up theirs: within seconds where
-// they live, at once where they died. With ctx only the joining ends.
+// Join adds a member to the group, and registers the group if it is new. A
+// process may have several members. The member claims its share of the free
+// partitions immediately. It receives the rest of its share when other members
+// release partitions, which takes seconds at most, or when they exit. ctx
+// applies only to the Join call.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, done: make(chan struct{}), asked: make(chan struct{}, 1), wake: make(chan struct{}, 1),
@@ -147,8 +149,8 @@ func (m *Member) leave() error {
 	return err
 }
 
-// Info says who the member is; its ID is "" with Options.NoCommit, and another
-// one where somebody removed the directory of the group and it appeared again.
+// Info identifies the member. The ID is empty with Options.NoCommit. It changes
+// if the member rejoins because the group's lock directory was removed.
 func (m *Member) Info() MemberInfo {
 	if info := m.info.Load(); info != nil {
 		return *info
@@ -156,23 +158,22 @@ func (m *Member) Info() MemberInfo {
 	return MemberInfo{Name: m.g.opts.Member}
 }
 
-// Partitions are the numbers of the partitions that the member has now,
-// ascending.
+// Partitions returns the partitions that the member holds, in ascending order.
 func (m *Member) Partitions() []int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Sorted(maps.Keys(m.streams))
 }
 
-// Commit asks for a commit of what is finished, soon.
+// Commit requests a background commit of the finished records. It does not wait.
 func (m *Member) Commit() { poke(m.asked) }
 
-// CommitSync commits what is finished, durably, before it returns.
+// CommitSync commits the finished records and returns once the commit is
+// durable.
 func (m *Member) CommitSync() error { return m.save(*m.list.Load()) }
 
-// Close stops delivery, waits for the records in flight as long as
-// Options.DrainTimeout, commits, and gives up the partitions. A second call
-// returns what the first did.
+// Close stops delivery, waits up to Options.DrainTimeout for messages in flight,
+// commits, and releases the partitions. Later calls return the same result.
 func (m *Member) Close() error {
 	m.closed.Do(func() {
 		m.end(errMemberClosed)

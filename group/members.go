@@ -15,17 +15,17 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// MemberInfo says who a member is.
+// MemberInfo identifies a member.
 type MemberInfo struct {
 	ID    string    `json:"id"`
-	Name  string    `json:"name"`
+	Name  string    `json:"name"` // see Options.Member
 	PID   int       `json:"pid"`
 	Host  string    `json:"host"`
-	Since time.Time `json:"since"`
-	Only  *int      `json:"only,omitempty"` // the one partition that it asked for
+	Since time.Time `json:"since"`          // when the member joined
+	Only  *int      `json:"only,omitempty"` // set if the member consumes only this partition of a topic
 }
 
-// String names the member for people.
+// String returns the member's name and process ID for display.
 func (i MemberInfo) String() string {
 	switch {
 	case i.PID == 0:

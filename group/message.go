@@ -9,27 +9,28 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Message is one record that a member was given to deal with. It is answered
-// once, with Ack, Nack or Dead, by any goroutine. A second answer does nothing, and
-// neither does one that comes after the member lost the partition or moved in
-// it: the record is then delivered again.
+// Message is a record delivered to a member. Call one of Ack, Nack or Dead, from
+// any goroutine. Further calls are ignored. A call is also ignored after the
+// member has lost the partition or called Seek on it; the record is then
+// delivered again.
 //
-// A message and its Data are valid until it is answered and the next one is
-// asked for. Then the memory is used again, so neither may be referred to:
-// programs built with the race detector panic when they answer it.
-// A message that is not answered by then stays in flight, and its Data moves
-// to memory of its own: so a loop may collect messages and answer them later.
-// Who hands one to another goroutine calls [Message.Keep] first.
+// A message and its Data are valid until one of these methods has been called
+// and the next message is requested. The memory is then reused. In builds with
+// the race detector, acking such a stale message panics.
 //
-// A retry is another Message, with one attempt more.
+// A message that is still unacknowledged when the next one is requested stays in
+// flight, and its Data is copied. A loop can therefore collect messages and ack
+// them later. Call [Message.Keep] before passing a message to another goroutine.
+//
+// A retry is a new Message with a higher Attempts.
 type Message struct {
 	reader.Record
 
-	// Value is what Options.Decode made of the record.
+	// Value is the result of Options.Decode.
 	Value any
 
-	// Attempts counts the times that the record was delivered, this one
-	// included, and those that a consumer died with.
+	// Attempts is the number of deliveries of the record, including this one and any
+	// that ended in a consumer crash.
 	Attempts int
 
 	*session
@@ -48,40 +49,41 @@ const (
 	answered        // the stream knows, or does not care
 )
 
-// Ack says that the record is dealt with.
+// Ack marks the record as processed.
 func (m *Message) Ack() {
 	if !m.state.CompareAndSwap(current, acked) {
 		m.stream.ack(m)
 	}
 }
 
-// Nack says that it failed, and why. The record is delivered again after a
-// while, behind others; after Options.MaxAttempts it becomes a dead letter, which
-// is on the disk when Nack returns.
+// Nack reports that processing failed with err. The record is delivered again
+// after the retry delay, while later records continue. After Options.MaxAttempts
+// it becomes a dead letter, which is durable when Nack returns.
 func (m *Message) Nack(err error) { m.stream.nack(m, err) }
 
 // Last reports whether this is the last attempt: a Nack makes the record a
 // dead letter.
 func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() }
 
-// Dead makes the record a dead letter at once, for a reason that no attempt
-// would change. It is on the disk when Dead returns. Where it could not be
-// written, that is tried again, and Messages says so.
+// Dead dead-letters the record without further attempts. The dead letter is
+// durable when Dead returns. If the write fails, [Member.Messages] yields the
+// error and the write is retried.
 func (m *Message) Dead(reason error) { m.stream.deadLetter(m, reason) }
 
-// Keep makes the message and Data valid for as long as they are referred to, in
-// memory of their own, so that another goroutine can have them. It is called by the
-// goroutine that ranges over Messages.
+// Keep copies Data and makes the message valid indefinitely, so that another
+// goroutine can use it. It must be called by the goroutine that received the
+// message.
 func (m *Message) Keep() { m.stream.keep(m) }
 
-// Partition is the number of the partition that the record lies in.
+// Partition returns the number of the record's partition.
 func (m *Message) Partition() int { return m.stream.claim.number }
 
-// Context ends when the member loses the partition, moves in it or is closed:
-// from then on an answer does nothing.
+// Context returns a context that is canceled when the member loses the
+// partition, seeks in it or is closed. After that, Ack, Nack and Dead have no
+// effect.
 func (m *Message) Context() context.Context { return m.ctx }
 
-// String names the record: its partition and its offset.
+// String returns the record's ID, such as orders-0@42.
 func (m *Message) String() string { return fmt.Sprintf("%s@%d", m.stream.claim.key, m.Offset) }
 
 // more is what only few messages need.

@@ -10,29 +10,30 @@ import (
 )
 
 // errRanging: messages of a member go to one loop at a time.
-var errRanging = errors.New("group: another loop ranges over the messages of this member")
+var errRanging = errors.New("group: another loop or Puller is already reading this member's messages")
 
-// Messages yields the records of the partitions that the member has, those of
-// each in order, as they come; and again, as another message, those that failed.
-// It takes from the partitions in turn, waits where there is nothing, and where
-// too much is not answered, see Options.MaxInFlight.
+// Messages yields the records of the member's partitions, and retries of nacked
+// records. Each partition is delivered in offset order, and partitions are
+// served round-robin. It blocks while no record is available or
+// Options.MaxInFlight is reached.
 //
-// Every message is to be answered. What is not is delivered again to the next
-// holder of the partition.
+// Every message must be acked, nacked or dead-lettered. Otherwise it is
+// delivered again to the next holder of the partition.
 //
-// An error that is a [*PartitionError] concerns that partition only; the loop
-// may go on with the others, and the partition goes on when it can. Any other is
-// the last pair: the cause of ctx when that ends, [fs.ErrClosed] behind Close.
-// Leaving the loop loses nothing, and it may be ranged over again. Only one loop
-// at a time has the messages of a member.
+// A [*PartitionError] affects one partition: the loop may continue, and the
+// partition resumes when it can. Any other error ends the iteration. That error
+// is the cause of ctx if ctx is done, and matches [io/fs.ErrClosed] after Close.
+//
+// Breaking out of the loop loses no records, and the iterator can be reused. A
+// member allows one iteration at a time.
 func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, pump{})
 }
 
-// MessagesToEnd is [Member.Messages], but ends, without an error, where each
-// partition ended when the loop came to it, as soon as no record waits to be
-// delivered again. Where the member has no partition, because others have all,
-// it waits for one.
+// MessagesToEnd is like [Member.Messages], but stops at the end offset that each
+// partition had when the iteration first read it. It ends without an error once
+// no retries are pending. If other members hold all partitions, it waits for
+// one.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, pump{toEnd: true})
 }
@@ -222,6 +223,6 @@ func (p *pump) close() {
 		s.pauseRange()
 	}
 	if err := p.waiter.Close(); err != nil {
-		p.m.g.opts.Logger.Debug("watching did not end well", "error", err)
+		p.m.g.opts.Logger.Debug("cannot close the file watcher", "error", err)
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Options say how a group is joined and consumed. Nil means &Options{}. They are
-// copied by Open.
+// Options configures a group. A nil *Options selects the defaults. [Open] copies
+// the options.
 type Options struct {
-	// Start is where a group begins that is not registered yet; the zero
-	// value is the first record. One that is registered goes on where it was.
+	// Start is the initial offset of a new group. The default is the first retained
+	// record. A registered group resumes at its committed offsets.
 	Start To
 
 	// CreateOnReset makes [Group.Reset] register an unknown group at Start before
@@ -23,109 +23,108 @@ type Options struct {
 	// accordingly.
 	CreateOnReset bool
 
-	// CommitEvery is how often what was finished is committed while consuming;
-	// 0 means one second, a negative number never: only on request and on Close.
+	// CommitEvery is the interval between automatic commits. The default is one
+	// second. If it is negative, a member commits only on request and on Close.
 	CommitEvery time.Duration
 
-	// BeforeCommit, where it is not nil, is called before what was finished is
-	// committed, by the goroutine that commits: for a consumer that gathers
-	// what it made of records, and acks them before that is where it should be.
-	// Where it returns an error, nothing is committed, and what was finished
-	// since the last commit is delivered again to the next holder.
+	// BeforeCommit, if set, is called before each commit on the committing
+	// goroutine. A consumer that acks records while their results are still buffered
+	// can flush the buffer here. If it returns an error, nothing is committed, and
+	// the next holder receives the records since the last commit again.
 	BeforeCommit func() error
 
-	// NoCommit consumes without writing anything: no group is registered,
-	// nothing is claimed, shared out or committed, there are no dead letters, and
-	// every record is delivered again next time. It is for logs that may only be
-	// read.
+	// NoCommit consumes without writing any file, for read-only logs. The member
+	// does not register the group, claim or share partitions, commit, or store dead
+	// letters. The next run receives the same records.
 	NoCommit bool
 
-	// NoWait refuses to join, with a [*HeldError], where other members have a
-	// partition each and none is left.
+	// NoWait makes Join fail with a [*HeldError] if no partition is left for the new
+	// member.
 	NoWait bool
 
-	// DrainTimeout is how long records in flight are waited for before a
-	// partition is given up; 0 means one second. What is not finished by then
-	// is delivered again to the next holder.
+	// DrainTimeout is how long a member waits for messages in flight before it
+	// releases a partition. The default is one second. Unfinished records are
+	// delivered again to the next holder.
 	DrainTimeout time.Duration
 
-	// MaxAttempts is how often a record is delivered before it becomes a dead
-	// letter; 0 means 5, a negative number without end. Consumers that died
-	// with it count. The count is committed, so it survives a restart.
+	// MaxAttempts is the number of deliveries after which a failing record becomes a
+	// dead letter. The default is 5; a negative value means no limit. A consumer
+	// crash counts as an attempt. The count is committed, so it survives a restart.
 	MaxAttempts int
 
-	// RetryDelay is how long a record that failed waits, and RetryMax what that
-	// grows to, twice as long with each attempt, less a random part of up to
-	// half; 0 means 200 ms and 30 s. The wait is not stored: after a restart the
-	// record is due at once.
+	// RetryDelay is the delay before the first retry. It doubles with each attempt,
+	// up to RetryMax. Random jitter shortens each delay by up to half. The defaults
+	// are 200 ms and 30 s. Delays are not stored: after a restart, retries are due
+	// immediately.
 	RetryDelay, RetryMax time.Duration
 
-	// MaxInFlight and MaxInFlightBytes are how many records of one partition may
-	// be delivered and not answered, and their bytes; 0 means 1,024 and 64 MiB.
-	// Messages waits where it is so many. A record that is larger passes alone.
-	// Behind a consumer that died, one record at a time is given out, for as many
-	// as could be in flight: who collects messages answers them all the same.
+	// MaxInFlight and MaxInFlightBytes limit the unfinished records of each
+	// partition. The defaults are 1,024 and 64 MiB. Delivery blocks at either limit.
+	// A record larger than MaxInFlightBytes is delivered alone.
+	//
+	// After a consumer crash, the next MaxInFlight records are delivered one at a
+	// time. A consumer that collects batches must therefore also ack incomplete
+	// batches.
 	MaxInFlight      int
 	MaxInFlightBytes int64
 
-	// MaxRecordBytes bounds the memory that one record may take; a longer one is
-	// an error. 0 means 16 MiB, or more where the log's writer may store more.
+	// MaxRecordBytes limits the size of a record; a larger record is an error. The
+	// default is 16 MiB, or the limit of the log's writer if that is higher.
 	MaxRecordBytes int
 
-	// AutoAck takes a message for acked that is not answered when the loop asks
-	// for the next one. One that the loop is left with is not.
+	// AutoAck acks an unacknowledged message when the next one is requested.
+	// Breaking out of the loop does not ack the current message.
 	AutoAck bool
 
-	// Tags, where there are any, are the values of the field TagField ("tag"
-	// where it is "") of the records that are wanted, or of an element of it where
-	// it is a list. Others are passed over: a commit goes beyond them.
+	// Tags, if not empty, selects the records whose TagField equals one of the tags
+	// or is an array that contains one. Other records are skipped and count as
+	// consumed. The default TagField is "tag".
 	Tags     []string
 	TagField string
 
-	// Where, where it is not nil, says whether a record is wanted. It does not
-	// keep the bytes and calls nothing of the member. A record that it returns
-	// an error for becomes a dead letter.
+	// Where, if set, selects the records to deliver. It must not retain data or call
+	// methods of the member. If it returns an error, the record becomes a dead
+	// letter.
 	Where func(data []byte) (bool, error)
 
-	// Decode, where it is not nil, makes Message.Value of a record. It does not
-	// keep the bytes. A record that it returns an error for becomes a dead
-	// letter at once, and the next one is served.
+	// Decode, if set, computes Message.Value. It must not retain data. If it returns
+	// an error, the record becomes a dead letter without retries and delivery
+	// continues.
 	Decode func(data []byte) (any, error)
 
-	// SkipDamage makes a dead letter of records that cannot be read, because
-	// the log is damaged, and goes on behind them. Without it Messages says so
-	// and the partition waits until it is repaired.
+	// SkipDamage writes a dead letter for each range of damaged records and
+	// continues after it. By default, Messages yields an error and the partition
+	// waits until it is repaired.
 	SkipDamage bool
 
-	// Workers is how many messages Handle deals with at a time; 0 means one, or
-	// with Parallel as many as the process may run at once. Those of one
-	// partition come in order, one at a time, unless Parallel is set: then they
-	// come in any order, and no commit passes an unfinished one.
+	// Workers is the number of messages that [Member.Handle] processes concurrently.
+	// The default is 1, or GOMAXPROCS if Parallel is set. Parallel allows messages
+	// of the same partition to be processed concurrently and out of order. The
+	// committed offset never passes an unfinished record.
 	Workers  int
 	Parallel bool
 
-	// OnError is told by Handle of errors of one partition, while the others go
-	// on. Nil has the Logger told.
+	// OnError receives each [*PartitionError] during [Member.Handle]. By default
+	// these errors are logged to Logger.
 	OnError func(error)
 
-	// Member is how this member is called where members are listed; "" means
-	// the name of the program.
+	// Member is the name shown in member lists. The default is the program name.
 	Member string
 
-	// Mode is the permission of new files, those of the log it is for where it
-	// is 0. New directories get the search bits that go with it.
+	// Mode is the permission of new files. The default is the permission of the log.
+	// New directories also get the matching search bits.
 	Mode fs.FileMode
 
-	// Poll is how often new records are looked for behind the notifications
-	// of the file system; 0 means 100 ms.
+	// Poll is the interval at which a member checks for new records, in addition to
+	// file system notifications. The default is 100 ms.
 	Poll time.Duration
 
-	// Logger is told what was done without being asked: partitions taken and
-	// given up, an offsets file that was not believed. Nil is silent.
+	// Logger receives background events, such as rebalances and recovery from a
+	// damaged offsets file. Nil disables logging.
 	Logger *slog.Logger
 
-	// FS is where the files are; nil means the operating system. It is for
-	// the tests of this module.
+	// FS replaces the operating system's file system in tests. It is not for use
+	// outside this module.
 	FS vfs.FS
 }
 
@@ -180,7 +179,7 @@ func (o *Options) deliveryDefaults() {
 	}
 	if o.OnError == nil {
 		logger := o.Logger
-		o.OnError = func(err error) { logger.Error("a partition fails", "error", err) }
+		o.OnError = func(err error) { logger.Error("cannot consume a partition", "error", err) }
 	}
 }
 

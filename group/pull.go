@@ -13,7 +13,7 @@ import (
 // What pull returns where there is no message.
 var (
 	errEnd     = errors.New("at the end of the log")
-	errBlocked = errors.New("something has to be answered first")
+	errBlocked = errors.New("waiting for an ack or nack")
 	errLater   = errors.New("not yet")
 	errMore    = errors.New("ask again")
 )
@@ -272,7 +272,7 @@ func (s *stream) prepare(m *Message, bad error) (*Message, error) {
 func (s *stream) decode(m *Message, bad error) *Message {
 	if bad == nil && s.opts.Decode != nil && m.Value == nil {
 		if m.Value, bad = s.opts.Decode(m.Data); bad != nil {
-			bad = fmt.Errorf("it does not decode: %w", bad)
+			bad = fmt.Errorf("cannot decode the record: %w", bad)
 		}
 	}
 	if bad != nil {

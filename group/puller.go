@@ -5,21 +5,22 @@ import (
 	"errors"
 )
 
-// ErrNone is returned by [Puller.TryNext] where no message is to be had now.
-var ErrNone = errors.New("no message now")
+// ErrNone is returned by [Puller.TryNext] if no message is available.
+var ErrNone = errors.New("no message available")
 
-// Puller takes the messages of a member one at a time, for who waits with
-// another context each time or not at all; [Member.Messages] is the simple way.
-// It counts as the one loop that a member has, belongs to one goroutine at a
-// time, and must be closed. Messages and errors are those of Messages; after an
-// error of all partitions it may be asked again.
+// Puller fetches a member's messages one at a time. Use it instead of
+// [Member.Messages] to poll, or to pass a different context to each fetch. It
+// returns the same messages and errors, and remains usable after any error.
+//
+// A Puller counts as the member's one iteration. It is not safe for concurrent
+// use and must be closed.
 type Puller struct {
 	p    pump
 	stop func() bool
 }
 
-// Puller begins to take messages. It fails where a loop ranges over them, or
-// another Puller has them.
+// Puller returns a new Puller. It fails if an iteration or another Puller is
+// active.
 func (m *Member) Puller() (*Puller, error) {
 	if !m.ranging.CompareAndSwap(false, true) {
 		return nil, errRanging
@@ -29,30 +30,31 @@ func (m *Member) Puller() (*Puller, error) {
 	return p, nil
 }
 
-// Next returns the next message and waits for it, until ctx ends or the member
-// is closed. Then nothing was taken.
+// Next blocks until a message is available, ctx is done or the member is closed.
+// If it returns an error, no message was consumed.
 func (p *Puller) Next(ctx context.Context) (*Message, error) {
 	p.p.ctx, p.p.hasty = ctx, false
 	return p.p.next()
 }
 
-// TryNext returns the next message, or ErrNone where none is there: the logs
-// are at their end, failed ones are not due, or too many are not answered.
+// TryNext returns the next message without blocking. It returns [ErrNone] if
+// there is no new record and no retry is due, or if too many messages are in
+// flight.
 func (p *Puller) TryNext() (*Message, error) {
 	p.p.ctx, p.p.hasty = context.Background(), true
 	return p.p.next()
 }
 
-// Close ends it. A message that it gave last stays in flight.
+// Close releases the Puller. The last message stays in flight if it is
+// unacknowledged.
 func (p *Puller) Close() {
 	p.stop()
 	p.p.close()
 	p.p.m.ranging.Store(false)
 }
 
-// Waiting is how many records of the partitions that the member has now it has
-// still to give out: new ones up to the end of the log, wanted or not, and those
-// that failed and come again.
+// Waiting returns the number of records still to be delivered from the member's
+// partitions. It includes pending retries and records that a filter will skip.
 func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {
 	for _, s := range *m.list.Load() {
 		start, next, err := s.claim.log.Bounds(ctx)

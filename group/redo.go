@@ -10,29 +10,29 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// redo are the dead letters that are delivered again.
+// redo is a stream's state for redriving dead letters.
 type redo struct {
 	wanted []uint64  // offsets in the partition of dead letters
-	open   int       // given out, and not finished
-	done   []uint64  // finished, and not marked so yet
-	next   time.Time // when to look again
-	seen   vfs.Info  // of the marks that wanted comes from
-	failed string    // the last failure to deliver one that the consumer was told
+	open   int       // delivered and not finished
+	done   []uint64  // finished and not yet marked as settled
+	next   time.Time // when to poll again
+	seen   vfs.Info  // version of redrive.json that wanted was read from
+	failed string    // last delivery error reported to the consumer
 }
 
-// finish says that a letter was dealt with.
+// finish records that a redriven dead letter was processed.
 func (r *redo) finish(letter uint64) {
 	r.open--
 	r.done = append(r.done, letter)
 }
 
-// void forgets what is given out; it is still wanted.
+// void discards the deliveries in flight. Their requests remain in redrive.json.
 func (r *redo) void() { r.open, r.wanted, r.seen = 0, nil, vfs.Info{} }
 
-// redoEvery is how often it is looked for letters that are asked for again.
+// redoEvery is the polling interval for redrive requests.
 const redoEvery = time.Second
 
-// lookRedo marks what is finished, and looks what is wanted, once a second.
+// lookRedo saves finished redrives and loads new requests, if a poll is due.
 func (s *stream) lookRedo(now time.Time) error {
 	s.mu.Lock()
 	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redo.next)
@@ -51,13 +51,13 @@ func (s *stream) lookRedo(now time.Time) error {
 	if s.redoTold == err.Error() {
 		return nil
 	}
-	// New records go on: only the loop comes here, so it needs no lock.
+	// Only the delivery loop runs this code, so it needs no lock.
 	s.redoTold = err.Error()
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("dead letters of group %s: %w", s.m.g.name, err)}
 }
 
-// saveRedo marks the letters that were dealt with. A crash before it has them
-// delivered once more.
+// saveRedo marks finished redrives as settled. After an earlier crash they are
+// delivered again.
 func (s *stream) saveRedo() error {
 	s.mu.Lock()
 	done := slices.Clone(s.redo.done)
@@ -79,7 +79,7 @@ func (s *stream) saveRedo() error {
 	return nil
 }
 
-// loadRedo looks which letters are wanted, where that has changed.
+// loadRedo reads the redrive requests if redrive.json has changed.
 func (s *stream) loadRedo() error {
 	info, err := s.opts.FS.Stat(s.dead.marksPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -105,8 +105,8 @@ func (s *stream) loadRedo() error {
 	return nil
 }
 
-// redeliver gives a dead letter out again. One that cannot be had is looked for
-// again with the others, in a second, and new records go on meanwhile.
+// redeliver delivers a dead letter. If that fails, the next poll retries it, and
+// new records continue meanwhile.
 func (s *stream) redeliver(number uint64) (*Message, error) {
 	s.mu.Lock()
 	now := s.now
@@ -127,8 +127,8 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	return s.prepare(m, nil)
 }
 
-// missLetter has the consumer told, once for each reason, and has the marks read
-// again.
+// missLetter reports each distinct error once and makes the next poll reload the
+// requests.
 func (s *stream) missLetter(number uint64, err error) {
 	s.redo.seen = vfs.Info{}
 	if s.redo.failed == err.Error() {
@@ -139,9 +139,9 @@ func (s *stream) missLetter(number uint64, err error) {
 	s.untold = append(s.untold, &PartitionError{Partition: s.claim.number, Err: err})
 }
 
-// messageOf makes a message of a dead letter, or none where it was tried too
-// often. That it is tried is durable first: one that kills its consumer is not
-// tried for ever.
+// messageOf returns the message for a dead letter, or nil if it has no attempts
+// left. It saves the attempt first, so that a record that crashes its consumer
+// is not retried forever.
 func (s *stream) messageOf(number uint64, now *session) (*Message, error) {
 	letter, err := s.dead.get(number)
 	if err != nil {

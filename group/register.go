@@ -2,9 +2,9 @@ package group
 
 import "context"
 
-// Register makes the group known where it is new, at Options.Start, so that
-// retention keeps for it what it has not consumed. Join does so as well: this is
-// for who produces before anybody consumes.
+// Register creates the group at Options.Start if it does not exist. From then
+// on, retention keeps the records that the group has not consumed. [Group.Join]
+// also registers the group; call Register if producers start before consumers.
 func (g *Group) Register(ctx context.Context) error {
 	numbers, err := g.src.numbers()
 	if err != nil {

@@ -121,8 +121,8 @@ func (s *stream) answered() {
 
 // Why the context of a message ends.
 var (
-	errMovedOn = errors.New("group: the member moved to another offset; this record will come again")
-	errGivenUp = errors.New("group: the member has given the partition up")
+	errMovedOn = errors.New("group: the message was invalidated by Seek")
+	errGivenUp = errors.New("group: the member released the partition")
 )
 
 // seek goes on at another offset. What is in flight is void: an answer that

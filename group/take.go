@@ -58,7 +58,7 @@ func (m *Member) add(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})
 	}
-	m.g.opts.Logger.Info("took a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)
+	m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.failed, c.number)

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// To is a place in a partition where a group begins or is set to. The zero To
-// is the start.
+// To selects an offset in a partition, for starting or resetting a group. The
+// zero value is [ToStart].
 type To struct {
 	kind   toKind
 	offset uint64
@@ -29,27 +29,28 @@ const (
 	toLast
 )
 
-// ToStart is the first record that is kept.
+// ToStart selects the first retained record.
 func ToStart() To { return To{} }
 
-// ToEnd is behind the last record.
+// ToEnd selects the offset after the last record.
 func ToEnd() To { return To{kind: toEnd} }
 
-// ToOffset is the record of that number.
+// ToOffset selects an absolute offset.
 func ToOffset(offset uint64) To { return To{kind: toOffset, offset: offset} }
 
-// ToTime is the first record whose time is t or later, by the field of
-// records that is named; "" finds the field.
+// ToTime selects the first record whose timestamp is t or later. field names the
+// timestamp field; if it is empty, the field is detected.
 func ToTime(t time.Time, field string) To { return To{kind: toTime, time: t, field: field} }
 
-// ToBy is n records after the committed offset, or before it where n is
-// negative, as far as there are any.
+// ToBy selects the committed offset plus n, clamped to the bounds of the log. n
+// may be negative.
 func ToBy(n int64) To { return To{kind: toBy, by: n} }
 
-// ToLast is n records before the end, as far as there are so many.
+// ToLast selects the offset n records before the end, or the first retained
+// record if there are fewer.
 func ToLast(n uint64) To { return To{kind: toLast, offset: n} }
 
-// String says where, for people.
+// String describes the offset for display.
 func (to To) String() string {
 	switch to.kind {
 	case toEnd:
@@ -66,9 +67,9 @@ func (to To) String() string {
 	return "the start"
 }
 
-// resolve finds the offset in a log, from committed, which [ToBy] alone asks
-// for. An offset that the log does not reach is a [*reader.RangeError]'s
-// equal here, a [*TruncatedError] later: so it is refused at once.
+// resolve returns the selected offset. Only [ToBy] uses committed. An offset
+// past the end is rejected here, because it would later look like a truncated
+// log.
 func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (uint64, error) {
 	start, next, err := log.Bounds(ctx)
 	if err != nil {

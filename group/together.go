@@ -2,20 +2,17 @@ package group
 
 import "example.com/jlq/internal/offsets"
 
-// Partitions that have records waiting are marked as held together, since a
-// mark is a replacement of the offsets file, and a loop over a hundred partitions
-// begins with all of them. What is marked and not delivered counts, should the
-// consumer die before, as an attempt that was none. So a claim is only marked
-// before its turn where it has no such attempt yet, and where one too many
-// leaves its record more than one attempt: an innocent record does not reach its
-// limit by what its neighbours do.
+// Marking a partition as held rewrites the offsets file, so all partitions with
+// pending records are marked in one write. If the consumer then crashes, a
+// record that was never delivered is charged an attempt. To keep that from
+// dead-lettering it, a claim is marked early only if it has no such attempt yet
+// and would still have two attempts left.
 
-// enoughAttempts is the least Options.MaxAttempts for which one may be counted
-// that was none.
+// enoughAttempts is the lowest Options.MaxAttempts that allows early marking.
 const enoughAttempts = 3
 
-// markAll marks the claim, and those of others that may be marked with it.
-// Where that of an other is lost by now, its own turn says so.
+// markAll marks c and others as held. It skips a fenced claim among others; that
+// claim reports the error on its own next delivery.
 func (c *claim) markAll(f *offsets.File, others []*claim) (marked []*claim, err error) {
 	if err := c.mark(f); err != nil {
 		return nil, err
@@ -28,9 +25,9 @@ func (c *claim) markAll(f *offsets.File, others []*claim) (marked []*claim, err 
 	return marked, nil
 }
 
-// waiting are the claims, but for c, whose next record is about to be given out.
-// The goroutine that pulls calls it: it reads those records. The caller has
-// m.saving.
+// waiting returns the claims other than c that are about to deliver a record. It
+// reads those records, so it must run on the delivery goroutine. The caller
+// holds m.saving.
 func (m *Member) waiting(c *claim) (all []*claim) {
 	if limit := m.g.opts.MaxAttempts; limit > 0 && limit < enoughAttempts {
 		return nil
@@ -43,9 +40,8 @@ func (m *Member) waiting(c *claim) (all []*claim) {
 	return all
 }
 
-// readAhead reports whether nothing of the stream is in flight and its next
-// record can be given out, which is kept for then. What a filter would say of it
-// is not asked.
+// readAhead buffers the next record of an idle, unfiltered stream and reports
+// whether there is one.
 func (s *stream) readAhead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +53,7 @@ func (s *stream) readAhead() bool {
 	}
 	rec, err := s.r.Next()
 	if err != nil {
-		return false // its own turn comes to the same error
+		return false // the stream's next read reports the error
 	}
 	s.read, s.reading = rec, true
 	return true

@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/offsets"
 )
 
-// joinUnsaved opens every partition where the group is, and claims nothing.
+// joinUnsaved opens every partition at its committed offset without claiming it.
 func (m *Member) joinUnsaved(ctx context.Context) error {
 	numbers, err := m.g.src.numbers()
 	if err != nil {
@@ -39,8 +39,8 @@ func (m *Member) addUnsaved(c *claim, lost *LostError) {
 	m.publish()
 }
 
-// peek is take without a claim: of a group that is not registered it begins
-// at the start position.
+// peek opens a partition without locking it. An unregistered group begins at
+// Options.Start.
 func (g *Group) peek(ctx context.Context, file offsets.File, number int) (c *claim, lost *LostError, err error) {
 	c = g.newClaim(number)
 	defer func() {

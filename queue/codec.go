@@ -10,24 +10,24 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// Codec turns values into records and back. A record is one JSON value on one
-// line, so that a queue stays a log that people can read. It is called by many
-// goroutines at once.
+// Codec converts between values and records. A record is one JSON value on one
+// line. A Codec must be safe for concurrent use.
 type Codec[T any] interface {
-	// AppendRecord appends the record of v to dst and returns it. It refuses
-	// a value that Decode could not give back.
+	// AppendRecord appends the encoding of v to dst and returns the extended slice.
+	// It returns an error if Decode could not restore v.
 	AppendRecord(dst []byte, v T) ([]byte, error)
-	// Decode returns the value of a record, which it does not keep or change.
-	// An error sends the record to the dead letters.
+	// Decode returns the value of a record. It must not retain or modify record. If
+	// it returns an error, the record becomes a dead letter.
 	Decode(record []byte) (T, error)
 }
 
-// JSON stores a value as what encoding/json makes of it, and is the codec where
-// Options name none. As there, a nil pointer, slice, map or interface is null;
-// invalid UTF-8 in a string becomes U+FFFD (Text refuses it, Bytes keeps it).
-// Marshalers with pointer receivers, such as that of big.Int, are called too;
-// where that is impossible, the value is refused.
-// A record that is not JSON of the right shape does not decode.
+// JSON returns the default codec, which follows the rules of encoding/json. A
+// nil pointer, slice, map or interface is stored as null. Invalid UTF-8 in a
+// string becomes U+FFFD; [Text] rejects it and [Bytes] preserves it.
+//
+// Marshalers with pointer receivers, such as that of big.Int, are also called.
+// If that is impossible, the value is rejected. Decoding fails if the record
+// does not match T.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}
@@ -42,12 +42,13 @@ func (jsonCodec[T]) Decode(record []byte) (v T, err error) {
 	return v, err
 }
 
-// Text stores a string as {"text":"…"}, a JSON object with this one member.
-// The string is any valid UTF-8, the empty one and newlines included. Members
-// beside it are allowed in a record, for people who add one by hand.
+// Text returns a codec that stores a string as {"text":"…"}. It accepts any
+// valid UTF-8, including the empty string and newlines. Decoding ignores other
+// members of the object.
 func Text() Codec[string] { return textCodec{} }
 
-// ErrNotUTF8 is returned by Text for a string that JSON cannot hold as it is.
+// ErrNotUTF8 is returned by the [Text] codec for a string that is not valid
+// UTF-8.
 var ErrNotUTF8 = errors.New("not UTF-8: use the Bytes codec")
 
 type textCodec struct{}
@@ -72,14 +73,14 @@ func (textCodec) Decode(record []byte) (string, error) {
 		return "", err
 	}
 	if envelope.Text == nil {
-		return "", errors.New(`no string in the member "text"`)
+		return "", errors.New(`member "text" is missing or null`)
 	}
 	return *envelope.Text, nil
 }
 
-// Bytes stores any bytes as {"base64":"…"}, a JSON object with this one member
-// in the standard alphabet, padded; nil is {"base64":null}, which is not the
-// same as no bytes. Members beside it are allowed in a record.
+// Bytes returns a codec that stores a byte slice as {"base64":"…"}, in padded
+// standard Base64. A nil slice is stored as {"base64":null} and stays distinct
+// from an empty slice. Decoding ignores other members of the object.
 func Bytes() Codec[[]byte] { return bytesCodec{} }
 
 type bytesCodec struct{}
@@ -130,7 +131,7 @@ func anyBytes(record []byte) ([]byte, error) {
 	}
 	switch {
 	case !ok:
-		return nil, errors.New(`no member "base64"`)
+		return nil, errors.New(`member "base64" is missing`)
 	case string(raw) == "null":
 		return nil, nil
 	}

@@ -6,13 +6,14 @@ import (
 	"example.com/jlq/group"
 )
 
-// Len is how many values wait to be dequeued: those that nobody has been given
-// yet, and those that failed and come again. What is in flight is not among
-// them: add InFlight for everything that is not finished. Values that will turn
-// out not to decode count until their turn comes.
+// Len returns the number of values waiting to be dequeued, including pending
+// retries. It excludes values in flight; add [Queue.InFlight] to count all
+// unfinished values. Records that cannot be decoded are counted until a dequeue
+// reaches them.
 //
-// It is exact where this Queue consumes. Where another one does, it is what
-// the last commit left, at most about a second old, in flight or not.
+// The count is exact if this Queue is the consumer. Otherwise it reflects the
+// last commit, which is about one second old at most, and includes values in
+// flight.
 func (q *Queue[T]) Len() (int, error) {
 	if err := q.acquireSoon(); err != nil {
 		return 0, err
@@ -25,7 +26,8 @@ func (q *Queue[T]) Len() (int, error) {
 	return n, err
 }
 
-// InFlight is how many values this Queue has given out that are not answered.
+// InFlight returns the number of items dequeued from this Queue that have not
+// been acked, nacked or dead-lettered.
 func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
 
 // waiting is what Len says, but for a value that Peek has taken.

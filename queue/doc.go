@@ -1,4 +1,4 @@
-// Package queue is a queue of typed values in files that people can read.
+// Package queue implements a durable queue of typed values, stored as JSON lines.
 //
 //	q, err := queue.Open[Job]("jobs", nil)
 //	...
@@ -12,54 +12,53 @@
 //
 // # Files
 //
-// A queue is a partition and a consumer group, and nothing besides: each value
-// is a line of JSON in the partition, which cat, grep, jq and jlq read while it
-// is in use, and where the queue stands is in offsets.json.
+// A queue consists of a partition and a consumer group. Each value is one line
+// of JSON, so cat, grep, jq and jlq can read a queue while it is in use.
 //
-//	jobs/00000000000000000000.jsonl      the values, one a line
-//	jobs/00000000000000000000.index      where each begins
-//	jobs/partition.json
-//	jobs/offsets.json                    how far the group "queue" is
-//	jobs/groups/queue/                   locks: who consumes
-//	jobs/dead/queue/0/                   dead letters: what could not be decoded, or failed too often
+//	jobs/00000000000000000000.jsonl   values, one per line
+//	jobs/00000000000000000000.index   byte position of each value
+//	jobs/partition.json               partition metadata
+//	jobs/offsets.json                 committed offset of the group "queue"
+//	jobs/groups/queue/                consumer locks
+//	jobs/dead/queue/0/                dead letters
 //
-// What a Codec makes of a value is on the line as it is. Text and Bytes put
-// theirs into an object: {"text":"…"} and {"base64":"…"}. People may append by
-// hand what the codec decodes; what it does not goes to the dead letters when
-// its turn comes, and the next value is served.
+// Each line is exactly the output of the [Codec]. [Text] and [Bytes] wrap values
+// as {"text":"…"} and {"base64":"…"}. Records may also be appended by hand. A
+// record that the codec cannot decode becomes a dead letter when a dequeue
+// reaches it, and the next value is returned.
 //
 // # Delivery
 //
-// Enqueue returns when the value is stored, as durably as [partition.Options]
-// say in Options.Log; the zero value is "survives a power loss". Dequeue gives
-// values in the order in which they were enqueued. Each is in flight from then
-// until it is answered: Ack is done; Nack has it delivered again after a while,
-// others going on meanwhile, and after MaxAttempts to the dead letters; Dead has
-// it go there at once. What is not answered when the process ends, however it
-// ends, is delivered again: at least once, never lost, and twice only what was
-// not committed. A commit covers everything that was answered before it; it is
-// made once a second while answers come in, by Sync and by Close. So an Ack costs
-// no system call.
+// Enqueue returns once the value is as durable as Options.Log specifies. By
+// default it survives a power loss. Dequeue returns values in the order in which
+// they were enqueued. Empty values are delivered like any other.
+//
+// A dequeued value is in flight until [Item.Ack], [Item.Nack] or [Item.Dead] is
+// called. Nack retries the value after a delay, and dead-letters it after the
+// last attempt. Dead dead-letters it immediately.
+//
+// Delivery is at least once: if the process exits for any reason, every value
+// without a committed ack is delivered again. Acks make no system call. They are
+// committed once a second, and by Sync and Close.
 //
 // A commit includes attempt counts, and acks of values after an unfinished one.
 // After a restart only the unfinished values are delivered, without waiting for
 // their retry delay. The limit is 1,024 unfinished values; see [group].
 //
-// A Dequeue whose context ends returns the context's cause and has taken
-// nothing. Waiting costs no processor time. An empty value is a value.
+// A blocked Dequeue does not spin. If its context is done, it returns the cause
+// and consumes nothing.
 //
 // # Processes
 //
-// One process opens a queue to enqueue; Options.Log.Shared lets several. One
-// process at a time consumes it, since a partition has one consumer in a group:
-// it is the first that calls Dequeue, TryDequeue or Peek, and when it closes or
-// dies, another that waits in Dequeue takes over. A process that only consumes,
-// beside one that enqueues, sets Options.ConsumeOnly; the queue is there by then. All goroutines of these
-// processes may use their queue at once.
+// By default one process can enqueue; Options.Log.Shared allows several. One
+// process at a time consumes: the first to call Dequeue, TryDequeue or Peek.
+// When it closes the queue or exits, a process blocked in Dequeue takes over. To
+// consume an existing queue while another process enqueues, set
+// Options.ConsumeOnly. Within a process, a Queue is safe for concurrent use.
 //
-// # Space
+// # Disk space
 //
-// With Options.DropConsumed segments that were consumed are removed, so that a
-// queue takes the space of what waits in it and of two segments. What another
-// group of the same log has still to read stays.
+// Options.DropConsumed removes consumed segments, which limits disk use to the
+// pending values plus two segments. Records that another group of the same log
+// has not consumed are kept.
 package queue

@@ -17,7 +17,7 @@ type Job struct {
 	ID int `json:"id"`
 }
 
-// scratch is a path for the queue of an example, and what removes it.
+// scratch returns a temporary path and a function that removes it.
 func scratch() (path string, remove func()) {
 	dir, err := os.MkdirTemp("", "queue-example-")
 	if err != nil {
@@ -79,7 +79,7 @@ func ExampleOpen() {
 	// Output: 17
 }
 
-// What was not answered is there again when the queue is opened next.
+// An unacknowledged value is delivered again when the queue is reopened.
 func ExampleItem_Ack() {
 	path, remove := scratch()
 	defer remove()
@@ -98,7 +98,7 @@ func ExampleItem_Ack() {
 	// again: 2
 }
 
-// A value that fails comes again, until it has failed too often.
+// A failed value is retried until it reaches MaxAttempts.
 func ExampleItem_Nack() {
 	path, remove := scratch()
 	defer remove()
@@ -135,7 +135,7 @@ func ExampleItem_Dead() {
 	// Output: 2
 }
 
-// A wait that ends has taken nothing.
+// A Dequeue that times out consumes nothing.
 func ExampleQueue_Dequeue() {
 	path, remove := scratch()
 	defer remove()
@@ -199,11 +199,11 @@ func ExampleQueue_Len() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(waiting, "wait,", q.InFlight(), "in flight")
+	fmt.Println(waiting, "waiting,", q.InFlight(), "in flight")
 	item.Ack()
 	fmt.Println(q.InFlight(), "in flight")
 	// Output:
-	// 2 wait, 1 in flight
+	// 2 waiting, 1 in flight
 	// 0 in flight
 }
 
@@ -221,7 +221,7 @@ func ExampleQueue_EnqueueBatch() {
 	// Output: 0 1 2
 }
 
-// The records of Text are {"text":"…"}, those of Bytes {"base64":"…"}.
+// Text stores each string as {"text":"…"}.
 func ExampleText() {
 	path, remove := scratch()
 	defer remove()
@@ -251,8 +251,7 @@ func ExampleBytes() {
 	// Output: 00ff
 }
 
-// Two programs share a queue: one enqueues, the other only consumes. (Here both
-// are one.)
+// One process can enqueue while another consumes. This example plays both roles.
 func ExampleOptions_consumeOnly() {
 	path, remove := scratch()
 	defer remove()
@@ -269,8 +268,7 @@ func ExampleOptions_consumeOnly() {
 	// Output: job 17
 }
 
-// A queue whose segments go once they are consumed takes the space of what
-// waits in it and of two segments.
+// DropConsumed limits disk use to the pending values plus two segments.
 func ExampleOptions() {
 	path, remove := scratch()
 	defer remove()

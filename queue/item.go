@@ -6,39 +6,40 @@ import (
 	"example.com/jlq/group"
 )
 
-// Item is a value that was dequeued. It is in flight until it is answered, once,
-// by any goroutine; later answers do nothing, and neither does one that comes
-// after the queue was closed or another process took over: the value is then
-// delivered again.
+// Item is a dequeued value. It is in flight until Ack, Nack or Dead is called,
+// from any goroutine. Further calls are ignored. A call is also ignored after
+// the queue was closed or another process took over; the value is then delivered
+// again.
 type Item[T any] struct {
 	Value    T
-	Offset   uint64 // its number in the log
-	Attempts int    // how often it was delivered, this time included
+	Offset   uint64 // offset of the record in the log
+	Attempts int    // number of deliveries, including this one
 
 	msg      *group.Message
 	inFlight *atomic.Int64 // of the queue
 	answered atomic.Bool
 }
 
-// Ack says that the value is dealt with. It costs no system call: what was
-// answered is committed once a second, by [Queue.Sync] and by [Queue.Close].
+// Ack marks the value as processed. It makes no system call. Acks are committed
+// once a second, and by [Queue.Sync] and [Queue.Close].
 func (i *Item[T]) Ack() {
 	if i.answer() {
 		i.msg.Ack()
 	}
 }
 
-// Nack says that it failed, and why. It is delivered again after a while,
-// others going on meanwhile. After MaxAttempts it becomes a dead letter, which is
-// on the disk when Nack returns.
+// Nack reports that processing failed with err. The value is delivered again
+// after the retry delay, while later values continue. After
+// Options.Delivery.MaxAttempts it becomes a dead letter, which is durable when
+// Nack returns.
 func (i *Item[T]) Nack(err error) {
 	if i.answer() {
 		i.msg.Nack(err)
 	}
 }
 
-// Dead makes the value a dead letter at once, for a reason that no attempt
-// would change. It is on the disk when Dead returns.
+// Dead dead-letters the value without further attempts. The dead letter is
+// durable when Dead returns.
 func (i *Item[T]) Dead(reason error) {
 	if i.answer() {
 		i.msg.Dead(reason)

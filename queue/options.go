@@ -8,41 +8,40 @@ import (
 	"example.com/jlq/partition"
 )
 
-// DefaultGroup is the consumer group of a queue where Options name none.
+// DefaultGroup is the default value of Options.Group.
 const DefaultGroup = "queue"
 
-// DefaultSegmentBytes is the size of the segments of a queue with DropConsumed
-// where Options.Log sets no limit of its own.
+// DefaultSegmentBytes is the segment size used with Options.DropConsumed if
+// Options.Log sets no segment limit.
 const DefaultSegmentBytes = 16 << 20
 
-// Options configure a queue. nil means &Options[T]{}, whose every zero value is
-// the safest choice. Open copies them.
+// Options configures a queue. A nil *Options selects the defaults, which are the
+// safest settings. [Open] copies the options.
 type Options[T any] struct {
-	// Codec turns values into records; nil means JSON[T]().
+	// Codec encodes and decodes values. The default is [JSON].
 	Codec Codec[T]
 
-	// Group is the consumer group whose place is that of the queue; "" means
-	// DefaultGroup. Queues of different groups on one log each get every value.
+	// Group is the consumer group that stores the queue's offset. The default is
+	// [DefaultGroup]. Queues with different groups on the same log each receive
+	// every value.
 	Group string
 
-	// Log says how values are stored: how durably, in segments of what size,
-	// how large the largest is.
+	// Log configures storage, such as durability, segment size and maximum record
+	// size.
 	Log partition.Options
 
-	// Delivery says how values are consumed: how often one is tried, how long
-	// it waits in between, how many are in flight at once, how often what was
-	// answered is committed. Decode, AutoAck and what is for group.Member.Handle
-	// have no effect; FS, Logger and Mode are those of Log where they are not set.
+	// Delivery configures retries, in-flight limits and the commit interval. Decode,
+	// AutoAck and the options for [group.Member.Handle] are ignored. FS, Logger and
+	// Mode default to those of Log.
 	Delivery group.Options
 
-	// DropConsumed removes segments once the group has consumed them. Without
-	// it the log keeps everything, to be read again. A bare file has no
-	// segments and is refused with it.
+	// DropConsumed removes segments once the group has consumed them. By default the
+	// log keeps all records. Open rejects this option for a plain file, which has no
+	// segments.
 	DropConsumed bool
 
-	// ConsumeOnly opens an existing queue for consuming: another process may
-	// have it open to enqueue, and Enqueue is refused with
-	// partition.ErrReadOnly.
+	// ConsumeOnly opens an existing queue without the writer's lock, so that another
+	// process can enqueue. Enqueue then fails with [partition.ErrReadOnly].
 	ConsumeOnly bool
 }
 
@@ -58,7 +57,7 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 		out.Group = DefaultGroup
 	}
 	if out.ConsumeOnly && out.DropConsumed {
-		return out, fmt.Errorf("%w: DropConsumed is for a process that opens the queue to enqueue", fs.ErrInvalid)
+		return out, fmt.Errorf("%w: DropConsumed cannot be combined with ConsumeOnly; set it in the process that enqueues", fs.ErrInvalid)
 	}
 	out.Delivery.Decode, out.Delivery.AutoAck = nil, false
 	if out.Delivery.FS == nil {

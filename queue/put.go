@@ -2,9 +2,9 @@ package queue
 
 import "fmt"
 
-// Enqueue stores one value behind the others and returns its offset in the log.
-// When it returns, the value is as durable as Options.Log say, and is delivered.
-// A value that the codec or the log refuses is not stored, and changes nothing.
+// Enqueue appends v and returns its offset. On return, the value is available to
+// consumers and as durable as Options.Log specifies. If the codec or the log
+// rejects the value, the queue is unchanged.
 func (q *Queue[T]) Enqueue(v T) (offset uint64, err error) {
 	buf := q.records.Get().(*[]byte)
 	defer q.records.Put(buf)
@@ -16,10 +16,10 @@ func (q *Queue[T]) Enqueue(v T) (offset uint64, err error) {
 	return q.p.Append(record)
 }
 
-// EnqueueBatch stores values behind the others, with one system call for many,
-// and returns the offset of the first; the others follow it. Where the codec
-// refuses one, none is stored. An error of the log is a *partition.BatchError,
-// which says how many of them are.
+// EnqueueBatch appends values at consecutive offsets, batching the writes, and
+// returns the first offset. If the codec rejects a value, none is stored. An
+// error from the log is a [*partition.BatchError], which reports how many values
+// were stored.
 func (q *Queue[T]) EnqueueBatch(values []T) (first uint64, err error) {
 	buf := q.records.Get().(*[]byte)
 	defer q.records.Put(buf)
@@ -34,7 +34,7 @@ func (q *Queue[T]) EnqueueBatch(values []T) (first uint64, err error) {
 	return q.p.AppendBatch(cut(all, ends))
 }
 
-// cut divides bytes at the ends.
+// cut splits all at the given end positions.
 func cut(all []byte, ends []int) [][]byte {
 	out, from := make([][]byte, len(ends)), 0
 	for i, end := range ends {

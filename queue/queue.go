@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// ErrEmpty is returned by TryDequeue and Peek where no value waits.
+// ErrEmpty is returned by [Queue.TryDequeue] and [Queue.Peek] if no value is
+// available.
 var ErrEmpty = errors.New("the queue is empty")
 
 // Queue is a queue of values of type T. It is safe for concurrent use and must
@@ -42,12 +43,12 @@ type Queue[T any] struct {
 	records sync.Pool // *[]byte, what values are encoded into
 }
 
-// Open opens the queue at path, which is created where nothing is there: as a
-// bare file where path ends in .jsonl, .ndjson or .records, else as a directory.
-// A log that exists already becomes a queue of the records that it holds.
+// Open opens the queue at path, creating it if necessary. A new queue is a plain
+// file if path ends in .jsonl, .ndjson or .records, and a directory otherwise.
+// An existing log becomes a queue of the records that it contains.
 //
-// Opening takes the writer's lock (partition.ErrLocked when another process has
-// it), unless Options say otherwise, and recovers what a crash left.
+// By default, Open takes the writer's lock and runs crash recovery. It fails
+// with [partition.ErrLocked] if another process holds the lock.
 func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	o, err := opts.withDefaults()
 	if err != nil {
@@ -93,9 +94,9 @@ func openLog[T any](path string, o *Options[T]) (*partition.Partition, *group.Gr
 func advise(err error, consumeOnly bool) error {
 	switch {
 	case errors.Is(err, partition.ErrLocked):
-		return fmt.Errorf("%w: a process that only consumes sets Options.ConsumeOnly, several that enqueue set Options.Log.Shared", err)
+		return fmt.Errorf("%w; set Options.ConsumeOnly to consume only, or Options.Log.Shared to enqueue from several processes", err)
 	case consumeOnly && errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: a process that opens it without ConsumeOnly makes the queue", err)
+		return fmt.Errorf("%w; open the queue without ConsumeOnly to create it", err)
 	}
 	return err
 }
@@ -114,19 +115,18 @@ func registerBefore[T any](path string, o *Options[T]) error {
 	return err
 }
 
-// Path is the directory or file of the queue.
+// Path returns the directory or file of the queue.
 func (q *Queue[T]) Path() string { return q.p.Path() }
 
-// Log is the partition that holds the values: its statistics, its records. It is
-// closed with the queue, and not by anybody else.
+// Log returns the underlying partition, for reading records and statistics. The
+// caller must not close it.
 func (q *Queue[T]) Log() *partition.Partition { return q.p }
 
-// Group is the consumer group whose place is that of the queue: its lag, its
-// dead letters and their redrive, its reset.
+// Group returns the queue's consumer group, for reading lag, resetting the
+// offset and managing dead letters.
 func (q *Queue[T]) Group() *group.Group { return q.group }
 
-// Sync returns when every value that was enqueued before the call survives a
-// power loss, and so does that the answered ones were.
+// Sync makes all earlier enqueues, acks and nacks durable against power loss.
 func (q *Queue[T]) Sync() error {
 	if q.closed.Load() {
 		return closedError(q.p.Path())
@@ -141,11 +141,12 @@ func (q *Queue[T]) Sync() error {
 	return err
 }
 
-// Close waits for what is in flight, as long as Options.Delivery.DrainTimeout (a
-// second), commits what was answered, makes everything durable and gives the
-// queue up. Who waits in Dequeue gets an error that matches fs.ErrClosed, and so
-// does a second call of Close. What is not answered by then is delivered again
-// when the queue is opened next.
+// Close waits up to Options.Delivery.DrainTimeout (one second by default) for
+// items in flight. It then commits, syncs the log and releases the locks.
+// Unacknowledged values are delivered again when the queue is reopened.
+//
+// Blocked Dequeue calls and later Close calls return an error that matches
+// [fs.ErrClosed].
 func (q *Queue[T]) Close() error {
 	if q.closed.Swap(true) {
 		return closedError(q.p.Path())

@@ -8,15 +8,14 @@ import (
 	"example.com/jlq/group"
 )
 
-// ErrElsewhere is returned by TryDequeue and Peek while another process, or
-// another Queue of this one, consumes the queue. Dequeue waits for it to end.
-var ErrElsewhere = errors.New("another consumer has the queue")
+// ErrElsewhere is returned by [Queue.TryDequeue] and [Queue.Peek] while another
+// Queue, in any process, is the consumer. [Queue.Dequeue] waits instead.
+var ErrElsewhere = errors.New("the queue is held by another consumer")
 
-// Dequeue returns the next value and waits for one where there is none. When
-// ctx ends, the error is its cause, and nothing was taken. Any other error is
-// about the log, which it names; one that concerns only some of its records,
-// such as values that were dropped before they were consumed, is returned once,
-// and the next call goes on.
+// Dequeue returns the next value, blocking until one is available. If ctx is
+// done, it returns the cause and consumes nothing. Other errors name the log. An
+// error that affects only some records, such as values trimmed before they were
+// consumed, is returned once, and the next call continues.
 func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	for {
 		item, err := q.dequeue(ctx)
@@ -26,7 +25,8 @@ func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	}
 }
 
-// dequeue is Dequeue, but gives way to who wants the turn for a moment.
+// dequeue is like Dequeue, but returns errMakeWay if a non-blocking call needs
+// the lock.
 func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 	if err := q.acquire(ctx); err != nil {
 		return nil, err
@@ -43,8 +43,8 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 	return q.accept(func() (*group.Message, error) { return q.puller.Next(ctx) })
 }
 
-// TryDequeue returns the next value, or ErrEmpty where none waits now. A value
-// that failed and whose time has not come again does not wait.
+// TryDequeue returns the next value without blocking, or [ErrEmpty]. A nacked
+// value is not available until its retry is due.
 func (q *Queue[T]) TryDequeue() (*Item[T], error) {
 	if err := q.acquireSoon(); err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func (q *Queue[T]) TryDequeue() (*Item[T], error) {
 	return q.tryTake(q.life)
 }
 
-// Peek returns the value that the next Dequeue returns, and takes nothing; or
-// ErrEmpty. Where several goroutines dequeue, another may take it.
+// Peek returns the next value without consuming it, or [ErrEmpty]. Another
+// goroutine may dequeue the value before the caller does.
 func (q *Queue[T]) Peek() (v T, err error) {
 	if err := q.acquireSoon(); err != nil {
 		return v, err
@@ -71,7 +71,7 @@ func (q *Queue[T]) Peek() (v T, err error) {
 	return q.peeked.Value, nil
 }
 
-// ahead is the value that Peek has taken, or nil. The caller has the turn.
+// ahead returns the item that Peek fetched, or nil. The caller holds the lock.
 func (q *Queue[T]) ahead() *Item[T] {
 	if q.peeked != nil && q.peeked.msg.Context().Err() != nil {
 		q.peeked = nil // the claim is lost: the value is delivered again, maybe to another process
@@ -79,8 +79,8 @@ func (q *Queue[T]) ahead() *Item[T] {
 	return q.peeked
 }
 
-// tryTake returns a value that is there. The caller has the turn; with ctx only
-// joining the group ends.
+// tryTake returns an available value. The caller holds the lock. ctx applies
+// only to joining the group.
 func (q *Queue[T]) tryTake(ctx context.Context) (*Item[T], error) {
 	if item := q.ahead(); item != nil {
 		q.peeked = nil
@@ -93,9 +93,8 @@ func (q *Queue[T]) tryTake(ctx context.Context) (*Item[T], error) {
 	return q.accept(q.puller.TryNext)
 }
 
-// join makes the queue a member of its group. That is put off until somebody
-// wants a value: a process that only enqueues must not keep others from
-// consuming.
+// join joins the group on the first dequeue. A process that only enqueues must
+// not block other consumers.
 func (q *Queue[T]) join(ctx context.Context) (err error) {
 	if q.member != nil {
 		return nil
@@ -130,7 +129,7 @@ func (q *Queue[T]) accept(next func() (*group.Message, error)) (*Item[T], error)
 	}
 }
 
-// explain turns what a group says into what a queue says.
+// explain translates a group error to a queue error.
 func (q *Queue[T]) explain(err error) error {
 	switch {
 	case errors.Is(err, group.ErrNone) && !q.consuming():

@@ -5,10 +5,10 @@ import (
 	"errors"
 )
 
-// errMakeWay ends the wait of a goroutine in Dequeue, which then waits again.
-var errMakeWay = errors.New("another goroutine wants the turn for a moment")
+// errMakeWay interrupts a blocked Dequeue, which releases the lock and retries.
+var errMakeWay = errors.New("interrupted for a lock handoff")
 
-// acquire takes the turn. Close never gives it back.
+// acquire takes the consumer lock. Close takes it and never releases it.
 func (q *Queue[T]) acquire(ctx context.Context) error {
 	if q.closed.Load() {
 		return closedError(q.p.Path())
@@ -33,10 +33,9 @@ func (q *Queue[T]) acquire(ctx context.Context) error {
 
 func (q *Queue[T]) release() { <-q.turn }
 
-// acquireSoon is acquire for who wants the turn for a moment, and must not wait
-// until there is a value for somebody else: whoever waits for one makes way.
-// Nothing is missed: who asks says so before it looks for one who waits, and who
-// waits is to be seen before it looks for one who asks.
+// acquireSoon takes the lock for a non-blocking call, interrupting a blocked
+// Dequeue. No wakeup is lost: each side publishes its own state before it checks
+// the other's.
 func (q *Queue[T]) acquireSoon() error {
 	q.asking.Add(1)
 	defer q.asking.Add(-1)
@@ -46,8 +45,8 @@ func (q *Queue[T]) acquireSoon() error {
 	return q.acquire(q.life)
 }
 
-// mayBeAsked lets others end the wait of the caller, which has the turn, until
-// the function that it returns is called.
+// mayBeAsked lets acquireSoon interrupt the caller, which holds the lock, until
+// the returned function is called.
 func (q *Queue[T]) mayBeAsked(end context.CancelCauseFunc) func() {
 	q.waits.Store(&end)
 	if q.asking.Load() > 0 {

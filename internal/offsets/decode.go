@@ -30,7 +30,7 @@ func decode(data []byte) (File, error) {
 		return File{}, err
 	}
 	if n, err := strconv.Atoi(version.Format.String()); err == nil && n > Format {
-		return File{}, fmt.Errorf("%w: format %d, known are up to %d", ErrNewerFormat, n, Format)
+		return File{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, n, Format)
 	}
 	d := decoder{json.NewDecoder(bytes.NewReader(data))}
 	d.UseNumber()
@@ -60,7 +60,7 @@ func encode(f *File) ([]byte, error) {
 		return nil, err
 	}
 	if data = append(data, '\n'); len(data) > maxFileBytes {
-		return nil, fmt.Errorf("more than %d bytes of groups", maxFileBytes)
+		return nil, fmt.Errorf("the offsets file would exceed %d bytes", maxFileBytes)
 	}
 	return data, nil
 }
@@ -159,7 +159,7 @@ func (d decoder) object(field func(name string) error) error {
 			return err
 		}
 		if seen[name] {
-			return fmt.Errorf("%.80q comes twice", name)
+			return fmt.Errorf("duplicate key %.80q", name)
 		}
 		seen[name] = true
 		if err := field(name); err != nil {
@@ -172,7 +172,7 @@ func (d decoder) object(field func(name string) error) error {
 func (d decoder) delim(want json.Delim) error {
 	t, err := d.Token()
 	if err == nil && t != want {
-		err = fmt.Errorf("%v where %v belongs", t, want)
+		err = fmt.Errorf("found %v, expected %v", t, want)
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func value[T any](d decoder) (v T, err error) {
 	}
 	v, ok := t.(T)
 	if !ok {
-		err = fmt.Errorf("%v is of the wrong type", t)
+		err = fmt.Errorf("%v has the wrong type", t)
 	}
 	return v, err
 }
@@ -204,7 +204,7 @@ func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	}
 	n, err := strconv.ParseUint(text.String(), 10, 64)
 	if err != nil || n < low || n > high {
-		return 0, fmt.Errorf("%.80s is no number from %d to %d", text, low, high)
+		return 0, fmt.Errorf("%.80s is not an integer from %d to %d", text, low, high)
 	}
 	return T(n), nil
 }

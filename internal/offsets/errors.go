@@ -2,19 +2,21 @@ package offsets
 
 import "errors"
 
-// Errors that a caller tells apart by which they are.
+// Sentinel errors, for use with [errors.Is].
 var (
-	// ErrDamaged: neither offsets.json nor the version before it can be read,
-	// so that nobody knows what was consumed.
-	ErrDamaged = errors.New("it is not known what was consumed")
-	// ErrNewerFormat: a later version of jlq wrote the file.
+	// ErrDamaged reports that neither offsets.json nor its previous version is
+	// usable.
+	ErrDamaged = errors.New("the committed offsets are lost")
+	// ErrNewerFormat reports that a later version of jlq wrote the file.
 	ErrNewerFormat = errors.New("written by a newer version of jlq")
-	// ErrLeft: a group would begin anew although its offsets are there.
-	ErrLeft = errors.New("offsets beside a link, which nobody reads")
-	// ErrName: not a name for a group or a topic, or not the number of a partition.
-	ErrName = errors.New("not a name")
-	// ErrFenced: another member has claimed the partition since.
+	// ErrLeft reports an offsets file next to a symbolic link to the log. Ignoring
+	// it would silently restart its groups.
+	ErrLeft = errors.New("an offsets file next to a symbolic link is not used")
+	// ErrName reports an invalid group name, topic name or partition number.
+	ErrName = errors.New("invalid name")
+	// ErrFenced reports that another member has claimed the partition.
 	ErrFenced = errors.New("claimed by another member")
-	// ErrBackwards: a commit below the committed offset; only a reset goes back.
-	ErrBackwards = errors.New("below what is committed")
+	// ErrBackwards reports a commit below the committed offset. Only a reset can
+	// lower it.
+	ErrBackwards = errors.New("commit is below the committed offset")
 )

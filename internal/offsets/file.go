@@ -8,21 +8,20 @@ import (
 // Format is the version of the file that this package writes.
 const Format = 1
 
-// MaxNext bounds the offsets that the file may name.
+// MaxNext is the highest offset that the file can store.
 const MaxNext = math.MaxInt64
 
 // File is the content of offsets.json.
 type File struct {
 	Format int `json:"format"`
-	// Groups has the registered groups by name, and of each the entries by
-	// [Place.Key].
+	// Groups holds the entries by group name and [Place.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
 }
 
-// Entry is how far a group is in one partition.
+// Entry is a group's state in one partition.
 type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next
-	Check    string `json:"check"`    // first 16 hex digits of the SHA-256 of record Next-1; "" where it is not known
+	Check    string `json:"check"`    // first 16 hex digits of the SHA-256 of record Next-1; "" if unknown
 	Gen      uint64 `json:"gen"`      // generation of the claim
 	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
 	Attempts int    `json:"attempts"` // attempts at Next that ended in a crash
@@ -30,15 +29,15 @@ type Entry struct {
 	Progress Progress `json:"progress,omitzero"`
 }
 
-// Commit moves e to next on behalf of the claim of generation gen. The record
-// before next has the given check. Going back, or without the claim, it fails
-// and e stays as it is: with [ErrFenced] or [ErrBackwards].
+// Commit advances e to next for the claim with generation gen. check belongs to
+// the record before next. If it fails, with [ErrFenced] or [ErrBackwards], e is
+// unchanged.
 func (e *Entry) Commit(gen, next uint64, check string) error {
 	switch {
 	case gen != e.Gen:
-		return fmt.Errorf("%w: claim %d, it is at %d", ErrFenced, gen, e.Gen)
+		return fmt.Errorf("%w: generation %d was superseded by %d", ErrFenced, gen, e.Gen)
 	case next < e.Next:
-		return fmt.Errorf("%w: commit of %d, it is at %d", ErrBackwards, next, e.Next)
+		return fmt.Errorf("%w: %d is less than %d", ErrBackwards, next, e.Next)
 	case next > e.Next:
 		e.Next, e.Check, e.Attempts = next, check, 0
 		e.Progress = e.Progress.From(next)
@@ -52,14 +51,14 @@ func (f *File) Lookup(group, key string) (e Entry, ok bool) {
 	return e, ok
 }
 
-// Set stores an entry, and registers the group where it is new.
+// Set stores an entry, registering the group if necessary.
 func (f *File) Set(group, key string, e Entry) {
 	f.Register(group)
 	f.Groups[group][key] = e
 }
 
-// Register makes a group known. One that has no entry for a partition has
-// consumed nothing of it.
+// Register adds a group if it is new. A group without an entry for a partition
+// has consumed none of its records.
 func (f *File) Register(group string) {
 	if f.Groups == nil {
 		f.Groups = map[string]map[string]Entry{}

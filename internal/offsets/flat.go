@@ -16,21 +16,20 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// ErrRegistered: a group that is to be imported is registered already, and
-// stands elsewhere.
-var ErrRegistered = errors.New("is registered already")
+// ErrRegistered reports that an imported group already exists with a different
+// offset.
+var ErrRegistered = errors.New("is already registered")
 
-// Flat is one consumer offset as EQueue has it in its offsets file. There, what
-// is stored is the offset that was consumed last, -1 for none, and a consumer
-// goes on with the one behind it; here, it is the one that is read next.
+// Flat is one entry of an EQueue offsets file. EQueue stores the last consumed
+// offset, or -1 for none, whereas jlq stores the next offset to read.
 type Flat struct {
-	Group     string // as the file has it
+	Group     string // as spelled in the file
 	Topic     string
 	Partition int
 	Consumed  int64
 }
 
-// Next is the offset that is read next.
+// Next returns the next offset to read.
 func (f Flat) Next() uint64 { return uint64(f.Consumed + 1) }
 
 // DecodeFlat reads the offsets file of EQueue in either of its forms, by group:
@@ -74,13 +73,13 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 	if n, ok := t.(json.Number); ok {
 		i := strings.LastIndexByte(key, '-')
 		if i <= 0 {
-			return nil, errors.New("is no TOPIC-NUMBER")
+			return nil, errors.New("key does not have the form TOPIC-NUMBER")
 		}
 		one, err := flatOf(key[:i], key[i+1:], n)
 		return []Flat{one}, err
 	}
 	if t != json.Delim('{') {
-		return nil, fmt.Errorf("%v is neither an offset nor an object of them", t)
+		return nil, fmt.Errorf("%v is neither an offset nor an object of offsets", t)
 	}
 	seen := map[string]bool{}
 	for d.More() {
@@ -89,7 +88,7 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 			return nil, err
 		}
 		if seen[number] {
-			return nil, fmt.Errorf("%.80q comes twice", number)
+			return nil, fmt.Errorf("duplicate key %.80q", number)
 		}
 		seen[number] = true
 		n, err := value[json.Number](d)
@@ -108,17 +107,17 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 func flatOf(topic, number string, n json.Number) (Flat, error) {
 	partition, ok := ParsePartition(number)
 	if !ok {
-		return Flat{}, fmt.Errorf("%w of a partition: %.80q", ErrName, number)
+		return Flat{}, fmt.Errorf("%w for a partition: %.80q", ErrName, number)
 	}
 	consumed, err := strconv.ParseInt(n.String(), 10, 64)
 	if err != nil || consumed < -1 || consumed == math.MaxInt64 {
-		return Flat{}, fmt.Errorf("%.80s is no offset", n)
+		return Flat{}, fmt.Errorf("%.80s is not a valid offset", n)
 	}
 	return Flat{Topic: topic, Partition: partition, Consumed: consumed}, nil
 }
 
-// EncodeFlat is the inverse of [DecodeFlat], in the first form. Entries that
-// have no topic in their key get the one that is given.
+// EncodeFlat is the inverse of [DecodeFlat] and writes the first form. It uses
+// topic for entries whose key has no topic name.
 func EncodeFlat(f *File, topic string) ([]byte, error) {
 	flat := map[string]map[string]int64{}
 	for group, entries := range f.Groups {
@@ -134,18 +133,19 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// LocalName is the name of a group or a topic of another system in this one:
-// capitals become small letters.
+// LocalName converts an imported group or topic name to lower case and validates
+// it.
 func LocalName(name string) (string, error) {
 	local := strings.ToLower(name)
 	return local, CheckName(local)
 }
 
-// Import registers the groups of flat offsets, whose topic is not looked at,
-// with what lies at p. check returns the [Entry.Check] of a partition's record
-// before next, or an error where the log does not reach that far. An entry that
-// is there and says the same stays, so that an import can be done again; one
-// that says something else matches [ErrRegistered], and nothing is imported.
+// Import registers the groups in all on the log at p, ignoring their topic
+// names. check returns the [Entry.Check] of the record before next, or an error
+// if the log is too short.
+//
+// Import is idempotent. If an existing entry has a different offset, nothing is
+// imported and the error matches [ErrRegistered].
 func Import(fsys vfs.FS, p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
 	entries, err := importable(p, all, check)
 	if err != nil {
@@ -160,7 +160,7 @@ func Import(fsys vfs.FS, p Place, perm fs.FileMode, all []Flat, check func(parti
 				case !there:
 					f.Set(group, key, e)
 				case old.Next != e.Next:
-					return fmt.Errorf("group %s %w: it is at %d of %s, not at %d", group, ErrRegistered, old.Next, key, e.Next)
+					return fmt.Errorf("group %s %w: its offset is %d in %s, but the imported offset is %d", group, ErrRegistered, old.Next, key, e.Next)
 				}
 			}
 		}
@@ -177,7 +177,7 @@ func importable(p Place, all []Flat, check func(partition int, next uint64) (str
 			return nil, fmt.Errorf("group: %w", err)
 		}
 		if old, known := was[group]; known && old != one.Group {
-			return nil, fmt.Errorf("groups %q and %q would both be %s", old, one.Group, group)
+			return nil, fmt.Errorf("groups %q and %q would both be imported as %s", old, one.Group, group)
 		}
 		was[group] = one.Group
 		if entries[group] == nil {

@@ -9,16 +9,15 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Hold says that a group still needs the records of a partition from Next on.
+// Hold records that a group still needs the records from offset Next on.
 type Hold struct {
 	Group string
 	Next  uint64
 }
 
-// Holds returns the holds of all groups on a partition, for whoever is about to
-// drop records, and keeps the lock until release is called: until then no
-// commit and no reset changes them. Where no group was ever registered, that
-// costs two looks at a directory and locks nothing; release is never nil.
+// Holds returns the holds of all groups on a partition, for a caller that is
+// about to trim it. It blocks commits and resets until release is called. If no
+// group was ever registered, it takes no lock. release is never nil.
 func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	if none, err := noGroups(fsys, p); none || err != nil {
@@ -36,7 +35,7 @@ func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() er
 	return holds, lock.Close, nil
 }
 
-// Peek is Holds without the lock: what it returns may change at once.
+// Peek is like [Holds] but takes no lock, so the result may be stale.
 func Peek(fsys vfs.FS, p Place, partition int) ([]Hold, error) {
 	f, _, err := Read(fsys, p)
 	if err != nil {

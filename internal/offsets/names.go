@@ -9,8 +9,8 @@ import (
 // maxName is how many bytes the name of a group or a topic has at most.
 const maxName = 63
 
-// CheckName reports what is no name of a group or a topic; these match
-// [a-z0-9][a-z0-9._-]{0,62}, so that one is never a path. The error matches
+// CheckName validates a group or topic name. Names match
+// [a-z0-9][a-z0-9._-]{0,62}, so a name is never a path. The error matches
 // [ErrName].
 func CheckName(name string) error {
 	ok := 0 < len(name) && len(name) <= maxName
@@ -19,13 +19,13 @@ func CheckName(name string) error {
 		ok = 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && (c == '.' || c == '_' || c == '-')
 	}
 	if !ok {
-		return fmt.Errorf("%w: %.80q; use a-z, 0-9 and inside also . _ -, at most %d characters", ErrName, name, maxName)
+		return fmt.Errorf("%w: %.80q; use at most %d characters from a-z 0-9 . _ - and start with a letter or digit", ErrName, name, maxName)
 	}
 	return nil
 }
 
-// ParsePartition returns the number that a partition's directory is named by:
-// decimal, without leading zeros.
+// ParsePartition parses the name of a partition directory: a decimal number
+// without leading zeros.
 func ParsePartition(name string) (number int, ok bool) {
 	n, err := strconv.ParseInt(name, 10, 32)
 	if err != nil || n < 0 || strconv.FormatInt(n, 10) != name {
@@ -46,7 +46,7 @@ func ParseKey(key string) (topic string, partition int, err error) {
 	}
 	partition, ok := ParsePartition(number)
 	if !ok {
-		return "", 0, fmt.Errorf("%w of a partition: %.80q", ErrName, key)
+		return "", 0, fmt.Errorf("%w for a partition: %.80q", ErrName, key)
 	}
 	return topic, partition, nil
 }

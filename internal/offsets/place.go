@@ -19,20 +19,20 @@ const (
 	topicFormat   = 1
 )
 
-// Place is where the groups of a log are kept.
+// Place holds the paths of a log's consumer group files.
 type Place struct {
-	Path      string // what is consumed: the topic, the partition directory or the bare file
-	Dir       string // the directory that File lies in
+	Path      string // the topic, partition directory or plain file
+	Dir       string // the directory that contains File
 	File      string // offsets.json
 	Lock      string // the file whose lock guards File
 	Groups    string // directory of the groups' own directories
 	Dead      string // directory of the dead letters
-	Topic     string // the topic's name, "" where it is none
-	Partition int    // the partition that was named; -1 for all of a topic
-	Bare      bool   // it is a bare file
+	Topic     string // the topic's name; "" outside a topic
+	Partition int    // the selected partition; -1 for a whole topic
+	Bare      bool   // the log is a plain file
 }
 
-// Key names a partition in the file.
+// Key returns the key of a partition in the offsets file.
 func (p Place) Key(partition int) string {
 	if p.Topic == "" {
 		return strconv.Itoa(partition)
@@ -40,7 +40,7 @@ func (p Place) Key(partition int) string {
 	return p.Topic + "-" + strconv.Itoa(partition)
 }
 
-// Prev is the file with the version before.
+// Prev returns the path of the previous version of the offsets file.
 func (p Place) Prev() string { return p.File + ".prev" }
 
 // Model is the file of the log whose owner, group and mode the files of its
@@ -59,7 +59,7 @@ func (p Place) Model() string {
 // inherit returns the view of fsys that creates the offsets file and its lock.
 func (p Place) inherit(fsys vfs.FS) vfs.FS { return vfs.Like(fsys, p.File, p.Model(), p.Path) }
 
-// MembersDir is where the members of a group say that they live.
+// MembersDir returns the directory of a group's membership files.
 func (p Place) MembersDir(group string) string { return filepath.Join(p.Groups, group, "members") }
 
 // ClaimDir is the directory whose lock is the claim on a partition.
@@ -72,10 +72,9 @@ func (p Place) DeadDir(group string, partition int) string {
 	return filepath.Join(p.Dead, group, strconv.Itoa(partition))
 }
 
-// Locate finds out where the groups of a log are kept. The log has to exist.
-// A symbolic link leads to what it denotes: to the topic of a partition, or to a
-// bare file, so that a group has one place however the log is named. Two hard links
-// to one file are two logs.
+// Locate returns the group paths of an existing log. It follows symbolic links,
+// so all names of a log share the same groups. Two hard links to one file are
+// separate logs.
 func Locate(fsys vfs.FS, path string) (Place, error) {
 	info, err := fsys.Stat(path)
 	if err != nil {
@@ -124,7 +123,7 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 	if kept, err := fsys.Stat(place.File); err == nil && kept.Same(beside) {
 		return place, nil
 	}
-	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: those of this file are in %s; move it there, or away", ErrLeft, place.File)}
+	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, place.File)}
 }
 
 func dirAt(dir, topic string, partition int) Place {
@@ -218,7 +217,7 @@ func parseTopic(data []byte) (string, error) {
 		return "", err
 	}
 	if version.Format > topicFormat {
-		return "", fmt.Errorf("%w: format %d, known are up to %d", ErrNewerFormat, version.Format, topicFormat)
+		return "", fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
 	}
 	var topic struct {
 		Name string `json:"name"`

@@ -8,28 +8,28 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Fallback says that offsets.json could not be used and the version before it
-// was: what was committed since is delivered again.
+// Fallback reports that offsets.json was unusable and its previous version was
+// read instead. Records committed since that version are delivered again.
 type Fallback struct {
-	File string // what could not be used
-	Prev string // what was used
-	Bad  string // where File was moved to; "" where it stayed, or was missing
-	Err  error  // what is wrong with File
+	File string // the unusable file
+	Prev string // the previous version
+	Bad  string // where File was quarantined; "" if it was not moved
+	Err  error  // why File is unusable
 }
 
-// String says it in a line.
+// String returns a one-line warning.
 func (f *Fallback) String() string {
 	moved := ""
 	if f.Bad != "" {
-		moved = "; it is kept as " + f.Bad
+		moved = "; moved it to " + f.Bad
 	}
-	return fmt.Sprintf("%s: %v%s; the version before it, %s, counts", f.File, f.Err, moved, f.Prev)
+	return fmt.Sprintf("%s: %v%s; using the previous version, %s", f.File, f.Err, moved, f.Prev)
 }
 
-// Read returns the file. It takes no lock and writes nothing. A file that was
-// never there has no groups. The [Fallback] is nil unless the version before
-// was read instead. Errors name the file; where both versions are bad, the
-// error matches [ErrDamaged].
+// Read reads the offsets file without locking or writing. If the file never
+// existed, the result has no groups. The [Fallback] is non-nil if the previous
+// version was used. Errors name the file, and match [ErrDamaged] if both
+// versions are unusable.
 func Read(fsys vfs.FS, p Place) (File, *Fallback, error) {
 	s, err := load(fsys, p)
 	return s.file, s.fallback, err
@@ -112,6 +112,6 @@ func neverWas(fsys vfs.FS, p Place) error {
 // damaged says what is wrong with both versions, and what a person can do.
 func damaged(p Place, bad, badPrev error) error {
 	return &fs.PathError{Op: "open", Path: p.File, Err: fmt.Errorf(
-		"%w: %w; %s: %w; restore one of them, or remove both and %s: then every group begins anew",
+		"%w: %w; %s: %w; restore one of them, or remove both and %s to delete all groups",
 		ErrDamaged, bad, p.Prev(), badPrev, p.Groups)}
 }

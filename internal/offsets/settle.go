@@ -8,10 +8,9 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Settle makes the version before a copy of the present one, for whoever stops
-// committing: a file that is damaged while nobody consumes then costs nothing,
-// instead of what the last commit added. Where the file cannot be used, it
-// changes nothing.
+// Settle copies the current version over the previous one. A member calls it
+// after its last commit, so that later damage to the file does not lose that
+// commit. It changes nothing if the current version is unusable.
 func Settle(fsys vfs.FS, p Place) (err error) {
 	fsys = p.inherit(fsys)
 	lock, err := takeLock(fsys, p, 0)
@@ -30,8 +29,8 @@ func Settle(fsys vfs.FS, p Place) (err error) {
 	return vfs.ReplaceFile(fsys, p.Prev(), s.data, 0)
 }
 
-// copied reports whether the version before holds data in a file of its own:
-// one that is another name of the present one is damaged with it.
+// copied reports whether the previous version is a separate file that contains
+// data. A hard link would be damaged together with the current version.
 func copied(fsys vfs.FS, p Place, data []byte) (bool, error) {
 	now, err := fsys.Lstat(p.File)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 // maxBad bounds the search for a free name for a file that is set aside.
 const maxBad = 10_000
 
-// Update changes the file under its lock, durably. change gets what the file
-// holds; where it returns an error, that is the result and nothing changes,
-// and neither where it leaves everything as it was. New files have the
-// permission perm; 0 means those of what is consumed.
+// Update applies change to the offsets file, durably and under its lock. If
+// change returns an error, Update returns it and writes nothing. An unchanged
+// file is not rewritten. New files get the permission perm, or that of the log
+// if perm is 0.
 //
-// On any other error the file holds the old version, unless the directory
-// could not be synced: then it holds the new one, and may hold the old again
-// after a power loss.
+// After any other error the file holds the old version, with one exception. If
+// the directory sync failed, it holds the new version, which a power loss may
+// revert.
 func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
 	fsys = p.inherit(fsys)
 	lock, err := takeLock(fsys, p, perm)
