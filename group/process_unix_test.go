@@ -111,6 +111,18 @@ func (c *child) kill() {
 	_ = c.cmd.Wait()
 }
 
+// suspend stops the process and waits until all its threads have stopped. They
+// keep running until the thread that receives the signal is scheduled.
+func (c *child) suspend(t *testing.T) {
+	t.Helper()
+	require.NoError(t, c.cmd.Process.Signal(syscall.SIGSTOP))
+	until(t, "the process has stopped", func() bool {
+		pid, err := syscall.Wait4(c.cmd.Process.Pid, nil, syscall.WUNTRACED|syscall.WNOHANG, nil)
+		require.NoError(t, err)
+		return pid != 0
+	})
+}
+
 // until waits for what takes a moment.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -187,7 +199,7 @@ func TestStoppedProcessIsFenced(t *testing.T) {
 	until(t, "they are committed", func() bool { return place(t, g) == 5 && !entry(t, g).Held })
 	// What it wrote is seen before it gives the lock up, which is waited for.
 	require.NoError(t, g.update(func(*offsets.File) error { return nil }))
-	require.NoError(t, old.cmd.Process.Signal(syscall.SIGSTOP))
+	old.suspend(t)
 
 	fill(t, vfs.OS, path, 5)
 	m, err := g.Join(t.Context())
