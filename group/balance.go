@@ -61,7 +61,7 @@ func (m *Member) look() time.Duration {
 	if m.life.Err() != nil {
 		return balanceEvery
 	}
-	m.sayOnce(sharing, err)
+	m.reportOnce(sharing, err)
 	if gone(err) {
 		m.end(err)
 	}
@@ -86,9 +86,9 @@ const (
 	chores
 )
 
-// sayOnce reports what a chore ended with, and not the same error every time.
+// reportOnce reports what a chore ended with, and not the same error every time.
 // It belongs to the member's goroutine.
-func (m *Member) sayOnce(chore int, err error) {
+func (m *Member) reportOnce(chore int, err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()

@@ -137,8 +137,8 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 11, "" })
 	_, _, err = taken(t, g)
 	require.ErrorIs(t, err, ErrLogTruncated)
-	require.EqualError(t, err, "log: group g has committed offset 11, but the log ends at 10: the log was cut or written anew; "+
-		"set where to go on: jlq group reset log g OFFSET")
+	require.EqualError(t, err, "log: group g has committed offset 11, but the log ends at 10: the log was truncated or rewritten; "+
+		"run 'jlq group reset log g OFFSET' to set a new offset")
 
 	gen := entry(t, g).Gen
 	change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 5, record(5) })
@@ -146,7 +146,7 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	var truncated *TruncatedError
 	require.ErrorAs(t, err, &truncated)
 	require.Equal(t, &TruncatedError{Group: "g", Path: "log", Committed: 5, Next: 10}, truncated)
-	require.ErrorContains(t, err, "record 4 is another one than the group consumed")
+	require.ErrorContains(t, err, "record 4 differs from the one that the group consumed")
 	require.Equal(t, gen, entry(t, g).Gen)
 	lags, err := g.Lag(t.Context())
 	require.NoError(t, err)
@@ -189,7 +189,7 @@ func TestTrimmedBehindAGroup(t *testing.T) {
 	c, lost, err = taken(t, g)
 	require.NoError(t, err)
 	require.Equal(t, &LostError{Group: "g", Path: "log", From: 5, To: 8}, lost)
-	require.EqualError(t, lost, "log: 3 records from offset 5 on were dropped before group g consumed them; going on at 8")
+	require.EqualError(t, lost, "log: lost 3 records starting at offset 5: trimmed before group g consumed them; continuing at offset 8")
 	require.Equal(t, uint64(8), c.next)
 	require.Zero(t, c.attempts, "those were of a record that is gone")
 	lags, err := g.Lag(t.Context())

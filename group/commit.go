@@ -90,7 +90,7 @@ func (c *claim) mark(f *offsets.File) error {
 
 // saveSoon commits in the background: an error is told, and it is tried again.
 func (m *Member) saveSoon() {
-	m.sayOnce(committing, m.save(*m.list.Load()))
+	m.reportOnce(committing, m.save(*m.list.Load()))
 }
 
 // save commits what is finished of the streams, in one replacement of the file.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -57,12 +58,9 @@ func work(t *testing.T, fsys vfs.FS) (r reached, err error) {
 // Whenever the power fails, the file is one that can be read, what a member was
 // told is in it, and the group goes on from there.
 func TestCrashMatrix(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
 	t.Parallel()
-	steps := 0
-	for n := 1; ; n++ {
+	rng := testplan.Rand(t)
+	for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1) {
 		var r reached
 		crash := func(choose func(*vfstest.Mem) *vfstest.Mem) *vfstest.Mem {
 			mem := vfstest.NewMem()
@@ -84,11 +82,10 @@ func TestCrashMatrix(t *testing.T) {
 			check(fmt.Sprintf("seed %d", seed), crash(func(m *vfstest.Mem) *vfstest.Mem { return m.Crash(cfg) }))
 		}
 		if r.closed {
+			require.Greater(t, n, 51)
 			break
 		}
-		steps++
 	}
-	require.Greater(t, steps, 50)
 }
 
 func checkAfterCrash(t *testing.T, name string, after *vfstest.Mem, r reached) {

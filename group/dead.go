@@ -132,7 +132,7 @@ func (l *Letter) line() ([]byte, error) {
 func (d *deadLetters) open() (*partition.Partition, error) {
 	if d.p != nil || d.closed {
 		if d.closed {
-			return nil, errGivenUp
+			return nil, errReleased
 		}
 		return d.p, nil
 	}

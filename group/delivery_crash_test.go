@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -60,7 +61,8 @@ func answerAll(t *testing.T, fsys vfs.FS, keep bool, acked map[uint64]bool) erro
 func TestNoCrashOfAConsumerLosesARecord(t *testing.T) {
 	for _, kind := range []string{"killed", "power"} {
 		t.Run(kind, func(t *testing.T) {
-			for n := 1; ; n++ {
+			rng := testplan.Rand(t)
+			for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1) {
 				done := false
 				synctest.Test(t, func(t *testing.T) { done = crashAt(t, n, kind) })
 				if done {

@@ -318,7 +318,7 @@ func TestKillerIsFoundAndInnocentOnesAreNot(t *testing.T) {
 		letters := listed(t, g)
 		require.Len(t, letters, 1)
 		require.Equal(t, uint64(4), letters[0].Offset)
-		require.Contains(t, letters[0].Error, "died")
+		require.Contains(t, letters[0].Error, "crashed")
 		require.Equal(t, uint64(6), entry(t, g).Next)
 	})
 }

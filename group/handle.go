@@ -173,7 +173,7 @@ func (s *stream) crash(m *Message) {
 		return
 	}
 	s.forget(m)
-	s.hands--
+	s.unacked--
 	s.crashed, s.stopped = true, true
 	s.answered()
 }

@@ -73,7 +73,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m.publish()
 	join := m.join
 	if g.opts.NoCommit {
-		join = m.joinUnsaved
+		join = m.joinNoCommit
 	}
 	if err := join(ctx); err != nil {
 		m.end(err)

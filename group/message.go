@@ -88,12 +88,12 @@ func (m *Message) String() string { return fmt.Sprintf("%s@%d", m.stream.claim.k
 
 // more is what only few messages need.
 type more struct {
-	letter uint64 // its offset in the dead-letter partition, and one; 0: it is not one
-	limit  int    // attempts before it is a dead letter, of one that is delivered again
-	lost   uint64 // it stands for so many records that cannot be read
-	doom   error  // it is to be a dead letter, and not to be given out
-	raw    bool   // it was never given out: what comes before that is still to be done
-	bad    error  // of a raw one, why it is to be a dead letter, if so
+	letter     uint64 // its offset in the dead-letter partition, and one; 0: it is not one
+	limit      int    // attempts before it is a dead letter, of one that is delivered again
+	lost       uint64 // it stands for so many records that cannot be read
+	deadReason error  // it is to be a dead letter, and not to be given out
+	raw        bool   // it was never given out: what comes before that is still to be done
+	bad        error  // of a raw one, why it is to be a dead letter, if so
 }
 
 // moreWith is a copy of more that is changed: for the message that comes in the

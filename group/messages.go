@@ -78,7 +78,7 @@ type pump struct {
 	toEnd  bool // it ends where the partitions ended when it came to them
 	finish bool // and waits there for what is in hands: it may fail
 	serial bool // of each partition, one message at a time
-	hasty  bool // it does not wait: ErrNone
+	noWait bool // it does not wait: ErrNone
 
 	s      *stream // whose turn it is
 	left   int     // messages in it
@@ -137,7 +137,7 @@ func (p *pump) round() (*Message, error) {
 	for range list {
 		p.i++
 		s := list[p.i%len(list)]
-		if err := s.lookRedo(now); err != nil {
+		if err := s.pollRedrive(now); err != nil {
 			return nil, err
 		}
 		msg, err := p.ask(s)
@@ -163,7 +163,7 @@ func (p *pump) round() (*Message, error) {
 	if p.toEnd && left == 0 && (len(list) > 0 || p.m.nothingComes()) {
 		return nil, errEnd
 	}
-	if p.hasty {
+	if p.noWait {
 		return nil, ErrNone
 	}
 	return nil, p.wait()

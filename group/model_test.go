@@ -28,8 +28,8 @@ type groupModel struct {
 // modelMember is one of them, with the messages that it has not answered.
 type modelMember struct {
 	*Member
-	puller *Puller
-	hands  []*Message
+	puller  *Puller
+	unacked []*Message
 }
 
 // modelPartition is what is known of a partition.
@@ -164,7 +164,7 @@ func (m *groupModel) take(t *rapid.T) {
 			break
 		}
 	}
-	m.answers(t, x, rapid.IntRange(0, len(x.hands)).Draw(t, "answers"))
+	m.answers(t, x, rapid.IntRange(0, len(x.unacked)).Draw(t, "answers"))
 }
 
 // next takes one message, and reports whether there was one.
@@ -186,16 +186,16 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	require.Less(t, msg.Offset, p.next)
 	require.Equal(t, fmt.Sprintf(`{"n":%d}`, msg.Offset), string(msg.Data))
 	require.LessOrEqual(t, msg.Attempts, modelAttempts)
-	x.hands = append(x.hands, msg)
+	x.unacked = append(x.unacked, msg)
 	return true
 }
 
 // answers acks or nacks n messages, in any order.
 func (m *groupModel) answers(t *rapid.T, x *modelMember, n int) {
 	for range n {
-		i := rapid.IntRange(0, len(x.hands)-1).Draw(t, "which")
-		msg := x.hands[i]
-		x.hands = append(x.hands[:i:i], x.hands[i+1:]...)
+		i := rapid.IntRange(0, len(x.unacked)-1).Draw(t, "which")
+		msg := x.unacked[i]
+		x.unacked = append(x.unacked[:i:i], x.unacked[i+1:]...)
 		if rapid.IntRange(0, 3).Draw(t, "fails") == 0 {
 			msg.Nack(errors.New("it fails"))
 			continue
@@ -268,11 +268,11 @@ func (m *groupModel) finish(t *rapid.T) {
 	x := m.members[0]
 	for range 100 {
 		for m.next(t, x) {
-			for _, msg := range x.hands {
+			for _, msg := range x.unacked {
 				m.parts[msg.Partition()].done[msg.Offset] = true
 				msg.Ack()
 			}
-			x.hands = nil
+			x.unacked = nil
 		}
 		time.Sleep(time.Second)
 	}

@@ -45,7 +45,7 @@ func (s *stream) pull() (*Message, error) {
 func (s *stream) next() (m *Message, work func() (*Message, error), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.routine() {
+	if s.fastPath() {
 		return s.step()
 	}
 	s.leave()
@@ -100,9 +100,9 @@ func (s *stream) reuse(m *Message) {
 // ready reports why nothing may be given out now.
 func (s *stream) ready() error {
 	switch {
-	case len(s.untold) > 0:
-		err := s.untold[0]
-		s.untold = s.untold[1:]
+	case len(s.unreported) > 0:
+		err := s.unreported[0]
+		s.unreported = s.unreported[1:]
 		return err
 	case s.blocked():
 		return errBlocked
@@ -114,19 +114,19 @@ func (s *stream) ready() error {
 }
 
 // blocked reports whether nothing is given out until somebody does something.
-func (s *stream) blocked() bool { return s.stopped || s.paused || s.serial && s.hands > 0 }
+func (s *stream) blocked() bool { return s.stopped || s.paused || s.serial && s.unacked > 0 }
 
 // again returns a message whose time has come again.
 func (s *stream) again() (*Message, func() (*Message, error)) {
 	if len(s.retries) > 0 {
 		if m := s.retries.take(time.Now()); m != nil {
-			s.hands++
+			s.unacked++
 			return s.retry(m)
 		}
 	}
-	if len(s.redo.wanted) > 0 && s.redo.open == 0 { // one at a time
-		number := s.redo.wanted[0]
-		s.redo.wanted = s.redo.wanted[1:]
+	if len(s.redrive.wanted) > 0 && s.redrive.open == 0 { // one at a time
+		number := s.redrive.wanted[0]
+		s.redrive.wanted = s.redrive.wanted[1:]
 		return nil, func() (*Message, error) { return s.redeliver(number) }
 	}
 	return nil, nil
@@ -136,9 +136,9 @@ func (s *stream) again() (*Message, func() (*Message, error)) {
 // do before.
 func (s *stream) retry(m *Message) (*Message, func() (*Message, error)) {
 	switch x := m.more; {
-	case x != nil && x.doom != nil:
+	case x != nil && x.deadReason != nil:
 		m.state.Store(answered)
-		return nil, func() (*Message, error) { s.bury(m, x.doom); return nil, nil }
+		return nil, func() (*Message, error) { s.writeDead(m, x.deadReason); return nil, nil }
 	case x != nil && x.raw:
 		x.raw = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.bad) }
@@ -229,14 +229,14 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 	m.Record, m.session, m.Attempts = rec, s.now, 1+s.nacks[rec.Offset]
 	m.state.Store(current)
 	s.w.deliver(rec.Offset, int64(len(rec.Data)))
-	s.hands++
+	s.unacked++
 	if s.attempts > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.attempts
 		// Another record may have caused the first crash. Only later crashes happen
 		// with this record alone in flight.
 		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.attempts >= min(limit, 2) {
 			m.Attempts--
-			bad = deathsError(s.attempts)
+			bad = crashCountError(s.attempts)
 		}
 	}
 	if s.failures > 0 {
@@ -277,7 +277,7 @@ func (s *stream) decode(m *Message, bad error) *Message {
 	}
 	if bad != nil {
 		m.state.Store(answered)
-		s.bury(m, bad)
+		s.writeDead(m, bad)
 		return nil
 	}
 	s.mu.Lock()
@@ -342,7 +342,7 @@ func (s *stream) end() (work func() (*Message, error), _ error) {
 		return nil, errEnd
 	case s.opts.NoCommit:
 		return nil, s.fail(s.replaced())
-	case s.hands > 0:
+	case s.unacked > 0:
 		return nil, errBlocked
 	}
 	return func() (*Message, error) { return nil, s.m.moveOn(s) }, nil

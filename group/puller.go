@@ -33,7 +33,7 @@ func (m *Member) Puller() (*Puller, error) {
 // Next blocks until a message is available, ctx is done or the member is closed.
 // If it returns an error, no message was consumed.
 func (p *Puller) Next(ctx context.Context) (*Message, error) {
-	p.p.ctx, p.p.hasty = ctx, false
+	p.p.ctx, p.p.noWait = ctx, false
 	return p.p.next()
 }
 
@@ -41,7 +41,7 @@ func (p *Puller) Next(ctx context.Context) (*Message, error) {
 // there is no new record and no retry is due, or if too many messages are in
 // flight.
 func (p *Puller) TryNext() (*Message, error) {
-	p.p.ctx, p.p.hasty = context.Background(), true
+	p.p.ctx, p.p.noWait = context.Background(), true
 	return p.p.next()
 }
 

@@ -76,7 +76,7 @@ func TestRedriveDeliversDeadLettersAgain(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
 		require.True(t, listed(t, g)[1].Redriving)
-		time.Sleep(2 * redoEvery)
+		time.Sleep(2 * redrivePoll)
 
 		var got []string
 		for msg, err := range m.MessagesToEnd(t.Context()) {

@@ -22,31 +22,31 @@ type stream struct {
 	opts  *Options
 	dead  *deadLetters
 
-	mu       sync.Mutex
-	changed  chan struct{} // receives when something in hands was answered; drain waits for it
-	r        *reader.Reader
-	w        window
-	cur      *Message      // the one that the loop is at
-	spare    *Message      // memory for the next one
-	read     reader.Record // was read and is not delivered yet, where reading is set
-	reading  bool
-	filters  bool   // records are passed over
-	target   uint64 // where the reader is to go before it reads on, where moving is set
-	moving   bool
-	retries  retries
-	redo     redo
-	redoTold string   // the last failure with letters that the consumer was told
-	hands    int      // messages that were given out and are not answered
-	now      *session // messages of another one are void
-	paused   bool
-	stopped  bool   // gives nothing out any more
-	left     bool   // no loop is going on: cur will hardly be answered
-	serial   bool   // one message at a time is given out
-	crashed  bool   // a handler panicked: its record counts as one that killed its consumer
-	until    uint64 // nothing is given out from there on
-	attempts int    // that ended with the death of their consumer, of the record at claim.next
-	single   uint64 // records below it are given out alone, each committed before the next
-	saved    uint64 // what was committed for that
+	mu              sync.Mutex
+	changed         chan struct{} // receives when something in hands was answered; drain waits for it
+	r               *reader.Reader
+	w               window
+	cur             *Message      // the one that the loop is at
+	spare           *Message      // memory for the next one
+	read            reader.Record // was read and is not delivered yet, where reading is set
+	reading         bool
+	filters         bool   // records are passed over
+	target          uint64 // where the reader is to go before it reads on, where moving is set
+	moving          bool
+	retries         retries
+	redrive         redrive
+	redriveReported string   // the last failure with letters that the consumer was told
+	unacked         int      // messages that were given out and are not answered
+	now             *session // messages of another one are void
+	paused          bool
+	stopped         bool   // gives nothing out any more
+	left            bool   // no loop is going on: cur will hardly be answered
+	serial          bool   // one message at a time is given out
+	crashed         bool   // a handler panicked: its record counts as one that killed its consumer
+	until           uint64 // nothing is given out from there on
+	attempts        int    // that ended with the death of their consumer, of the record at claim.next
+	single          uint64 // records below it are given out alone, each committed before the next
+	saved           uint64 // what was committed for that
 
 	acked ranges         // finished records that the window has not reached
 	nacks map[uint64]int // nack counts of unfinished records, by offset
@@ -54,10 +54,10 @@ type stream struct {
 	stuckAt uint64    // the frontier when progress was last asked for
 	stuck   time.Time // and since when it is that
 
-	failures int       // in a row
-	resume   time.Time // when to read again behind a failure
-	told     string    // the last failure that the consumer was told
-	untold   []error   // failures that came while nobody pulled
+	failures   int       // in a row
+	resume     time.Time // when to read again behind a failure
+	told       string    // the last failure that the consumer was told
+	unreported []error   // failures that came while nobody pulled
 }
 
 // newStream begins to deliver what a claim is for. Where the last consumer died
@@ -102,9 +102,9 @@ func (s *stream) settle(m *Message) {
 	if m.session != s.now {
 		return
 	}
-	s.hands--
+	s.unacked--
 	if letter, ok := m.letter(); ok {
-		s.redo.finish(letter)
+		s.redrive.finish(letter)
 	} else {
 		s.w.finish(m.Offset)
 		delete(s.nacks, m.Offset)
@@ -121,15 +121,15 @@ func (s *stream) answered() {
 
 // Why the context of a message ends.
 var (
-	errMovedOn = errors.New("group: the message was invalidated by Seek")
-	errGivenUp = errors.New("group: the member released the partition")
+	errSeek     = errors.New("group: the message was invalidated by Seek")
+	errReleased = errors.New("group: the member released the partition")
 )
 
 // seek goes on at another offset. What is in flight is void: an answer that
 // comes late does nothing.
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
-	s.forgetAll(errMovedOn)
+	s.forgetAll(errSeek)
 	s.attempts, s.acked = 0, nil
 	clear(s.nacks)
 	s.target, s.moving = offset, true
@@ -144,8 +144,8 @@ func (s *stream) seek(offset uint64) {
 // its Data is looked after by the next pull, which alone knows that nobody reads
 // it.
 func (s *stream) forgetAll(why error) {
-	s.reading, s.retries, s.hands = false, nil, 0
-	s.redo.void()
+	s.reading, s.retries, s.unacked = false, nil, 0
+	s.redrive.void()
 	s.acked = s.finished() // for the last commit
 	s.w = newWindow(s.w.frontier())
 	s.now.cancel(why)
@@ -170,7 +170,7 @@ func (s *stream) drain(ctx context.Context) {
 	if m := s.cur; m != nil {
 		m.state.CompareAndSwap(current, kept) // so that its answer is told
 	}
-	for s.busyHands() && ctx.Err() == nil {
+	for s.awaitsAck() && ctx.Err() == nil {
 		s.mu.Unlock()
 		select {
 		case <-s.changed:
@@ -188,7 +188,7 @@ func (s *stream) void() {
 	defer s.mu.Unlock()
 	s.stopped = true
 	s.notice()
-	s.forgetAll(errGivenUp)
+	s.forgetAll(errReleased)
 }
 
 // over reports whether the stream gives nothing out any more: then its log may be
@@ -199,11 +199,11 @@ func (s *stream) over() bool {
 	return s.stopped
 }
 
-// busyHands reports whether somebody may still answer. The message that a loop
+// awaitsAck reports whether somebody may still answer. The message that a loop
 // was left at is nobody's.
-func (s *stream) busyHands() bool {
+func (s *stream) awaitsAck() bool {
 	s.notice()
-	n := s.hands
+	n := s.unacked
 	if s.cur != nil && s.cur.session == s.now && s.left {
 		n--
 	}
@@ -213,5 +213,5 @@ func (s *stream) busyHands() bool {
 // release closes what is open and gives the claim up: the next holder writes
 // dead letters, too.
 func (s *stream) release() error {
-	return errors.Join(s.saveRedo(), s.dead.close(), s.claim.release())
+	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.release())
 }

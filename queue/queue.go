@@ -25,7 +25,7 @@ type Queue[T any] struct {
 
 	// turn is held by the goroutine that takes the next message: it is a
 	// mutex that a context can stop waiting for.
-	turn   chan struct{}
+	lock   chan struct{}
 	member *group.Member // nil until somebody wants a value
 	puller *group.Puller
 	peeked *Item[T] // taken by Peek, and the next that Dequeue returns
@@ -58,7 +58,7 @@ func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	q := &Queue[T]{p: p, group: g, opts: o, turn: make(chan struct{}, 1)}
+	q := &Queue[T]{p: p, group: g, opts: o, lock: make(chan struct{}, 1)}
 	q.life, q.end = context.WithCancel(context.Background())
 	q.records.New = func() any { return new([]byte) }
 	if o.DropConsumed {
@@ -152,7 +152,7 @@ func (q *Queue[T]) Close() error {
 		return closedError(q.p.Path())
 	}
 	q.end()
-	q.turn <- struct{}{} // whoever waits has given it back; nobody gets it again
+	q.lock <- struct{}{} // whoever waits has given it back; nobody gets it again
 	var err error
 	if q.member != nil {
 		q.puller.Close()

@@ -2,12 +2,15 @@ package offsets
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -93,10 +96,8 @@ func TestFirstUpdateCrash(t *testing.T) {
 
 // TestFallbackCrash: while the version before is the only good one, it stays.
 func TestFallbackCrash(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
-	for name, damage := range damages {
+	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(damages)), 2) {
+		damage := damages[name]
 		t.Run(name, func(t *testing.T) {
 			eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
 				mustCommit(t, m, p, 2)

@@ -46,7 +46,7 @@ func store(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	}
 	switch {
 	case s.fallback != nil:
-		if err := setAside(fsys, p, s.fallback); err != nil {
+		if err := quarantine(fsys, p, s.fallback); err != nil {
 			return err
 		}
 		// .prev is the only good version until this is done, and stays.
@@ -59,9 +59,9 @@ func store(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	return vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 }
 
-// setAside moves the file that could not be used to a free name. Until the
+// quarantine moves the file that could not be used to a free name. Until the
 // new version has its name, the next one finds it missing and .prev in place.
-func setAside(fsys vfs.FS, p Place, f *Fallback) error {
+func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil
 	}

@@ -24,9 +24,9 @@ func TestMemberLeavesFilesFree(t *testing.T) {
 		a := join(t, g)
 		require.Len(t, a.Partitions(), 4)
 		err := a.nextReport()
-		var crowded *CrowdedError
-		require.ErrorAs(t, err, &crowded)
-		require.Equal(t, &CrowdedError{Group: "g", Held: 4, Left: 6, Files: 8}, crowded)
+		var fileLimitHint *CrowdedError
+		require.ErrorAs(t, err, &fileLimitHint)
+		require.Equal(t, &CrowdedError{Group: "g", Held: 4, Left: 6, Files: 8}, fileLimitHint)
 		var one *PartitionError
 		require.ErrorAs(t, err, &one, "the loop goes on")
 		require.ErrorIs(t, err, syscall.EMFILE)
@@ -54,7 +54,7 @@ func TestResetOfTooMany(t *testing.T) {
 	}), "orders", Options{})
 	_, err := g.Reset(t.Context(), ToEnd())
 	require.ErrorIs(t, err, syscall.EMFILE)
-	require.ErrorContains(t, err, "3 partitions are claimed at once")
+	require.ErrorContains(t, err, "locking 3 partitions")
 	require.ErrorContains(t, err, "ulimit -n")
 	require.Equal(t, map[int]uint64{0: 0, 1: 0, 2: 0}, committed(t, g))
 }
@@ -112,7 +112,7 @@ func TestStoppedWithinACommit(t *testing.T) {
 		synctest.Wait()
 		require.NoError(t, m.nextReport(), "the loop goes on")
 		require.Contains(t, text.String(), g.src.place.Lock)
-		require.Contains(t, text.String(), "stopped or hangs")
+		require.Contains(t, text.String(), "suspended or hung")
 		require.NoError(t, stopped.Close())
 		time.Sleep(20 * time.Second)
 		require.Equal(t, uint64(7), place(t, g))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
@@ -162,15 +163,13 @@ func TestFaultBrokenValuesStopTheQueue(t *testing.T) {
 // Fault: every step of going over to the next file leaves, when the process or
 // the power fails there, a queue that hangs or loses a file.
 func TestFaultCrashAroundARoll(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
 	losses := []vfstest.CrashConfig{
 		{Data: vfstest.DataLost, Names: vfstest.NamesLost},
 		{Data: vfstest.DataKept, Names: vfstest.NamesKept},
 		{Data: vfstest.DataTorn, Names: vfstest.NamesSubset, Seed: 1},
 	}
-	for at := 1; ; at++ {
+	rng := testplan.Rand(t)
+	for at := 1; ; at += testplan.Count(1+rng.IntN(8), 1) {
 		run := rollingRun(t, at)
 		run.requireRecovers(t, run.mem.Kill())
 		for _, loss := range losses {

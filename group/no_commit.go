@@ -7,8 +7,8 @@ import (
 	"example.com/jlq/internal/offsets"
 )
 
-// joinUnsaved opens every partition at its committed offset without claiming it.
-func (m *Member) joinUnsaved(ctx context.Context) error {
+// joinNoCommit opens every partition at its committed offset without claiming it.
+func (m *Member) joinNoCommit(ctx context.Context) error {
 	numbers, err := m.g.src.numbers()
 	if err != nil {
 		return err
@@ -24,12 +24,12 @@ func (m *Member) joinUnsaved(ctx context.Context) error {
 			m.report(&PartitionError{Partition: n, Err: err})
 			continue
 		}
-		m.addUnsaved(c, lost)
+		m.addNoCommit(c, lost)
 	}
 	return nil
 }
 
-func (m *Member) addUnsaved(c *claim, lost *LostError) {
+func (m *Member) addNoCommit(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})
 	}

@@ -9,7 +9,7 @@ import (
 // takeSome takes up to count of the partitions, whichever are free, and says
 // how many. What goes wrong with one is told and concerns only that one.
 func (m *Member) takeSome(ctx context.Context, numbers []int, count int) (got int) {
-	count = m.fitting(numbers, count)
+	count = m.claimable(numbers, count)
 	for got < count && len(numbers) > 0 && ctx.Err() == nil {
 		var locked []*claim
 		if locked, numbers = m.lockSome(ctx, numbers, count-got); len(locked) == 0 {

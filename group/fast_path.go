@@ -1,18 +1,18 @@
 package group
 
-// routine reports whether the next record can take the fast path: the previous
+// fastPath reports whether the next record can take the fast path: the previous
 // message was acked and is the only one in flight, and the stream has no other
 // work. This holds for nearly every record of a consumer that acks in order.
-func (s *stream) routine() bool {
+func (s *stream) fastPath() bool {
 	m := s.cur
 	return m != nil && m.state.Load() == acked && m.session == s.now && m.more == nil && !m.own &&
-		!invariants && s.w.single() && s.hands == 1 && s.plain()
+		!invariants && s.w.single() && s.unacked == 1 && s.plain()
 }
 
 // plain reports whether the stream only needs to read the next record.
 func (s *stream) plain() bool {
 	return !s.stopped && !s.paused && !s.reading && !s.moving && !s.filters && s.opts.Decode == nil &&
-		s.failures == 0 && s.attempts == 0 && len(s.untold) == 0 && len(s.retries) == 0 && len(s.redo.wanted) == 0 &&
+		s.failures == 0 && s.attempts == 0 && len(s.unreported) == 0 && len(s.retries) == 0 && len(s.redrive.wanted) == 0 &&
 		len(s.acked) == 0 && len(s.nacks) == 0 && s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load()
 }
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// errMakeWay interrupts a blocked Dequeue, which releases the lock and retries.
-var errMakeWay = errors.New("interrupted for a lock handoff")
+// errHandoff interrupts a blocked Dequeue, which releases the lock and retries.
+var errHandoff = errors.New("interrupted for a lock handoff")
 
 // acquire takes the consumer lock. Close takes it and never releases it.
 func (q *Queue[T]) acquire(ctx context.Context) error {
@@ -17,12 +17,12 @@ func (q *Queue[T]) acquire(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	select {
-	case q.turn <- struct{}{}:
+	case q.lock <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case q.turn <- struct{}{}:
+	case q.lock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -31,7 +31,7 @@ func (q *Queue[T]) acquire(ctx context.Context) error {
 	}
 }
 
-func (q *Queue[T]) release() { <-q.turn }
+func (q *Queue[T]) release() { <-q.lock }
 
 // acquireSoon takes the lock for a non-blocking call, interrupting a blocked
 // Dequeue. No wakeup is lost: each side publishes its own state before it checks
@@ -40,17 +40,17 @@ func (q *Queue[T]) acquireSoon() error {
 	q.asking.Add(1)
 	defer q.asking.Add(-1)
 	if end := q.waits.Load(); end != nil {
-		(*end)(errMakeWay)
+		(*end)(errHandoff)
 	}
 	return q.acquire(q.life)
 }
 
-// mayBeAsked lets acquireSoon interrupt the caller, which holds the lock, until
+// allowHandoff lets acquireSoon interrupt the caller, which holds the lock, until
 // the returned function is called.
-func (q *Queue[T]) mayBeAsked(end context.CancelCauseFunc) func() {
+func (q *Queue[T]) allowHandoff(end context.CancelCauseFunc) func() {
 	q.waits.Store(&end)
 	if q.asking.Load() > 0 {
-		end(errMakeWay)
+		end(errHandoff)
 	}
 	return func() { q.waits.Store(nil) }
 }

@@ -49,5 +49,5 @@ func (s *stream) ended(finish bool) bool {
 	if s.stopped || s.paused || !s.resume.IsZero() {
 		return true
 	}
-	return s.w.next >= s.until && len(s.retries) == 0 && len(s.redo.wanted) == 0 && (!finish || s.hands == 0)
+	return s.w.next >= s.until && len(s.retries) == 0 && len(s.redrive.wanted) == 0 && (!finish || s.unacked == 0)
 }

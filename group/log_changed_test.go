@@ -184,10 +184,10 @@ func TestTrimmedUnderAMember(t *testing.T) {
 		require.NoError(t, p.Sync())
 		g := open(t, mem, "log", Options{MaxInFlight: 3})
 		m := join(t, g)
-		hands := take(t, m, 3)
+		unacked := take(t, m, 3)
 		_, err = p.ApplyTrim(partition.TrimPolicy{Before: 8, Force: true})
 		require.NoError(t, err)
-		for _, msg := range hands {
+		for _, msg := range unacked {
 			msg.Ack()
 		}
 		var got []uint64

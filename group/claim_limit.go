@@ -13,9 +13,9 @@ import (
 // limit.
 func claimsFor(files int) int { return files / 2 }
 
-// fitting returns how many of count partitions the member may still claim. It
+// claimable returns how many of count partitions the member may still claim. It
 // reports a shortfall once, as an error of the first partition left out.
-func (m *Member) fitting(numbers []int, count int) int {
+func (m *Member) claimable(numbers []int, count int) int {
 	most, held := claimsFor(m.g.files), len(m.Partitions())
 	if count == 0 || most == 0 || held+count <= most {
 		return count
@@ -29,9 +29,9 @@ func (m *Member) fitting(numbers []int, count int) int {
 	return room
 }
 
-// crowded adds advice to err if an operation that needs all claims at once ran
+// fileLimitHint adds advice to err if an operation that needs all claims at once ran
 // out of file descriptors.
-func (g *Group) crowded(claims int, err error) error {
+func (g *Group) fileLimitHint(claims int, err error) error {
 	if !vfs.Exhausted(err) {
 		return err
 	}

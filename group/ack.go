@@ -36,7 +36,7 @@ func (s *stream) nack(m *Message, err error) {
 	}
 	if m.Last() {
 		s.mu.Unlock()
-		s.bury(m, err)
+		s.writeDead(m, err)
 		return
 	}
 	if _, redriven := m.letter(); !redriven {
@@ -67,7 +67,7 @@ func (s *stream) wait(m *Message, due time.Time, attempts int) *Message {
 		Record: m.Record, Attempts: attempts, Value: m.Value, own: true,
 		session: m.session, more: m.more,
 	}
-	s.hands--
+	s.unacked--
 	s.retries.add(due, again)
 	s.answered()
 	return again
@@ -79,14 +79,14 @@ func (s *stream) deadLetter(m *Message, reason error) {
 	ok := m.answer() && m.session == s.now
 	s.mu.Unlock()
 	if ok {
-		s.bury(m, reason)
+		s.writeDead(m, reason)
 	}
 }
 
-// bury writes the dead letter of m, and finishes m once the dead letter is
+// writeDead writes the dead letter of m, and finishes m once the dead letter is
 // durable. After a crash between the write and the next commit, the record is
 // delivered again and may produce a second dead letter.
-func (s *stream) bury(m *Message, reason error) {
+func (s *stream) writeDead(m *Message, reason error) {
 	err := s.dead.write(s.letterOf(m, reason))
 	s.mu.Lock()
 	if m.session == s.now {
@@ -94,32 +94,32 @@ func (s *stream) bury(m *Message, reason error) {
 			s.forget(m)
 			s.settle(m)
 		} else {
-			s.buryLater(m, reason, err)
+			s.writeDeadLater(m, reason, err)
 		}
 	}
 	s.mu.Unlock()
-	if _, deaths := errors.AsType[deathsError](reason); deaths && err == nil {
+	if _, deaths := errors.AsType[crashCountError](reason); deaths && err == nil {
 		s.opts.Logger.Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
 			"group", s.m.g.name, "offset", m.Offset, "attempts", m.Attempts)
 	}
 	poke(s.m.wake)
 }
 
-// deathsError is the dead-letter reason of a record that crashed its consumers
+// crashCountError is the dead-letter reason of a record that crashed its consumers
 // this many times. No consumer sees it, so it is also logged.
-type deathsError int
+type crashCountError int
 
-func (n deathsError) Error() string {
+func (n crashCountError) Error() string {
 	return fmt.Sprintf("consumer crashed %d times while processing the record", int(n))
 }
 
-// buryLater reports that a dead letter could not be written and schedules
+// writeDeadLater reports that a dead letter could not be written and schedules
 // another try. The record stays in flight and is not delivered again.
-func (s *stream) buryLater(m *Message, reason, err error) {
-	s.untold = append(s.untold, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
+func (s *stream) writeDeadLater(m *Message, reason, err error) {
+	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 	s.failures++
 	again := s.wait(m, time.Now().Add(s.backoff().delay(s.failures)), m.Attempts)
-	again.more = m.moreWith(func(x *more) { x.doom = reason })
+	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
 }
 
 // keep gives a message memory of its own.

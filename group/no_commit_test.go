@@ -44,7 +44,7 @@ func TestReadOnlyLog(t *testing.T) {
 	require.ErrorAs(t, err, &save)
 	require.Equal(t, "log/offsets.json", save.Path)
 	require.ErrorIs(t, err, syscall.EROFS)
-	require.ErrorContains(t, err, "group g: its offsets cannot be saved in log/offsets.json: ")
+	require.ErrorContains(t, err, "group g: cannot save offsets in log/offsets.json: ")
 
 	names, err := mem.List("log")
 	require.NoError(t, err)

@@ -56,7 +56,7 @@ func (s *stream) skipDamage(why error) (work func() (*Message, error), err error
 	m.Offset = from
 	m.state.Store(answered)
 	s.w.deliverRange(from, to)
-	s.hands++
+	s.unacked++
 	reason := fmt.Errorf("%s cannot be read: %w", segment.Plural(to-from, "record"), why)
-	return func() (*Message, error) { s.bury(m, reason); return nil, nil }, nil
+	return func() (*Message, error) { s.writeDead(m, reason); return nil, nil }, nil
 }

@@ -176,7 +176,7 @@ func (r *roster) look(path, name string) (info MemberInfo, alive bool, err error
 	switch {
 	case err == nil:
 		delete(r.known, name)
-		return info, false, r.bury(path, lock)
+		return info, false, r.reap(path, lock)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errMoved):
 		return info, false, nil
 	case !errors.Is(err, vfs.ErrLocked):
@@ -188,8 +188,8 @@ func (r *roster) look(path, name string) (info MemberInfo, alive bool, err error
 	return info, err == nil, ifExists(err)
 }
 
-// bury removes the file of a dead member. The lock is held until it is gone.
-func (r *roster) bury(path string, lock vfs.Lock) error {
+// reap removes the file of a dead member. The lock is held until it is gone.
+func (r *roster) reap(path string, lock vfs.Lock) error {
 	var err error
 	if r.self != "" {
 		err = ifExists(r.g.src.fs.Remove(path))

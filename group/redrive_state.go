@@ -26,7 +26,7 @@ const (
 	marksFormat   = 1
 	marksName     = "redrive.json"
 	maxMarksBytes = 256 << 20
-	lockPatience  = 10 * time.Second
+	lockTimeout   = 10 * time.Second
 )
 
 func (m *marks) want(n uint64) {
@@ -107,7 +107,7 @@ func (d *deadLetters) lockMarks() (vfs.Lock, error) {
 	}
 	for waited := time.Duration(0); ; waited += 2 * time.Millisecond {
 		lock, err := lockNamed(d.opts.FS, name)
-		if err == nil || !errors.Is(err, vfs.ErrLocked) || waited >= lockPatience {
+		if err == nil || !errors.Is(err, vfs.ErrLocked) || waited >= lockTimeout {
 			return lock, err
 		}
 		time.Sleep(2 * time.Millisecond)

@@ -19,13 +19,13 @@ var ErrElsewhere = errors.New("the queue is held by another consumer")
 func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	for {
 		item, err := q.dequeue(ctx)
-		if !errors.Is(err, errMakeWay) {
+		if !errors.Is(err, errHandoff) {
 			return item, err
 		}
 	}
 }
 
-// dequeue is like Dequeue, but returns errMakeWay if a non-blocking call needs
+// dequeue is like Dequeue, but returns errHandoff if a non-blocking call needs
 // the lock.
 func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 	if err := q.acquire(ctx); err != nil {
@@ -39,7 +39,7 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(q.life, func() { cancel(closedError(q.p.Path())) })()
-	defer q.mayBeAsked(cancel)()
+	defer q.allowHandoff(cancel)()
 	return q.accept(func() (*group.Message, error) { return q.puller.Next(ctx) })
 }
 

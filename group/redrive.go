@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// redo is a stream's state for redriving dead letters.
-type redo struct {
+// redrive is a stream's state for redriving dead letters.
+type redrive struct {
 	wanted []uint64  // offsets in the partition of dead letters
 	open   int       // delivered and not finished
 	done   []uint64  // finished and not yet marked as settled
@@ -21,46 +21,46 @@ type redo struct {
 }
 
 // finish records that a redriven dead letter was processed.
-func (r *redo) finish(letter uint64) {
+func (r *redrive) finish(letter uint64) {
 	r.open--
 	r.done = append(r.done, letter)
 }
 
 // void discards the deliveries in flight. Their requests remain in redrive.json.
-func (r *redo) void() { r.open, r.wanted, r.seen = 0, nil, vfs.Info{} }
+func (r *redrive) void() { r.open, r.wanted, r.seen = 0, nil, vfs.Info{} }
 
-// redoEvery is the polling interval for redrive requests.
-const redoEvery = time.Second
+// redrivePoll is the polling interval for redrive requests.
+const redrivePoll = time.Second
 
-// lookRedo saves finished redrives and loads new requests, if a poll is due.
-func (s *stream) lookRedo(now time.Time) error {
+// pollRedrive saves finished redrives and loads new requests, if a poll is due.
+func (s *stream) pollRedrive(now time.Time) error {
 	s.mu.Lock()
-	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redo.next)
+	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redrive.next)
 	if due {
-		s.redo.next = now.Add(redoEvery)
+		s.redrive.next = now.Add(redrivePoll)
 	}
 	s.mu.Unlock()
 	if !due {
 		return nil
 	}
-	err := errors.Join(s.dead.recover(), s.saveRedo(), s.loadRedo())
+	err := errors.Join(s.dead.recover(), s.saveRedrive(), s.loadRedrive())
 	if err == nil {
-		s.redoTold = ""
+		s.redriveReported = ""
 		return nil
 	}
-	if s.redoTold == err.Error() {
+	if s.redriveReported == err.Error() {
 		return nil
 	}
 	// Only the delivery loop runs this code, so it needs no lock.
-	s.redoTold = err.Error()
+	s.redriveReported = err.Error()
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("dead letters of group %s: %w", s.m.g.name, err)}
 }
 
-// saveRedo marks finished redrives as settled. After an earlier crash they are
+// saveRedrive marks finished redrives as settled. After an earlier crash they are
 // delivered again.
-func (s *stream) saveRedo() error {
+func (s *stream) saveRedrive() error {
 	s.mu.Lock()
-	done := slices.Clone(s.redo.done)
+	done := slices.Clone(s.redrive.done)
 	s.mu.Unlock()
 	if len(done) == 0 {
 		return nil
@@ -74,13 +74,13 @@ func (s *stream) saveRedo() error {
 		return err
 	}
 	s.mu.Lock()
-	s.redo.done = s.redo.done[len(done):]
+	s.redrive.done = s.redrive.done[len(done):]
 	s.mu.Unlock()
 	return nil
 }
 
-// loadRedo reads the redrive requests if redrive.json has changed.
-func (s *stream) loadRedo() error {
+// loadRedrive reads the redrive requests if redrive.json has changed.
+func (s *stream) loadRedrive() error {
 	info, err := s.opts.FS.Stat(s.dead.marksPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -89,8 +89,8 @@ func (s *stream) loadRedo() error {
 		return err
 	}
 	s.mu.Lock()
-	same := info.Same(s.redo.seen) && info.Size == s.redo.seen.Size && info.ModTime.Equal(s.redo.seen.ModTime)
-	busy := s.redo.open > 0 || len(s.redo.done) > 0
+	same := info.Same(s.redrive.seen) && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)
+	busy := s.redrive.open > 0 || len(s.redrive.done) > 0
 	s.mu.Unlock()
 	if same || busy {
 		return nil
@@ -101,7 +101,7 @@ func (s *stream) loadRedo() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.redo.wanted, s.redo.seen = m.Wanted.all(), info
+	s.redrive.wanted, s.redrive.seen = m.Wanted.all(), info
 	return nil
 }
 
@@ -114,29 +114,29 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	m, err := s.messageOf(number, now)
 	s.mu.Lock()
 	if err != nil {
-		s.missLetter(number, err)
+		s.redriveFailed(number, err)
 	}
 	if m == nil || s.now != now || s.stopped {
 		s.mu.Unlock()
 		return nil, nil
 	}
-	s.redo.failed = ""
-	s.hands++
-	s.redo.open++
+	s.redrive.failed = ""
+	s.unacked++
+	s.redrive.open++
 	s.mu.Unlock()
 	return s.prepare(m, nil)
 }
 
-// missLetter reports each distinct error once and makes the next poll reload the
+// redriveFailed reports each distinct error once and makes the next poll reload the
 // requests.
-func (s *stream) missLetter(number uint64, err error) {
-	s.redo.seen = vfs.Info{}
-	if s.redo.failed == err.Error() {
+func (s *stream) redriveFailed(number uint64, err error) {
+	s.redrive.seen = vfs.Info{}
+	if s.redrive.failed == err.Error() {
 		return
 	}
-	s.redo.failed = err.Error()
+	s.redrive.failed = err.Error()
 	err = fmt.Errorf("dead letter %d of group %s: %w", number, s.m.g.name, err)
-	s.untold = append(s.untold, &PartitionError{Partition: s.claim.number, Err: err})
+	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: err})
 }
 
 // messageOf returns the message for a dead letter, or nil if it has no attempts
