@@ -14,6 +14,11 @@ import (
 	"example.com/jlq/writer"
 )
 
+// Earliest is a start offset that means the first retained record. Unlike offset
+// 0, it remains valid after a trim. [Partition.Records], [Partition.Follow] and
+// [Partition.Reader] accept it. See [reader.Earliest].
+const Earliest = reader.Earliest
+
 // Record is one record as a reader gets it: Offset, Position and Data. Data is
 // valid until the next step of the iteration, because the memory is used
 // again: keep it with Clone, decode it with Decode, or ask for
@@ -133,6 +138,10 @@ func (p *Partition) Reader(from uint64) *reader.Reader { return p.log.Reader(fro
 
 // Log gives everything else that reading offers. It is closed with p.
 func (p *Partition) Log() *reader.Log { return p.log }
+
+// Writer returns the writer that appends to p, or nil if p was opened by
+// [OpenReader]. Close p, not the writer.
+func (p *Partition) Writer() *writer.Writer { return p.write }
 
 // OffsetAt returns the first offset whose record has a time at or after t in
 // the named field; "" takes the first of ts, time, timestamp and @timestamp
