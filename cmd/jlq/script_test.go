@@ -17,6 +17,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 func TestMain(m *testing.M) {
@@ -27,19 +29,20 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"jlq": main})
 }
 
-// TestScripts runs the scripts of testdata/script. Beside what testscript
-// knows, they have
+// TestScripts runs the scripts in testdata/script. They have these commands in
+// addition to those of testscript:
 //
-//	code N PROG ARGS…          the exit code is N; stdin applies as with exec
-//	repeat N TEXT              prints TEXT N times; %d is the number of the time
-//	start NAME OUT PROG ARGS…  runs in the background; stdout goes to OUT, stderr to OUT.err
-//	finish NAME SIGNAL N       sends INT or TERM to it, waits, the exit code is N; - sends none
-//	await FILE REGEXP          waits until FILE matches
-//	nobody N PROG ARGS…        code, run by a user who owns nothing
+//	code N PROG ARGS…          run PROG like exec and expect exit code N
+//	repeat N TEXT              print TEXT N times, with %d replaced by the line's index
+//	start NAME OUT PROG ARGS…  run PROG in the background, with stdout in OUT and stderr in OUT.err
+//	finish NAME SIGNAL N       send INT, TERM, HUP or no signal (-), then expect exit code N
+//	await FILE REGEXP          wait until FILE matches
+//	eventually RE PROG ARGS…   rerun PROG until its stdout or stderr matches; with !, until neither does
+//	nobody N PROG ARGS…        like code, as a user who owns no files
 //
-// and the conditions [root], and [nobody] where that user can be had. A short
-// run, which is that under the race detector, keeps to scripts in which several
-// processes run at once: the others start two thousand, each for a moment.
+// The extra conditions are [root], [nobody] if that user is available, and [full]
+// in a full run (see testplan). With -short, as under the race detector, only the
+// scripts that start background processes run.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files:               scripts(t),
@@ -53,7 +56,7 @@ func TestScripts(t *testing.T) {
 		},
 		Condition: condition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"code": codeOf, "repeat": repeat, "start": start, "finish": finish, "await": await, "nobody": asNobody,
+			"code": codeOf, "repeat": repeat, "start": start, "finish": finish, "await": await, "eventually": eventually, "nobody": asNobody,
 		},
 	})
 }
@@ -78,6 +81,8 @@ type started struct{}
 
 func condition(name string) (bool, error) {
 	switch name {
+	case "full":
+		return testplan.Full(), nil
 	case "root":
 		return os.Geteuid() == 0, nil
 	case "nobody":
@@ -142,22 +147,43 @@ func finish(ts *testscript.TestScript, neg bool, args []string) {
 	if sig, ok := map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[args[1]]; ok {
 		ts.Check(cmd.Process.Signal(sig))
 	}
-	done := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() })
+	done := time.AfterFunc(hangTimeout, func() { _ = cmd.Process.Kill() })
 	defer done.Stop()
 	requireCode(ts, args[2], cmd.Wait())
 }
 
 func await(ts *testscript.TestScript, neg bool, args []string) {
-	pattern := regexp.MustCompile("(?m)" + args[1])
-	var text []byte
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		var err error
-		text, err = os.ReadFile(ts.MkAbs(args[0]))
-		if err == nil && pattern.Match(text) {
+	poll(ts, neg, args[1], func() (string, error) {
+		text, err := os.ReadFile(ts.MkAbs(args[0]))
+		return string(text), err
+	})
+}
+
+func eventually(ts *testscript.TestScript, neg bool, args []string) {
+	poll(ts, neg, args[0], func() (string, error) {
+		err := ts.Exec(args[1], args[2:]...)
+		if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+			ts.Check(err)
+		}
+		return ts.ReadFile("stdout") + ts.ReadFile("stderr"), nil
+	})
+}
+
+// hangTimeout ends a wait for something that will never happen.
+const hangTimeout = time.Minute
+
+// poll waits until the result of read matches pattern or, with neg, does not.
+func poll(ts *testscript.TestScript, neg bool, pattern string, read func() (string, error)) {
+	re := regexp.MustCompile("(?m)" + pattern)
+	for start := time.Now(); ; time.Sleep(5*time.Millisecond + time.Since(start)/10) {
+		text, err := read()
+		if err == nil && re.MatchString(text) != neg {
 			return
 		}
+		if time.Since(start) > hangTimeout {
+			ts.Fatalf("timed out waiting on %q (error: %v):\n%s", pattern, err, text)
+		}
 	}
-	ts.Fatalf("%s does not come to match %q:\n%s", args[0], args[1], text)
 }
 
 // asNobody runs a command as a user who owns nothing. For that, the
