@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 
 	"example.com/jlq/internal/jsonl"
@@ -80,11 +79,10 @@ type stream struct {
 	r     io.Reader
 	read  int64  // bytes
 	line  uint64 // the number of the line that comes next
-	begun bool   // a byte order mark was looked for
+	split jsonl.Splitter
 
 	buf   []byte   // lines that were handed over, then what was read behind them
 	at    int      // where the line begins that is not whole
-	seen  int      // up to where there is no newline behind at
 	fresh [][]byte // lines that are being handed over
 	other []byte   // the buffer before this one, used in turn
 	left  int      // how many lines had been handed over when it was left
@@ -195,7 +193,7 @@ func (s *stream) makeRoom() (goOn bool) {
 		s.other = make([]byte, 0, max(streamBytes, 2*len(rest)))
 	}
 	s.buf, s.other = append(s.other[:0], rest...), s.buf
-	s.at, s.seen, s.left = 0, s.seen-s.at, s.handed
+	s.at, s.left = 0, s.handed
 	return s.failure == nil
 }
 
@@ -216,18 +214,17 @@ func (s *stream) handOver() {
 // good. end is why there is no more, and is returned where nothing is wrong
 // with a line.
 func (s *stream) cut(end error) error {
-	if !s.begin(end != nil) {
-		return end
-	}
-	s.seen = max(s.seen, s.at)
-	for n := bytes.IndexByte(s.buf[s.seen:], '\n'); n >= 0; n = bytes.IndexByte(s.buf[s.seen:], '\n') {
-		s.fresh = append(s.fresh, s.buf[s.at:s.seen+n])
-		s.at, s.seen = s.seen+n+1, s.seen+n+1
-	}
-	s.seen = len(s.buf)
-	if end == io.EOF && s.at < len(s.buf) {
-		s.fresh = append(s.fresh, s.buf[s.at:])
-		s.at = len(s.buf)
+	for {
+		data := s.buf[s.at:]
+		from, to, ok := s.split.Next(data, end == io.EOF)
+		s.at += to
+		if !ok {
+			break
+		}
+		if data[to-1] == '\n' {
+			to--
+		}
+		s.fresh = append(s.fresh, data[from:to])
 	}
 	good, err := s.w.check(s.fresh)
 	s.line += uint64(good)
@@ -247,20 +244,4 @@ func (s *stream) refuse(line []byte, err error) error {
 		line = line[:min(len(line), shownBytes)]
 	}
 	return &LineError{Line: s.line, Data: bytes.Clone(line), Err: err}
-}
-
-// begin leaves out a byte order mark. ok is false while there is too little
-// to tell.
-func (s *stream) begin(last bool) (ok bool) {
-	if s.begun {
-		return true
-	}
-	if !last && len(s.buf) < len(jsonl.BOM) && strings.HasPrefix(jsonl.BOM, string(s.buf)) {
-		return false
-	}
-	s.begun = true
-	if bytes.HasPrefix(s.buf, []byte(jsonl.BOM)) {
-		s.at = len(jsonl.BOM)
-	}
-	return true
 }

@@ -1,0 +1,103 @@
+package jsonl
+
+import (
+	"bytes"
+	"strings"
+)
+
+// Splitter finds record boundaries in a stream that arrives in pieces. It scans
+// each byte once, holds no data and validates nothing. The zero value splits at
+// newlines and skips a leading byte order mark.
+type Splitter struct {
+	Values     bool // split between JSON values, which may span or share lines
+	KeepBOM    bool // treat a leading byte order mark as data
+	SkippedBOM bool // set by Next
+
+	started bool // past the point where a byte order mark can be
+	partial partialRecord
+}
+
+// partialRecord is the scan state of a record whose end has not arrived.
+type partialRecord struct {
+	open    bool
+	scanned int // bytes
+	depth   int
+	quoted  bool // inside a string
+	escaped bool // after a backslash
+	scalar  bool // inside a top-level number or literal
+}
+
+// Next returns the first record of data as data[start:end]. A line includes its
+// newline. If ok is false, more input is needed and start equals end. In both
+// cases the next call must pass data[end:], followed by any new input. If atEOF
+// is true, the end of data also ends a record.
+func (s *Splitter) Next(data []byte, atEOF bool) (start, end int, ok bool) {
+	if !s.started && !s.KeepBOM {
+		if !atEOF && len(data) < len(BOM) && strings.HasPrefix(BOM, string(data)) {
+			return 0, 0, false
+		}
+		s.started = true
+		if s.SkippedBOM = bytes.HasPrefix(data, []byte(BOM)); s.SkippedBOM {
+			start = len(BOM)
+		}
+	}
+	p := &s.partial
+	if s.Values && !p.open {
+		start = SkipSpace(data, start)
+	}
+	from := start + p.scanned
+	var n int
+	if s.Values {
+		n, ok = p.valueEnd(data[from:])
+	} else {
+		n = bytes.IndexByte(data[from:], '\n') + 1
+		ok = n > 0
+	}
+	if !ok {
+		p.open, p.scanned = p.open || start < len(data), len(data)-start
+		if !atEOF || !p.open {
+			return start, start, false
+		}
+		n = len(data) - from
+	}
+	*p = partialRecord{}
+	return start, from + n, true
+}
+
+// Discard tells s that the caller dropped the incomplete record so far, to bound
+// its memory. Next returns the remainder, which may be empty, as a record.
+func (s *Splitter) Discard() { s.started, s.partial.open, s.partial.scanned = true, true, 0 }
+
+// valueEnd scans more of a value and returns how many bytes of data complete it.
+// Invalid input ends as early as possible, so that later values are not lost: at
+// a newline inside a string, or after stray punctuation.
+func (p *partialRecord) valueEnd(data []byte) (n int, ok bool) {
+	for i, c := range data {
+		switch {
+		case p.quoted:
+			p.quoted = p.escaped || c != '"'
+			p.escaped = !p.escaped && c == '\\'
+			if c == '\n' || !p.quoted && p.depth == 0 {
+				return i + 1, true
+			}
+		case p.scalar:
+			if strings.IndexByte(" \t\r\n{}[]\",", c) >= 0 {
+				return i, true
+			}
+		case c == '"':
+			p.quoted = true
+		case c == '{' || c == '[':
+			p.depth++
+		case c == '}' || c == ']':
+			if p.depth--; p.depth <= 0 {
+				return i + 1, true
+			}
+		case p.depth > 0:
+		case c == ',' || c == ':':
+			return i + 1, true
+		default:
+			p.scalar = true
+		}
+	}
+	return 0, false
+}
