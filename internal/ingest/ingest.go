@@ -1,0 +1,283 @@
+// Package ingest stores byte streams in a partition or a topic.
+//
+// An [Appender] decompresses a stream, splits it into records and appends them in
+// batches. A batch ends when the input pauses or reaches about 1 MiB. [ImportRecords]
+// and [ImportOffsets] read the files of other queues.
+//
+// The package prints nothing. It returns results and errors as values and sends
+// notices to the Logger of the partition options.
+package ingest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sync/atomic"
+
+	"example.com/jlq/internal/compress"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// Appender appends streams to an open partition or topic, which the caller closes.
+// It is not safe for concurrent use, but several Appenders may share a destination.
+type Appender struct {
+	// Exactly one of Partition and Topic must be set.
+	Partition *partition.Partition
+	Topic     *topic.Topic
+	// Options are those that the destination was opened with.
+	Options partition.Options
+
+	// Compact reads JSON values instead of lines, and removes their whitespace.
+	Compact bool
+	// Key is the field that selects a partition of Topic. Records without it are
+	// distributed round-robin.
+	Key string
+	// Expect, if set, is the offset that the first record must get in Partition.
+	// Otherwise Append stores nothing and returns a [*partition.ConflictError].
+	Expect *uint64
+
+	// Skip, if set, is called for each invalid record, and Append continues.
+	// Otherwise Append stores the preceding records and returns the error.
+	Skip func(*InvalidError)
+	// Rejects, if set, receives each skipped record unchanged, ending in a newline.
+	Rejects io.Writer
+	// Ack, if set, receives the IDs of each stored batch in input order. The slice is
+	// valid during the call. For a Partition only Offset is set. An error stops Append.
+	Ack func([]topic.ID) error
+
+	// Result accumulates over all calls of Append, including those that fail.
+	Result Result
+
+	records [][]byte
+	keyed   []topic.Keyed
+	ids     []topic.ID
+}
+
+// Result counts the records that an [Appender] has handled.
+type Result struct {
+	Stored  uint64
+	Skipped uint64
+	Unknown bool // a failed append may have stored more; reopening the log decides
+
+	// For a partition: the stored records are in [First, Next), possibly among those
+	// of other writers.
+	First, Next uint64
+
+	// For a topic: the stored records by partition, and how many lacked the Key field.
+	PerPartition map[int]uint64
+	Keyless      uint64
+}
+
+// InvalidError describes input that is not a valid record.
+type InvalidError struct {
+	Input string // the name passed to Append
+	Line  int    // where Raw begins, from 1
+	Raw   []byte // the input, or its start if it is too large; Skip must not retain it
+	Err   error  // a *partition.SyntaxError, or matches partition.ErrTooLarge
+}
+
+func (e *InvalidError) Error() string { return fmt.Sprintf("%s:%d: %v", e.Input, e.Line, e.Err) }
+func (e *InvalidError) Unwrap() error { return e.Err }
+
+// Append stores the records of r, which may be compressed with gzip or zstd. name
+// identifies r in messages. progress, if not nil, is called after each batch with
+// the bytes read and the size of r, or -1 if r is not a regular file.
+//
+// A final line without a newline is a record, unless r failed or ctx was canceled.
+// Append does not wait for a blocked Read: after an error, one may still be in
+// progress until the caller closes r.
+func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
+	if a.Topic != nil && a.Expect != nil || a.Topic == nil && a.Key != "" {
+		return fmt.Errorf("%w: a key requires a topic, and an expected offset requires a partition", fs.ErrInvalid)
+	}
+	size := int64(-1)
+	if f, ok := r.(fs.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			size = info.Size()
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	counted := &countingReader{r: r}
+	s := newScanner(ctx, compress.NewReader(counted), jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
+	s.fullBatches = size >= 0
+	for first := true; ; first = false {
+		items, err := s.next(ctx)
+		if first && s.split.SkippedBOM {
+			notice(&a.Options, "%s: skipped the leading byte order mark", name)
+		}
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			if n := len(s.buf) - s.pos; n > 0 {
+				notice(&a.Options, "%s:%d: the incomplete last record (%d bytes) was not stored", name, s.line, n)
+			}
+			if errors.Is(err, io.ErrUnexpectedEOF) {
+				err = fmt.Errorf("the input is truncated (%w)", err)
+			}
+			return fmt.Errorf("%s:%d: %w", name, s.line, err)
+		}
+		if err := a.store(name, items); err != nil {
+			return err
+		}
+		if progress != nil {
+			progress(counted.n.Load(), size)
+		}
+	}
+}
+
+// store appends the valid items and rejects the others, in input order.
+func (a *Appender) store(name string, items []item) error {
+	write := a.writePartition
+	if a.Topic != nil {
+		write = a.writeTopic
+	}
+	for len(items) > 0 {
+		n := 0
+		for n < len(items) && items[n].err == nil {
+			n++
+		}
+		if n == 0 {
+			if err := a.reject(name, &items[0]); err != nil {
+				return err
+			}
+			items = items[1:]
+			continue
+		}
+		a.ids = a.ids[:0]
+		stored, err := write(items[:n])
+		a.Result.Stored += uint64(stored)
+		// The log validates a whole batch before it stores any of it, so records are
+		// checked here only after a failure.
+		if err != nil && stored == 0 && a.markInvalid(items[:n]) {
+			continue
+		}
+		if a.Ack != nil && stored > 0 {
+			if ackErr := a.Ack(a.ids); err == nil {
+				err = ackErr
+			}
+		}
+		if err != nil {
+			return err
+		}
+		items = items[n:]
+	}
+	return nil
+}
+
+// markInvalid validates items and reports whether any is invalid.
+func (a *Appender) markInvalid(items []item) (found bool) {
+	for i := range items {
+		items[i].err = a.Options.Validate.Check(items[i].data, a.Options.MaxRecordBytes)
+		found = found || items[i].err != nil
+	}
+	return found
+}
+
+func (a *Appender) reject(name string, it *item) error {
+	if !it.continued {
+		invalid := &InvalidError{Input: name, Line: it.line, Raw: it.raw, Err: it.err}
+		if a.Skip == nil {
+			return invalid
+		}
+		a.Skip(invalid)
+	}
+	if a.Rejects != nil {
+		_, err := a.Rejects.Write(it.raw)
+		if err == nil && !it.more && !bytes.HasSuffix(it.raw, newline) {
+			_, err = a.Rejects.Write(newline)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !it.more {
+		a.Result.Skipped++
+	}
+	return nil
+}
+
+func (a *Appender) writePartition(items []item) (stored int, err error) {
+	a.records = a.records[:0]
+	for i := range items {
+		a.records = append(a.records, items[i].data)
+	}
+	var first uint64
+	if a.Expect != nil && a.Result.Stored == 0 {
+		first, err = *a.Expect, a.Partition.AppendAt(*a.Expect, a.records...)
+	} else {
+		first, err = a.Partition.AppendBatch(a.records)
+	}
+	if err == nil {
+		stored = len(items)
+	} else if batch, ok := errors.AsType[*partition.BatchError](err); ok {
+		first, stored, err = batch.First, batch.Stored, batch.Err
+		a.Result.Unknown = a.Result.Unknown || batch.Unknown
+	}
+	if stored == 0 {
+		return 0, err
+	}
+	if a.Result.Stored == 0 {
+		a.Result.First = first
+	}
+	a.Result.Next = first + uint64(stored)
+	for offset := first; a.Ack != nil && offset < a.Result.Next; offset++ {
+		a.ids = append(a.ids, topic.ID{Offset: offset})
+	}
+	return stored, err
+}
+
+// After an error, the records that writeTopic stored need not be a prefix of items.
+func (a *Appender) writeTopic(items []item) (stored int, err error) {
+	a.keyed = a.keyed[:0]
+	for i := range items {
+		record := topic.Keyed{Data: items[i].data}
+		if a.Key != "" {
+			record.Key, _ = topic.FieldKey(record.Data, a.Key) // nil if the field is missing
+		}
+		a.keyed = append(a.keyed, record)
+	}
+	ids, err := a.Topic.AppendBatch(a.keyed)
+	if batch, ok := errors.AsType[*topic.BatchError](err); ok {
+		ids, err = batch.IDs, batch.Err
+		a.Result.Unknown = a.Result.Unknown || batch.Unknown
+	}
+	if a.Result.PerPartition == nil {
+		a.Result.PerPartition = map[int]uint64{}
+	}
+	for i, id := range ids {
+		if id == (topic.ID{}) {
+			continue
+		}
+		a.ids = append(a.ids, id)
+		a.Result.PerPartition[id.Partition]++
+		if a.Key != "" && a.keyed[i].Key == nil {
+			a.Result.Keyless++
+		}
+	}
+	return len(a.ids), err
+}
+
+func notice(opts *partition.Options, format string, args ...any) {
+	if opts.Logger != nil {
+		opts.Logger.Info(fmt.Sprintf(format, args...))
+	}
+}
+
+// countingReader counts the bytes that the read-ahead goroutine has read.
+type countingReader struct {
+	r io.Reader
+	n atomic.Int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n.Add(int64(n))
+	return n, err
+}
