@@ -11,14 +11,13 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Append stores one record in the partition that its key belongs to and
-// returns its ID. A nil key is none: such records go to one partition after the
-// other, first to the one that has the fewest. An empty key is a key. record is
-// as for [partition.Partition.Append]; neither is kept.
+// Append stores one record in the partition for key and returns its ID. The record
+// must be valid for [partition.Partition.Append]. Neither argument is retained.
 //
-// A key belongs to the partition [PartitionOf](key, Meta.Partitions). While
-// that one is hidden from producers, or deleted, its keys are spread over the
-// others; keys of visible partitions stay where they are.
+// A key, including an empty one, maps to partition PartitionOf(key,
+// Meta.Partitions). If that partition is deleted or hidden from producers, its
+// keys are spread over the others. Records with a nil key are distributed
+// round-robin, starting at the partition with the lowest next offset.
 func (t *Topic) Append(key, record []byte) (ID, error) {
 	for {
 		v := t.now.Load()
@@ -113,10 +112,10 @@ func (t *Topic) shortest() uint64 {
 	return uint64(turn)
 }
 
-// FieldKey is the key that a field of a record makes: the text of a string,
-// else the bytes of the JSON value as they stand there. Dots lead to nested
-// fields where there is none of the whole name. ok is false where the field is
-// missing or null; such a record has no key.
+// FieldKey returns the partitioning key for a field of record: the decoded text of
+// a string, or the raw JSON of any other value. The key may share memory with
+// record. If no field has the exact name, dots select nested fields. FieldKey
+// returns nil and false if the field is missing or null.
 func FieldKey(record []byte, field string) (key []byte, ok bool) {
 	raw, ok := fieldAt(record, field)
 	if !ok || bytes.Equal(raw, []byte("null")) {

@@ -10,21 +10,20 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Keyed is a record and the key that chooses its partition; a nil Key is none.
+// Keyed is a record with its partitioning key.
 type Keyed struct {
-	Key  []byte
-	Data []byte
+	Key  []byte // nil selects round-robin distribution
+	Data []byte // the record
 }
 
-// BatchError says which records of a batch are stored: those whose ID is not
-// the zero one.
+// BatchError reports which records a failed [Topic.AppendBatch] stored.
 type BatchError struct {
-	IDs     []ID // in the order of the records
-	Unknown bool // whether more are stored is not known until the log is opened again
-	Err     error
+	IDs     []ID  // one per record; the zero ID if the record is not known to be stored
+	Unknown bool  // more may have been stored; reopen the topic to find out
+	Err     error // the cause
 }
 
-// Stored is how many records are.
+// Stored returns the number of records known to be stored.
 func (e *BatchError) Stored() (n int) {
 	for _, id := range e.IDs {
 		if id != (ID{}) {
@@ -39,14 +38,15 @@ func (e *BatchError) Error() string {
 	return fmt.Sprintf("%v (%d of %s stored)", e.Err, e.Stored(), segment.Plural(uint64(len(e.IDs)), "record"))
 }
 
-// Unwrap returns why not all are.
+// Unwrap returns e.Err.
 func (e *BatchError) Unwrap() error { return e.Err }
 
-// AppendBatch stores records, each as [Topic.Append] does, those of one
-// partition as one batch, and returns their IDs. The partitions are written to at
-// the same time. An error is a [*BatchError], which says what is stored. A
-// record that is refused keeps all others out, too, unless
-// Options.Partition.Compact is set: then those of its partition.
+// AppendBatch stores records like [Topic.Append] and returns their IDs in the same
+// order. It writes one batch per partition, concurrently. Any error is a
+// [*BatchError].
+//
+// If a record is invalid, nothing is stored. With Options.Partition.Compact, only
+// the batch for that record's partition is rejected.
 func (t *Topic) AppendBatch(records []Keyed) ([]ID, error) {
 	b := &batch{t: t, records: records, ids: make([]ID, len(records))}
 	left := make([]int, len(records)) // the records that are to be stored

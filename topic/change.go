@@ -8,28 +8,27 @@ import (
 	"slices"
 )
 
-// Audience is who sees a partition.
+// Audience selects the clients from which a partition is hidden.
 type Audience int
 
-// The audiences. Hide and Unhide take several, joined by |.
+// Audiences can be combined with |.
 const (
-	Producers Audience = 1 << iota // who appends: Append and AppendBatch
-	Consumers                      // who reads all of a topic: groups, merged reading
+	Producers Audience = 1 << iota // Append and AppendBatch
+	Consumers                      // consumer groups and reads of the whole topic
 )
 
 func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone()) }
 
-// AddPartitions makes n more partitions and returns what the topic is then.
-// Keys change their partition with the number of partitions: a key's records
-// lie in the old one up to here and in the new one from here on.
+// AddPartitions adds n empty partitions and returns the new metadata. Most keys
+// then map to a different partition. Existing records are not moved.
 //
 // A crash before topic.json is replaced leaves empty partitions, which the next
-// call uses.
+// call reuses.
 func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 	o := opts.withDefaults()
 	return change(dir, &o, func(m *Meta) error {
 		if n < 1 || n > MaxPartitions-m.Partitions {
-			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("%d more to %d: want at least 1, and at most %d in all", n, m.Partitions, MaxPartitions)}
+			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions)}
 		}
 		from := m.Partitions
 		m.Partitions += n
@@ -56,8 +55,9 @@ func refuseStranger(o *Options, dir string, i int) error {
 	return err
 }
 
-// Hide hides a partition: from producers, who append to others then, or from
-// consumers. Processes that have the topic open notice it within Options.Reload.
+// Hide hides a partition from producers, consumers or both, and returns the new
+// metadata. Producers then append to the other partitions. Open topics apply the
+// change within [Options.Reload].
 func Hide(dir string, partition int, from Audience, opts *Options) (Meta, error) {
 	return setHidden(dir, partition, from, opts, func(list []int) []int {
 		i, found := slices.BinarySearch(list, partition)

@@ -13,19 +13,20 @@ import (
 	"example.com/jlq/partition"
 )
 
-// ErrNotEmpty: a directory holds files that no topic left there.
-var ErrNotEmpty = errors.New("holds other files, and does not become a topic")
+// ErrNotEmpty reports unrelated files in the directory of a new topic or
+// partition.
+var ErrNotEmpty = errors.New("directory contains unrelated files")
 
-// Create makes a topic of so many partitions in dir, which does not exist or
-// is empty. Where there is a topic the error matches [ErrExists].
+// Create creates a topic with the given number of partitions. dir must be empty or
+// not exist. If it is already a topic, the error matches [ErrExists].
 //
-// Crash table, by the step before which the power fails:
+// An interrupted Create can be repeated. A power loss leaves one of these states:
 //
-//	directory, topic.json.lock   nothing is there, or an empty directory
-//	partitions, empty            no topic: opening says so, and Create again makes it
-//	topic.json                   the same; from here on it is a topic, of which
-//	                             every partition's directory is on the disk
-//	sync of the directory above  the topic is there as a whole, or not at all
+//	before this step          state
+//	create dir and lock file  nothing, or an empty directory
+//	create the partitions     no topic; Open fails
+//	write topic.json          no topic; Open fails
+//	sync the parent of dir    a complete topic, or nothing
 func Create(dir string, partitions int, opts *Options) error {
 	o := opts.withDefaults()
 	m := Meta{Name: o.Name, Partitions: partitions}

@@ -16,29 +16,28 @@ import (
 // a partition that was hidden from them: they look every second.
 const giveUpWait = 3 * time.Second
 
-// Delete deletes partitions, or a topic as a whole. A partition must be hidden
-// from producers and consumers, and every registered group must have consumed
-// all of it; else the error is a [*RefusedError] and nothing changes, unless
-// Force is set. A writer that has a partition open, or a member of a group, is
-// waited for a few seconds, and then ErrLocked, forced or not.
+// Delete deletes partitions or a whole topic. Each partition must be hidden from
+// producers and consumers, and fully consumed by every registered group. Otherwise
+// Delete changes nothing and returns a [*RefusedError], unless Force is set.
 //
-// Deleting the last partition touches nothing but that partition. The plan
-// that is returned with an error says by Done whether the partitions are
-// gone all the same; files that could not be removed are tried again by the next
-// change of the topic.
+// If a writer or group member is using a partition, Delete waits up to three
+// seconds and then fails with [partition.ErrLocked], even with Force. Deleting the
+// last partition does not delete the topic.
 //
-// Crash table, by the step before which the power fails:
+// After an error, plan.Done reports whether the deletion took effect. The next
+// change to the topic removes any remaining files. A power loss leaves one of
+// these states:
 //
-//	topic.json with "deleted"   nothing has changed
-//	files of the partitions     the partitions are gone; the next change removes
-//	                            what is left of their directories
-//	all else, of a whole topic  a topic without partitions: delete it again
-//	topic.json                  the same
-//	the locks, the directory    no topic; Create makes one there
+//	before this step                  state
+//	update topic.json                 unchanged
+//	remove partition files            deleted; the next change removes the files
+//	remove other files (whole topic)  no partitions; call Delete again
+//	remove topic.json                 no partitions; call Delete again
+//	remove locks and directory        no topic; Create can reuse the directory
 func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err error) {
 	o := opts.withDefaults()
 	if info, err := o.fs().Lstat(dir); err == nil && !info.Mode.IsDir() && what.Partitions == nil {
-		return plan, &fs.PathError{Op: "delete", Path: dir, Err: errors.New("is a symbolic link; name the directory that it leads to")}
+		return plan, &fs.PathError{Op: "delete", Path: dir, Err: errors.New("is a symbolic link; specify the directory that it points to")}
 	}
 	if _, err := ReadMeta(o.fs(), dir); err != nil {
 		return plan, err

@@ -14,44 +14,44 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Deletion says what [Delete] deletes.
+// Deletion selects what [Delete] deletes.
 type Deletion struct {
-	// Partitions are deleted by number; nil deletes the topic as a whole, with
-	// its groups and their dead letters.
+	// Partitions lists the partitions to delete. nil deletes the whole topic,
+	// including its consumer groups and dead letters.
 	Partitions []int
-	// Force deletes although the rules forbid it.
+	// Force overrides the objections listed by [DeletePlan.Against].
 	Force bool
 }
 
-// DeletePlan says what a deletion takes away, and why it may not. Its JSON
-// names are stable.
+// DeletePlan describes the data that a deletion removes and any reasons to refuse
+// it. Its JSON keys are stable.
 type DeletePlan struct {
-	Done       bool          `json:"done"` // it was done; else it only would be
-	Topic      string        `json:"topic"`
-	Whole      bool          `json:"whole"` // the topic as a whole goes
+	Done       bool          `json:"done"`  // the deletion took effect
+	Topic      string        `json:"topic"` // topic name
+	Whole      bool          `json:"whole"` // the whole topic is deleted
 	Partitions []DeletedPart `json:"partitions"`
-	Dead       []DeletedDead `json:"dead,omitempty"`    // dead letters that go with the topic
-	Unknown    []string      `json:"unknown,omitempty"` // files that are none of a topic
+	Dead       []DeletedDead `json:"dead,omitempty"`    // dead letters deleted with the topic
+	Unknown    []string      `json:"unknown,omitempty"` // paths of files that jlq did not create
 }
 
 // DeletedPart is one partition in a [DeletePlan].
 type DeletedPart struct {
 	Partition int      `json:"partition"`
-	Start     uint64   `json:"start"`
-	Next      uint64   `json:"next"`
+	Start     uint64   `json:"start"` // first retained offset
+	Next      uint64   `json:"next"`  // offset after the last record
 	Records   uint64   `json:"records"`
-	Bytes     int64    `json:"bytes"`
-	Against   []string `json:"against,omitempty"` // why the rules forbid it
+	Bytes     int64    `json:"bytes"`             // total size of the partition's files
+	Against   []string `json:"against,omitempty"` // reasons to refuse the deletion
 }
 
-// DeletedDead is the dead letters of a group for one partition.
+// DeletedDead counts the dead letters of one group for one partition.
 type DeletedDead struct {
 	Group     string `json:"group"`
 	Partition int    `json:"partition"`
 	Records   uint64 `json:"records"`
 }
 
-// Against are the reasons why the rules forbid the deletion.
+// Against returns the reasons why [Delete] refuses this deletion without Force.
 func (p *DeletePlan) Against() (reasons []string) {
 	for i := range p.Partitions {
 		for _, why := range p.Partitions[i].Against {
@@ -59,15 +59,15 @@ func (p *DeletePlan) Against() (reasons []string) {
 		}
 	}
 	for _, d := range p.Dead {
-		reasons = append(reasons, fmt.Sprintf("group %s has %s of partition %d", d.Group, segment.Plural(d.Records, "dead letter"), d.Partition))
+		reasons = append(reasons, fmt.Sprintf("group %s has %s from partition %d", d.Group, segment.Plural(d.Records, "dead letter"), d.Partition))
 	}
 	for _, path := range p.Unknown {
-		reasons = append(reasons, path+" is no file of a topic")
+		reasons = append(reasons, path+" was not created by jlq")
 	}
 	return reasons
 }
 
-// Lost adds up what goes.
+// Lost returns the total records and bytes in the partitions to be deleted.
 func (p *DeletePlan) Lost() (records uint64, bytes int64) {
 	for i := range p.Partitions {
 		records += p.Partitions[i].Records
@@ -76,10 +76,10 @@ func (p *DeletePlan) Lost() (records uint64, bytes int64) {
 	return records, bytes
 }
 
-// RefusedError says that the rules forbid a deletion; the plan has the reasons.
+// RefusedError reports a deletion that requires Force.
 type RefusedError struct {
-	Path string
-	Plan DeletePlan
+	Path string     // topic directory
+	Plan DeletePlan // Plan.Against lists the reasons
 }
 
 // Error implements error.
@@ -87,8 +87,7 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s: not deleted: %s", e.Path, strings.Join(e.Plan.Against(), "; "))
 }
 
-// PlanDelete says what [Delete] would do, and what speaks against it. It takes
-// no lock and changes nothing.
+// PlanDelete is a dry run of [Delete]. It takes no lock and changes nothing.
 func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
 	o := opts.withDefaults()
 	m, err := ReadMeta(o.fs(), dir)
@@ -180,7 +179,7 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 		against("cannot be read: %v", err)
 	}
 	if lines > 0 {
-		against("has %s behind its index, which nobody has read", segment.Plural(lines, "line"))
+		against("has %s after the end of its index that no consumer has read", segment.Plural(lines, "line"))
 	}
 	if unreadable != nil {
 		against("may not have been consumed: %v", unreadable)

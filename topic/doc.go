@@ -1,5 +1,5 @@
-// Package topic is a log of several partitions: a key chooses the partition of a
-// record, and what has the same key stays in order.
+// Package topic implements a log with several partitions. The key of a record
+// selects its partition, so records with the same key stay in order.
 //
 //	err := topic.Create("orders", 4, nil)
 //	...
@@ -7,51 +7,50 @@
 //	...
 //	defer t.Close()
 //	id, err := t.Append([]byte("customer-17"), []byte(`{"total":42}`)) // orders-0@0
-//	for rec, err := range t.Records(nil) { // all partitions, by time
+//	for rec, err := range t.Records(nil) { // all partitions, merged by time
 //		...
 //	}
 //
 // # On disk
 //
-// A topic is a directory. Each partition is a log of its own, see package
-// partition, in a directory that is named by its number:
+// A topic is a directory. Each partition is an independent log in a numbered
+// subdirectory; see package partition.
 //
-//	orders/topic.json        name and number of partitions, see [Meta]
-//	orders/topic.json.lock   guards topic.json
-//	orders/0/ orders/1/ …    the partitions
-//	orders/offsets.json      what consumer groups have consumed, see package group
-//	orders/groups/           their members and claims
-//	orders/dead/             their dead letters
+//	orders/topic.json        name and partition count; see Meta
+//	orders/topic.json.lock   lock for changes to topic.json
+//	orders/0/ orders/1/ …    partitions
+//	orders/offsets.json      committed consumer offsets; see package group
+//	orders/groups/           group members and their claims
+//	orders/dead/             dead letters
 //
 // # Keys
 //
-// [PartitionOf] is a part of the format: (h ^ h>>32) % n, h being FNV-1a of 64
-// bits and n the number of partitions that there ever were. While the partition
-// of a key is hidden from producers, or deleted, its records go to another one,
-// which the rest of the same hash chooses among those that are visible; keys of
-// visible partitions never move for that. To add partitions changes n, and with
-// it where most keys go.
+// [PartitionOf] maps a key to one of all the partitions ever created. If that
+// partition is deleted or hidden from producers, the rest of the hash selects a
+// visible one. Keys of visible partitions do not move. Adding partitions changes
+// the mapping of most keys.
 //
 // # Administration
 //
-// [Create], [AddPartitions], [Hide], [Unhide] and [Delete] need no open topic.
-// They change topic.json under its lock, by replacement. Topics that are open
-// notice within a second: a partition that was added gets records, one that
-// was hidden from producers gets none, and one that was deleted is a
-// [*PartitionError] and never begins anew. The number of a deleted partition is
-// not used again, so that an [ID] never means another record.
+// [Create], [AddPartitions], [Hide], [Unhide] and [Delete] do not need an open
+// topic. They lock topic.json and replace it atomically. Producers and followers
+// apply the change within [Options.Reload]. Access to a deleted partition fails
+// with a [*PartitionError]. Partition numbers are never reused, so an [ID] always
+// refers to the same record.
 //
 // # Concurrency
 //
-// A partition has one writer at a time, so a topic has one producer process,
-// unless all of them set Options.Partition.Shared. Any number of processes may
-// read. A Topic is safe for use by many goroutines.
+// A [Topic] is safe for concurrent use. Any number of processes may read a topic.
+// Only one process may append to it, unless every producer sets
+// Options.Partition.Shared.
 //
 // # Crashes
 //
-// topic.json names a partition only once that is on the disk, and files are
-// removed only once topic.json says that their partition is deleted; [Create]
-// and [Delete] have the tables. A topic.json that is damaged is a
-// *partition.CorruptError, and one that is lost is not taken for a topic
-// without partitions. It is one line, which a person can write again.
+// A partition is durable before topic.json lists it. Its files are removed only
+// after topic.json marks it as deleted. [Create] and [Delete] list the possible
+// states after a crash.
+//
+// A damaged or missing topic.json is reported as a [*partition.CorruptError],
+// never as an empty topic. The file is one line of JSON and can be rewritten by
+// hand.
 package topic

@@ -9,23 +9,22 @@ import (
 )
 
 var (
-	// ErrNotTopic: the directory has no topic.json.
+	// ErrNotTopic reports a directory without a topic.json.
 	ErrNotTopic = errors.New("not a topic: it has no topic.json")
-	// ErrExists: there is a topic already.
-	ErrExists = errors.New("is a topic already")
-	// ErrNewerFormat: a later version of jlq wrote topic.json.
+	// ErrExists is returned by [Create] if the topic already exists.
+	ErrExists = errors.New("topic already exists")
+	// ErrNewerFormat reports a topic.json in a format that requires a newer jlq.
 	ErrNewerFormat = segment.ErrNewerFormat
-	// ErrNoPartition: a topic has, or shows producers, no partition at all.
-	ErrNoPartition = errors.New("no partition takes records: all are hidden from producers or deleted")
+	// ErrNoPartition reports that every partition is deleted or hidden from producers.
+	ErrNoPartition = errors.New("all partitions are deleted or hidden from producers; unhide or add one")
 )
 
-// PartitionError says that a topic does not have a partition: it never had,
-// or the partition was Deleted.
+// PartitionError reports a partition that never existed or was deleted.
 type PartitionError struct {
-	Path      string // of the topic
-	Partition int
-	Count     int  // how many the topic ever had
-	Deleted   bool // the number was one once; it is never used again
+	Path      string // topic directory
+	Partition int    // the requested partition
+	Count     int    // number of partitions ever created
+	Deleted   bool   // the partition existed and was deleted
 }
 
 // Error implements error.
@@ -33,7 +32,7 @@ func (e *PartitionError) Error() string {
 	if e.Deleted {
 		return fmt.Sprintf("%s: partition %d was deleted", e.Path, e.Partition)
 	}
-	return fmt.Sprintf("%s: there is no partition %d: the topic has %s, from 0", e.Path, e.Partition, segment.Plural(uint64(e.Count), "partition"))
+	return fmt.Sprintf("%s: partition %d does not exist; the topic has %s, numbered from 0", e.Path, e.Partition, segment.Plural(uint64(e.Count), "partition"))
 }
 
 // Is reports whether target is [fs.ErrNotExist].
@@ -44,11 +43,10 @@ func corrupt(path string, err error) error {
 	return &segment.CorruptError{Path: path, Offset: segment.UnknownOffset, Err: err}
 }
 
-// GoneError says that a topic which is open was deleted, or its directory
-// moved.
+// GoneError reports that an open topic was deleted or moved.
 type GoneError struct {
-	Path string
-	Err  error
+	Path string // topic directory
+	Err  error  // the error from reading topic.json
 }
 
 // Error implements error.
@@ -56,22 +54,22 @@ func (e *GoneError) Error() string {
 	return fmt.Sprintf("%s: the topic was deleted or moved: %v", e.Path, e.Err)
 }
 
-// Unwrap returns what looking for it brought.
+// Unwrap returns e.Err.
 func (e *GoneError) Unwrap() error { return e.Err }
 
-// CrowdedError says that a process may not have as many files open as it takes to
-// append to all partitions of a topic.
+// CrowdedError reports that the open-file limit is too low to open every partition
+// for appending.
 type CrowdedError struct {
-	Path       string
-	Partitions int // that producers see
-	Opened     int // of them, before there were no more handles
-	Files      int // that the process may have open; 0 where that is not known
-	Err        error
+	Path       string // topic directory
+	Partitions int    // partitions visible to producers
+	Opened     int    // partitions opened before the limit was reached
+	Files      int    // the open-file limit, or 0 if unknown
+	Err        error  // the error from the operating system
 }
 
 // Error implements error.
 func (e *CrowdedError) Error() string {
-	return fmt.Sprintf("%s: %d of %d partitions could be opened for appending: %v; this process may have %d files open: allow more (ulimit -n), or share the topic (--shared), which opens few at a time",
+	return fmt.Sprintf("%s: only %d of %d partitions could be opened for appending: %v; raise the limit of %d open files (ulimit -n), or use shared mode (--shared), which opens partitions on demand",
 		e.Path, e.Opened, e.Partitions, e.Err, e.Files)
 }
 

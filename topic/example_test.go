@@ -10,21 +10,21 @@ import (
 	"example.com/jlq/topic"
 )
 
-// inScratch makes a topic in a directory that goes away.
-func inScratch(partitions int) (dir string, done func()) {
-	scratch, err := os.MkdirTemp("", "topic")
+// tempTopic creates a topic in a temporary directory.
+func tempTopic(partitions int) (dir string, done func()) {
+	tmp, err := os.MkdirTemp("", "topic")
 	if err != nil {
 		log.Fatal(err)
 	}
-	dir = filepath.Join(scratch, "orders")
+	dir = filepath.Join(tmp, "orders")
 	if err := topic.Create(dir, partitions, nil); err != nil {
 		log.Fatal(err)
 	}
-	return dir, func() { os.RemoveAll(scratch) }
+	return dir, func() { os.RemoveAll(tmp) }
 }
 
 func Example() {
-	dir, done := inScratch(4)
+	dir, done := tempTopic(4)
 	defer done()
 	t, err := topic.Open(dir, nil)
 	if err != nil {
@@ -67,7 +67,7 @@ func ExamplePartitionOf() {
 }
 
 func ExampleDelete() {
-	dir, done := inScratch(2)
+	dir, done := tempTopic(2)
 	defer done()
 	one := topic.Deletion{Partitions: []int{1}}
 	_, err := topic.Delete(dir, one, nil)
@@ -85,7 +85,7 @@ func ExampleDelete() {
 }
 
 func ExampleTopic_AppendBatch() {
-	dir, done := inScratch(2)
+	dir, done := tempTopic(2)
 	defer done()
 	t, err := topic.Open(dir, nil)
 	if err != nil {

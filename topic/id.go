@@ -8,19 +8,19 @@ import (
 	"example.com/jlq/internal/offsets"
 )
 
-// ID names one record: orders-0@42 is the record at offset 42 of partition 0 of
-// the topic orders, and 0@42 one of a log that is in no topic. The zero ID
-// names none.
+// ID identifies a record. For example, orders-0@42 is offset 42 in partition 0 of
+// the topic orders, and 0@42 is offset 42 of a log outside any topic. The zero ID
+// identifies no record of a topic.
 type ID struct {
 	Topic     string
 	Partition int
 	Offset    uint64
 }
 
-// String is the ID as people write it; [ParseID] is its inverse.
+// String formats the ID in the form that [ParseID] accepts.
 func (id ID) String() string { return string(id.Append(nil)) }
 
-// Append appends the ID to dst.
+// Append appends the text form of the ID to dst and returns the extended slice.
 func (id ID) Append(dst []byte) []byte {
 	if id.Topic != "" {
 		dst = append(append(dst, id.Topic...), '-')
@@ -29,8 +29,8 @@ func (id ID) Append(dst []byte) []byte {
 	return strconv.AppendUint(dst, id.Offset, 10)
 }
 
-// ParseID reads an ID. Numbers have no sign and no leading zeros, so that each
-// record has one ID only.
+// ParseID parses an ID such as orders-0@42. It rejects signs and leading zeros, so
+// every ID has exactly one spelling.
 func ParseID(text string) (ID, error) {
 	key, digits, _ := strings.Cut(text, "@")
 	id, err := ParseKey(key)
@@ -38,14 +38,13 @@ func ParseID(text string) (ID, error) {
 		id.Offset, err = parseOffset(digits)
 	}
 	if err != nil {
-		return ID{}, fmt.Errorf("%q is no record id, such as orders-0@42", text)
+		return ID{}, fmt.Errorf("invalid record ID %q; expected a form such as orders-0@42", text)
 	}
 	return id, nil
 }
 
-// ParseKey reads the part of an ID before the @, which names a partition:
-// orders-0, or 0 alone. A topic's name may hold hyphens itself: the last one
-// counts.
+// ParseKey parses the part of an ID before the @, such as orders-0 or 0. The last
+// hyphen separates the topic name from the partition number.
 func ParseKey(key string) (ID, error) {
 	name, partition, err := offsets.ParseKey(key)
 	if err == nil && partition >= MaxPartitions {
@@ -61,7 +60,7 @@ func ParseKey(key string) (ID, error) {
 func parseOffset(digits string) (uint64, error) {
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if err == nil && strconv.FormatUint(n, 10) != digits {
-		err = fmt.Errorf("%q is no number without sign and leading zeros", digits)
+		err = fmt.Errorf("%q has a sign or leading zeros", digits)
 	}
 	return n, err
 }

@@ -2,9 +2,9 @@ package topic
 
 import "hash/fnv"
 
-// PartitionOf returns which of n partitions a key belongs to, 0 ≤ p < n:
-// (h ^ h>>32) % n, where h is the 64-bit FNV-1a hash of the key. That is part of
-// the format: it never changes. n must be at least 1.
+// PartitionOf returns the partition in [0, n) for key. n must be at least 1. The
+// result is (h ^ h>>32) % n, where h is the 64-bit FNV-1a hash of key. This
+// formula is part of the on-disk format and will not change.
 func PartitionOf(key []byte, n int) int {
 	return int(mixed(key) % uint64(n))
 }

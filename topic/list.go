@@ -9,13 +9,13 @@ import (
 
 // Listed is one topic that [List] found.
 type Listed struct {
-	Dir  string
-	Meta Meta
-	Err  error // why its topic.json does not tell
+	Dir  string // topic directory
+	Meta Meta   // valid if Err is nil
+	Err  error  // the error from reading topic.json
 }
 
-// List finds the topics in a directory, by the names of their own directories.
-// One whose topic.json cannot be read is listed with the error.
+// List returns the topics directly inside root, sorted by directory name. A topic
+// with an unreadable topic.json is included with Err set.
 func List(root string, opts *Options) ([]Listed, error) {
 	o := opts.withDefaults()
 	names, err := o.fs().List(root)
@@ -39,8 +39,7 @@ func List(root string, opts *Options) ([]Listed, error) {
 	return found, nil
 }
 
-// IsTopic reports whether a directory is a topic, also one whose topic.json is
-// damaged.
+// IsTopic reports whether dir contains a topic.json, even a damaged one.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
 	_, err := o.fs().Stat(filepath.Join(dir, segment.TopicName))

@@ -17,37 +17,35 @@ const (
 	// Format is the version of topic.json that this package writes.
 	Format = 1
 
-	// MaxPartitions is how many partitions a topic can ever have.
+	// MaxPartitions limits the partitions of a topic, including deleted ones.
 	MaxPartitions = 10_000
 
 	maxMetaBytes = 1 << 20
 )
 
-// Meta is the content of topic.json. On disk it is one line of JSON:
+// Meta is the content of topic.json, which is one line of JSON:
 //
 //	{"format":1,"name":"orders","partitions":4}
 //
-// A topic of which partitions are hidden or deleted says so behind that:
+// Hidden and deleted partitions add these keys:
 //
 //	{…,"hidden":{"producers":[2],"consumers":[2]},"deleted":[0]}
 //
-// It changes only under the lock of topic.json.lock and only by replacement, so
-// a reader sees the old or the new one, whole.
+// The file is replaced atomically under topic.json.lock, so readers never see a
+// partial update.
 type Meta struct {
 	Format int    `json:"format"`
 	Name   string `json:"name"`
 
-	// Partitions is how many partitions there ever were: their numbers are 0
-	// to Partitions−1. It never becomes less, so that the number of a deleted
-	// one is not used again.
+	// Partitions is the number of partitions ever created, numbered from 0. It never
+	// decreases, so partition numbers are never reused.
 	Partitions int `json:"partitions"`
 
 	Hidden  Hidden `json:"hidden,omitzero"`
-	Deleted []int  `json:"deleted,omitempty"` // ascending
+	Deleted []int  `json:"deleted,omitempty"` // deleted partitions, in ascending order
 }
 
-// Hidden says from whom partitions are hidden, by their numbers in ascending
-// order.
+// Hidden lists the partitions hidden from each audience, in ascending order.
 type Hidden struct {
 	Producers []int `json:"producers,omitempty"`
 	Consumers []int `json:"consumers,omitempty"`
@@ -56,18 +54,18 @@ type Hidden struct {
 // IsZero reports whether nothing is hidden.
 func (h Hidden) IsZero() bool { return len(h.Producers)+len(h.Consumers) == 0 }
 
-// Has reports whether partition i is there.
+// Has reports whether partition i exists.
 func (m *Meta) Has(i int) bool {
 	return i >= 0 && i < m.Partitions && !slices.Contains(m.Deleted, i)
 }
 
-// All are the numbers of the partitions that are there.
+// All returns the numbers of the existing partitions.
 func (m *Meta) All() []int { return m.without(nil) }
 
-// Produced are those of the partitions that producers see.
+// Produced returns the numbers of the partitions visible to producers.
 func (m *Meta) Produced() []int { return m.without(m.Hidden.Producers) }
 
-// Consumed are those of the partitions that consumers see.
+// Consumed returns the numbers of the partitions visible to consumers.
 func (m *Meta) Consumed() []int { return m.without(m.Hidden.Consumers) }
 
 func (m *Meta) without(hidden []int) []int {
@@ -97,12 +95,15 @@ func (m *Meta) clone() Meta {
 	return c
 }
 
-// PartitionPath is the directory of partition i of the topic in dir.
+// PartitionPath returns the directory of partition i of the topic in dir.
 func PartitionPath(dir string, i int) string { return filepath.Join(dir, strconv.Itoa(i)) }
 
-// ReadMeta reads the topic.json of dir. Where there is none, the error matches
-// [ErrNotTopic]; one that does not parse is a [*partition.CorruptError], and a
-// newer format matches [ErrNewerFormat]. A nil fsys means the operating system.
+// ReadMeta reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
+// not a topic, and [ErrNewerFormat] if the format is too new. A damaged or lost
+// file is reported as a [*partition.CorruptError].
+//
+// Pass nil for fsys to use the operating system. The parameter exists for tests.
+// It is not for use outside this module.
 func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
 	if fsys == nil {
 		fsys = vfs.OS
@@ -158,12 +159,12 @@ func (m *Meta) check() error {
 		return err
 	}
 	if m.Partitions < 1 || m.Partitions > MaxPartitions {
-		return fmt.Errorf("%d partitions: want 1 to %d", m.Partitions, MaxPartitions)
+		return fmt.Errorf("invalid partition count %d; must be 1 to %d", m.Partitions, MaxPartitions)
 	}
 	for _, list := range [][]int{m.Hidden.Producers, m.Hidden.Consumers, m.Deleted} {
 		for i, n := range list {
 			if n < 0 || n >= m.Partitions || i > 0 && n <= list[i-1] {
-				return fmt.Errorf("hidden or deleted %v: want numbers of its %d partitions, ascending", list, m.Partitions)
+				return fmt.Errorf("invalid list of hidden or deleted partitions %v; must be ascending partition numbers below %d", list, m.Partitions)
 			}
 		}
 	}

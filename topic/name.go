@@ -2,10 +2,10 @@ package topic
 
 import "example.com/jlq/internal/offsets"
 
-// ErrName is matched by the error about a name that no topic can have.
+// ErrName reports an invalid topic name.
 var ErrName = offsets.ErrName
 
-// CheckName returns nil for a name that a topic can have: it matches
-// [a-z0-9][a-z0-9._-]{0,62}, and so is no path, no hidden file and no flag. It is
-// asked before a name becomes part of anything.
+// CheckName returns an error matching [ErrName] unless name matches
+// [a-z0-9][a-z0-9._-]{0,62}. A valid name cannot be mistaken for a path, a hidden
+// file or a flag.
 func CheckName(name string) error { return offsets.CheckName(name) }

@@ -8,22 +8,22 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Options configure a topic. nil means &Options{}. They are copied.
+// Options configure a topic. A nil *Options selects the defaults. Functions copy
+// the options that they receive.
 type Options struct {
-	// Partition is how each partition is opened, among it the Mode of all files
-	// that are made, whether the topic may lie on a network, and the FS.
+	// Partition configures each partition. Its Mode, AllowNetwork and FS also apply to
+	// the topic's own files.
 	Partition partition.Options
 
-	// Name is what [Create] calls the topic; "" means the name of its
-	// directory. It is a part of every record's [ID].
+	// Name is the topic name that [Create] records; "" means the directory name. It is
+	// part of every record [ID].
 	Name string
 
-	// Skip is Partition.Skip where several partitions are read: it is told
-	// the number, too.
+	// Skip replaces Partition.Skip and also receives the partition number.
 	Skip func(partition int, d partition.Damage) error
 
-	// Reload is how often a topic that is open for appending, or followed,
-	// looks whether partitions were added, hidden or deleted; 0 means one second.
+	// Reload is how often producers and followers check for added, hidden or deleted
+	// partitions; 0 means one second.
 	Reload time.Duration
 }
 

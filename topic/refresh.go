@@ -25,16 +25,16 @@ func (t *Topic) lookOut() {
 			return
 		case <-tick.C:
 			if err := t.Refresh(); err != nil && !errors.Is(err, fs.ErrClosed) {
-				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("topic.json cannot be read; going on as before", "topic", t.dir, "error", err)
+				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("cannot read topic.json; keeping the previous partition list", "topic", t.dir, "error", err)
 			}
 		}
 	}
 }
 
-// Refresh takes in what topic.json says by now. Partitions that were deleted,
-// or hidden from everyone, are closed. Where the topic is gone, every use of it
-// returns an error from then on. Topics that are open for appending do this
-// by themselves.
+// Refresh reloads topic.json. It closes deleted partitions, and the writers of
+// partitions hidden from both producers and consumers. If the topic no longer
+// exists, Refresh and all later operations return a [*GoneError]. A topic opened
+// by [Open] refreshes itself periodically.
 func (t *Topic) Refresh() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 
 var errClosed = fmt.Errorf("topic: %w", fs.ErrClosed)
 
-// Topic is a topic that is open: by [Open] for appending and reading, or by
-// [OpenReader] for reading. It is safe for concurrent use and must be closed.
+// Topic is a topic opened by [Open] or [OpenReader]. It is safe for concurrent use
+// and must be closed.
 type Topic struct {
 	dir    string
 	opts   Options
@@ -62,13 +62,13 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 	return c
 }
 
-// Open opens a topic for appending and reading. It opens for appending each
-// partition that producers see: it recovers what a crash left there, and takes
-// the writer's lock ([partition.ErrLocked] when another process has it) unless
-// Options.Partition is Shared. A topic that is Shared and has more partitions than
-// this process may have open is opened a partition at a time, as records come, and
-// what was open longest is closed again; one that is not Shared is then a
-// [*CrowdedError].
+// Open opens a topic for appending and reading. It locks and recovers every
+// partition that is visible to producers. If another process holds a lock, the
+// error matches [partition.ErrLocked], unless Options.Partition.Shared is set.
+//
+// If the partitions exceed the open-file limit, Open returns a [*CrowdedError]. A
+// shared topic instead opens partitions on demand and closes the one that has been
+// open longest.
 func Open(dir string, opts *Options) (*Topic, error) { return openFor(dir, opts, vfs.OpenLimit()) }
 
 // openFor is Open where the system allows so many files.
@@ -94,8 +94,8 @@ func openFor(dir string, opts *Options, files int) (*Topic, error) {
 	return t, nil
 }
 
-// OpenReader opens a topic for reading, in any process. It takes no lock and
-// writes nothing; partitions are opened when they are asked for.
+// OpenReader opens a topic for reading. It takes no lock and writes nothing.
+// Partitions are opened on demand.
 func OpenReader(dir string, opts *Options) (*Topic, error) { return open(dir, opts, false) }
 
 func open(dir string, opts *Options, writes bool) (*Topic, error) {
@@ -120,16 +120,18 @@ func (t *Topic) read() (vfs.Info, Meta, error) {
 	return info, m, err
 }
 
-// Path is the directory of the topic.
+// Path returns the topic directory.
 func (t *Topic) Path() string { return t.dir }
 
-// Meta is what topic.json said when it was read last, see [Topic.Refresh].
+// Meta returns a copy of the most recently loaded metadata; see [Topic.Refresh].
 func (t *Topic) Meta() Meta { return t.now.Load().meta.clone() }
 
-// Partition returns a partition: open for appending where the topic is and
-// producers see it, else for reading. It is closed with the topic, and earlier
-// where the partition is deleted, or hidden from everyone so that it can be, or
-// where [Open] says that it makes way for others.
+// Partition returns partition i. It is writable if the topic was opened by [Open]
+// and the partition is visible to producers.
+//
+// The caller must not close the partition. The topic closes it in Close, in
+// [Topic.Refresh] if it was deleted or hidden, or to stay within the open-file
+// limit.
 func (t *Topic) Partition(i int) (*partition.Partition, error) {
 	v := t.now.Load()
 	if err := t.usable(v, i); err != nil {
@@ -204,11 +206,10 @@ func (t *Topic) lost(i int, err error) error {
 	if m, read := ReadMeta(t.opts.fs(), t.dir); read == nil && !m.Has(i) {
 		return m.need(t.dir, i) // it was deleted a moment ago
 	}
-	return fmt.Errorf("partition %d is away (moved or lost), and is not begun anew: %w", i, err)
+	return fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)
 }
 
-// Sync returns when every record that was acknowledged before the call
-// survives a power loss.
+// Sync blocks until every record acknowledged before the call is durable.
 func (t *Topic) Sync() error {
 	errs := []error{t.closingErr()}
 	v := t.now.Load()
@@ -220,8 +221,8 @@ func (t *Topic) Sync() error {
 	return errors.Join(errs...)
 }
 
-// Close makes everything durable, closes all partitions and gives up their
-// locks. A second call returns an error that matches [fs.ErrClosed].
+// Close syncs and closes all partitions and releases their locks. A second call
+// returns an error matching [fs.ErrClosed].
 func (t *Topic) Close() error {
 	t.mu.Lock()
 	if t.ended {

@@ -1,47 +1,57 @@
-// Package writer is the write policy of a log: what is checked, how records
-// become batches, when they are synced, and what a failure means. Most users
-// need package partition only, which opens and closes a Writer.
+// Package writer validates records, groups them into batches and makes them
+// durable. Most programs use it through package partition.
 //
-// # The way of a batch
+// A [Writer] needs a log that is locked and recovered. To create one, open a
+// partition:
 //
-// Each step closes a crash window:
+//	p, err := partition.Open("orders", nil)
+//	...
+//	defer p.Close() // also closes the writer
+//	w := p.Writer()
 //
-//	0  check every record            nothing invalid ever reaches a file
-//	1  one O_APPEND write            a short write is cut back to the last good end
-//	2  fdatasync (SyncAlways)        from here the batch survives a power loss
-//	3  compare name, inode, size     another program's save is not acknowledged as ours
-//	4  append the index entries      this publishes the batch to all processes
+// # Write path
+//
+// Each batch goes through these steps:
+//
+//	0  validate every record       invalid data never reaches a file
+//	1  write once with O_APPEND    a short write is truncated
+//	2  fdatasync (SyncAlways)      the batch now survives a power loss
+//	3  check name, inode and size  detects a save by another program
+//	4  append the index entries    publishes the batch to all processes
 //	5  acknowledge
 //
-// In the weaker modes 5 follows 1, and 3 and 4 follow within 2 ms, so that one
-// record costs one system call. The index is derived data: it is never synced
-// before its records. Every 64 MiB a background sync makes records, index and
-// partition.json durable, so that recovery never looks further back than the
-// 256 MiB at which appends wait for it.
+// With SyncInterval and SyncOS, step 5 follows step 1, and steps 3 and 4 follow
+// within 2 ms. An append then costs one system call.
+//
+// The index is derived from the records and is never synced before them. Every 64
+// MiB, a background sync makes the records, the index and partition.json durable.
+// Appends block once 256 MiB are unsynced, which bounds the data that recovery
+// must scan.
 //
 // # Rolling
 //
-// A batch that would take the active segment beyond Options.SegmentBytes or
-// SegmentRecords begins a new one, and so does a segment whose first record is
-// older than SegmentAge. Whoever rolls keeps all others from appending: he has
-// the turn, or leads a group. Everything is published and synced first, most of
-// it in the background before; then the owner of the log makes the next pair of
-// files and promises it in partition.json, and only then is anything appended
-// there. Where the files cannot be made, appends go on in the old segment and it
-// is tried again a second later.
+// The writer starts a new segment when a batch would exceed [Options.SegmentBytes]
+// or [Options.SegmentRecords], or when the first record of the segment is older
+// than [Options.SegmentAge]. Appends block during a roll. The writer publishes and
+// syncs the old segment, mostly in advance. It appends to the new segment only
+// after the new files are recorded in partition.json. If the files cannot be
+// created, appends continue in the old segment and the roll is retried after one
+// second.
 //
 // # Failures
 //
-// A failed or short write stores nothing of its batch, is cut back, and
-// leaves the writer usable. A failed fsync is never retried: the kernel may
-// have dropped the pages and marked them clean. The writer is poisoned then,
-// as it is when cutting back fails or the files are not what they should be:
-// see [ErrPoisoned].
+// A failed or short write stores none of its batch. The writer truncates the file
+// and remains usable.
+//
+// A failed fsync is never retried, because the kernel may have discarded the pages
+// and marked them clean. It poisons the writer, which then rejects every append.
+// So does a failed truncation or an unexpected change to the files. See
+// [ErrPoisoned].
 //
 // # Editors
 //
 // If an editor saves the records file unchanged, or saves an older version of it,
 // the writer restores the missing records and continues. After any other save that
-// it notices, it copies the original records to <base>.unsaved-<offset> and is
-// poisoned. Appends wait while it decides.
+// it detects, the writer copies the original records to <base>.unsaved-<offset>
+// and is poisoned. Appends block during this check.
 package writer

@@ -6,22 +6,22 @@ import (
 	"slices"
 )
 
-// Histogram counts values in buckets that double in width, so that it has a
-// fixed size, costs a few additions a value and is right about any quantile to
-// within a factor of two. Two of them are added with Add. It is a plain value:
-// whoever shares one guards it.
+// Histogram counts values in power-of-two buckets. It has a fixed size and
+// estimates quantiles to within a factor of two. It is not safe for concurrent
+// use.
 //
-// As JSON it is {"count","sum","max","buckets"}; empty buckets at the end are
-// left out.
+// Its JSON form has the keys count, sum, max and buckets. Trailing empty buckets
+// are omitted.
 type Histogram struct {
-	Count   uint64  `json:"count"`
-	Sum     uint64  `json:"sum"` // of all values, so that Sum/Count is exact
-	Max     uint64  `json:"max"`
+	Count   uint64  `json:"count"` // number of values
+	Sum     uint64  `json:"sum"`   // exact sum of the values
+	Max     uint64  `json:"max"`   // largest value
 	Buckets Buckets `json:"buckets"`
 }
 
-// Buckets are the counts of a [Histogram]: bucket 0 counts zeros, bucket i the
-// values v with 2^(i-1) ≤ v < 2^i, and the last one also all that are larger.
+// Buckets holds the counts of a [Histogram]. Bucket 0 counts zeros. Bucket i
+// counts values v with 2^(i-1) ≤ v < 2^i. The last bucket also counts all larger
+// values.
 type Buckets [64]uint64
 
 // MarshalJSON implements [json.Marshaler].
@@ -41,7 +41,7 @@ func (h *Histogram) Observe(v uint64) {
 	h.Buckets[min(uint(bits.Len64(v)), uint(len(h.Buckets)-1))]++
 }
 
-// Add counts the values of another histogram.
+// Add merges other into h.
 func (h *Histogram) Add(other Histogram) {
 	h.Count += other.Count
 	h.Sum += other.Sum
@@ -51,7 +51,7 @@ func (h *Histogram) Add(other Histogram) {
 	}
 }
 
-// Mean is the exact mean of the values; 0 where there are none.
+// Mean returns the mean of the values, or 0 if there are none.
 func (h Histogram) Mean() float64 {
 	if h.Count == 0 {
 		return 0
@@ -59,10 +59,9 @@ func (h Histogram) Mean() float64 {
 	return float64(h.Sum) / float64(h.Count)
 }
 
-// Quantile returns a value that a fraction q of the values, 0 ≤ q ≤ 1, do not
-// exceed: the upper end of the bucket in which the true one lies, so never less
-// than that, less than twice as much, and at most Max. It is 0 where there are
-// no values.
+// Quantile returns an upper bound for the q-quantile, where 0 ≤ q ≤ 1. The result
+// is less than twice the true value and at most Max. It is 0 if there are no
+// values.
 func (h Histogram) Quantile(q float64) uint64 {
 	rank := uint64(q * float64(h.Count))
 	below := uint64(0)

@@ -10,23 +10,23 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// SyncMode says what an acknowledged record survives. The zero value is the
-// safest.
+// SyncMode selects which failures an acknowledged record survives. The zero value
+// is the safest mode.
 type SyncMode uint8
 
 // The durability modes.
 const (
-	// SyncAlways: an acknowledged record survives a power loss. Concurrent
-	// appends share one fdatasync.
+	// SyncAlways syncs before it acknowledges, so records survive a power loss.
+	// Concurrent appends share one fdatasync.
 	SyncAlways SyncMode = iota
-	// SyncInterval: it survives the death of the process at once, and a power
-	// loss after the interval plus one fsync.
+	// SyncInterval syncs periodically. Records survive a process crash immediately,
+	// and a power loss after the interval plus one fsync.
 	SyncInterval
-	// SyncOS: it survives the death of the process. It is fsynced in the
-	// background every 64 MiB, and by Sync and Close.
+	// SyncOS syncs every 64 MiB and on Sync and Close. Unsynced records survive a
+	// process crash but not a power loss.
 	SyncOS
-	// SyncBuffered: it survives nothing until it is flushed, after 256 KiB or
-	// 10 ms. Readers in the process see it at once.
+	// SyncBuffered buffers up to 256 KiB or 10 ms of records in memory. A process
+	// crash loses them. Readers in the same process see them immediately.
 	SyncBuffered
 )
 
@@ -45,19 +45,19 @@ func ParseSync(name string) (SyncMode, error) {
 			return SyncMode(i), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown sync mode %q: always, interval, os or buffered", name)
+	return 0, fmt.Errorf("unknown sync mode %q; use always, interval, os or buffered", name)
 }
 
-// Validate says how a record is checked before it is written.
+// Validate selects how records are validated before they are written.
 type Validate uint8
 
-// The kinds of check.
+// The validation modes.
 const (
-	// Strict: exactly one JSON value as RFC 8259 has it, in valid UTF-8,
-	// nested no deeper than 1,000.
+	// Strict requires exactly one RFC 8259 JSON value in valid UTF-8, nested at most
+	// 1,000 levels deep.
 	Strict Validate = iota
-	// Frame: no newline, no NUL byte, not empty. For callers that vouch for
-	// their bytes.
+	// Frame requires only a non-empty record without newlines or NUL bytes. Use it for
+	// data that is known to be valid.
 	Frame
 )
 
@@ -76,11 +76,13 @@ func ParseValidate(name string) (Validate, error) {
 			return Validate(i), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown validation %q: strict or frame", name)
+	return 0, fmt.Errorf("unknown validation mode %q; use strict or frame", name)
 }
 
-// Check returns nil when rec, of at most maxBytes, is a record by this kind of
-// check; see package internal/jsonl for the errors.
+// Check returns nil if rec is a valid record of at most maxBytes bytes. A maxBytes
+// of 0 means 16 MiB, and a negative one means no limit. The error is a
+// [*example.com/jlq/partition.SyntaxError] or matches
+// [example.com/jlq/partition.ErrTooLarge].
 func (v Validate) Check(rec []byte, maxBytes int) error {
 	if v == Frame {
 		return jsonl.CheckFrame(rec, maxBytes)
@@ -88,31 +90,29 @@ func (v Validate) Check(rec []byte, maxBytes int) error {
 	return jsonl.CheckStrict(rec, maxBytes)
 }
 
-// Options configure a [Writer]. The zero value is the safest one.
+// Options configure a [Writer]. The zero value selects the safest settings.
+// Programs set them through [example.com/jlq/partition.Options].
 type Options struct {
 	// Sync is the durability mode; the zero value is SyncAlways.
 	Sync SyncMode
-	// Interval is that of SyncInterval; 0 means one second.
+	// Interval is the time between syncs with SyncInterval; 0 means one second.
 	Interval time.Duration
-	// Validate says how records are checked; the zero value is Strict.
+	// Validate is the validation mode; the zero value is Strict.
 	Validate Validate
-	// Compact lets multi-line JSON be stored, without its insignificant
-	// white space, instead of being refused.
+	// Compact accepts multi-line JSON and stores it without insignificant whitespace.
 	Compact bool
-	// MaxRecordBytes is the size of the largest record, at most 2 GiB; 0 means
-	// 16 MiB.
+	// MaxRecordBytes is the record size limit, at most 2 GiB; 0 means 16 MiB.
 	MaxRecordBytes int
-	// Batch is the most bytes of one batch; 0 means 4 MiB. The largest record
-	// with its newline makes a batch in any case.
+	// Batch is the batch size limit in bytes; 0 means 4 MiB. It is raised if necessary
+	// to fit the largest record and its newline.
 	Batch int64
-	// TailCache is how many bytes of memory the records that were appended
-	// last may take; 0 means 2 MiB, a negative number none. SyncBuffered takes
-	// 512 KiB in any case, for what is not written yet.
+	// TailCache is the size in bytes of the cache of recent records; 0 means 2 MiB,
+	// and a negative value disables it. SyncBuffered always uses at least 512 KiB.
 	TailCache int
 
-	// SegmentBytes, SegmentRecords and SegmentAge are the most that a segment
-	// holds, and how long it is appended to; 0 means no limit. A record is never
-	// divided, so one that is larger has a segment of its own.
+	// SegmentBytes, SegmentRecords and SegmentAge limit the size and age of the active
+	// segment; 0 means no limit. A record larger than SegmentBytes gets its own
+	// segment.
 	SegmentBytes   int64
 	SegmentRecords uint64
 	SegmentAge     time.Duration
@@ -121,8 +121,8 @@ type Options struct {
 // minBatch is the least bound on the bytes of one batch.
 const minBatch = 4 << 20
 
-// BatchBytes is the most bytes that one batch has: the larger of Batch, which
-// is 4 MiB unless set, and the largest record with its newline.
+// BatchBytes returns the effective batch size limit: the larger of Batch and
+// MaxRecordBytes+1, after applying their defaults.
 func (o Options) BatchBytes() int64 {
 	batch := o.Batch
 	if batch <= 0 {
@@ -159,13 +159,13 @@ func (o Options) interval() time.Duration {
 	return o.Interval
 }
 
-// Check reports an option that is none.
+// Check returns an error matching [fs.ErrInvalid] if an option is out of range.
 func (o Options) Check() error {
 	if int(o.Sync) >= len(segment.SyncNames) || int(o.Validate) >= len(segment.ValidateNames) {
-		return fmt.Errorf("%w: %v, %v", fs.ErrInvalid, o.Sync, o.Validate)
+		return fmt.Errorf("%w: unknown mode in Sync (%v) or Validate (%v)", fs.ErrInvalid, o.Sync, o.Validate)
 	}
 	if int64(o.MaxRecordBytes) >= segment.MaxBatch {
-		return fmt.Errorf("%w: records of %d bytes, at most %d", fs.ErrInvalid, o.MaxRecordBytes, int64(segment.MaxBatch-1))
+		return fmt.Errorf("%w: MaxRecordBytes is %d; the maximum is %d", fs.ErrInvalid, o.MaxRecordBytes, int64(segment.MaxBatch-1))
 	}
 	return o.checkRolls()
 }

@@ -6,26 +6,25 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// Owner is what the owner of a log does for its writer. The writer calls one
-// of them at a time.
+// Owner holds the callbacks through which a Writer changes the directory and locks
+// of its log. The Writer calls one at a time.
+// It is not for use outside this module.
 type Owner struct {
-	// Save makes it durable that the active segment is synced up to position,
-	// and since when it holds records, where created is not zero. It is nil
-	// where there is no partition.json.
+	// Save durably records that the active segment is synced up to the byte position.
+	// It also records created, unless that is zero. Save is nil if the log has no
+	// partition.json.
 	Save func(position int64, created time.Time) error
 
-	// Next makes the segment that begins at offset next and makes it durable
-	// that appending goes on there; then it closes the old one, of which
-	// everything is synced and published. When it fails, the old segment is as
-	// it was, unless the error matches [segment.ErrUncertain]. It is nil where a
-	// log cannot be rolled.
+	// Next durably creates the segment that starts at offset next. It then closes old,
+	// which is fully synced and published. After a failure old is unchanged, unless
+	// the error matches [segment.ErrUncertain]. Next is nil if the log cannot be
+	// rolled.
 	Next func(old *segment.Active, next uint64) (*segment.Active, error)
 
-	// PutOff is told why a roll that was due did not come about.
+	// PutOff is called with the error when a roll fails and is deferred.
 	PutOff func(err error)
 
-	// Rolled is told that appending goes on in a new segment. It must not wait
-	// for anything.
+	// Rolled is called after a successful roll. It must not block.
 	Rolled func()
 
 	// Relock moves the lock of the records file to the file that has replaced it.
@@ -36,28 +35,27 @@ type Owner struct {
 	// concurrently with the other functions.
 	Warn func(message string)
 
-	// Created is since when the active segment holds records; zero where that
-	// is not known.
+	// Created is the time of the first append to the active segment, or zero if
+	// unknown.
 	Created time.Time
 
-	// Enter is nil where the log is this writer's alone. Else others append to
-	// it as well, and this comes before anything is written or decided: it takes
-	// the locks, waiting for them, and returns what there is to append to now.
-	// Where it fails nothing has changed, and the next Enter looks again. Leave
-	// gives up the locks.
+	// Enter waits for the locks of a shared log and returns its current state. It is
+	// called before every write. A failed Enter changes nothing and may be retried.
+	// Enter is nil if the log is not shared.
 	Enter func(active *segment.Active) (Taken, error)
+	// Leave releases the locks taken by Enter.
 	Leave func()
 
-	// Retire closes a segment that Enter has returned another one for.
+	// Retire closes a segment that Enter has replaced.
 	Retire func(old *segment.Active)
 }
 
-// Taken is the state of a log that others append to as well, when its locks have
-// been taken.
+// Taken is the state of a shared log after its locks were acquired.
+// It is not for use outside this module.
 type Taken struct {
-	Active    *segment.Active // the one that was given, or another in its stead
-	Next      uint64          // the offset that the next record gets
-	Position  int64           // up to where partition.json says that the records are synced
+	Active    *segment.Active // the segment passed to Enter, or its replacement
+	Next      uint64          // offset of the next record
+	Position  int64           // synced byte position, according to partition.json
 	Created   time.Time       // as in Owner
-	Recovered bool            // everything was brought to the disk, as at opening
+	Recovered bool            // recovery ran, so all records are durable
 }

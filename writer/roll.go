@@ -25,8 +25,8 @@ const nearRoll = 8
 // record.
 var ErrEmpty = errors.New("the active segment is empty; there is nothing to seal")
 
-// ErrNoSegments is returned by [Writer.Roll] where a log is one file for good.
-var ErrNoSegments = errors.New("a bare file has no segments")
+// ErrNoSegments is returned by [Writer.Roll] if the log is a plain file.
+var ErrNoSegments = errors.New("a plain file has no segments; use a partition directory")
 
 // rolling is the state of rolling. The writer's mu guards it.
 type rolling struct {
@@ -38,9 +38,9 @@ type rolling struct {
 	timer   roller
 }
 
-// Roll seals the active segment and begins the next. Where that segment is
-// empty, the error is [ErrEmpty]. When it fails otherwise, appends go on in the
-// old segment, unless the writer is poisoned.
+// Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
+// active segment is empty. After any other failure, appends continue in the old
+// segment unless the writer is poisoned.
 func (w *Writer) Roll() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -207,7 +207,7 @@ func (w *Writer) syncAhead() bool {
 // checkRolls reports options of rolling that are none.
 func (o *Options) checkRolls() error {
 	if o.SegmentBytes < 0 || o.SegmentAge < 0 {
-		return fmt.Errorf("%w: segments of %d bytes, %v", fs.ErrInvalid, o.SegmentBytes, o.SegmentAge)
+		return fmt.Errorf("%w: SegmentBytes (%d) and SegmentAge (%v) must not be negative", fs.ErrInvalid, o.SegmentBytes, o.SegmentAge)
 	}
 	return nil
 }

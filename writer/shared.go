@@ -56,11 +56,12 @@ func (w *Writer) leave() {
 	}
 }
 
-// Turn is what can be done of a writer within a function that Alone calls, which
-// would wait for its own end if it called the writer itself.
+// Turn provides the operations that are allowed inside [Writer.Alone], where
+// calling the Writer directly could deadlock. It is valid until the callback
+// returns.
 type Turn struct{ w *Writer }
 
-// Roll is [Writer.Roll].
+// Roll is like [Writer.Roll].
 func (t Turn) Roll() error {
 	if !t.w.shared() {
 		return t.w.Roll()
@@ -70,18 +71,18 @@ func (t Turn) Roll() error {
 	return t.w.rollAlone()
 }
 
-// Sync is [Writer.Sync].
+// Sync is like [Writer.Sync].
 func (t Turn) Sync() error { return t.w.syncNow() }
 
-// SyncRecords returns when every record that is accepted survives a power loss.
-// It says so nowhere: a disk that has no room for that is no error.
+// SyncRecords blocks until every accepted record is durable. It does not update
+// partition.json, so it needs no free disk space for that file.
 func (t Turn) SyncRecords() error { return t.w.syncRecords() }
 
-// CheckNames is [Writer.CheckNames].
+// CheckNames is like [Writer.CheckNames].
 func (t Turn) CheckNames() error { return t.w.CheckNames() }
 
-// Alone calls do while no other process appends, and where others do between
-// their turns, nobody else in this one either.
+// Alone calls do while no other process can append, and returns its error. On a
+// shared log it also blocks appends from this process.
 func (w *Writer) Alone(do func(Turn) error) error {
 	if !w.shared() {
 		return do(Turn{w})

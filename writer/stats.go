@@ -2,34 +2,33 @@ package writer
 
 import "slices"
 
-// Stats counts what a writer did since it was opened. Counting is always on:
-// it is done under the mutex that a batch takes anyway, and costs less than one
-// percent of a single append.
+// Stats holds the counters of a writer since it was opened. They are always
+// enabled and add less than one percent to the cost of an append.
 type Stats struct {
-	Records   uint64 `json:"records"`   // stored
-	Bytes     uint64 `json:"bytes"`     // of their lines
-	Batches   uint64 `json:"batches"`   // group commits (SyncAlways) or writes that they came in
+	Records   uint64 `json:"records"`   // records stored
+	Bytes     uint64 `json:"bytes"`     // bytes stored, including newlines
+	Batches   uint64 `json:"batches"`   // group commits with SyncAlways, otherwise writes
 	Published uint64 `json:"published"` // index entries written
-	Stalls    uint64 `json:"stalls"`    // times that an append waited because too much was not synced yet
+	Stalls    uint64 `json:"stalls"`    // appends that blocked because too much data was unsynced
 
-	BatchRecords Histogram `json:"batch_records"` // records of each batch
-	BatchBytes   Histogram `json:"batch_bytes"`   // bytes of each batch
-	IndexEntries Histogram `json:"index_entries"` // entries of each write to the index: how far they were coalesced
-	Fsync        Histogram `json:"fsync_ns"`      // time of each sync of the records file
-	Group        Histogram `json:"group_ns"`      // SyncAlways: time of each group from its first append until it was stored: the longest that one waited
+	BatchRecords Histogram `json:"batch_records"` // records per batch
+	BatchBytes   Histogram `json:"batch_bytes"`   // bytes per batch
+	IndexEntries Histogram `json:"index_entries"` // entries per index write
+	Fsync        Histogram `json:"fsync_ns"`      // nanoseconds per sync of the records file
+	Group        Histogram `json:"group_ns"`      // nanoseconds per group commit, from its first append (SyncAlways)
 
-	// Segments are those that this writer appended to, in order: the last
-	// one, and of those before it the 64 youngest.
+	// Segments describes the last 64 segments that this writer sealed, oldest first,
+	// followed by the active segment.
 	Segments []SegmentStats `json:"segments"`
 
-	Rolls       uint64 `json:"rolls"`                // segments that were sealed
-	RollsPutOff uint64 `json:"rolls_put_off"`        // attempts to that failed; appends went on in the old segment
-	RollError   string `json:"roll_error,omitempty"` // why the last of them did; "" once a roll came about
+	Rolls       uint64 `json:"rolls"`                // segments sealed
+	RollsPutOff uint64 `json:"rolls_put_off"`        // failed rolls, after which appends continued in the old segment
+	RollError   string `json:"roll_error,omitempty"` // error of the last roll, or "" if it succeeded
 }
 
-// SegmentStats counts what a writer appended to one segment.
+// SegmentStats counts the appends of one writer to one segment.
 type SegmentStats struct {
-	Base    uint64 `json:"base"`
+	Base    uint64 `json:"base"` // first offset of the segment
 	Records uint64 `json:"records"`
 	Bytes   uint64 `json:"bytes"`
 	Batches uint64 `json:"batches"`
@@ -95,7 +94,7 @@ func (c *counts) putOff(err error) {
 	c.rollError = err.Error()
 }
 
-// Stats returns the counts up to now.
+// Stats returns a snapshot of the counters.
 func (w *Writer) Stats() Stats {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -22,35 +22,33 @@ const (
 	shownBytes = 1 << 10
 )
 
-// LineError says which line of a stream was refused.
+// LineError identifies an invalid line in the input of [Writer.ReadFrom].
 type LineError struct {
-	Line uint64 // from 1
-	Data []byte // a copy of the line, without its newline; of one that is too large, the beginning
-	Err  error
+	Line uint64 // line number, from 1
+	Data []byte // copy of the line without its newline; at most 1 KiB of a line that is too large
+	Err  error  // why the line is invalid
 }
 
 // Error implements error.
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 
-// Unwrap returns why.
+// Unwrap returns e.Err.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// ReadFrom implements [io.ReaderFrom]: it stores each line of r as a record
-// until r ends, and returns how many bytes it read. A last line without newline
-// counts; a byte order mark at the beginning is left out; a carriage return
-// before the newline is kept.
+// ReadFrom stores each line of r as a record and returns the number of bytes read.
+// It implements [io.ReaderFrom]. A final line needs no newline. A leading byte
+// order mark is skipped. A carriage return before a newline is kept.
 //
-// The next lines are read and checked while the last ones are stored, all that
-// have come meanwhile as one batch; when r pauses, what it gave so far is stored.
-// Memory is bounded by 2 MiB, or a few times the largest record, and by what it
-// takes to point at the lines in them. What others append meanwhile may lie in
-// between.
+// ReadFrom reads and validates the next batch while it stores the previous one.
+// When r pauses, the complete lines read so far are stored. It buffers 2 MiB or a
+// small multiple of the largest record, plus one slice header per line. Concurrent
+// appends may be interleaved with its records.
 //
-// An error is a [*BatchError]: First is the offset of the first line, and Stored
-// how many of them are stored. A line that is no record is a [*LineError] within
-// it; then every line before it is stored and none behind it. When r fails, its
-// error is within, and what came behind the last newline is not stored. What
-// cannot be stored is noticed when the read that is under way returns.
+// Any error is a [*BatchError] that gives the first offset and the number of lines
+// stored. For an invalid line it wraps a [*LineError]; all earlier lines are
+// stored, and no later ones. If r fails, it wraps that error, and data after the
+// last newline is discarded. A write failure is reported after the Read in
+// progress returns.
 func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	if err := w.Err(); err != nil {
 		return 0, &BatchError{Err: err}
@@ -210,9 +208,8 @@ func (s *stream) handOver() {
 	s.moved.Broadcast()
 }
 
-// cut makes fresh lines of the whole ones that were read, as far as they are
-// good. end is why there is no more, and is returned where nothing is wrong
-// with a line.
+// cut collects the complete lines in fresh, up to the first invalid one. If all
+// are valid, it returns end, the error of the last Read.
 func (s *stream) cut(end error) error {
 	for {
 		data := s.buf[s.at:]

@@ -11,8 +11,9 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// Writer appends to one log. It is safe for concurrent use. There is one for
-// a log, across all processes: whoever makes it holds the locks.
+// Writer appends records to one log. It is safe for concurrent use. Get one from
+// [example.com/jlq/partition.Partition.Writer]. The partition holds the locks of
+// the log and closes the Writer.
 type Writer struct {
 	opts  Options
 	batch int64
@@ -45,8 +46,8 @@ type Writer struct {
 	tasks tasks
 }
 
-// New begins to write to a segment that was recovered. The Writer owns active
-// from here on.
+// New starts a Writer on a recovered segment and takes ownership of active.
+// It is not for use outside this module.
 func New(active *segment.Active, live *segment.Live, owner Owner, opts Options) *Writer {
 	w := &Writer{opts: opts, batch: opts.bound(), active: active, live: live, owner: owner, synced: target{active.End(), live.Next()}}
 	live.KeepTail(opts.tail())
@@ -56,7 +57,8 @@ func New(active *segment.Active, live *segment.Live, owner Owner, opts Options) 
 	return w
 }
 
-// Append stores one record and returns its offset. data is not kept.
+// Append stores one record and returns its offset. It does not retain data. If the
+// outcome is unknown, the error is a [*BatchError].
 func (w *Writer) Append(data []byte) (offset uint64, err error) {
 	one := [1][]byte{data}
 	first, err := w.append(one[:], nil)
@@ -69,16 +71,17 @@ func (w *Writer) Append(data []byte) (offset uint64, err error) {
 	return first, err
 }
 
-// AppendBatch stores records under contiguous offsets and returns the first.
-// The data is not kept. An error is a [*BatchError]; a record that is refused
-// is a [*RecordError] within it, and then nothing is stored.
+// AppendBatch stores records at consecutive offsets and returns the first offset.
+// It does not retain data. Any error is a [*BatchError]. If a record is invalid,
+// nothing is stored; in a batch of several records, a wrapped [*RecordError]
+// identifies it.
 func (w *Writer) AppendBatch(data [][]byte) (first uint64, err error) {
 	return w.append(data, nil)
 }
 
-// AppendAt stores records only if the first of them gets offset expect, else
-// it returns a [*ConflictError]. So a retry after an unknown outcome stores
-// nothing twice.
+// AppendAt stores records only if the next offset is expect. Otherwise it returns
+// a [*ConflictError]. Use it to retry after an unknown outcome without storing
+// duplicates.
 func (w *Writer) AppendAt(expect uint64, data ...[]byte) error {
 	_, err := w.append(data, &expect)
 	return err
@@ -182,22 +185,23 @@ func (w *Writer) poison(err error) error {
 	return w.err
 }
 
-// Next is the offset that the next record gets.
+// Next returns the offset that the next record will get.
 func (w *Writer) Next() uint64 { return w.live.Next() }
 
-// Durable is the offset below which every record survives a power loss.
+// Durable returns the durable watermark. Every record below this offset survives a
+// power loss.
 func (w *Writer) Durable() uint64 { return w.durable.Load() }
 
-// Err returns why this writer may not append any more, or nil.
+// Err returns the error that stopped the writer, or nil if it can still append.
 func (w *Writer) Err() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.err
 }
 
-// CheckNames returns nil where the names of the segment that is appended to
-// still denote its files, and so the directory is still the log's: it comes
-// before anything else in that directory is changed.
+// CheckNames returns an error if the paths of the active segment no longer refer
+// to the open files, for example because the directory was replaced. Call it
+// before changing other files in that directory.
 func (w *Writer) CheckNames() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -207,16 +211,16 @@ func (w *Writer) CheckNames() error {
 	return w.active.CheckNames()
 }
 
-// Sync returns when every record that was acknowledged before the call
-// survives a power loss.
+// Sync blocks until every record acknowledged before the call is durable.
 func (w *Writer) Sync() error { return w.syncAll() }
 
-// Close makes everything durable and closes the files. Appends that are
-// under way finish; later ones match [fs.ErrClosed]. It returns the first
-// error that concerns stored records: of a poisoned writer, why it was.
+// Close syncs and closes the files. Appends in progress complete, and later ones
+// fail with [fs.ErrClosed]. If the writer is poisoned, Close returns that error.
+// If another process holds the locks of a shared log, Close syncs this writer's
+// records and leaves the metadata to that process.
 //
-// Where others append to the log as well and have its locks, it makes durable what
-// this writer has written, and leaves the rest to them.
+// Close does not release the locks. If the Writer came from a partition, close the
+// partition instead.
 func (w *Writer) Close() error {
 	w.rolling.timer.stop() // it takes turns like those who append
 	if w.shared() {

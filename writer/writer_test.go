@@ -3,6 +3,7 @@ package writer
 import (
 	"errors"
 	"io/fs"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -336,8 +337,8 @@ func TestCloseGetsItsTurn(t *testing.T) {
 			}
 		}
 	}()
-	time.Sleep(10 * time.Millisecond)
-	for w.Next() == 0 {
+	for w.Next() < 100 {
+		runtime.Gosched()
 	}
 	require.NoError(t, w.Close())
 	<-stopped

@@ -1,7 +1,7 @@
 package writer
 
-// appendAlone stores data while nobody else appends: conditionally, or more
-// than one batch of it under contiguous offsets.
+// appendAlone excludes all other appends while it stores data. Conditional appends
+// need that, and so do calls that span several batches.
 func (w *Writer) appendAlone(data [][]byte, expect *uint64) result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -26,7 +26,7 @@ func (w *Writer) appendAlone(data [][]byte, expect *uint64) result {
 	return all
 }
 
-// fit is how many of the first records of data make one batch.
+// fit returns how many leading records of data fit in one batch.
 func (w *Writer) fit(data [][]byte) int {
 	size := int64(0)
 	for i, rec := range data {
