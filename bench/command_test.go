@@ -197,6 +197,7 @@ func TestCommandMemory(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("builds jlq and writes 120 MB")
 	}
+	t.Setenv("GOGC", "") // the limits are for the default setting
 	const n = 1_000_000
 	jlq, dir := buildJLQ(t), t.TempDir()
 	require.NoError(t, shortLog(dir, n))

@@ -24,10 +24,9 @@ type guard struct {
 	prepare func(t *testing.T, dir string, fs *countingFS) (op func() error)
 }
 
-// attempts is how often an operation is measured. The least counts: a machine
-// that is busy has more of what is done by the clock, such as writing the index
-// every 2 ms, and never less of the rest.
-const attempts = 4
+// attempts limits how often an operation is measured. The minimum counts: load
+// adds timer-driven work, such as writing the index every 2 ms, and removes none.
+const attempts = 20
 
 // TestGuard counts; it measures no time.
 func TestGuard(t *testing.T) {
@@ -51,6 +50,9 @@ func (g guard) check(t *testing.T) {
 		allocs = min(allocs, a)
 		if c.total() < calls.total() {
 			calls = c
+		}
+		if g.compare(allocs, calls) == nil {
+			break
 		}
 	}
 	t.Logf("allocations %.2f of %g, calls %.3f of %g: %v", allocs, g.allocs, calls.total(), g.calls, calls)

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/checksum"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/reader"
@@ -145,7 +146,7 @@ func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 }
 
 func TestCrashCausesNoChecksumMismatch(t *testing.T) {
-	for _, mode := range syncModes {
+	for _, mode := range testplan.Sample(t, syncModes, 1) {
 		synctest.Test(t, func(t *testing.T) {
 			for step, crashed := 1, true; crashed; step++ {
 				mem := vfstest.NewMem()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -438,10 +439,7 @@ func names(work []crashOp) string {
 var syncModes = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
 
 func TestCrashMatrix(t *testing.T) {
-	length := 3
-	if testing.Short() || raceEnabled {
-		length = 2
-	}
+	length := testplan.Count(2, 3)
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.workloads(t, nil, 0)
 		m.workloads(t, []crashOp{first}, length)
@@ -454,10 +452,7 @@ func TestCrashInRecovery(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
-	depth := 2
-	if raceEnabled {
-		depth = 1
-	}
+	depth := testplan.Count(1, 2)
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.depth = depth
 		if first.name == crashOps[0].name {
@@ -470,14 +465,10 @@ func TestCrashInRecovery(t *testing.T) {
 // eachFirstOp makes the parts of a matrix that run in parallel, each on a
 // clock of its own.
 func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) {
-	logs, modes := []crashLog{dirLog, bareLog}, syncModes
-	if testing.Short() {
-		logs, modes = logs[:1], modes[:2]
-	}
-	for _, log := range logs {
-		for _, mode := range modes {
+	for _, log := range []crashLog{dirLog, bareLog} {
+		for _, mode := range testplan.Sample(t, syncModes, 2) {
 			shared := newSeen()
-			for _, first := range crashOps {
+			for _, first := range testplan.Sample(t, crashOps, 2) {
 				t.Run(fmt.Sprintf("%s/%v/%s", log.path[1:], mode, first.name), func(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {

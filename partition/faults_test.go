@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -81,8 +82,8 @@ func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENO
 // in order and among what was sent; nothing is taken for damage; and once the
 // file system is well again, appends go on.
 func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
-	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
-		for _, errno := range errnos {
+	for _, mode := range syncModes {
+		for _, errno := range testplan.Sample(t, errnos, 1) {
 			for _, before := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%v %v, a log before %v", mode, errno, before), func(t *testing.T) {
 					t.Parallel()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -210,4 +211,13 @@ func taken(t testing.TB, fsys vfs.FS) map[string]string {
 		files[name] = string(data)
 	}
 	return files
+}
+
+// concurrentCases samples one case of a concurrency test. The race detector gets
+// all of them, because each case has its own synchronization.
+func concurrentCases[T any](t *testing.T, cases []T) []T {
+	if raceEnabled {
+		return cases
+	}
+	return testplan.Sample(t, cases, 1)
 }

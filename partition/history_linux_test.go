@@ -3,7 +3,6 @@ package partition
 import (
 	"bufio"
 	"encoding/json"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // historyEvent is a line that a process of a history prints before and after
@@ -132,10 +133,7 @@ func (p *historyProcess) waitFor(t *testing.T, n int) {
 // process died took place, in part from the front on, or did not, before the
 // next writer had the log open.
 func TestHistory(t *testing.T) {
-	rounds := 15
-	if testing.Short() || raceEnabled {
-		rounds = 2
-	}
+	rounds := testplan.Count(2, 15)
 	for _, name := range []string{"p", "p.jsonl"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -154,13 +152,14 @@ func recordHistory(t *testing.T, path string, rounds int) *history {
 	for range 2 {
 		readers = append(readers, h.start(t, "read", path))
 	}
+	rng := testplan.Rand(t)
 	var pending []historyEvent
 	for range rounds {
 		w := h.start(t, "write", path)
 		w.waitFor(t, 1) // it is open
 		h.settle(pending)
-		w.waitFor(t, 10+rand.IntN(20))
-		time.Sleep(time.Duration(rand.IntN(3000)) * time.Microsecond)
+		w.waitFor(t, 10+rng.IntN(20))
+		time.Sleep(time.Duration(rng.IntN(3000)) * time.Microsecond)
 		pending = w.kill(t)
 	}
 	require.NoError(t, mustOpen(t, path, nil).Close())

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // appendForever is another process that appends numbered records from several
@@ -65,7 +67,7 @@ func streamForever(path string) {
 			os.Stdout.WriteString(fmt.Sprintf("%d stored}\n", next))
 		}
 	}()
-	_, err = p.ReadFrom(&numberedLines{n: int(next)})
+	_, err = p.ReadFrom(&numberedLines{n: int(next), rng: rand.New(rand.NewPCG(next, 0))})
 	panic(err)
 }
 
@@ -73,6 +75,7 @@ func streamForever(path string) {
 type numberedLines struct {
 	n    int
 	rest []byte
+	rng  *rand.Rand
 }
 
 func (l *numberedLines) Read(p []byte) (int, error) {
@@ -82,7 +85,7 @@ func (l *numberedLines) Read(p []byte) (int, error) {
 			l.n++
 		}
 	}
-	n := copy(p, l.rest[:1+rand.IntN(len(l.rest))])
+	n := copy(p, l.rest[:1+l.rng.IntN(len(l.rest))])
 	l.rest = l.rest[n:]
 	return n, nil
 }
@@ -90,16 +93,14 @@ func (l *numberedLines) Read(p []byte) (int, error) {
 // TestKillStream kills a process that stores a stream. What readers could see
 // is there afterwards, in order and without a gap, over rolls too.
 func TestKillStream(t *testing.T) {
-	rounds := 4
-	if testing.Short() {
-		rounds = 1
-	}
+	rounds := testplan.Count(1, 4)
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		t.Run(sync.String(), func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "p")
 			seen := map[uint64]string{}
+			rng := testplan.Rand(t)
 			for round := range rounds {
-				killOnce(t, "JLQ_STREAM", path, sync, seen, round%2 == 1)
+				killOnce(t, rng, "JLQ_STREAM", path, sync, seen, round%2 == 1)
 			}
 			p := mustOpen(t, path, nil)
 			stored := read(t, p, 0)
@@ -119,17 +120,15 @@ func TestKillStream(t *testing.T) {
 // TestKill kills an appending process again and again. What it acknowledged is
 // there afterwards under the offset it said, in every mode that promises that.
 func TestKill(t *testing.T) {
-	rounds := 5
-	if testing.Short() {
-		rounds = 1
-	}
+	rounds := testplan.Count(1, 5)
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for _, name := range []string{"p", "p.jsonl"} {
 			t.Run(sync.String()+" "+name, func(t *testing.T) {
 				path := filepath.Join(t.TempDir(), name)
 				acked := map[uint64]string{}
+				rng := testplan.Rand(t)
 				for round := range rounds {
-					killOnce(t, "JLQ_APPEND", path, sync, acked, round%2 == 1)
+					killOnce(t, rng, "JLQ_APPEND", path, sync, acked, round%2 == 1)
 				}
 				p := mustOpen(t, path, nil)
 				stored := read(t, p, 0)
@@ -146,7 +145,7 @@ func TestKill(t *testing.T) {
 
 // killOnce kills the process that does what the variable says, a moment after its
 // first acknowledgement, or early: while it opens what the kill before has left.
-func killOnce(t *testing.T, variable, path string, mode SyncMode, acked map[uint64]string, early bool) {
+func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode, acked map[uint64]string, early bool) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), variable+"="+mode.String()+":"+path)
 	cmd.Stderr = os.Stderr
@@ -155,7 +154,7 @@ func killOnce(t *testing.T, variable, path string, mode SyncMode, acked map[uint
 	require.NoError(t, cmd.Start())
 	wait := time.Minute // that it starts at all may take long on a busy machine
 	if early {
-		wait = rand.N(100 * time.Millisecond)
+		wait = time.Duration(rng.IntN(100)) * time.Millisecond
 	}
 	timer := time.AfterFunc(wait, func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
@@ -185,7 +184,7 @@ func TestTogether(t *testing.T) {
 			for g := range 8 {
 				wg.Go(func() { useUntilClosed(t, p, g) })
 			}
-			time.Sleep(50 * time.Millisecond)
+			require.Eventually(t, func() bool { _, next := p.Bounds(); return next > 200 }, time.Minute, time.Millisecond)
 			require.NoError(t, p.Close())
 			wg.Wait()
 			require.Empty(t, problems(t, p.Path()))

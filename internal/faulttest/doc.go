@@ -1,29 +1,28 @@
-// Package faulttest puts the real program on a real kernel under the faults
-// that a log meets, and holds what is left against one oracle: acknowledged ⊆
-// stored ⊆ sent, in order, without a gap, and appends go on. It has tests
-// only.
+// Package faulttest runs the real program on a real kernel under injected
+// faults. One oracle checks the result: acknowledged ⊆ stored ⊆ sent, in order,
+// without gaps, and the log still accepts appends. It contains only tests.
 //
-//	oracle_test.go   the oracle; control_test.go and control_*_test.go show that it notices
-//	harness_test.go  builds jlq, feeds it and collects what it acknowledges
-//	spoil_test.go    what crashes leave
-//	trace_*_test.go  fails or kills at the n-th system call (ptrace)
-//	matrix_*, workload_*_test.go  many such cases beside each other
-//	sys_*_test.go    system calls, limits, full and read-only media, what lies in the place of a file
-//	kill_*_test.go   processes that are killed or stopped at any time, beside readers that remember
+//	oracle_test.go         the oracle; control_*test.go check that it detects violations
+//	harness_test.go        builds jlq, feeds it records and collects acknowledgements
+//	crash_states_test.go   the file states that crashes leave
+//	trace_*                fails or kills a process at its n-th system call (ptrace)
+//	matrix_*, workload_*   runs many such cases in parallel
+//	sys_*                  system call errors, limits, full and read-only disks, special files
+//	kill_*, group_*        kills or stops writers and consumers at random times
 //
-// # Why a tracer of our own
+// # Why not strace
 //
-// strace counts the occurrences for its when=N for each thread on its own,
-// and the runtime moves a goroutine to another thread at almost any system
-// call: the n-th write of a file may be the first of its thread, and cannot be
-// named. The tracer counts by file, over all threads. strace says whether the
-// tracer knows every system call that the program makes on a log
-// (TestCallsKnown).
+// strace counts the occurrences for when=N per thread, and the Go runtime moves
+// goroutines between threads, so strace cannot address the n-th write to a file.
+// This tracer counts per file across threads. TestCallsKnown uses strace to
+// check that the tracer knows every system call that jlq makes on a log.
 //
 // # Running
 //
-// What needs root, strace or another facility skips where it is missing and
-// says so; with CI=true it fails instead. A plain run takes samples, whose
-// seed is printed; JLQ_FAULTS=all runs every case, JLQ_FAULTS_SEED=N another
-// sample.
+// A test that needs root or a missing tool is skipped; with CI=true it fails.
+// Package testplan selects the sample and the seed. The system call matrix has
+// too many cases for CI, so even a full run takes a seeded sample of about 1,900.
+// To run every case, and longer kill loops:
+//
+//	TESTPLAN_FULL=1 JLQ_FAULTS=all go test -timeout 0 ./internal/faulttest/...
 package faulttest

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -65,14 +66,11 @@ const groupPartitions = 3
 // does not come again.
 func TestKillConsumers(t *testing.T) {
 	kinds := []string{"member", "exec", "parallel exec", "pipe"}
-	if testing.Short() {
-		kinds = kinds[:2]
-	}
-	for _, kind := range kinds {
+	for _, kind := range testplan.Sample(t, kinds, 1) {
 		if kind != "member" {
 			jlq(t) // is built before its time counts
 		}
-		rng := rand.New(rand.NewPCG(seed(t), 2))
+		rng := testplan.Rand(t)
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			w := beginWork(t, kind)
@@ -85,13 +83,10 @@ func TestKillConsumers(t *testing.T) {
 }
 
 func groupRounds() int {
-	switch {
-	case everything():
+	if everything() {
 		return 60
-	case testing.Short():
-		return 2
 	}
-	return 4
+	return testplan.Count(2, 4)
 }
 
 // groupWork is a topic with a writer and consumers that come and go.

@@ -28,7 +28,7 @@ func TestStoppedConsumer(t *testing.T) {
 		w.someFirst(t, []*groupConsumer{c}) // it has its share
 	}
 	require.NoError(t, a.cmd.Process.Signal(syscall.SIGSTOP))
-	time.Sleep(3500 * time.Millisecond)
+	time.Sleep(3500 * time.Millisecond) // the length of the stall is the test input
 	require.NoError(t, a.cmd.Process.Signal(syscall.SIGCONT))
 	close(w.stop)
 	require.NoError(t, <-w.done)

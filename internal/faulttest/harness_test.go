@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,7 +35,7 @@ func jlq(t testing.TB) string {
 		if built.dir, built.err = os.MkdirTemp("", "jlq-fault"); built.err != nil {
 			return
 		}
-		cmd := exec.Command("go", "build", "-o", filepath.Join(built.dir, "jlq"), "example.com/jlq/cmd/jlq")
+		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(built.dir, "jlq"), "example.com/jlq/cmd/jlq")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			built.err = fmt.Errorf("%w: %s", err, out)
 		}
@@ -207,28 +206,4 @@ func fed(t testing.TB, s *source, batches []int, args ...string) (stderr string,
 	require.NoError(t, fault)
 	require.NotContains(t, errs.String(), "goroutine ", "a panic")
 	return errs.String(), cmd.ProcessState.ExitCode()
-}
-
-// seed is that of the samples of one test.
-func seed(t testing.TB) uint64 {
-	s := rand.Uint64()
-	if text := os.Getenv("JLQ_FAULTS_SEED"); text != "" {
-		var err error
-		s, err = strconv.ParseUint(text, 10, 64)
-		require.NoError(t, err)
-	}
-	t.Logf("JLQ_FAULTS_SEED=%d", s)
-	return s
-}
-
-// sample returns up to n of all, in a random order; in a short run, a fifth.
-func sample[T any](rng *rand.Rand, all []T, n int) []T {
-	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	if everything() {
-		return all
-	}
-	if testing.Short() {
-		n /= 5
-	}
-	return all[:min(n, len(all))]
 }

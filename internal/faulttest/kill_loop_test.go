@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,18 +16,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
 // rounds is how often each log is killed under its writer.
 func rounds() int {
-	switch {
-	case everything():
+	if everything() {
 		return 200
-	case testing.Short():
-		return 3
 	}
-	return 12
+	return testplan.Count(2, 12)
 }
 
 // roundsUntil counts rounds, and says how much longer than usual a writer is to
@@ -161,10 +158,10 @@ func step(offset int, line string, want []string) (int, error) {
 // TestKillLoop kills a process that appends again and again, while another one
 // reads. What was acknowledged is there, and what was read stays.
 func TestKillLoop(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seed(t), 0))
-	for _, mode := range []string{"always", "interval", "os", "buffered"} {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os", "buffered"}, 1) {
 		for _, name := range []string{"p", "f.jsonl", rolled} {
 			t.Run(mode+" "+name, func(t *testing.T) {
+				rng := testplan.Rand(t)
 				path := filepath.Join(t.TempDir(), name)
 				a := begun(t, path)
 				w := startWitness(t, path)
@@ -255,10 +252,10 @@ const kept = 500
 // TestKillProgram kills jlq append at any time of its life while it is fed in
 // batches of all sizes, beside a reader that remembers.
 func TestKillProgram(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seed(t), 1))
-	for _, mode := range []string{"always", "interval", "os"} {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		for name, flags := range programLogs {
 			t.Run(mode+" "+name, func(t *testing.T) {
+				rng := testplan.Rand(t)
 				path := filepath.Join(t.TempDir(), name)
 				a := begun(t, path)
 				if name == trimmed {

@@ -87,7 +87,10 @@ func TestStopped(t *testing.T) {
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
 		require.NoError(t, a.cmd.Process.Signal(syscall.SIGSTOP))
-		time.Sleep(300 * time.Millisecond)
+		var status syscall.WaitStatus
+		_, err := syscall.Wait4(a.cmd.Process.Pid, &status, syscall.WUNTRACED, nil)
+		require.NoError(t, err)
+		require.False(t, status.Exited())
 
 		_, stderr, code := runJLQ(t, "1\n", "append", path)
 		require.Equal(t, 6, code, stderr)

@@ -1,9 +1,12 @@
 package faulttest
 
 import (
+	"flag"
 	"os"
 	"strings"
 	"testing"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // roleEnv names the function of [roles] that this process is to be, and
@@ -18,6 +21,10 @@ func TestMain(m *testing.M) {
 	if name, arg, ok := strings.Cut(os.Getenv(roleEnv), ":"); ok {
 		roles[name](arg)
 		os.Exit(0)
+	}
+	// The parallel tests mostly wait for other processes. -parallel overrides this.
+	if err := flag.Set("test.parallel", "4"); err != nil {
+		panic(err)
 	}
 	code := m.Run()
 	removeBuilt()
@@ -42,5 +49,5 @@ func needsRoot(t testing.TB) {
 	}
 }
 
-// everything says that no case is to be left out.
-func everything() bool { return os.Getenv("JLQ_FAULTS") == "all" }
+// everything reports whether to run beyond what CI has time for.
+func everything() bool { return testplan.Full() && os.Getenv("JLQ_FAULTS") == "all" }

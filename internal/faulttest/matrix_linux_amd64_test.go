@@ -3,7 +3,6 @@ package faulttest
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
@@ -11,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // job is something that one process does to the files of a log, and that
@@ -39,11 +40,12 @@ type oneCase struct {
 	fault
 }
 
-// runMatrix runs n faults of all jobs, or all.
+// runMatrix injects faults into jobs: a few by default, n in a full run, and all
+// of them with JLQ_FAULTS=all.
 func runMatrix[J job](t *testing.T, jobs []J, n int) {
 	m := &matrix{t: t, jlq: jlq(t)}
 	var cases []oneCase
-	for _, j := range jobs {
+	for _, j := range testplan.Sample(t, jobs, 2) {
 		r, err := j.attempt(m.jlq, t.TempDir(), nil)
 		require.NoError(t, err, "%v without a fault", j)
 		for _, f := range j.faults(r.calls) {
@@ -51,7 +53,11 @@ func runMatrix[J job](t *testing.T, jobs []J, n int) {
 		}
 	}
 	total := len(cases)
-	m.run(sample(rand.New(rand.NewPCG(seed(t), 0)), cases, n))
+	if !everything() {
+		testplan.Rand(t).Shuffle(total, func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+		cases = cases[:min(total, testplan.Count(n/40, n))]
+	}
+	m.run(cases)
 	t.Logf("%d of %d cases; %d did not meet their fault", m.ran.Load(), total, m.missed.Load())
 	t.Logf("without consequence: %v", m.ignoredNames())
 	// The threads of a process do not run in the same order each time, but

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -43,6 +44,7 @@ func withHand(s *source) []string {
 // TestHandEdits: what somebody adds to the records by hand, while nobody has
 // the log open, is a record like any other.
 func TestHandEdits(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func(testing.TB, string){"a shell": addLine, "an editor": editorSave} {
 		t.Run(name, func(t *testing.T) {
 			logs(t, func(t *testing.T, path string) {
@@ -60,6 +62,7 @@ func TestHandEdits(t *testing.T) {
 // nothing more and says why; all that it acknowledged before is there, and so
 // is the line by hand.
 func TestHandEditsBeside(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		edit func(testing.TB, string)
 		said error
@@ -92,6 +95,7 @@ func TestHandEditsBeside(t *testing.T) {
 // TestCopyTruncate: what log rotation by copytruncate does to a live writer is
 // noticed, and what was acknowledged is in the copy.
 func TestCopyTruncate(t *testing.T) {
+	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
 		records := pairOf(path).Records
@@ -133,6 +137,7 @@ func TestRenamedDirectory(t *testing.T) {
 // TestSecondWriterAfterSave: an editor's save gives the name to another file,
 // and no second writer a way in, as long as the first one lives.
 func TestSecondWriterAfterSave(t *testing.T) {
+	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
 		editorSave(t, pairOf(path).Records)
@@ -149,15 +154,15 @@ func TestSecondWriterAfterSave(t *testing.T) {
 // appended to. A copy that takes the records last opens as it is, and any other
 // after a repair. Each holds the first records of the log.
 func TestCopiedWhileWritten(t *testing.T) {
-	for _, mode := range []string{"always", "interval", "os"} {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		t.Run(mode, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, "p")
 			a := begun(t, path)
-			copies := 10
+			copies := testplan.Count(2, 10)
 			done := make(chan []*source)
 			before := storedBytes(t, path)
-			go func() { done <- killed(t, "append", mode, 0, path, time.Second) }()
+			go func() { done <- killed(t, "append", mode, 0, path, time.Duration(copies)*100*time.Millisecond) }()
 			require.Eventually(t, func() bool { return storedBytes(t, path) > before }, runLimit, time.Millisecond)
 			for i := range copies {
 				time.Sleep(time.Duration(30+i*7) * time.Millisecond)
@@ -242,6 +247,7 @@ func move(t testing.TB, from, to, name string) {
 // TestClock: times of files that lie in the future or long ago change nothing
 // about opening, reading and following on.
 func TestClock(t *testing.T) {
+	t.Parallel()
 	for name, at := range map[string]time.Time{
 		"epoch": time.Unix(0, 0), "before the epoch": time.Unix(-1e6, 0), "future": time.Now().AddDate(50, 0, 0),
 	} {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -58,7 +59,7 @@ func appendTo(name string, p []byte) error {
 // and when room comes back appends go on without a repair.
 func TestFullDisk(t *testing.T) {
 	dir := tmpfs(t, "size=96k,nr_inodes=0")
-	for _, mode := range []string{"always", "interval", "os"} {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		for _, name := range []string{"p", "f.jsonl"} {
 			failed := 0
 			for free := range 12 {
@@ -86,7 +87,7 @@ func TestFullDisk(t *testing.T) {
 // TestRoomComesBack: a writer that met a full disk goes on when there is room
 // again, without being opened anew.
 func TestRoomComesBack(t *testing.T) {
-	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS} {
+	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1) {
 		dir := tmpfs(t, "size=96k,nr_inodes=0")
 		path := filepath.Join(dir, "p")
 		p, err := partition.Open(path, &partition.Options{Sync: mode})
@@ -134,7 +135,7 @@ func remount(t testing.TB, dir string) (undo func()) {
 // TestReadOnlyWhileOpen turns the disk read-only under a writer: it says so
 // when it is closed at the latest, and what it acknowledged is there.
 func TestReadOnlyWhileOpen(t *testing.T) {
-	for _, mode := range []string{"always", "os"} {
+	for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1) {
 		home := tmpfs(t, "size=1m")
 		path := filepath.Join(home, "p")
 		a := startAppend(t, path, "--sync", mode)

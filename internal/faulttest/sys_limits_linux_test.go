@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // limited is jlq under a limit of the system, as ulimit sets it.
@@ -26,12 +28,10 @@ func limited(t testing.TB, resource string, limit int, args ...string) []string 
 // of the records to all of them, what was acknowledged is there, the rest is
 // told, and without the limit appends go on.
 func TestFileSizeLimit(t *testing.T) {
+	t.Parallel()
 	batches := []int{1, 40, 3, 100, 1, 1, 60, 94} // about 15 kB of records and 2.4 kB of index
-	step := 1024 + 7
-	if testing.Short() {
-		step *= 5
-	}
-	for _, mode := range []string{"always", "interval", "os"} {
+	step := (1024 + 7) * testplan.Count(5, 1)
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		logs(t, func(t *testing.T, path string) {
 			short := 0
 			for limit := 1024; limit <= 20*1024; limit += step {
@@ -67,11 +67,12 @@ func requireFits(t testing.TB, path string, limit int) {
 // TestDescriptorLimit runs every command with each small number of descriptors
 // (EMFILE): it works or says why not, and nothing is changed.
 func TestDescriptorLimit(t *testing.T) {
+	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		worked, failed := 0, 0
 		prior := []string{}
 		// With fewer the runtime of Go dies while it opens its first file.
-		for limit := 8; limit <= 20; limit++ {
+		for limit := 8; limit <= 20; limit += testplan.Count(6, 1) {
 			s := newSource(fmt.Sprint(limit))
 			stderr, code := fed(t, s, []int{1}, limited(t, "nofile", limit, "append", "--ack", path)...)
 			if code == 0 {

@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"example.com/jlq/partition"
 	"golang.org/x/sys/unix"
+
+	"example.com/jlq/partition"
 )
 
 // reading is a command that reads a log.

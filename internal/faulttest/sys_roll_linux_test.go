@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -82,6 +82,7 @@ func leaveFiles(n int) (undo func()) {
 // TestRollDescriptorLimit: a roll that cannot open its files is put off
 // (EMFILE). Appends go on, and once there are descriptors again, it rolls.
 func TestRollDescriptorLimit(t *testing.T) {
+	t.Parallel()
 	putOff := 0
 	for free := range 6 {
 		path := filepath.Join(t.TempDir(), "p")
@@ -112,7 +113,7 @@ func TestRollDescriptorLimit(t *testing.T) {
 // and when room comes back it goes on, and rolls.
 func TestRollFullDisk(t *testing.T) {
 	dir := tmpfs(t, "size=400k,nr_inodes=0")
-	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS} {
+	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1) {
 		for free := range 10 {
 			home := filepath.Join(dir, "home")
 			require.NoError(t, os.Mkdir(home, 0o700))
@@ -147,6 +148,7 @@ func TestRollFullDisk(t *testing.T) {
 // no append. A roll that comes as far as partition.json is put off as well, and
 // leaves nothing behind.
 func TestRollWithoutNames(t *testing.T) {
+	t.Parallel()
 	for spare := range 4 {
 		dir := tmpfs(t, "size=1m,nr_inodes=64")
 		path := filepath.Join(dir, "p")
@@ -168,7 +170,7 @@ func TestRollWithoutNames(t *testing.T) {
 		for _, name := range fillers {
 			require.NoError(t, os.Remove(name))
 		}
-		require.Eventually(t, func() bool { return s.appendTo(p) == nil && p.Stats().Written.Rolls > 0 }, 3*time.Second, 100*time.Millisecond)
+		require.Eventually(t, func() bool { return s.appendTo(p) == nil && p.Stats().Written.Rolls > 0 }, runLimit, 100*time.Millisecond)
 		require.NoError(t, p.Close())
 		require.NoError(t, (&account{sources: []*source{s}}).check(path), "%d spare", spare)
 	}
@@ -197,6 +199,7 @@ func takeNames(t *testing.T, dir string, spare int) (names []string) {
 // on, the other segments read, the replaced one is an error, and when the file
 // is back all is well.
 func TestSealedReplaced(t *testing.T) {
+	t.Parallel()
 	for name, text := range map[string]string{"longer": strings.Repeat("[1]\n", 300), "shorter": "[]\n", "empty": ""} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "p")
@@ -275,7 +278,7 @@ func TestCopiedWhileRolling(t *testing.T) {
 func copied(t *testing.T, path string) (a *account, copies []string) {
 	a = begun(t, path)
 	a.keep = kept
-	rng := rand.New(rand.NewPCG(seed(t), 3))
+	rng := testplan.Rand(t)
 	done := make(chan []*source)
 	before := storedBytes(t, path)
 	go func() { done <- killed(t, "append", "always", 0, path, 1200*time.Millisecond) }()

@@ -12,15 +12,18 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // TestVimSavesALiveLog saves a stale buffer with real vim, in both of its ways.
 func TestVimSavesALiveLog(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
 		needs(t, "vim is not installed")
 	}
 	for _, backupcopy := range []string{"no", "yes"} {
-		for _, mode := range []string{"always", "os"} {
+		for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1) {
 			t.Run("backupcopy="+backupcopy+","+mode, func(t *testing.T) {
 				logs(t, func(t *testing.T, path string) {
 					a := startAppend(t, path, "--sync", mode)

@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // TestListCompiles: no mutant leaves an import or a variable behind that
@@ -28,6 +30,7 @@ func TestListCompiles(t *testing.T) {
 	}
 	list, err := List()
 	require.NoError(t, err)
+	list = testplan.Sample(t, list, 20)
 	c, packages := newChecker(t, list), packageCache{}
 	for _, m := range list {
 		t.Run(m.Name, func(t *testing.T) { require.NoError(t, c.check(packages.apply(t, &m))) })

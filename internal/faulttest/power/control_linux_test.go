@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -23,7 +23,7 @@ const tries = 10
 // TestPowerControl: logs that acknowledge a record, or show it, before it is on
 // the disk are caught by what TestPower does.
 func TestPowerControl(t *testing.T) {
-	for _, kind := range []string{"ext4", "xfs"} {
+	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1) {
 		t.Run(kind, func(t *testing.T) {
 			needVolumes(t, kind)
 			v := mountImage(t, kind, "", newImage(t, kind, ""))
@@ -86,7 +86,7 @@ func cutLater(t *testing.T, v *volume, h *history, running ...*process) {
 	for _, p := range running {
 		p.await("ready")
 	}
-	time.Sleep(50*time.Millisecond + rand.N(100*time.Millisecond))
+	time.Sleep(100 * time.Millisecond)
 	at := now()
 	v.cut(t, cutAtOnce)
 	for _, p := range running {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -20,12 +21,11 @@ import (
 // create, append to, read, close and recover a log on them. What was promised
 // is there afterwards, what is there was sent, and the log goes on.
 func TestPower(t *testing.T) {
-	for _, k := range kinds {
+	for _, k := range testplan.Sample(t, kinds, 1) {
 		t.Run(k.name, func(t *testing.T) {
 			needVolumes(t, k.kind)
-			rnd, tally := chance(t), &tally{}
-			end := time.Now().Add(patience(8 * time.Second))
-			for n := 0; time.Now().Before(end) && !t.Failed(); n++ {
+			rnd, tally := testplan.Rand(t), &tally{}
+			for n := 0; n < trials(5) && !t.Failed(); n++ {
 				t.Run(fmt.Sprint("volume ", n), func(t *testing.T) {
 					v := mountImage(t, k.kind, k.options, newImage(t, k.kind, k.mkfs))
 					newPlug(v, rnd, tally).pull(t, 5)

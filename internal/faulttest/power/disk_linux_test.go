@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // disk is a volume whose device fails on command; see ../fusedisk.
@@ -24,7 +26,7 @@ type disk struct {
 // eachDisk runs a test on a disk of each kind of file system.
 func eachDisk(t *testing.T, test func(t *testing.T, d *disk)) {
 	t.Helper()
-	for _, kind := range []string{"ext4", "xfs"} {
+	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1) {
 		t.Run(kind, func(t *testing.T) { test(t, newDisk(t, kind)) })
 	}
 }

@@ -1,19 +1,19 @@
-// Package power takes real file systems their power and breaks real disks under
-// a log, and holds what is left against what was promised. It has tests only,
-// for Linux and root.
+// Package power simulates power loss and disk errors on real file systems and
+// checks the log's durability guarantees. It contains only tests, which need
+// Linux and root.
 //
-//	volume     ext4 and XFS on loop devices, cut by the ioctl FS_IOC_SHUTDOWN: what
-//	           the kernel had not written is gone when they are mounted again
-//	disk       a loop device on the FUSE file of ../fusedisk, whose writes and reads
-//	           fail on command: the errors come to fdatasync the way they come from
-//	           a broken disk, once, and the pages count as clean then
-//	child      the processes that append and read until the power goes
-//	history    what they were told and saw, which the log must still hold
+//	volume     ext4 and XFS on loop devices; the FS_IOC_SHUTDOWN ioctl discards
+//	           everything that the kernel has not yet written
+//	disk       a loop device on the FUSE file of ../fusedisk, which fails reads and
+//	           writes on command; as with a real disk, fdatasync reports the error
+//	           once and the kernel then treats the pages as clean
+//	child      the processes that append and read until the power is cut
+//	history    the records acknowledged or read, which the log must still contain
 //
-// Each of them has a negative control (control_linux_test.go): a log that breaks
-// the promise is caught by the same means.
+// The negative controls in control_linux_test.go check that these tests catch a
+// log that violates the guarantees.
 //
-// A plain run is short. CI=true makes it longer, JLQ_FAULTS=all ten times as long
-// as that (give go test a -timeout of half an hour), and JLQ_FAULTS_SEED=N repeats
-// the random choices of a run, though not its moments.
+// Package testplan selects the file systems, the number of trials and the seed.
+// JLQ_FAULTS=all multiplies the trials of a full run by ten. The seed reproduces
+// the random choices but not the kernel's scheduling.
 package power

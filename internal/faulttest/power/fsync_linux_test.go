@@ -151,7 +151,7 @@ func TestFsyncFailsForAll(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(20 * time.Millisecond)
+		require.Eventually(t, func() bool { _, next := p.Bounds(); return next >= 32 }, time.Minute, time.Millisecond)
 		_, err := p.Append([]byte(marked))
 		requirePoisoned(t, err)
 		all.Wait()

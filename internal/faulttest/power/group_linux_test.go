@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -64,14 +65,14 @@ func (c *child) consume() error {
 // committed afterwards was finished or is a dead letter, and what was committed
 // before is.
 func TestPowerOfConsumers(t *testing.T) {
-	for _, k := range kinds {
+	for _, k := range testplan.Sample(t, kinds, 1) {
 		t.Run(k.name, func(t *testing.T) {
 			needVolumes(t, k.kind)
-			rnd := chance(t)
+			rnd := testplan.Rand(t)
 			c := &consumed{volume: mountImage(t, k.kind, k.options, newImage(t, k.kind, k.mkfs)), done: map[uint64]bool{}}
 			c.path = filepath.Join(c.dir, "log")
 			c.fill(t, 5000)
-			for end := time.Now().Add(patience(3 * time.Second)); time.Now().Before(end); {
+			for range 3 * trials(7) {
 				c.round(t, rnd)
 			}
 			t.Logf("%d cuts, %d committed, %d finished, %d dead letters", c.cuts, c.committed, len(c.done), c.letters)

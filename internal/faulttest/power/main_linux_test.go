@@ -61,7 +61,7 @@ func (p *program) build() (string, error) {
 		if p.dir, p.err = os.MkdirTemp("", "jlq-power"); p.err != nil {
 			return
 		}
-		cmd := exec.Command("go", "build", "-o", filepath.Join(p.dir, "program"), ".")
+		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(p.dir, "program"), ".")
 		cmd.Dir = p.source
 		if out, err := cmd.CombinedOutput(); err != nil {
 			p.err = fmt.Errorf("build %s: %w: %s", p.source, err, out)

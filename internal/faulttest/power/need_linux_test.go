@@ -1,15 +1,14 @@
 package power
 
 import (
-	"math/rand/v2"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // needVolumes skips where loop devices cannot be mounted.
@@ -75,30 +74,10 @@ func knowsFileSystem(t testing.TB, kind string) bool {
 	return false
 }
 
-// everything says that no time is to be spared.
-func everything() bool { return os.Getenv("JLQ_FAULTS") == "all" }
-
-// patience is how long random trials go on: full in CI, shorter elsewhere, ten
-// times as long where everything is asked for.
-func patience(full time.Duration) time.Duration {
-	switch {
-	case everything():
-		return 10 * full
-	case os.Getenv("CI") == "true":
-		return full
+// trials returns how many random trials to run, given the number for a full run.
+func trials(full int) int {
+	if os.Getenv("JLQ_FAULTS") == "all" {
+		full *= 10
 	}
-	return full / 10
-}
-
-// chance is the source of a test's random choices.
-func chance(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv("JLQ_FAULTS_SEED"); text != "" {
-		var err error
-		seed, err = strconv.ParseUint(text, 10, 64)
-		require.NoError(t, err)
-	}
-	t.Logf("JLQ_FAULTS_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return testplan.Count(1, full)
 }

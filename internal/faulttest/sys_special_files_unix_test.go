@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -39,8 +40,9 @@ var places = map[string][]string{
 // has work for recovery. Nothing blocks, nothing is written through, and what
 // is refused is named.
 func TestStrangers(t *testing.T) {
+	t.Parallel()
 	for log, names := range places {
-		for _, place := range names {
+		for _, place := range testplan.Sample(t, names, 1) {
 			for kind, make := range strangers {
 				if place == "p" && kind == "hard link" {
 					continue // a directory has none, and a file there is a bare file

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -26,7 +27,7 @@ import (
 // that retention has taken, while the log rolls every few records, rolls fail,
 // and segments go.
 func TestFollowRollingOutside(t *testing.T) {
-	for _, mode := range syncModes {
+	for _, mode := range concurrentCases(t, syncModes) {
 		for _, trims := range []bool{false, true} {
 			for _, fails := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%v trims %v fails %v", mode, trims, fails), func(t *testing.T) {
@@ -151,7 +152,7 @@ func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 // in another process follow it, read ranges and look records up. Each gets what
 // is there, or an error that names what is not, and nothing is opened anew.
 func TestColdStorageBesideAll(t *testing.T) {
-	for _, exts := range [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}} {
+	for _, exts := range concurrentCases(t, [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}}) {
 		t.Run(strings.Join(exts, ""), func(t *testing.T) { coldStorage(t, exts) })
 	}
 }
@@ -201,8 +202,9 @@ func coldStorage(t *testing.T, exts []string) {
 		return err
 	}))
 	for name, log := range map[string]*Partition{"here": p, "outside": other} {
-		run("get "+name, until(func() error { return lookUp(log, &misses) }))
-		run("range "+name, until(func() error { return rangeOver(log, &misses) }))
+		gets, ranges := testplan.Rand(t), testplan.Rand(t)
+		run("get "+name, until(func() error { return lookUp(log, gets, &misses) }))
+		run("range "+name, until(func() error { return rangeOver(log, ranges, &misses) }))
 	}
 	rng := rand.New(rand.NewPCG(3, 4))
 	for i := 0; i < 40 || i < 2000 && misses.Load() == 0; i++ {
@@ -241,10 +243,10 @@ func missing(err error) bool {
 }
 
 // lookUp gets some records at random.
-func lookUp(p *Partition, misses *atomic.Uint64) error {
+func lookUp(p *Partition, rng *rand.Rand, misses *atomic.Uint64) error {
 	start, next := p.Bounds()
 	for range 20 {
-		at := start + rand.Uint64N(next-start)
+		at := start + rng.Uint64N(next-start)
 		data, err := p.Get(at)
 		switch {
 		case missing(err):
@@ -259,9 +261,9 @@ func lookUp(p *Partition, misses *atomic.Uint64) error {
 }
 
 // rangeOver reads from some record on, as far as there is something.
-func rangeOver(p *Partition, misses *atomic.Uint64) error {
+func rangeOver(p *Partition, rng *rand.Rand, misses *atomic.Uint64) error {
 	_, next := p.Bounds()
-	at := rand.Uint64N(next)
+	at := rng.Uint64N(next)
 	for rec, err := range p.Records(at) {
 		if err != nil {
 			if missing(err) {

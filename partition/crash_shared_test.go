@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -178,7 +179,7 @@ func TestCrashShared(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: each operation dies before each change")
 	}
-	for _, op := range sharedOps {
+	for _, op := range testplan.Sample(t, sharedOps, 2) {
 		for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 			for path, limit := range map[string]uint64{"/p": 0, "/limited": 2, "/p.jsonl": 0} {
 				if path == "/p.jsonl" && (op.name == "trim" || op.name == "roll") { // it has no segments

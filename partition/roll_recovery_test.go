@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -74,7 +75,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 	for seed := range uint64(16) { // a name that comes to the disk, and others that do not
 		ways = append(ways, cut{fmt.Sprint("names ", seed), vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}})
 	}
-	for _, c := range ways {
+	for _, c := range testplan.Sample(t, ways, 6) {
 		what := fmt.Sprintf("crashed before change %d, %s", at, c.name)
 		after := dead.Crash(c.config)
 		p, err := Open("p", &Options{FS: after})

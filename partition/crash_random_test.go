@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -24,10 +25,8 @@ const randomSeed = "JLQ_CRASH_SEED"
 //
 //	JLQ_CRASH_SEED=4711 go test -run TestCrashRandom ./partition
 func TestCrashRandom(t *testing.T) {
-	first, runs := 0, 10_000
-	if testing.Short() || raceEnabled {
-		runs = 500
-	}
+	runs := testplan.Count(500, 10_000)
+	first := int(testplan.Seed(t)%100_000) * 10_000
 	if text := os.Getenv(randomSeed); text != "" {
 		seed, err := strconv.Atoi(text)
 		require.NoError(t, err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // sharedRecord is what one of several processes appends.
@@ -150,15 +151,13 @@ func (a *acks) scan(r io.Reader) {
 // in turns. Those that live are not stopped by it, and what any of them
 // acknowledged is there, once and whole.
 func TestSharedKill(t *testing.T) {
-	kills := 12
-	if testing.Short() {
-		kills = 4
-	}
+	kills := testplan.Count(4, 12)
 	for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 		for _, name := range []string{"p", "p.jsonl"} {
 			t.Run(mode.String()+" "+name, func(t *testing.T) {
 				path := filepath.Join(t.TempDir(), name)
 				a := acks{recs: map[string]uint64{}}
+				rng := testplan.Rand(t)
 				var scanning sync.WaitGroup
 				start := func() *exec.Cmd {
 					r, w, err := os.Pipe()
@@ -171,7 +170,7 @@ func TestSharedKill(t *testing.T) {
 				running := []*exec.Cmd{start(), start(), start()}
 				for k := range kills {
 					grows(t, &a, 20)
-					time.Sleep(rand.N(5 * time.Millisecond)) // anywhere in a turn
+					time.Sleep(time.Duration(rng.IntN(5000)) * time.Microsecond) // anywhere in a turn
 					require.NoError(t, running[k%3].Process.Kill())
 					_ = running[k%3].Wait()
 					running[k%3] = start()

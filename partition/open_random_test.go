@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 )
 
 // TestOpenAnything is FuzzOpen with files that are more often nearly right:
@@ -40,8 +40,8 @@ func TestOpenAnything(t *testing.T) {
 // one from outside.
 func checkOnFalseClock(t *testing.T, property func(*rapid.T)) {
 	seed := flag.Lookup("rapid.seed")
-	if seed.Value.String() == seed.DefValue {
-		require.NoError(t, seed.Value.Set(fmt.Sprint(rand.Uint64())))
+	if seed.Value.String() == "0" {
+		require.NoError(t, seed.Value.Set(fmt.Sprint(testplan.Seed(t))))
 		defer func() { require.NoError(t, seed.Value.Set(seed.DefValue)) }()
 	}
 	synctest.Test(t, func(t *testing.T) { rapid.Check(noDeadline{t}, property) })

@@ -95,11 +95,13 @@ func (l *historyLog) write(path string) error {
 }
 
 func (l *historyLog) appendOn(p *Partition, goroutine int) error {
+	_, next := p.Bounds() // differs between rounds, so values do not repeat
+	rng := rand.New(rand.NewPCG(next, uint64(goroutine)))
 	for {
-		values := make([]string, 1+rand.IntN(3))
+		values := make([]string, 1+rng.IntN(3))
 		data := make([][]byte, len(values))
 		for i := range values {
-			values[i] = historyValue(rand.IntN(90_000_000))
+			values[i] = historyValue(rng.IntN(90_000_000))
 			data[i] = []byte(values[i])
 		}
 		do := l.append
@@ -109,7 +111,7 @@ func (l *historyLog) appendOn(p *Partition, goroutine int) error {
 		if err := do(p, values, data); err != nil {
 			return err
 		}
-		time.Sleep(time.Duration(rand.IntN(1000)) * time.Microsecond)
+		time.Sleep(time.Duration(rng.IntN(1000)) * time.Microsecond)
 	}
 }
 
@@ -142,22 +144,22 @@ func (l *historyLog) read(path string) error {
 	if err != nil {
 		return err
 	}
-	next := uint64(0)
+	next, rng := uint64(0), rand.New(rand.NewPCG(1, 0))
 	for {
-		switch rand.IntN(3) {
+		switch rng.IntN(3) {
 		case 0:
 			end := l.begin(historyEvent{Kind: "bounds"})
 			_, next = p.Bounds()
 			end(historyEvent{Next: next, Outcome: historyDone})
 		case 1:
-			err = l.get(p, rand.Uint64N(next+3))
+			err = l.get(p, rng.Uint64N(next+3))
 		default:
-			err = l.scan(p, next-min(next, rand.Uint64N(20)))
+			err = l.scan(p, next-min(next, rng.Uint64N(20)))
 		}
 		if err != nil {
 			return err
 		}
-		time.Sleep(time.Duration(1+rand.IntN(4)) * time.Millisecond)
+		time.Sleep(time.Duration(1+rng.IntN(4)) * time.Millisecond)
 	}
 }
 

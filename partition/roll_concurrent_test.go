@@ -159,13 +159,13 @@ func (c *crowd) readAt(at, next uint64) error {
 // TestRollBesideReaders: writers, followers and readers at random see one log
 // without a seam, whatever rolls.
 func TestRollBesideReaders(t *testing.T) {
-	for _, mode := range syncModes {
-		for _, limit := range []Options{
+	for _, mode := range concurrentCases(t, syncModes) {
+		for _, limit := range concurrentCases(t, []Options{
 			{SegmentRecords: 7},
 			{SegmentBytes: 2000},
 			{SegmentAge: 2 * time.Millisecond},
 			{}, // by hand
-		} {
+		}) {
 			name := fmt.Sprintf("%v records %d bytes %d age %v", mode, limit.SegmentRecords, limit.SegmentBytes, limit.SegmentAge)
 			t.Run(name, func(t *testing.T) {
 				limit.Sync = mode

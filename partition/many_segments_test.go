@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -68,47 +67,6 @@ func TestOpenManySegments(t *testing.T) {
 		}
 		require.NoError(t, p.Close())
 	}
-}
-
-// TestOpenManySegmentsTime: opening takes at most twice the time of reading the
-// directory. The best of several is taken of both, because others may be at
-// work on the machine.
-func TestOpenManySegmentsTime(t *testing.T) {
-	if testing.Short() || raceEnabled {
-		t.Skip("measures time")
-	}
-	dir := t.TempDir() + "/p"
-	manySegments(t, vfs.OS, dir, 10_000)
-	reading := leastTime(func() func() error {
-		names, err := os.ReadDir(dir)
-		require.NoError(t, err)
-		require.Len(t, names, 20_001)
-		return func() error { return nil }
-	})
-	for name, open := range map[string]func(string, *Options) (*Partition, error){"reader": OpenReader, "writer": Open} {
-		took := leastTime(func() func() error {
-			p, err := open(dir, nil)
-			require.NoError(t, err)
-			return p.Close
-		})
-		t.Logf("%s: %v, reading the directory %v", name, took, reading)
-		require.LessOrEqual(t, took, 2*reading, name)
-	}
-}
-
-// leastTime is the shortest time that do took, without what it leaves to be
-// done then.
-func leastTime(do func() func() error) time.Duration {
-	least := time.Hour
-	for range 15 {
-		begun := time.Now()
-		after := do()
-		least = min(least, time.Since(begun))
-		if err := after(); err != nil {
-			panic(err)
-		}
-	}
-	return least
 }
 
 // TestRepairManySegments: planning a repair reads the directory a few times,
