@@ -28,7 +28,7 @@ func (s *shop) path() string { return pick(s, paths) }
 
 func (s *shop) customer() *user { return &customers[s.chance.IntN(len(customers))] }
 
-// visitor is a customer, or nobody that the shop knows.
+// visitor picks a customer or a guest.
 func (s *shop) visitor() *user {
 	if s.chance.IntN(3) > 0 {
 		return nil
@@ -36,7 +36,7 @@ func (s *shop) visitor() *user {
 	return s.customer()
 }
 
-// cart is what somebody buys, and what it costs.
+// cart picks the items of an order and returns their total.
 func (s *shop) cart() (items []item, amount cents) {
 	for range 1 + s.chance.IntN(3) {
 		n := 1 + s.chance.IntN(2)
@@ -49,8 +49,7 @@ func (s *shop) cart() (items []item, amount cents) {
 // trace is the id of a request.
 func (s *shop) trace() string { return fmt.Sprintf("%016x", s.chance.Uint64()) }
 
-// latency is a time of which half are below a typical one, in tenths of a
-// millisecond, and few far above.
+// latency picks a duration with the given median and a long tail.
 func (s *shop) latency(typical int) tenths {
 	return tenths(1 + int(s.chance.ExpFloat64()*float64(typical)))
 }

@@ -6,8 +6,7 @@ const (
 	rows    = 34
 )
 
-// session is what the picture shows. No command may print what differs from
-// run to run, such as a time it took.
+// session lists the commands in the picture. Their output must be deterministic.
 var session = []string{
 	`jlq append shop shop.jsonl`,
 	`jlq filter shop 'exists(.version) || .level == "fatal"'`,

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// records is how many the log has.
+// records is the length of the log.
 const records = 3000
 
 // firstOrder is 2^53+1, the first whole number that a float64 does not hold.
 const firstOrder = 1<<53 + 1
 
-// shop makes up what happens in a shop, and what its services write of it.
+// shop simulates a web shop and collects the records of its services.
 type shop struct {
 	chance *rand.Rand
 	now    time.Time
@@ -29,8 +29,7 @@ func newShop() *shop {
 	}
 }
 
-// open lets customers in until there are enough records, and returns them in
-// the order in which they come to the log.
+// open runs the simulation and returns the records in order of arrival.
 func (s *shop) open() []*record {
 	s.incident()
 	for len(s.log) < records+records/10 {
@@ -55,7 +54,7 @@ func (s *shop) write(at time.Time, service, level, msg string) *record {
 	return r
 }
 
-// page is somebody who looks at a page.
+// page logs a page view.
 func (s *shop) page() {
 	r := s.write(s.now, "web", "info", "page served")
 	r.Trace = s.trace()
@@ -86,7 +85,7 @@ func (s *shop) sale() {
 	s.pay(placed, paid)
 }
 
-// pay is what the bank said, and the mail to the customer.
+// pay logs the result of a payment and the mail to the customer.
 func (s *shop) pay(placed *record, at time.Time) {
 	r := s.write(at, "payments", "info", "payment taken")
 	r.Trace, r.Order, r.Amount, r.Latency = placed.Trace, placed.Order, placed.Amount, s.latency(4000)
@@ -100,7 +99,7 @@ func (s *shop) pay(placed *record, at time.Time) {
 	mail.Latency = s.latency(900)
 }
 
-// stock is somebody who counts.
+// stock logs an inventory count.
 func (s *shop) stock() {
 	r := s.write(s.now, "stock", "debug", "stock counted")
 	left := s.chance.IntN(60)

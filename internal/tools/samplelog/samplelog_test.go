@@ -10,19 +10,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var shipped = filepath.Join("..", "..", "testdata", "sample", "shop.jsonl")
+var shipped = filepath.Join("..", "..", "..", "testdata", "sample", "shop.jsonl")
 
-// TestShipped: the log that ships is the one that this program writes.
+// TestShipped checks that the committed log is current.
 func TestShipped(t *testing.T) {
 	want, err := os.ReadFile(shipped)
 	require.NoError(t, err)
 	var got bytes.Buffer
 	require.NoError(t, write(&got))
-	require.True(t, bytes.Equal(want, got.Bytes()), "go run ./internal/samplelog >testdata/sample/shop.jsonl")
+	require.True(t, bytes.Equal(want, got.Bytes()), "go run ./internal/tools/samplelog >testdata/sample/shop.jsonl")
 	require.Less(t, got.Len(), 1<<20)
 }
 
-// TestHasSomethingOfEverything: what the log is made for is in it.
+// TestHasSomethingOfEverything checks for the edge cases that the examples rely on.
 func TestHasSomethingOfEverything(t *testing.T) {
 	data, err := os.ReadFile(shipped)
 	require.NoError(t, err)

@@ -2,5 +2,5 @@
 
 package main
 
-// record needs a terminal of its own, which is had on Linux.
+// record is implemented only on Linux.
 func record(_, _ string) ([]byte, error) { return nil, errNoTerminal }

@@ -10,16 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// errNoTerminal is where there is none to be had.
+// errNoTerminal means that no pseudo-terminal is available.
 var errNoTerminal = errors.New("no terminal can be had here")
 
-// style is how letters look.
+// style holds the attributes of a character.
 type style struct {
 	bold, dim bool
-	color     string // a class of the picture, "" for the usual one
+	color     string // CSS class; "" is the default color
 }
 
-// run is letters of one style that stand beside each other.
+// run is a sequence of adjacent characters in one style.
 type run struct {
 	style
 	column int
@@ -29,7 +29,7 @@ type run struct {
 // screenLine is a line of the terminal.
 type screenLine []run
 
-// reader makes lines of what is sent to a terminal.
+// reader converts terminal output to lines.
 type reader struct {
 	lines  []screenLine
 	style  style
@@ -37,8 +37,8 @@ type reader struct {
 	width  int
 }
 
-// read reads what programs sent to a terminal of a width: letters, ends of
-// lines, styles. It refuses anything else, which a picture would show wrongly.
+// read interprets text, newlines and styles for a terminal of the given width. It
+// rejects other control sequences, which would be drawn incorrectly.
 func read(sent []byte, width int) ([]screenLine, error) {
 	r := &reader{width: width, lines: []screenLine{nil}}
 	for len(sent) > 0 {
@@ -95,7 +95,7 @@ func (r *reader) letter(text string) {
 	r.column++
 }
 
-// escape takes a control sequence: its parameters and the letter that ends it.
+// escape interprets one control sequence.
 func (r *reader) escape(parameters string, final byte) error {
 	if final != 'm' {
 		return fmt.Errorf("the control sequence %q%c cannot be drawn", parameters, final)
@@ -114,7 +114,7 @@ func (r *reader) escape(parameters string, final byte) error {
 
 var colors = []string{"k", "r", "g", "y", "b", "m", "c", "w"}
 
-// set takes one parameter of a style.
+// set applies one style parameter.
 func (r *reader) set(n int) error {
 	switch {
 	case n == 0:
@@ -137,7 +137,7 @@ func (r *reader) set(n int) error {
 	return nil
 }
 
-// trim takes the blanks from the end of a line.
+// trim removes trailing spaces.
 func (l screenLine) trim() screenLine {
 	l = slices.Clone(l)
 	for len(l) > 0 {

@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPicture: the picture of the README is what the tool shows.
+// TestPicture checks that the committed picture is current.
 func TestPicture(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}
-	root := filepath.Join("..", "..")
+	root := filepath.Join("..", "..", "..")
 	got, err := compose(root)
 	if errors.Is(err, errNoTerminal) {
 		t.Skip(err)
@@ -27,13 +27,12 @@ func TestPicture(t *testing.T) {
 	require.NoError(t, err)
 	want, err := os.ReadFile(filepath.Join(root, "docs", "jlq.svg"))
 	require.NoError(t, err)
-	require.Equal(t, string(want), string(got), "after a look at what changed: go run ./internal/picture")
+	require.Equal(t, string(want), string(got), "to accept the change, run go test ./internal/doctest -update")
 }
 
-// TestPictureIsSmall: it is a page's picture: well formed, small, as high as
-// the terminal, with nothing from elsewhere and no need for a script.
+// TestPictureIsSmall also checks that the SVG is well formed and self-contained.
 func TestPictureIsSmall(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("..", "..", "docs", "jlq.svg"))
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "jlq.svg"))
 	require.NoError(t, err)
 	require.Less(t, len(data), 100_000)
 	require.NotContains(t, string(data), "script")
@@ -46,7 +45,7 @@ func TestPictureIsSmall(t *testing.T) {
 	require.Equal(t, io.EOF, err)
 }
 
-// TestRead: what a terminal makes of what is sent to it.
+// TestRead checks wrapping, styles, tabs and unsupported sequences.
 func TestRead(t *testing.T) {
 	lines, err := read([]byte("\x1b[1;31mab\x1b[0mcde  \r\n\r\n\x1b[90mü\x1b[m"), 4)
 	require.NoError(t, err)
@@ -66,7 +65,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// FuzzRead: whatever is sent, it is read or refused.
+// FuzzRead checks that any accepted input can be rendered.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte("\x1b[1;31mab\x1b[0m\r\n"))
 	f.Fuzz(func(t *testing.T, sent []byte) {

@@ -10,18 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// record runs a command in a place, with a terminal as its stdout and stderr,
-// and returns what it sent there.
-func record(place, command string) ([]byte, error) {
+// record runs a command in dir on a pseudo-terminal and returns its output.
+func record(dir, command string) ([]byte, error) {
 	terminal, program, err := openTerminal()
 	if err != nil {
 		return nil, err
 	}
 	defer terminal.Close()
 	cmd := exec.Command("bash", "-c", command)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = place, program, program
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, program, program
 	cmd.Env = []string{
-		"PATH=" + place + "/bin:" + os.Getenv("PATH"), "HOME=" + place, "TERM=xterm-256color", "LC_ALL=C.UTF-8", "TZ=UTC", "PAGER=cat",
+		"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "HOME=" + dir, "TERM=xterm-256color", "LC_ALL=C.UTF-8", "TZ=UTC", "PAGER=cat",
 	}
 	err = cmd.Start()
 	if closed := program.Close(); err == nil {
@@ -32,7 +31,7 @@ func record(place, command string) ([]byte, error) {
 	}
 	shown, err := io.ReadAll(terminal)
 	if errors.Is(err, unix.EIO) {
-		err = nil // so Linux says that the last program has left a terminal
+		err = nil // Linux reports EIO when the last process closes the terminal
 	}
 	failed := &exec.ExitError{}
 	if ended := cmd.Wait(); err == nil && !errors.As(ended, &failed) {

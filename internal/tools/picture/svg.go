@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// shot is a command of the session and what the terminal showed of it.
+// shot is a command and its output.
 type shot struct {
 	command string
 	lines   []screenLine
@@ -23,16 +23,15 @@ const (
 	titleHeight = 36
 )
 
-// How long things take in the picture.
+// Animation timings.
 const (
 	perLetter = 14 * time.Millisecond
 	thinking  = 200 * time.Millisecond
 	reading   = 700 * time.Millisecond
 )
 
-// head is the beginning of the picture. The colours are those of a light page
-// or of a dark one. Everything is visible without animation: a viewer that knows
-// none, or a person who wants none, sees the whole session.
+// head starts the SVG, with colors for light and dark pages. The whole session is
+// visible if animation is unsupported or disabled.
 const head = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d" role="img" aria-labelledby="t">
 <title id="t">%[3]s</title>
 <style>
@@ -50,8 +49,7 @@ text{font:14px ui-monospace,SFMono-Regular,Menlo,Consolas,"DejaVu Sans Mono","Li
 <text class="d" x="%[8]d" y="23" text-anchor="middle">jlq</text>
 `
 
-// palette is what the classes of the picture look like on a page: the window,
-// its bar, what it is outlined with, letters, and the colours of a terminal.
+// palette holds the window and text colors of one theme.
 type palette struct{ window, bar, line, letter, dim, r, g, y, b, m, c string }
 
 var (
@@ -91,7 +89,7 @@ func svg(shots []shot) []byte {
 	return out.Bytes()
 }
 
-// title is what somebody who cannot see the picture is told.
+// title returns the text for screen readers.
 func title(shots []shot) string {
 	var commands []string
 	for _, s := range shots {
@@ -100,7 +98,7 @@ func title(shots []shot) string {
 	return "A terminal session: " + escape(strings.Join(commands, "; "))
 }
 
-// prompt draws a command that is typed from a time on, and returns when it ends.
+// prompt animates the typing of a command and returns the time at which it ends.
 func prompt(to *bytes.Buffer, command string, y int, at time.Duration) time.Duration {
 	n := utf8.RuneCountInString(command)
 	typing := time.Duration(n) * perLetter
@@ -122,8 +120,8 @@ func drawLine(to *bytes.Buffer, line screenLine, y int) {
 	}
 }
 
-// drawRun draws letters at their column, as wide as they are on a terminal,
-// whatever the font.
+// drawRun fixes the position and width of a run, so that they do not depend on the
+// font.
 func drawRun(to *bytes.Buffer, r run, y int, typed string) {
 	lead := len(r.text) - len(strings.TrimLeft(r.text, " "))
 	r.text, r.column = strings.TrimRight(r.text[lead:], " "), r.column+lead
@@ -134,7 +132,7 @@ func drawRun(to *bytes.Buffer, r run, y int, typed string) {
 		letterWidth*float64(utf8.RuneCountInString(r.text)), classes(r.style, typed != ""), typed, escape(hard(r.text)))
 }
 
-// hard makes blanks that stand together ones that no viewer draws as one.
+// hard keeps viewers from collapsing consecutive spaces.
 func hard(text string) string { return strings.ReplaceAll(text, "  ", "\u00a0\u00a0") }
 
 func classes(s style, typed bool) string {
@@ -158,6 +156,6 @@ func classes(s style, typed bool) string {
 
 func escape(text string) string {
 	var out bytes.Buffer
-	_ = xml.EscapeText(&out, []byte(text)) // a buffer takes everything
+	_ = xml.EscapeText(&out, []byte(text)) // writes to a buffer cannot fail
 	return out.String()
 }

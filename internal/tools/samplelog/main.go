@@ -1,13 +1,11 @@
 // Samplelog writes the sample log of the README: ninety minutes of a small web
 // shop, 3,000 records of five services, with an incident in the middle.
 //
-//	go run ./internal/samplelog >testdata/sample/shop.jsonl
+//	go run ./internal/tools/samplelog >testdata/sample/shop.jsonl
 //
-// It writes the same bytes every time: chance comes from a fixed seed, time
-// begins at a fixed moment. What it is made for is to have something of
-// everything that logs have and tools trip over: order numbers beyond 2^53,
-// amounts with two decimals, names that are not ASCII, a user that is null, an
-// object in an object in an object, and lines that come a little late.
+// The output is deterministic. It includes values that tools often mishandle: integers
+// above 2^53, trailing zeros, non-ASCII names, nulls, nested objects and out-of-order
+// timestamps.
 package main
 
 import (
@@ -25,7 +23,7 @@ func main() {
 	}
 }
 
-// write writes the log, a record a line.
+// write writes the log as JSON lines.
 func write(w io.Writer) error {
 	out := bufio.NewWriter(w)
 	encoder := json.NewEncoder(out)
