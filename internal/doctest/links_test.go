@@ -1,0 +1,56 @@
+package doctest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	link        = regexp.MustCompile(`\]\(([^)\s]+)\)|(?:src|srcset|href)="([^"]+)"`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+)
+
+// prose returns a page without its code blocks.
+func prose(t *testing.T, page string) string { return fence.ReplaceAllString(read(t, page), "") }
+
+func TestLocalLinksResolve(t *testing.T) {
+	for _, page := range pages(t) {
+		for _, m := range link.FindAllStringSubmatch(prose(t, page), -1) {
+			target := m[1] + m[2]
+			if strings.Contains(target, "://") {
+				continue
+			}
+			path, anchor, _ := strings.Cut(target, "#")
+			if path == "" {
+				path = filepath.Base(page)
+			}
+			path = filepath.Join(filepath.Dir(page), path)
+			_, err := os.Stat(filepath.Join(root, path))
+			require.NoError(t, err, "%s links to %s", page, target)
+			if anchor != "" {
+				require.Contains(t, anchors(t, path), anchor, "%s links to %s", page, target)
+			}
+		}
+	}
+}
+
+func TestReadmeLinksToEveryPage(t *testing.T) {
+	readme := prose(t, "README.md")
+	for _, page := range pages(t)[1:] {
+		require.True(t, strings.Contains(readme, "]("+page+")"), "add %s to the README's table", page)
+	}
+}
+
+// anchors returns the URL fragments of a page's headings.
+func anchors(t *testing.T, page string) (all []string) {
+	for _, m := range heading.FindAllStringSubmatch(prose(t, page), -1) {
+		all = append(all, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return all
+}
