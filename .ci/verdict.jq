@@ -1,5 +1,5 @@
-# What go test -json printed, read as raw lines with -n: a line a package, the
-# five packages and tests that took longest, and all that the failed ones said.
+# Summarizes go test -json (read with -nR): one line per package, the five slowest
+# tests, and the output of the failed ones.
 def outputs: map(select(.Action == "output" or .Action == "build-output") | .Output | rtrimstr("\n") | .[:300]);
 def seconds: "\(.Elapsed // 0 | . * 10 | round / 10)s";
 
@@ -15,11 +15,11 @@ def seconds: "\(.Elapsed // 0 | . * 10 | round / 10)s";
     + ($tests | sort_by(-.Elapsed)[:5] | map("\(.Test) \(seconds)") | join(", "))
   ), (
     $failed[] | . as {$Package, $Test}
-    | "--- what \($Test) of \($Package) said",
+    | "--- output of \($Test) in \($Package)",
       ($all | map(select(.Package == $Package and .Test == $Test)) | outputs | if length > 200 then .[:100] + ["..."] + .[-100:] else . end | .[])
   ), (
     # Panics, leaks and builds that fail belong to no test.
     $packages[] | select(.Action == "fail") | . as {$Package, $FailedBuild}
-    | "--- what \($Package) said",
+    | "--- output of \($Package)",
       ($all | map(select(.Test == null and (.Package == $Package or (.ImportPath != null and .ImportPath == $FailedBuild)))) | outputs[-100:][])
   )
