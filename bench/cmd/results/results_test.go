@@ -89,7 +89,7 @@ func TestRender(t *testing.T) {
 	p := page{config: config{rounds: 1, iterations: 3, command: "x"}, samples: parsed(t, adapt(output))}
 	var b strings.Builder
 	require.NoError(t, p.render(&b))
-	require.Contains(t, b.String(), "| jlq | 25.0 (25.0–25.0) | 0 | 2.50 | 0 | Records; every line proved against the index |\n")
+	require.Contains(t, b.String(), "| jlq | 25.0 (25.0–25.0) | 0 | 2.50 | 0 | Records; every line checked against the index |\n")
 	require.Contains(t, b.String(), "| scan | ≤ 30 ns/rec | 25.0 (25.0–25.0) | met | 10.0 (10.0–10.0) |\n")
 	require.Contains(t, b.String(), "| append in batches of 100, frame check | ≤ 0.8 × AppendBatch/naive | not run | | |\n")
 	require.NotContains(t, b.String(), "## Index")

@@ -40,17 +40,17 @@ var workloads = []workload{
 	{"AppendBatch", true, []part{{
 		prefix: "AppendBatch", unit: perRecord, bases: []string{"naive", "write"}, beside: true, terms: appendTerms,
 		title: "Append in batches of 100, no fsync",
-		text:  "100,000 JSON records of 255 bytes in the mean (155 to 355), 25.6 MB, by one goroutine.",
+		text:  "One goroutine appends 100,000 JSON records averaging 255 bytes (155 to 355), 25.6 MB in total.",
 	}}},
 	{"AppendLong", false, []part{{
 		prefix: "AppendLong", unit: perRecord, bases: []string{"naive", "write"}, beside: true, terms: appendTerms,
-		title: "The same with a million records",
-		text:  "256 MB: here jlq pays for its background syncs (one each 64 MiB), which the others do not do.",
+		title: "Append a million records in batches of 100",
+		text:  "256 MB. jlq's time includes a background sync every 64 MiB; the others do not sync.",
 	}}},
 	{"AppendLarge", false, []part{{
 		prefix: "AppendLarge", unit: perRecord, bases: []string{"check", "write"}, beside: true, terms: appendTerms,
 		title: "Append in batches of 10,000, no fsync",
-		text:  "The same 100,000 records; batches of 2.56 MB are checked on as many processors as there are.",
+		text:  "The same 100,000 records. Each 2.56 MB batch is validated on all processors.",
 	}}},
 	{"Stream", false, []part{{
 		prefix: "Stream", unit: perRecord, also: []string{bytesRate}, bases: []string{"check", "copy"}, beside: true, terms: streamTerms,
@@ -70,12 +70,12 @@ var workloads = []workload{
 	{"SyncEight", true, []part{{
 		prefix: "SyncEight", unit: perRecord, bases: []string{"raft-wal"}, beside: true, terms: syncManyTerms,
 		title: "Append with fsync, 8 goroutines",
-		text:  "1,600 JSON records, each synced before its call returns; 400 of peers that sync for each.",
+		text:  "1,600 JSON records, each synced before its call returns. Peers without group commit append 400.",
 	}}},
 	{"SyncMany", true, []part{{
 		prefix: "SyncMany", unit: perRecord, bases: []string{"raft-wal"}, beside: true, terms: syncManyTerms,
 		title: "Append with fsync, 64 goroutines",
-		text:  "6,400 JSON records, each synced before its call returns; 1,600 of peers that sync for each. The time is that of all divided by their number.",
+		text:  "6,400 JSON records, each synced before its call returns. Peers without group commit append 1,600. The figure is elapsed time divided by the number of records.",
 	}}},
 	{"Scan", true, []part{{
 		prefix: "Scan", unit: perRecord, bases: []string{"naive", "read"}, terms: scanTerms,
@@ -85,51 +85,51 @@ var workloads = []workload{
 	{"ScanThree", false, []part{{
 		prefix: "ScanThree", unit: perRecord, bases: []string{"jlq-alone"}, terms: scanTerms,
 		title: "Three readers at once",
-		text:  "Each of three goroutines reads the million records from one open log; the time is that of all divided by what all of them read.",
+		text:  "Three goroutines each read a million records from one open log. The figure is elapsed time divided by the total records read.",
 	}}},
 	{"Random", true, []part{{
 		prefix: "Random/n=10000", unit: perRecord, bases: []string{"mapped"}, terms: randomTerms,
 		title: "Random read among 10,000 records",
-		text:  "250,000 reads into one buffer of the caller's, all warm.",
+		text:  "250,000 reads into a caller-supplied buffer, with warm caches.",
 	}, {
 		prefix: "Random/n=1000000", unit: perRecord, bases: []string{"mapped"}, terms: randomTerms,
 		title: "Random read among 1,000,000 records",
-		text:  "The same among 256 MB, each record read once at most: what the memory does counts here.",
+		text:  "The same reads across 256 MB. No record is read twice, so memory latency dominates.",
 	}}},
 	{"RandomCold", false, []part{{
 		prefix: "RandomCold", unit: perRecord, bases: []string{"naive-pread"}, terms: coldTerms,
 		title: "Random read among 1,000,000 records, cold",
-		text:  "2,000 reads of a log that the page cache was told to forget. What lies beneath the disk of a virtual machine may still have it.",
+		text:  "2,000 reads after evicting the log from the page cache. A virtual machine's host may still cache it.",
 	}}},
 	{"RandomCut", false, []part{{
 		prefix: "RandomCut", unit: perRecord, bases: []string{"jlq-whole"}, terms: cutTerms,
-		title: "Random read after the file was cut",
-		text:  "250,000 reads among the first 500,000 of 1,000,000 records, through a mapping of all of them. Asking for what is gone is an error, which is checked.",
+		title: "Random read after truncation",
+		text:  "250,000 reads among the first 500,000 of 1,000,000 mapped records. The benchmark checks that reading a truncated record fails.",
 	}}},
 	{"FollowHere", false, []part{{
 		prefix: "FollowHere", unit: half, also: []string{nearlyAll}, bases: []string{"channel"}, terms: followTerms,
 		title: "From append to a follower in the same process",
-		text:  "300 records, one each millisecond: from just before the call that appends until the follower holds the record.",
+		text:  "300 records, one per millisecond, timed from the append call until the follower receives the record.",
 	}}},
 	{"AppendFollowed", false, []part{{
 		prefix: "AppendFollowed", unit: perRecord, bases: []string{"none"}, terms: herdTerms,
-		title: "Append one while it is followed",
-		text:  "20,000 records one by one, and followers in the same process that each get all of them from memory.",
+		title: "Append with followers",
+		text:  "20,000 single appends. Followers in the same process read every record from memory.",
 	}}},
 	{"AppendTail", false, []part{{
 		prefix: "AppendTail", unit: perRecord, bases: []string{"none"}, terms: tailTerms,
-		title: "What memory for the last lines costs an append",
-		text:  "Batches of 100. The batch is encoded where it stays, so there is no copy; but that memory is colder than a buffer that is used again at once.",
+		title: "Cost of the tail cache, batches",
+		text:  "Batches of 100 are encoded directly into the cache. This avoids a copy but causes more CPU cache misses than a reused buffer.",
 	}}},
 	{"AppendTailOne", false, []part{{
 		prefix: "AppendTailOne", unit: perRecord, bases: []string{"none"}, terms: tailTerms,
-		title: "The same one by one",
+		title: "Cost of the tail cache, single appends",
 		text:  "20,000 records.",
 	}}},
 	{"FollowOther", false, []part{{
 		prefix: "FollowOther", unit: half, also: []string{nearlyAll}, bases: []string{"notify"}, terms: followTerms,
 		title: "From append to a follower in another process",
-		text:  "300 records, one each millisecond: from just before the call that appends until the other process holds the record.",
+		text:  "300 records, one per millisecond, timed from the append call until the other process receives the record.",
 	}}},
 	{"GroupConsume", false, []part{{
 		prefix: "GroupConsume", unit: perRecord, bases: []string{"scan"}, beside: true, terms: consumeTerms,
@@ -148,18 +148,18 @@ var workloads = []workload{
 	}}},
 	{"Rebalance", false, []part{{
 		prefix: "Rebalance", unit: perRun, terms: rebalanceTerms,
-		title: "Share eight partitions anew",
-		text:  "From one member's coming or going until the shares are right again.",
+		title: "Rebalance eight partitions",
+		text:  "Time from a member joining or leaving until the assignment is balanced.",
 	}}},
 	{"Consumers", false, []part{{
 		prefix: "Consumers", unit: perRecord, bases: []string{"processes=1"}, terms: consumersTerms,
 		title: "Processes that share a topic",
-		text:  "A million records in eight partitions, from when each process has its share; the time is that of all divided by all records. The machine has as many processors as it says above.",
+		text:  "A million records in eight partitions, timed from when the assignment is balanced. The figure is elapsed time divided by the number of records. The core count above limits scaling.",
 	}}},
 	{"QueueInTurn", true, []part{{
 		prefix: "QueueInTurn", unit: perRecord, bases: []string{"dque"}, beside: true, terms: queueTerms,
 		title: "Queue: fill it, then empty it",
-		text:  "100,000 JSON records one by one by one goroutine, then each dequeued and acknowledged; a tenth of them where a peer is slow. The time is that of both, for each record.",
+		text:  "One goroutine enqueues 100,000 JSON records, then dequeues and acknowledges each. Slow peers get 10,000. The time per record covers both phases.",
 	}}},
 	{"QueueByOne", true, []part{{
 		prefix: "QueueByOne", unit: perRecord, bases: []string{"dque"}, beside: true, terms: queueTerms,
@@ -169,7 +169,7 @@ var workloads = []workload{
 	{"QueueBeside", true, []part{{
 		prefix: "QueueBeside", unit: perRecord, bases: []string{"dque"}, beside: true, terms: queueTerms,
 		title: "Queue: one goroutine in, one out",
-		text:  "The same by two goroutines.",
+		text:  "One goroutine enqueues while another dequeues.",
 	}}},
 	{"QueueSync", true, []part{{
 		prefix: "QueueSync", unit: perRecord, bases: []string{"dque"}, beside: true, terms: queueTerms,
@@ -184,7 +184,7 @@ var workloads = []workload{
 	{"Verify", false, []part{{
 		prefix: "Verify", unit: perRecord, also: []string{bytesRate}, bases: []string{"check", "read"}, terms: verifyTerms,
 		title: "Verify a log of 256 MB",
-		text:  "A million JSON records in the page cache. jlq examines blocks on as many processors as there are, and holds the line ends against the index.",
+		text:  "A million JSON records in the page cache. jlq validates blocks on all processors and checks line boundaries against the index.",
 	}}},
 	{"Filter", false, []part{{
 		prefix: "Filter/level", unit: perRecord, also: []string{bytesRate}, bases: []string{"naive", "read"}, terms: filterTerms,
@@ -192,17 +192,17 @@ var workloads = []workload{
 		text:  "A million JSON records in the page cache, one in eight of which matches.",
 	}, {
 		prefix: "Filter/amount", unit: perRecord, also: []string{bytesRate}, bases: []string{"naive", "read"}, terms: filterTerms,
-		title: "The same by .amount > 990",
-		text:  "No text in a line tells whether it matches; one in a hundred does.",
+		title: "Filter a log of 256 MB by .amount > 990",
+		text:  "One record in a hundred matches. No substring search can preselect them.",
 	}}},
 	{"Grep", false, []part{
-		greps("rare", `A text that few of a million records hold: "id":774526,`),
-		greps("frequent", `A text that one in eight holds: "level":"error"`),
-		greps("case", "Two words in any case: -i 'GATEWAY PAYMENT'"),
-		greps("count", `How many hold a text: -c '"level":"error"'`),
-		greps("invert", `Those that do not: -v '"level":"info"'`),
-		greps("regexp-text", `A regular expression in which there are texts: "level":"(error|warn)".*frank`),
-		greps("regexp", "One in which there is nearly none: [0-9]{5}f[0-9]{3}"),
+		greps("rare", `A string that is rare among a million records: "id":774526,`),
+		greps("frequent", `A string in one record of eight: "level":"error"`),
+		greps("case", "Two words, ignoring case: -i 'GATEWAY PAYMENT'"),
+		greps("count", `Counting matches: -c '"level":"error"'`),
+		greps("invert", `Inverted match: -v '"level":"info"'`),
+		greps("regexp-text", `A regular expression with required literals: "level":"(error|warn)".*frank`),
+		greps("regexp", "A regular expression with almost no literals: [0-9]{5}f[0-9]{3}"),
 	}},
 	{"OpenAfterKill", false, []part{{
 		prefix: "OpenAfterKill", unit: perRun, bases: []string{"n=100000/jlq"}, terms: killTerms,
@@ -212,22 +212,22 @@ var workloads = []workload{
 	{"OpenSegments", false, []part{{
 		prefix: "OpenSegments", unit: perRun, bases: []string{"list"}, terms: segmentTerms,
 		title: "Open a log of 10,000 segments",
-		text:  "20,000 names in one directory. The count of records is known after it.",
+		text:  "The directory holds 20,000 files. The time includes determining the record count.",
 	}}},
 	{"Commands", false, []part{
-		commands("n=100000", "Commands on 100,000 records", "Short records (34 bytes), each command run as a process, its start included; the peak of its memory beside it."),
+		commands("n=100000", "Commands on 100,000 records", "Records are 34 bytes. Each command runs as a process. Times include startup; MiB is peak memory."),
 		commands("n=1000000", "Commands on 1,000,000 records", ""),
-		commands("n=10000000", "Commands on 10,000,000 records", "Only what does not read all of them."),
+		commands("n=10000000", "Commands on 10,000,000 records", "Only the commands that do not scan the whole log."),
 	}},
 	{"Start", false, []part{{
 		prefix: "Start", unit: perRun, bases: []string{"empty"}, terms: startTerms,
-		title: "Start of the command",
-		text:  "The whole run of a process that has next to nothing to do, on a warm log of ten records.",
+		title: "Command startup",
+		text:  "Total run time of a trivial command on a cached log of ten records.",
 	}}},
 	{"OriginalWrite", false, []part{{
 		prefix: "OriginalWrite", unit: perRun, bases: []string{"write", "naive"}, beside: true, terms: appendTerms,
 		title: "The original's workloads: write",
-		text:  "10,000 single appends of 11 bytes without fsync. The time is that of the appends; creating and closing stand beside it, and jlq syncs in both.",
+		text:  "10,000 single appends of 11 bytes without fsync. Creating and closing the log are timed separately; jlq syncs in both.",
 	}}},
 	{"OriginalRead", false, []part{{
 		prefix: "OriginalRead", unit: perRun, bases: []string{"naive"}, terms: scanTerms,
@@ -237,7 +237,7 @@ var workloads = []workload{
 	{"OriginalRead3", false, []part{{
 		prefix: "OriginalRead3", unit: perRun, bases: []string{"naive"}, terms: scanTerms,
 		title: "The original's workloads: three readers at once",
-		text:  "Each of three goroutines reads all of it.",
+		text:  "Each of three goroutines reads every record.",
 	}}},
 	{"OriginalSeries", false, []part{{
 		prefix: "OriginalSeries", unit: perRun, bases: []string{"naive"}, beside: true, terms: appendTerms,
@@ -255,7 +255,7 @@ func greps(name, text string) part {
 	return part{
 		prefix: "Grep/" + name, unit: perRun, also: []string{memory}, bases: []string{"rg"}, terms: grepTerms,
 		title: "Search 256 MB: " + name,
-		text:  text + ". The built command is run as a process, its start included, on a log in the page cache.",
+		text:  text + ". The command runs as a process on a log in the page cache. Times include startup.",
 	}
 }
 
