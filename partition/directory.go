@@ -12,22 +12,22 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// takenDir is what a partition directory holds, whose locks were taken.
-type takenDir struct {
-	meta  *segment.Meta   // nil where there is none
-	found []segment.Files // of all segments
-	chain []segment.Files // of those that recovery looks at
+// lockedDir is the content of a locked partition directory.
+type lockedDir struct {
+	meta  *segment.Meta   // nil without partition.json
+	found []segment.Files // all segments
+	chain []segment.Files // the segments that recovery checks
 }
 
-// takeDir takes the locks of a partition directory and finds what it holds.
-func (p *Partition) takeDir() (d takenDir, err error) {
+// lockAndList locks a partition directory and reads its content.
+func (p *Partition) lockAndList() (d lockedDir, err error) {
 	if err = p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return d, err
 	}
 	if d.meta, err = p.readMeta(); err != nil {
 		return d, err
 	}
-	if d.found, err = p.place.Files(p.opts.FS); err != nil {
+	if d.found, err = p.store().List(); err != nil {
 		return d, err
 	}
 	if d.chain, err = p.chain(d.meta, d.found); err != nil {
@@ -38,7 +38,7 @@ func (p *Partition) takeDir() (d takenDir, err error) {
 
 // recoverDir locks a partition directory and recovers its active segment.
 func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error) {
-	d, err := p.takeDir()
+	d, err := p.lockAndList()
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
@@ -60,8 +60,12 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 		p.warn(err.Error())
 	}
 	report.Created = report.Created && d.meta == nil
-	p.promise(d, mode.Following(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
-	report.Trimmed = p.dropTrimmed(d.found)
+	p.initMeta(d, mode.Following(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
+	// Finish an interrupted trim. Recovery has synced the directory, so the start
+	// offset cannot revert. After a failure, the next trim tries again.
+	if report.Trimmed, err = p.removeDropped(); err != nil {
+		p.logTrim(&TrimPlan{}, err)
+	}
 	return a, next, report, nil
 }
 
@@ -73,16 +77,15 @@ func (p *Partition) lockRecovered(chain []segment.Files, a *segment.Active) erro
 	return a.LockedBy(&p.locks)
 }
 
-// promise notes the segments that are kept, up to the active one, and what
-// partition.json will say of them.
-func (p *Partition) promise(d takenDir, m segment.Meta, a *segment.Active) {
+// initMeta records the retained segments and the metadata after recovery.
+func (p *Partition) initMeta(d lockedDir, m segment.Meta, a *segment.Active) {
 	kept := d.found
 	if d.meta != nil {
 		kept = kept[len(segment.FilesBelow(kept, d.meta.Start)):]
 	}
 	p.pairs = upTo(kept, a.Pair)
 	if p.meta == nil {
-		p.meta = &keeper{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.Mode.Perm()}
+		p.meta = &metaWriter{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.Mode.Perm()}
 	}
 	p.meta.restart(m)
 }
@@ -95,14 +98,13 @@ func (p *Partition) readMeta() (*segment.Meta, error) {
 	return &meta, nil
 }
 
-// away says that the segment which begins at base is missing.
+// away returns the error for a missing segment.
 func (p *Partition) away(base uint64) error {
-	return &SegmentAwayError{Path: segment.PairAt(p.place.Path, base).Records, Base: base}
+	return &SegmentAwayError{Path: p.store().Pair(base).Records, Base: base}
 }
 
-// firstBase is where a log begins of which no partition.json says so: with the
-// first segment that has records, as it does to readers. Its segments may have
-// been trimmed before that file was lost.
+// firstBase returns the start offset of a log without partition.json. Like
+// readers, it uses the first records file, because the log may have been trimmed.
 func firstBase(found, chain []segment.Files) uint64 {
 	for _, f := range found {
 		if f.HasRecords {
@@ -112,9 +114,8 @@ func firstBase(found, chain []segment.Files) uint64 {
 	return chain[0].Base // recovery makes it
 }
 
-// refuseForeign keeps a slip of the keyboard from scattering files in a
-// directory that is something else, and a topic that lost its topic.json from
-// becoming a partition. Where there are segments, it is a partition.
+// refuseForeign checks a directory without segments. It keeps a mistyped path, or
+// a topic that lost its topic.json, from becoming a partition.
 func (p *Partition) refuseForeign(meta *segment.Meta) error {
 	if meta != nil {
 		return nil
@@ -131,7 +132,7 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,
-			Err: fmt.Errorf("%w: the directory holds other files (%s); name an empty or a new one", ErrNotLog, name)}
+			Err: fmt.Errorf("%w: the directory holds other files (%s); use an empty or new directory", ErrNotLog, name)}
 	}
 	return nil
 }
@@ -148,7 +149,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// mode is what this writer promises.
+// mode returns the guarantees of this writer, as partition.json records them.
 func (p *Partition) mode() segment.Meta {
 	w := p.opts.writer()
 	return segment.Meta{
@@ -167,12 +168,10 @@ func (p *Partition) recoverOptions(meta *segment.Meta, mode segment.Meta) segmen
 // metaPath names partition.json in messages.
 func (p *Partition) metaPath() string { return filepath.Join(p.place.Path, segment.MetaName) }
 
-// syncName makes the name of the log's directory durable before anything in it
-// is promised. Whoever made it may not have synced it: a person, a copy, or a
-// writer that was killed just then, and perhaps another one after it, so that
-// the files being there says nothing. Where there is a partition.json, a writer
-// has been through here; then a directory above that may not be read is none of
-// its making, and no reason not to open.
+// syncName makes the log's directory entry durable before any record is
+// acknowledged. Existing files prove nothing: a user, a copy or a killed writer
+// may have created the directory without a sync. If partition.json exists, an
+// earlier writer has passed this step, so an unreadable parent is not an error.
 func (p *Partition) syncName(meta *segment.Meta) error {
 	err := vfs.SyncParent(p.opts.FS, p.place.Path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {

@@ -1,82 +1,81 @@
-// Package partition is a log whose files people can read: open one, append
-// records, get the n-th, read, follow.
+// Package partition implements an append-only log that is stored as JSON lines.
+// Each record has an offset, which counts from 0 and never changes.
 //
 //	p, err := partition.Open("orders", nil)
 //	...
+//	defer p.Close()
 //	offset, err := p.Append([]byte(`{"id":17,"total":42}`))
-//	for rec, err := range p.Records(0) {
+//	...
+//	for rec, err := range p.Records(partition.Earliest) {
 //		...
 //	}
 //
 // # Files
 //
-// A partition is a directory. Its records are JSON lines, one record a line:
-// an editor, grep, tail and jq work on them.
+// A partition is a directory. It stores one record per line, so editors, grep,
+// tail and jq can read it.
 //
 //	orders/00000000000000000000.jsonl    records
-//	orders/00000000000000000000.index    where each of them begins
-//	orders/00000000000000000000.crc      checksums, which Verify compares
-//	orders/partition.json                what the writer promised
+//	orders/00000000000000000000.index    byte position of each record
+//	orders/00000000000000000000.crc      checksums
+//	orders/partition.json                start offset, sync mode and durable watermark
 //
-// The index is an array of big-endian uint64 positions, one more than there
-// are records: record n is the bytes from entry n up to the newline before
-// entry n+1. Package index describes it to the byte.
+// The index is an array of big-endian uint64 positions, with one more entry than
+// there are records. Record n extends from entry n to the newline before entry
+// n+1. Package index specifies the format.
 //
-// A partition that rolls, by [Options].SegmentBytes, SegmentRecords or
-// SegmentAge, or by [Partition.Roll], has a pair for each segment, named by the
-// offset of its first record. Only the last one, the active segment, is written
-// to; the others are sealed and do not change any more.
+// The first three files form a segment, which is named for the offset of its
+// first record. The log rolls to a new segment when it reaches a limit such as
+// [Options.SegmentBytes], or when [Partition.Roll] is called. Only the last
+// segment, the active one, is written to. The others are sealed and do not
+// change. [Retention] and [Partition.Trim] drop the oldest segments.
 //
-// Any other JSON-lines file opens as well, as a bare file. Its index lies
-// beside it, as app.jsonl.index. Every line of it is a record, blank ones
-// included, so that record n is line n+1 of an editor.
+// Any other JSON-lines file can be opened as a plain file, which is a log with
+// one segment. The index of app.jsonl is app.jsonl.index. Every line is a record,
+// even a blank one, so record n is on line n+1.
 //
 // # Concurrency
 //
-// One process may append to a log, any number may read it, at the same time.
-// A second writer gets [ErrLocked] at once. A [Partition] is safe for
-// concurrent use.
+// A [Partition] is safe for concurrent use. One process may append to a log while
+// any number of processes read it. A second writer fails immediately with
+// [ErrLocked].
 //
-// With Options.Shared several processes append, in turns: each batch waits for
-// the lock, takes in what the others have appended, and is published when it is
-// acknowledged. Readers of such a process look at the files, as those of any
-// other do. A turn costs some twenty system calls, so batches pay, and calls of
-// one process at the same time share one.
+// With [Options.Shared], several processes may append. Each takes the lock for
+// one batch at a time. That costs about twenty system calls, so append in
+// batches.
 //
-// # Crashes
+// # Durability and recovery
 //
-// What an acknowledged record survives depends on [Options.Sync]; the zero
-// value is [SyncAlways], power loss. Opening recovers: whole lines that the
-// index does not know are adopted, a torn tail is set aside in a file of its
-// own before it is cut, and the index is mended from the records.
-// [Partition.Recovery] says what was done. Damage to records that were
-// promised is never touched: it is a [*CorruptError].
+// [Options.Sync] determines which failures an acknowledged record survives. With
+// the default, [SyncAlways], it survives a power loss.
+//
+// [Open] recovers from a crash. It indexes complete lines that the index lacks,
+// moves a torn tail to a quarantine file, and repairs the index from the records.
+// [Partition.Recovery] reports what it did. Recovery never changes records that
+// were durable. If it finds them damaged, Open returns a [*CorruptError].
 //
 // # Damage
 //
-// [OpenReader] reads a damaged log, and goes on behind damage with
-// Options.Skip or [reader.Reader.Skip]. [Partition.Verify] lists all of it.
-// [Repair] puts the log right, on request: what was lost in the middle becomes
-// blank lines, so that the records behind it keep their offsets, and every
-// damaged byte is kept beside the records, as BASE.torn-POSITION.
+// [OpenReader] can open a damaged log. Use [Options.Skip] or [reader.Reader.Skip]
+// to read past the damage, and [Partition.Verify] to list it. [Repair] replaces
+// lost records with blank lines, so that later records keep their offsets. It
+// saves the damaged bytes in quarantine files named BASE.torn-POSITION.
 //
 // # Statistics
 //
-// [Partition.Stats] is a snapshot of what this process did with the log. It is
-// always on, and may be taken every second. What a field counts is said where it
-// stands; these are the questions that they answer:
+// [Partition.Stats] reports this process's use of the log:
 //
-//	is the disk slow?               Written.Fsync, times of the syncs of records
-//	what does an append wait for?   Written.Group, of a group commit as a whole; Written.Stalls
-//	do appends share syncs?         Written.BatchRecords, Written.BatchBytes
-//	are index writes gathered?      Written.IndexEntries, entries in each
-//	is it rolling?                  Written.Rolls, RollsPutOff, RollError
-//	where do reads come from?       Read.Disk, Read.Mapping, Read.Tail; reads and bytes
-//	what is held?                   Read.OpenFiles, Read.Mappings, Read.MappedBytes, Read.TailHeld
-//	what did retention drop?        Retention, with who held what back
-//	which segment is busy?          Read.Segments, Written.Segments
+//	fsync latency          Written.Fsync
+//	group commit latency   Written.Group, Written.Stalls
+//	batch sizes            Written.BatchRecords, Written.BatchBytes
+//	index write sizes      Written.IndexEntries
+//	rolls                  Written.Rolls, Written.RollsPutOff, Written.RollError
+//	reads by source        Read.Disk, Read.Mapping, Read.Tail
+//	resources in use       Read.OpenFiles, Read.Mappings, Read.MappedBytes, Read.TailHeld
+//	retention and holds    Retention
+//	activity by segment    Read.Segments, Written.Segments
 //
-// Segments are those that the process touched: of a log of 10,000, those that it
-// read have about 60 bytes each (and 1 KiB more once they were mapped), and of those
-// it wrote the last 65 are told. A [Histogram] has buckets that double in width.
+// Read.Segments covers the segments that this process has read. Each costs about
+// 60 bytes of memory, plus 1 KiB once it has been mapped. Written.Segments covers
+// the last 65 segments that it has written.
 package partition

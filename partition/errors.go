@@ -9,55 +9,88 @@ import (
 	"example.com/jlq/writer"
 )
 
-// Errors that a caller tells apart by which they are.
+// Errors to test for with [errors.Is].
 var (
-	// ErrLocked: another writer has the log. A [*LockedError] says who.
+	// ErrLocked means that another writer has the log open. See [LockedError].
 	ErrLocked = vfs.ErrLocked
-	// ErrPoisoned: this writer may not append any more; open the log again.
+	// ErrPoisoned means that the writer has failed permanently. Close the log and
+	// open it again.
 	ErrPoisoned = writer.ErrPoisoned
-	// ErrReadOnly: the log was opened for reading.
+	// ErrReadOnly means that the log was opened with [OpenReader].
 	ErrReadOnly = errors.New("opened for reading only")
-	// ErrTooLarge: a record is larger than Options.MaxRecordBytes.
+	// ErrTooLarge means that a record exceeds [Options.MaxRecordBytes].
 	ErrTooLarge = jsonl.ErrTooLarge
-	// ErrNewline: a record holds a newline.
+	// ErrNewline means that a record contains a newline. See [Options.Compact].
 	ErrNewline = jsonl.ErrNewline
-	// ErrIndexMismatch: the index does not describe the records beside it.
+	// ErrIndexMismatch means that an index does not match its records file.
 	ErrIndexMismatch = segment.ErrIndexMismatch
-	// ErrReplaced: another program replaced a file that is being written.
+	// ErrReplaced means that another program replaced a file that is being written.
 	ErrReplaced = segment.ErrReplaced
-	// ErrForeignWrite: another program wrote to a file that is being written.
+	// ErrForeignWrite means that another program wrote to a file that is being written.
 	ErrForeignWrite = segment.ErrForeignWrite
-	// ErrNewerFormat: a later version of jlq wrote the files.
+	// ErrNewerFormat means that the files require a later version of jlq.
 	ErrNewerFormat = segment.ErrNewerFormat
-	// ErrTopic: the path is a topic, not a partition.
+	// ErrTopic means that the path is a topic. Open it with package topic.
 	ErrTopic = segment.ErrTopic
-	// ErrNotLog: the path is not a log and must not become one.
+	// ErrNotLog means that the path is not a log and cannot safely become one.
 	ErrNotLog = segment.ErrNotLog
-	// ErrNetwork: the log lies on a network file system.
-	ErrNetwork = errors.New("on a network file system, where locks and fsync may not hold what they promise")
+	// ErrNetwork means that the log is on a network file system. See
+	// [Options.AllowNetwork].
+	ErrNetwork = errors.New("on a network file system, where locks and fsync may be unreliable")
 )
 
-// Errors that carry numbers.
-type (
-	// CorruptError says where bytes are not what was promised: Path, Offset and
-	// Records, Position and End in the file, and Err, what is wrong.
-	CorruptError = segment.CorruptError
-	// RangeError says that an Offset is not there, and what is: [Start, Next).
-	RangeError = segment.RangeError
-	// SegmentAwayError says that a segment is missing: its Path and Base.
-	SegmentAwayError = segment.SegmentAwayError
-	// BatchError says how much of an append is stored.
-	BatchError = writer.BatchError
-	// RecordError says which record of a batch was refused.
-	RecordError = writer.RecordError
-	// LineError says which line of a stream was refused: Line, from 1, its Data and
-	// Err.
-	LineError = writer.LineError
-	// ConflictError says that AppendAt met another next offset.
-	ConflictError = writer.ConflictError
-	// SyntaxError says where a record is not JSON.
-	SyntaxError = jsonl.SyntaxError
-	// LockedError says who holds the lock: the Path, and the PID where it is
-	// known.
-	LockedError = vfs.LockedError
-)
+// CorruptError reports damage to stored records or to their index. Its fields are:
+//
+//	Path     string // the damaged file
+//	Offset   uint64 // first affected record, or reader.UnknownOffset
+//	Records  uint64 // number of affected records; 0 if unknown
+//	Position int64  // byte position where the first of them begins
+//	End      int64  // byte position where the last of them ends; 0 if unknown
+//	Err      error  // the cause, which Unwrap returns
+type CorruptError = segment.CorruptError
+
+// RangeError reports an offset outside the log's range [Start, Next). Its fields
+// and methods are:
+//
+//	Offset uint64 // the requested offset
+//	Start  uint64 // first retained offset
+//	Next   uint64 // offset of the next append
+//	Gone() uint64 // records trimmed from Offset on; 0 if Offset is not written yet
+type RangeError = segment.RangeError
+
+// SegmentAwayError reports a segment that is missing because it was moved or lost,
+// not trimmed. Reads succeed again once its files are restored. Its fields are:
+//
+//	Path string // the missing records file
+//	Base uint64 // first offset of the segment
+type SegmentAwayError = segment.SegmentAwayError
+
+// SyntaxError reports where and why a record is invalid. Its fields are:
+//
+//	Position int    // index of the first invalid byte; the length of an incomplete record
+//	Reason   string // one-line description without control characters
+//	Err      error  // the kind of error, such as ErrNewline, or nil; Unwrap returns it
+type SyntaxError = jsonl.SyntaxError
+
+// LockedError reports which process holds a lock. It matches [ErrLocked]. Its
+// fields are:
+//
+//	Path string // the locked file or directory
+//	PID  int    // the process that holds the lock; 0 if unknown
+type LockedError = vfs.LockedError
+
+// BatchError reports how many records a failed append stored. See
+// [writer.BatchError] for its fields.
+type BatchError = writer.BatchError
+
+// RecordError identifies the rejected record of a batch. See [writer.RecordError]
+// for its fields.
+type RecordError = writer.RecordError
+
+// LineError identifies the line that [Partition.ReadFrom] rejected. See
+// [writer.LineError] for its fields.
+type LineError = writer.LineError
+
+// ConflictError reports that [Partition.AppendAt] found a different next offset.
+// See [writer.ConflictError] for its fields.
+type ConflictError = writer.ConflictError

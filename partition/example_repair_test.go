@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// damaged makes a log of three records, of which the second loses its bytes.
+// damaged creates a log of three records and overwrites the second with NUL
+// bytes.
 func damaged() (path string, remove func()) {
 	path, remove = dir()
 	p, err := partition.Open(path, nil)
@@ -31,14 +32,15 @@ func damaged() (path string, remove func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer f.Close()
 	if _, err := f.WriteAt(make([]byte, 8), 8); err != nil {
 		log.Fatal(err)
 	}
 	return path, remove
 }
 
-// A disk lost the bytes of a record. The plan comes first, then the repair:
-// the records behind it keep their offsets.
+// This example previews the repair of a damaged record and then executes it.
+// Later records keep their offsets.
 func ExampleRepair() {
 	path, remove := damaged()
 	defer remove()
@@ -64,8 +66,8 @@ func ExampleRepair() {
 	// {"n":2} <nil>
 }
 
-// A damaged log is refused for appending and opens for reading. Skip decides
-// whether reading goes on behind what cannot be read.
+// Open rejects this damaged log, but OpenReader accepts it. Skip decides whether
+// to read past the damage.
 func ExampleOptions_skip() {
 	path, remove := damaged()
 	defer remove()
@@ -81,7 +83,7 @@ func ExampleOptions_skip() {
 		log.Fatal(err)
 	}
 	defer p.Close()
-	for rec, err := range p.Records(0) {
+	for rec, err := range p.Records(partition.Earliest) {
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -24,8 +24,8 @@ func rolled(opts partition.Options) (p *partition.Partition, done func()) {
 	return p, func() { p.Close(); remove() }
 }
 
-// A sealed segment does not change any more: it can be copied, packed, or
-// moved to another disk.
+// A sealed segment never changes, so it can be copied, archived or moved to
+// another disk.
 func ExamplePartition_Roll() {
 	p, done := open()
 	defer done()
@@ -59,8 +59,8 @@ func ExamplePartition_PlanTrim() {
 	// 20 10 keep
 }
 
-// Offsets do not change when records are dropped. Who asks for one that is
-// gone is told where the log begins now.
+// A trim does not change offsets. Reading a dropped record returns a RangeError
+// with the new start of the log.
 func ExamplePartition_Trim() {
 	p, done := rolled(partition.Options{})
 	defer done()
@@ -87,7 +87,7 @@ func ExamplePartition_Trim() {
 	// read up to 30
 }
 
-// What somebody still needs is held, whatever the limits say.
+// A hold keeps the records that a consumer still needs, despite the limits.
 func ExampleRetention_hold() {
 	billing := uint64(14) // the next record that it reads
 	p, done := rolled(partition.Options{Retention: partition.Retention{
@@ -103,4 +103,22 @@ func ExampleRetention_hold() {
 	}
 	fmt.Println(plan.NewStart, plan.Held)
 	// Output: 10 [{billing 14}]
+}
+
+// Earliest starts at the first record that a trim has kept.
+func ExamplePartition_Records_earliest() {
+	p, done := rolled(partition.Options{})
+	defer done()
+	if err := p.Trim(20); err != nil {
+		log.Fatal(err)
+	}
+	var offsets []uint64
+	for rec, err := range p.Records(partition.Earliest) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		offsets = append(offsets, rec.Offset)
+	}
+	fmt.Println(offsets)
+	// Output: [20 21 22 23 24 25 26 27 28 29]
 }

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Two programs append to one log. Here both are in one process, which makes no
-// difference.
+// Two shared writers append to one log. They would normally be in separate
+// processes.
 func ExampleOptions_shared() {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 	"example.com/jlq/partition"
 )
 
-// export hands the figures of a partition to a metrics library, each interval
-// until ctx ends. Counters only grow, so the library makes rates of them; a
-// histogram is told as counts up to a bound, as Prometheus wants it.
+// export passes a partition's statistics to a metrics library at each interval,
+// until ctx is done. It converts a histogram to the cumulative buckets that
+// Prometheus uses.
 func export(ctx context.Context, p *partition.Partition, every time.Duration, set func(name string, value float64)) {
 	ticks := time.NewTicker(every)
 	defer ticks.Stop()
 	for {
 		s := p.Stats()
 		set("log_next_offset", float64(s.Next))
-		set("log_lag_of_durability", float64(s.Next-s.Durable))
+		set("log_unsynced_records", float64(s.Next-s.Durable))
 		set("log_appended_bytes_total", float64(s.Written.Bytes))
 		set("log_disk_read_bytes_total", float64(s.Read.Disk.Bytes))
 		set("log_tail_read_bytes_total", float64(s.Read.Tail.Bytes))
@@ -48,18 +48,18 @@ func ExamplePartition_Stats() {
 	stop()
 	export(ctx, p, 10*time.Second, func(name string, value float64) { gauges[name] = value })
 
-	for _, name := range []string{"log_next_offset", "log_lag_of_durability", "log_appended_bytes_total", "log_fsync_seconds_count"} {
+	for _, name := range []string{"log_next_offset", "log_unsynced_records", "log_appended_bytes_total", "log_fsync_seconds_count"} {
 		fmt.Println(name, gauges[name])
 	}
 	// Output:
 	// log_next_offset 3
-	// log_lag_of_durability 0
+	// log_unsynced_records 0
 	// log_appended_bytes_total 27
 	// log_fsync_seconds_count 3
 }
 
-// A histogram tells quantiles to within a factor of two, and the mean and the
-// maximum exactly.
+// A histogram's quantiles are accurate to a factor of two. Its mean and maximum
+// are exact.
 func ExampleHistogram() {
 	p, done := open()
 	defer done()

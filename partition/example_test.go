@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// dir returns a place for the log of an example.
+// dir returns a temporary path for an example's log.
 func dir() (path string, remove func()) {
 	parent, err := os.MkdirTemp("", "jlq")
 	if err != nil {
@@ -46,9 +46,10 @@ func Example() {
 	}
 	defer p.Close()
 
+	// Once Append succeeds, the record survives a power loss.
 	offset, err := p.Append([]byte(`{"id":17,"total":42.50}`))
 	if err != nil {
-		log.Fatal(err) // nil error: it survives a power loss
+		log.Fatal(err)
 	}
 	data, err := p.Get(offset)
 	if err != nil {
@@ -67,7 +68,7 @@ func ExampleOpen_options() {
 	}
 	defer p.Close()
 	for _, line := range p.Recovery().Lines() {
-		fmt.Println(line) // what a crash left, and what was done about it
+		fmt.Println(line) // what recovery did after a crash
 	}
 	_, next := p.Bounds()
 	fmt.Println("next offset:", next)
@@ -77,7 +78,7 @@ func ExampleOpen_options() {
 func ExampleOpenReader() {
 	p, done := open()
 	defer done()
-	r, err := partition.OpenReader(p.Path(), nil) // in any process, beside the writer
+	r, err := partition.OpenReader(p.Path(), nil) // works in any process, while the writer is open
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -91,8 +92,8 @@ func ExamplePartition_AppendBatch() {
 	p, done := open()
 	defer done()
 	first, err := p.AppendBatch([][]byte{[]byte(`{"id":3}`), []byte(`{"id":4`)})
-	if refused, ok := errors.AsType[*partition.RecordError](err); ok {
-		fmt.Printf("record %d: %v\n", refused.Index, refused.Err)
+	if rejected, ok := errors.AsType[*partition.RecordError](err); ok {
+		fmt.Printf("record %d: %v\n", rejected.Index, rejected.Err)
 	}
 	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
 		fmt.Println("stored:", batch.Stored)
@@ -105,12 +106,22 @@ func ExamplePartition_AppendBatch() {
 	// 3 <nil>
 }
 
+func ExampleSyntaxError() {
+	p, done := open()
+	defer done()
+	_, err := p.Append([]byte(`{"id":007}`))
+	if syntax, ok := errors.AsType[*partition.SyntaxError](err); ok {
+		fmt.Printf("byte %d: %s\n", syntax.Position, syntax.Reason)
+	}
+	// Output: byte 7: '0' after a leading zero
+}
+
 func ExamplePartition_ReadFrom() {
 	p, done := open()
 	defer done()
 	n, err := p.ReadFrom(strings.NewReader("{\"id\":3}\n{\"id\":4}\n{\"id\":\n{\"id\":6}\n"))
-	if refused, ok := errors.AsType[*partition.LineError](err); ok {
-		fmt.Printf("line %d, %q: %v\n", refused.Line, refused.Data, refused.Err)
+	if rejected, ok := errors.AsType[*partition.LineError](err); ok {
+		fmt.Printf("line %d, %q: %v\n", rejected.Line, rejected.Data, rejected.Err)
 	}
 	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
 		fmt.Println("stored:", batch.Stored, "from offset", batch.First)
@@ -125,8 +136,8 @@ func ExamplePartition_ReadFrom() {
 func ExamplePartition_AppendAt() {
 	p, done := open()
 	defer done()
-	// The outcome of an append is unknown, say because the process died: the
-	// retry stores nothing twice.
+	// Retry an append whose outcome is unknown, for example after a crash. The record
+	// is not stored twice.
 	err := p.AppendAt(2, []byte(`{"id":2}`))
 	if conflict, ok := errors.AsType[*partition.ConflictError](err); ok {
 		fmt.Println("already there, next is", conflict.Next)
@@ -195,7 +206,7 @@ func ExamplePartition_Backward() {
 func ExamplePartition_Follow() {
 	p, done := open()
 	defer done()
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	for rec, err := range p.Follow(ctx, 2) {
 		if err != nil {
@@ -203,10 +214,11 @@ func ExamplePartition_Follow() {
 			break
 		}
 		fmt.Println(string(rec.Data))
+		cancel() // otherwise Follow waits for the next record
 	}
 	// Output:
 	// {"id":2}
-	// context deadline exceeded
+	// context canceled
 }
 
 func ExamplePartition_OffsetAt() {

@@ -93,7 +93,7 @@ func TestTrimInTopic(t *testing.T) {
 	// Without the topic's name nobody knows whose entries these are.
 	require.NoError(t, vfs.ReplaceFile(mem, "t/topic.json", nil, 0o600))
 	err := p.Trim(20)
-	require.ErrorContains(t, err, "nothing is dropped")
+	require.ErrorContains(t, err, "nothing was dropped")
 	require.ErrorContains(t, err, "topic.json")
 	requireHolds(t, p, 10, 25)
 	require.NoError(t, p.Close())
@@ -111,7 +111,7 @@ func TestTrimWithoutKnowingGroups(t *testing.T) {
 	refused := func() {
 		err := p.Trim(20)
 		require.ErrorIs(t, err, offsets.ErrDamaged)
-		require.ErrorContains(t, err, "nothing is dropped")
+		require.ErrorContains(t, err, "nothing was dropped")
 		require.ErrorContains(t, err, place.File)
 		require.Contains(t, p.Stats().Retention.Error, "offsets.json")
 	}
@@ -206,8 +206,8 @@ func TestRetentionLosesPatience(t *testing.T) {
 				holds, _, err = c.limits.Hold()
 				require.NoError(t, err)
 			}
-			d := decision{policy: &TrimPolicy{Retention: c.limits}, log: log, holds: holds, now: time.Now()}
-			plan := d.decide()
+			d := trimPlanner{policy: &TrimPolicy{Retention: c.limits}, log: log, holds: holds, now: time.Now()}
+			plan := d.plan()
 			require.Equal(t, c.start, plan.NewStart)
 			if c.start == 0 || c.limits.Hold != nil {
 				require.Empty(t, plan.Lost)
@@ -270,9 +270,9 @@ func TestTrimWithoutGroupsLooksLittle(t *testing.T) {
 	fsys := vfstest.NewFault(mem, nil)
 	p := mustOpen(t, "p", &Options{FS: fsys})
 	before := len(fsys.Ops())
-	h, err := p.holds(&TrimPolicy{Before: 20}, true)
+	_, release, err := p.readHolds(nil, true)
 	require.NoError(t, err)
-	require.NoError(t, h.release())
+	require.NoError(t, release())
 	require.LessOrEqual(t, len(fsys.Ops())-before, 8)
 	for _, op := range fsys.Ops()[before:] {
 		require.True(t, op.Kind == vfstest.OpStat || op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "topic.json"), "%v", op)

@@ -21,23 +21,23 @@ import (
 
 var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
 
-// bareExts are the endings under which a log that does not exist is made as
-// a bare file and not as a directory.
+// bareExts are the extensions for which Open creates a plain file.
 var bareExts = []string{".jsonl", ".ndjson", ".records"}
 
-// Open opens a log for appending and reading: a partition directory, or any
-// JSON-lines file. What does not exist is created, as a bare file where path
-// ends in .jsonl, .ndjson or .records, else as a directory.
+// Open opens a partition directory or a JSON-lines file for appending and
+// reading. If path does not exist, Open creates a plain file if the name ends in
+// .jsonl, .ndjson or .records, and a directory otherwise. opts may be nil.
 //
-// Opening takes the writer's lock ([ErrLocked] when another has it; see
-// Options.Shared for waiting) and recovers what a crash left; [Partition.Recovery] reports it.
+// Open takes the write lock. If another writer holds it, Open fails with
+// [ErrLocked], or waits if [Options.Shared] is set. It then recovers from any
+// crash; see [Partition.Recovery].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
 	}
-	p := &Partition{opts: o, turn: newTurn(o.LockWait, func(err error) {
-		o.Logger.Info("waiting for a turn to append", "log", path, "error", err)
+	p := &Partition{opts: o, handoff: newHandoff(o.LockWait, func(err error) {
+		o.Logger.Info("waiting for the write lock", "log", path, "error", err)
 	})}
 	if err := p.open(path); err != nil {
 		return nil, errors.Join(err, p.locks.Release())
@@ -45,7 +45,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if lines := p.recovery.Lines(); len(lines) > 0 {
 		o.Logger.Info(strings.Join(lines, "; "), "log", path)
 	}
-	if o.Retention.any() && !o.rollsAlone() {
+	if o.Retention.any() && !o.hasSegmentLimit() {
 		// The disk would fill up unnoticed, so this is reported even without a Logger.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
 			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
@@ -53,9 +53,9 @@ func Open(path string, opts *Options) (*Partition, error) {
 	return p, nil
 }
 
-// OpenReader opens a log for reading, in any process, beside its writer. It
-// takes no lock and writes nothing; a damaged log opens too. Methods that
-// append return [ErrReadOnly].
+// OpenReader opens a log read-only. It takes no lock and writes nothing, so it
+// works while any process appends, and on a damaged log. Methods that modify the
+// log return [ErrReadOnly]. opts may be nil.
 func OpenReader(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	log, err := reader.Open(path, o.reader())
@@ -65,8 +65,8 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 	return &Partition{opts: o, place: log.Place(), log: log}, nil
 }
 
-// open finds or makes the log, locks it, recovers it and starts the writer.
-// Locks that were taken when it fails are given up by the caller.
+// open finds or creates the log, locks it, recovers it and starts the writer.
+// After an error, the caller must release the locks.
 func (p *Partition) open(path string) error {
 	if err := p.find(path); err != nil {
 		return err
@@ -79,30 +79,28 @@ func (p *Partition) open(path string) error {
 		p.opts.Logger.Warn(err.Error(), "log", path)
 	}
 	p.live = segment.NewLive(active.Base, next, active.End())
-	if p.log, err = p.attach(); err != nil {
+	live, pairs := p.live, p.pairs
+	if p.opts.Shared {
+		live, pairs = nil, nil // only the files show what other processes append
+	}
+	if p.log, err = reader.Attach(p.place, live, pairs, p.opts.reader()); err != nil {
 		return errors.Join(err, active.Close())
 	}
 	p.pairs = nil
-	p.retain = p.newRetainer()
+	if p.opts.Retention.any() { // before the writer starts, because a roll calls wake
+		p.retention.rolled, p.retention.quit = make(chan struct{}, 1), make(chan struct{})
+	}
 	p.write = writer.New(active, p.live, p.owner(), p.opts.writer())
 	if p.opts.Shared {
 		p.leave()
 	}
-	p.retain.start()
+	if p.opts.Retention.any() {
+		p.retention.running.Go(p.retentionLoop)
+	}
 	return nil
 }
 
-// attach opens the log for reading. Where others append to it too, the files
-// know more than this process.
-func (p *Partition) attach() (*reader.Log, error) {
-	live, pairs := p.live, p.pairs
-	if p.opts.Shared {
-		live, pairs = nil, nil
-	}
-	return reader.Attach(p.place, live, pairs, p.opts.reader())
-}
-
-// recoverFirst is recover at opening.
+// recoverFirst runs the recovery of Open and saves its report.
 func (p *Partition) recoverFirst() (a *segment.Active, next uint64, err error) {
 	var report RecoveryReport
 	try := func() (err error) {
@@ -110,7 +108,7 @@ func (p *Partition) recoverFirst() (a *segment.Active, next uint64, err error) {
 		return err
 	}
 	if p.opts.Shared {
-		err = p.turn.wait(p.locking(try))
+		err = p.handoff.wait(p.locking(try))
 	} else {
 		err = try()
 	}
@@ -140,23 +138,20 @@ func (p *Partition) find(path string) error {
 	return p.refuseSegment()
 }
 
-// refuseSegment: the files of a partition are written through its directory
-// only, which is where its promise and its lock are.
+// refuseSegment rejects a segment file as a plain file. Writing to it would
+// bypass the partition's lock and durable watermark.
 func (p *Partition) refuseSegment() error {
-	if !p.place.Bare {
-		return nil
-	}
-	if !segment.InPartition(filepath.Base(p.place.Path)) {
+	if !p.place.Bare || !segment.InPartition(filepath.Base(p.place.Path)) {
 		return nil
 	}
 	return &fs.PathError{Op: "open", Path: p.place.Path,
-		Err: errors.New("is a file of a partition; name the directory it lies in")}
+		Err: errors.New("is a file of a partition; use the partition directory instead")}
 }
 
 // make creates what Locate did not find, durably.
 func (p *Partition) make(path string) error {
 	if filepath.Ext(path) == ".index" {
-		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: it is the name of an index", ErrNotLog)}
+		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
 	}
 	p.recovery.Created = true
 	p.place = segment.Place{Path: path, Bare: slices.Contains(bareExts, filepath.Ext(path))}
@@ -194,7 +189,7 @@ func (p *Partition) refuseNetwork() error {
 	return p.refuseNetworkIn(p.place.Path)
 }
 
-// refuseNetworkIn is asked before anything is made in dir.
+// refuseNetworkIn must be called before anything is created in dir.
 func (p *Partition) refuseNetworkIn(dir string) error {
 	n, ok := p.opts.FS.(vfs.Networker)
 	if !ok || p.opts.AllowNetwork {
@@ -202,7 +197,7 @@ func (p *Partition) refuseNetworkIn(dir string) error {
 	}
 	kind, err := n.Network(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // whoever makes the log there says so in better words
+		return nil // creating the log gives a clearer error
 	}
 	if err == nil && kind != "" {
 		err = &fs.PathError{Op: "append", Path: p.place.Path, Err: fmt.Errorf("%w (%s)", ErrNetwork, kind)}
@@ -220,8 +215,8 @@ func (p *Partition) recover() (a *segment.Active, next uint64, report RecoveryRe
 
 func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, error) {
 	pair := segment.BarePair(p.place.Path)
-	// The index is locked as well: a writer that came to it from another
-	// records file holds it, and it must not be rebuilt under him.
+	// Lock the index too. A writer whose records file was replaced still holds it,
+	// and it must not be rebuilt under that writer.
 	if err := p.locks.Take(p.opts.FS, pair.Records); err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
@@ -246,8 +241,8 @@ func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, erro
 
 func (p *Partition) complete(rec []byte) bool { return jsonl.CheckStrict(rec, p.lineLimit(nil)) == nil }
 
-// lineLimit is the longest line that is looked into: what this writer may
-// store, or the one of partition.json could.
+// lineLimit returns the longest record that this writer, or the one that wrote
+// meta, can store.
 func (p *Partition) lineLimit(meta *segment.Meta) int {
 	batch := p.opts.writer().BatchBytes()
 	if meta != nil {

@@ -10,138 +10,135 @@ import (
 	"example.com/jlq/writer"
 )
 
-// Durability modes, see package writer.
+// SyncMode determines which failures an acknowledged record survives. See
+// [writer.SyncMode].
 type SyncMode = writer.SyncMode
 
 // The durability modes. The zero value is SyncAlways.
 const (
-	SyncAlways   = writer.SyncAlways
-	SyncInterval = writer.SyncInterval
-	SyncOS       = writer.SyncOS
-	SyncBuffered = writer.SyncBuffered
+	SyncAlways   = writer.SyncAlways   // survives a power loss
+	SyncInterval = writer.SyncInterval // survives a process crash, and a power loss after Options.Interval plus one fsync
+	SyncOS       = writer.SyncOS       // survives a process crash
+	SyncBuffered = writer.SyncBuffered // can be lost until it is flushed, after 256 KiB or 10 ms
 )
 
-// Validate says how records are checked.
+// Validate selects how records are validated. See [writer.Validate].
 type Validate = writer.Validate
 
-// The kinds of check. The zero value is Strict.
+// The validation modes. The zero value is Strict.
 const (
-	Strict = writer.Strict
-	Frame  = writer.Frame
+	Strict = writer.Strict // exactly one JSON value (RFC 8259) in valid UTF-8
+	Frame  = writer.Frame  // any non-empty line without a NUL byte
 )
 
-// ParseSync is the inverse of [SyncMode.String]: always, interval, os, buffered.
+// ParseSync parses "always", "interval", "os" or "buffered".
 func ParseSync(name string) (SyncMode, error) { return writer.ParseSync(name) }
 
-// ParseValidate is the inverse of [Validate.String]: strict, frame.
+// ParseValidate parses "strict" or "frame".
 func ParseValidate(name string) (Validate, error) { return writer.ParseValidate(name) }
 
-// Options configure a partition. nil means &Options{}, whose every zero value
-// is the safest choice. Open copies them.
+// Options configure a partition. The zero value of each field is the safest
+// setting, and a nil *Options means all defaults. [Open] copies the options.
 type Options struct {
-	// Sync says what an acknowledged record survives; the zero value is
-	// SyncAlways, a power loss.
+	// Sync is the durability mode. The default is [SyncAlways].
 	Sync SyncMode
 
-	// Interval is that of SyncInterval; 0 means one second.
+	// Interval is the time between syncs with [SyncInterval]. 0 means one second.
 	Interval time.Duration
 
-	// Validate says how records are checked; the zero value is Strict, one
-	// JSON value as RFC 8259 has it.
+	// Validate is the validation mode. The default is [Strict].
 	Validate Validate
 
-	// MaxRecordBytes is the size of the largest record, at most 2 GiB; 0 means
-	// 16 MiB.
+	// MaxRecordBytes is the maximum size of a record, up to 2 GiB. 0 means 16 MiB.
 	MaxRecordBytes int
 
-	// SegmentBytes, SegmentRecords and SegmentAge are the most that one segment
-	// of a partition directory holds, and how long it is appended to after its
-	// first record; 0 means no limit. A batch that would go beyond one begins a
-	// new segment. A record is never divided, so one that is larger than
-	// SegmentBytes has a segment of its own. Where the files of a new segment
-	// cannot be made, appends go on in the old one, the Logger and
-	// [Partition.Stats] say so, and it is tried again a second later. A bare
-	// file has no segments and is refused with these.
+	// SegmentBytes and SegmentRecords limit the size of a segment. SegmentAge limits
+	// how long it is appended to after its first record. 0 means no limit. A batch
+	// that would exceed a limit starts a new segment. Records are never split, so a
+	// record larger than SegmentBytes gets its own segment.
+	//
+	// If a new segment cannot be created, appends continue in the current one, and
+	// the roll is retried after a second. Logger and [Partition.Stats] report the
+	// error. Opening a plain file with a limit fails with [ErrNoSegments].
 	SegmentBytes   int64
 	SegmentRecords uint64
 	SegmentAge     time.Duration
 
-	// Retention bounds how much the log keeps; the zero value keeps everything.
-	// It drops only sealed segments, so it needs a segment limit or calls to
+	// Retention limits how much the log keeps. The zero value keeps everything. It
+	// drops only sealed segments, so it needs a segment limit or calls to
 	// [Partition.Roll]. Without a limit, Open logs a warning to Logger, or to
-	// [slog.Default] if Logger is nil. A bare file is refused with it.
+	// [slog.Default] if Logger is nil. Opening a plain file with Retention fails with
+	// [ErrNoSegments].
 	Retention Retention
 
-	// Compact stores JSON of several lines on one line instead of refusing it.
+	// Compact stores multi-line JSON on one line instead of rejecting it.
 	Compact bool
 
-	// TailCache is how many bytes of memory the records that were appended last
-	// may take, so that followers in this process read no file; 0 means 2 MiB, a
-	// negative number none. It is taken as it fills. A shared writer has none.
+	// TailCache is the size in bytes of the cache of recent records, which serves
+	// followers in this process without file reads. 0 means 2 MiB, and a negative
+	// value disables it. Memory is allocated as the cache fills. A shared writer has
+	// no cache.
 	TailCache int
 
-	// Shared lets several processes append to the log, in turns: the writer's
-	// lock is waited for, and held for one batch. Each turn begins with what the
-	// others have appended, and recovers as opening does where one of them died
-	// in its turn. Calls of one process at the same time share a turn, whatever
-	// Sync says, and every batch can be read by all processes when its append
-	// returns. SyncBuffered is refused with it. A writer that is not shared
-	// keeps the others out for as long as it is open; they wait for it.
+	// Shared lets several processes append to the log. For each batch, a shared
+	// writer takes the lock, catches up with the other writers, and runs recovery if
+	// one of them crashed. Concurrent appends in one process are batched in every
+	// sync mode. When an append returns, all processes can read its records.
+	//
+	// Shared cannot be combined with [SyncBuffered]. A writer that is not shared
+	// blocks shared writers until it is closed.
 	Shared bool
 
-	// LockWait is how long a shared writer waits for its turn, at opening and
-	// for each append; then it returns an error that matches [ErrLocked] and
-	// says who has the log, and nothing is stored. Those who share a turn wait
-	// as long as the first of them. 0 means one minute, a negative number as long
-	// as it takes.
+	// LockWait is how long a shared writer waits for the lock, in Open and in each
+	// append. After that, the call stores nothing and returns a [*LockedError].
+	// Appends that are batched together use the deadline of the first. 0 means one
+	// minute, and a negative value means no limit.
 	LockWait time.Duration
 
-	// Mode is the permission of new files; 0 means that of the log's existing
-	// files, or 0600 for a new log. New directories get the matching search bits.
+	// Mode is the permission of new files. 0 means the permission of the log's
+	// existing files, or 0600 for a new log. New directories also get the
+	// corresponding execute bits.
 	Mode fs.FileMode
 
-	// NoCreate refuses a log that does not exist, with an error that matches
-	// [fs.ErrNotExist], instead of making it.
+	// NoCreate makes Open fail with [fs.ErrNotExist] instead of creating a log.
 	NoCreate bool
 
-	// AllowNetwork lets a log be written on a network file system, where
-	// locks and fsync may not hold what they promise.
+	// AllowNetwork permits writing on a network file system, where locks and fsync
+	// may be unreliable.
 	AllowNetwork bool
 
-	// Poll is how often a follower in another process looks for new records
-	// behind the notifications of the file system; 0 means 100 ms.
+	// Poll is how often a follower checks for records from another process, in
+	// addition to file system notifications. 0 means 100 ms.
 	Poll time.Duration
 
-	// Retain gives every record memory of its own, so that its Data stays
-	// valid. Reading is slower then.
+	// Retain copies each record that is read, so that its Data remains valid. This
+	// makes reading slower.
 	Retain bool
 
-	// Skip, where it is not nil, is told of each run of records that Records,
-	// Backward or Follow comes to and that cannot be read, because they are
-	// damaged. Where it returns nil, reading goes on behind them; else its
-	// error ends the range. Without it the damage itself is the error.
+	// Skip, if not nil, is called for each run of damaged records that Records,
+	// Backward or Follow encounters. If it returns nil, reading continues past them.
+	// Otherwise the iteration ends with its error. If Skip is nil, damage ends the
+	// iteration with an error.
 	Skip func(Damage) error
 
-	// Logger is told what was done without being asked: a recovery, a follower
-	// that began again on a replaced file. nil is silent, except as described
-	// at Retention.
+	// Logger receives events that no call reports, such as a recovery or a follower
+	// restarting on a replaced file. nil disables logging, except as described at
+	// Retention.
 	Logger *slog.Logger
 
-	// Progress is called during long work, the building of a missing index at
-	// opening and Verify, with the bytes that are done and their total, by the
-	// goroutine that opens or verifies.
+	// Progress, if not nil, is called with byte counts while Open builds a missing
+	// index and during Verify. It runs on the caller's goroutine.
 	Progress func(done, total int64)
 
-	// FS is where the files are; nil means the operating system. It is for
-	// the tests of this module.
+	// FS replaces the operating system's file system in tests. It is not for use
+	// outside this module.
 	FS vfs.FS
 
-	// batch is the most bytes of one batch; 0 means 4 MiB. It lets tests see
-	// several batches in a few bytes.
+	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64
 }
 
-// withDefaults returns a copy in which what may be nil is not.
+// withDefaults returns a copy of o with FS and Logger set.
 func (o *Options) withDefaults() Options {
 	var c Options
 	if o != nil {
@@ -159,7 +156,7 @@ func (o *Options) withDefaults() Options {
 func (o *Options) writer() writer.Options {
 	tail := o.TailCache
 	if o.Shared {
-		tail = -1 // its readers look at the files, for what others append
+		tail = -1 // a cache would lack the records of other processes
 	}
 	return writer.Options{
 		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate,

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -19,58 +20,82 @@ import (
 // [Partition.Reader] accept it. See [reader.Earliest].
 const Earliest = reader.Earliest
 
-// Record is one record as a reader gets it: Offset, Position and Data. Data is
-// valid until the next step of the iteration, because the memory is used
-// again: keep it with Clone, decode it with Decode, or ask for
-// Options.Retain. See [reader.Record].
+// Record is a record with its Offset, byte Position and Data. Data is valid only
+// until the next iteration, because its buffer is reused. To keep it, call Clone
+// or Decode, or set [Options.Retain]. See [reader.Record].
 type Record = reader.Record
 
-// Damage is a run of records that cannot be read, see Options.Skip.
+// Damage is a run of unreadable records, as passed to [Options.Skip]. See
+// [reader.Damage] for its fields.
 type Damage = reader.Damage
 
-// RecoveryReport says what opening found and did: Created; Adopted and
-// AdoptedFrom, the lines that were taken in; TornBytes, TornPath and TornWhy, the
-// torn tail that was set aside; IndexRebuilt and IndexReason; LostFrom and
-// LostTo, offsets that the index claimed and the records do not hold; Rolled,
-// Leftovers and Trimmed, what became of a roll or of trimming that was broken
-// off; NewlineAdded and IncompleteTail of a bare file. Lines tells all of it to a
-// person, a sentence each.
+// RecoveryReport describes what [Open] found and repaired. The zero value means
+// that an existing log needed no recovery. Its fields and methods are:
+//
+//	Created        bool   // the log did not exist
+//	Adopted        uint64 // complete lines after the last index entry that were indexed
+//	AdoptedFrom    uint64 // offset of the first of them
+//	TornBytes      int64  // size of the torn tail that was quarantined
+//	TornPath       string // the quarantine file
+//	TornWhy        string // why the tail was invalid
+//	IndexRebuilt   bool   // the index was rebuilt from the records
+//	IndexReason    string // why it was rebuilt
+//	ZeroEntries    uint64 // trailing index entries, zeroed by a power loss, that were removed
+//	LostFrom       uint64 // first offset that was in the index but not in the records file
+//	LostTo         uint64 // end of that range, exclusive
+//	Rewritten      int64  // bytes after the durable watermark that were rewritten and synced
+//	Rolled         bool   // an interrupted roll was completed
+//	Leftovers      int    // empty segments from failed rolls that were removed
+//	Trimmed        int    // segments from an interrupted trim that were removed
+//	WasChecked     string // the previous validation mode, if the new one is stricter
+//	NewlineAdded   bool   // a newline was added to the last line of a plain file
+//	IncompleteTail bool   // that line is not complete JSON
+//
+//	Lines() []string // one sentence for each event that is not routine
 type RecoveryReport = segment.Report
 
-// Partition is one log: opened by [Open] for appending and reading, or by
-// [OpenReader] for reading. It is safe for concurrent use and must be closed.
+// Partition is an open log. [Open] returns one for appending and reading, and
+// [OpenReader] returns a read-only one. It is safe for concurrent use. The caller
+// must close it.
 type Partition struct {
 	opts     Options
 	place    segment.Place
 	log      *reader.Log
-	write    *writer.Writer // nil when opened for reading
-	live     *segment.Live  // nil when opened for reading
-	meta     *keeper        // partition.json; nil of a bare file and when opened for reading
-	locks    segment.Locks
-	turn     *turn          // to append; nil when opened for reading
-	halfMade []segment.Pair // what rolls that were put off may have left; the writer's turn guards it
-	putOff   string         // why the last roll was; "" where none was
-	retain   *retainer      // nil where nothing is limited
-	trimming sync.Mutex     // one trim at a time
-	retained retained
-	sizes    sizes // of sealed segments
 	recovery RecoveryReport
 	closed   atomic.Bool
 
-	pairs []segment.Pair // of a directory, while it is opened
+	// These fields are zero in a read-only partition.
+	write   *writer.Writer
+	live    *segment.Live
+	meta    *metaWriter // also nil for a plain file
+	locks   segment.Locks
+	handoff *handoff
+	pairs   []segment.Pair // the segments that recovery found, until the reader is attached
 
-	unlistedRolls int // rolls left before the directory is listed again; the writer's turn guards it
+	// The writer serializes rolls, which guards these fields.
+	rollLeftovers []segment.Pair // files that failed rolls may have left
+	rollError     string         // why the last roll was deferred; "" if it succeeded
+	unlistedRolls int            // rolls left before the directory is listed again
+
+	trimming  sync.Mutex // serializes trims
+	retention retentionState
+	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
+	// a stat of every segment after each roll would dominate the cost of retention.
+	statCache sync.Map
 }
 
-// Path is the directory or file that was opened.
+func (p *Partition) store() segment.Store { return p.place.Store(p.opts.FS) }
+
+// Path returns the path of the log's directory or file.
 func (p *Partition) Path() string { return p.place.Path }
 
-// Recovery says what opening found and did. It is the zero value where all
-// was in order.
+// Recovery reports what [Open] found and repaired.
 func (p *Partition) Recovery() RecoveryReport { return p.recovery }
 
-// Append stores one record and returns its offset. data is one JSON value
-// without a newline (json.Encoder adds one: trim it) and is not kept.
+// Append stores one record and returns its offset. data must be one JSON value
+// without a newline, so trim the newline that json.Encoder adds. Append does not
+// retain data. If data is invalid, the error wraps a [*SyntaxError] or
+// [ErrTooLarge].
 func (p *Partition) Append(data []byte) (offset uint64, err error) {
 	if p.write == nil {
 		return 0, ErrReadOnly
@@ -78,10 +103,10 @@ func (p *Partition) Append(data []byte) (offset uint64, err error) {
 	return p.write.Append(data)
 }
 
-// AppendBatch stores records under contiguous offsets and returns the first.
-// The data is not kept. An error is a [*BatchError], which says how many of
-// the records are stored; when a record is refused, a [*RecordError] within
-// it says which, and none is.
+// AppendBatch stores records at consecutive offsets and returns the first offset.
+// It does not retain data. An error is a [*BatchError], which reports how many
+// records were stored. If a record is invalid, none is stored, and the error
+// wraps a [*RecordError].
 func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
 	if p.write == nil {
 		return 0, &BatchError{Err: ErrReadOnly}
@@ -89,9 +114,9 @@ func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
 	return p.write.AppendBatch(data)
 }
 
-// AppendAt stores records only if the first of them gets the offset expect,
-// else it stores nothing and returns a [*ConflictError]. So a retry after an
-// unknown outcome stores nothing twice.
+// AppendAt stores records only if the log's next offset is expect. Otherwise it
+// stores nothing and returns a [*ConflictError]. This makes it safe to retry an
+// append whose outcome is unknown.
 func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
 	if p.write == nil {
 		return ErrReadOnly
@@ -108,53 +133,74 @@ func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 	return p.Append(data)
 }
 
-// Get returns record offset, in memory of its own. Where it is not there, the
+// ReadFrom implements [io.ReaderFrom]. It stores each line of r as a record and
+// returns the number of bytes read. It is the fastest way to load many records,
+// because it avoids copies and validates the next lines while it writes. Whenever
+// r blocks, the lines read so far are stored.
+//
+// The last line does not need a newline. A leading byte order mark is removed,
+// and a carriage return before a newline is kept. A blank line is not a valid
+// record.
+//
+// An error is a [*BatchError], which reports how many lines were stored. If a
+// line is invalid, the error wraps a [*LineError], and exactly the lines before
+// it are stored. If r fails, the error wraps r's error, and any partial last line
+// is discarded. See [writer.Writer.ReadFrom].
+func (p *Partition) ReadFrom(r io.Reader) (int64, error) {
+	if p.write == nil {
+		return 0, &BatchError{Err: ErrReadOnly}
+	}
+	return p.write.ReadFrom(r)
+}
+
+// Get returns a copy of the record at offset. If offset is outside the log, the
 // error is a [*RangeError].
 func (p *Partition) Get(offset uint64) ([]byte, error) { return p.log.Get(offset) }
 
-// GetInto is [Partition.Get] into dst, which is replaced where it is too
-// small: what is returned begins at dst[:0].
+// GetInto is like [Partition.Get], but overwrites and returns dst if its capacity
+// is sufficient.
 func (p *Partition) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	return p.log.GetInto(dst, offset)
 }
 
-// Records yields the records from offset from up to the high watermark that
-// it finds when the range begins. It may be ranged many times. An error is the
-// last pair.
+// Records yields the records from offset from to the end of the log as of the
+// start of the iteration. If from has been trimmed, it yields a [*RangeError];
+// use [Earliest] to start at the first retained record. The sequence ends after
+// an error, and can be reused.
 func (p *Partition) Records(from uint64) iter.Seq2[Record, error] { return p.log.Records(from) }
 
-// Backward yields the records before offset before, the last first.
+// Backward yields the records below offset before, newest first.
 func (p *Partition) Backward(before uint64) iter.Seq2[Record, error] { return p.log.Backward(before) }
 
-// Follow yields the records from offset from on and waits for more, until ctx
-// ends: its cause is the error of the last pair.
+// Follow is like [Partition.Records], but waits for new records at the end of the
+// log. When ctx is done, it yields the context's cause as its final error.
 func (p *Partition) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
 	return p.log.Follow(ctx, from)
 }
 
-// Reader returns a cursor that stands before record from. It is for one
-// goroutine and holds nothing that must be closed.
+// Reader returns a cursor whose next record is at offset from. The cursor is not
+// safe for concurrent use and does not need to be closed.
 func (p *Partition) Reader(from uint64) *reader.Reader { return p.log.Reader(from) }
 
-// Log gives everything else that reading offers. It is closed with p.
+// Log returns the full read API of the log. Closing p closes it.
 func (p *Partition) Log() *reader.Log { return p.log }
 
 // Writer returns the writer that appends to p, or nil if p was opened by
 // [OpenReader]. Close p, not the writer.
 func (p *Partition) Writer() *writer.Writer { return p.write }
 
-// OffsetAt returns the first offset whose record has a time at or after t in
-// the named field; "" takes the first of ts, time, timestamp and @timestamp
-// that holds a time. It is exact where no record is displaced by more than
-// 1,024 from the order of time.
+// OffsetAt returns the offset of the first record whose timestamp in field is at
+// or after t. If field is "", it uses the first of ts, time, timestamp and
+// @timestamp that holds a time. The result is exact if no record is more than
+// 1,024 offsets out of time order.
 func (p *Partition) OffsetAt(t time.Time, field string) (uint64, error) {
 	return p.log.OffsetAt(context.Background(), t, field)
 }
 
-// Bounds returns the half-open range of offsets that the log holds: start is
-// the first that is kept, next the one that the next append gets. Where the
-// files cannot be read, it is an empty range, and reading says why. On a bare
-// file without an index it counts lines; [reader.Log.Bounds] can be stopped.
+// Bounds returns the log's offsets as a half-open range: start is the first
+// retained offset, and next is the offset of the next append. It returns 0, 0 if
+// the files cannot be read. For a plain file without an index, it counts the
+// lines. Use [reader.Log.Bounds] to get the error or to cancel the count.
 func (p *Partition) Bounds() (start, next uint64) {
 	start, next, err := p.log.Bounds(context.Background())
 	if err != nil {
@@ -163,8 +209,8 @@ func (p *Partition) Bounds() (start, next uint64) {
 	return start, next
 }
 
-// Durable is the offset below which every record survives a power loss. It is
-// known to the writer only; of a partition opened for reading it is 0.
+// Durable returns the durable watermark: every record below this offset survives
+// a power loss. It returns 0 for a read-only partition.
 func (p *Partition) Durable() (next uint64) {
 	if p.write == nil {
 		return 0
@@ -172,8 +218,7 @@ func (p *Partition) Durable() (next uint64) {
 	return p.write.Durable()
 }
 
-// Sync returns when every record that was acknowledged before the call
-// survives a power loss.
+// Sync makes every record that was acknowledged before the call durable.
 func (p *Partition) Sync() error {
 	if p.write == nil {
 		return ErrReadOnly
@@ -181,19 +226,21 @@ func (p *Partition) Sync() error {
 	return p.write.Sync()
 }
 
-// Close makes everything durable, closes the files and gives up the lock.
-// Followers end with [fs.ErrClosed], and so does a second call of Close.
+// Close syncs all records, closes the files and releases the lock. Followers end
+// with [fs.ErrClosed], which a second Close also returns.
 func (p *Partition) Close() error {
 	if p.closed.Swap(true) {
 		return errClosed
 	}
 	var errs []error
-	if p.turn != nil {
-		p.turn.stop()
+	if p.handoff != nil {
+		p.handoff.stop()
 	}
-	p.retain.stop()
-	// A trim that is under way ends first: nothing of the log is changed once
-	// its lock is given up.
+	if p.retention.quit != nil {
+		close(p.retention.quit)
+		p.retention.running.Wait()
+	}
+	// Wait for a running trim: nothing may change the log after the lock is released.
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
 	if p.write != nil {

@@ -407,7 +407,7 @@ func chase(t *testing.T, p *Partition, done chan struct{}) {
 	}
 }
 
-// getAnywhere gets records at random, also some that are gone.
+// getAnywhere gets point reads, also some that are gone.
 func getAnywhere(t *testing.T, p *Partition, done chan struct{}) {
 	for i, open := uint64(0), true; open; _, open = recv(done) {
 		start, next := p.Bounds()

@@ -31,8 +31,8 @@ func tens(start uint64, ages ...time.Duration) trimLog {
 }
 
 func decide(log trimLog, policy TrimPolicy, holds []Hold, seal bool) TrimPlan {
-	d := decision{policy: &policy, log: log, holds: holds, now: planNow, seal: seal}
-	return d.decide()
+	d := trimPlanner{policy: &policy, log: log, holds: holds, now: planNow, seal: seal}
+	return d.plan()
 }
 
 // shape shows what goes (x) and what stays (-).
@@ -57,12 +57,12 @@ func TestDecide(t *testing.T) {
 		want   string // sealing is allowed
 		reason string // of the first that is kept, or of the last that goes
 	}{
-		{"nothing asked for", same, TrimPolicy{}, nil, "----", "stays, because no limit is set"},
-		{"before a segment", same, TrimPolicy{Before: 20}, nil, "xx--", "reaches beyond offset 19"},
-		{"before the middle of one", same, TrimPolicy{Before: 29}, nil, "xx--", "reaches beyond offset 28"},
-		{"before the end", same, TrimPolicy{Before: 40}, nil, "xxxx", "lies below offset 40"},
-		{"everything", same, TrimPolicy{Before: math.MaxUint64}, nil, "xxxx", "all records go"},
-		{"everything, the last segment is empty", empty, TrimPolicy{Before: math.MaxUint64}, nil, "xxx-", "is empty, and the next record goes there"},
+		{"nothing asked for", same, TrimPolicy{}, nil, "----", "is kept because no limit is set"},
+		{"before a segment", same, TrimPolicy{Before: 20}, nil, "xx--", "extends past offset 19"},
+		{"before the middle of one", same, TrimPolicy{Before: 29}, nil, "xx--", "extends past offset 28"},
+		{"before the end", same, TrimPolicy{Before: 40}, nil, "xxxx", "is below offset 40"},
+		{"everything", same, TrimPolicy{Before: math.MaxUint64}, nil, "xxxx", "all records are dropped"},
+		{"everything, the last segment is empty", empty, TrimPolicy{Before: math.MaxUint64}, nil, "xxx-", "is the empty active segment"},
 		{"records", same, TrimPolicy{Retention: Retention{MaxRecords: 20}}, nil, "xx--", "is needed for the last 20 records"},
 		{"one record more", same, TrimPolicy{Retention: Retention{MaxRecords: 21}}, nil, "x---", "is needed for the last 21 records"},
 		{"one record", same, TrimPolicy{Retention: Retention{MaxRecords: 1}}, nil, "xxx-", "is needed for the last 1 record"},
@@ -75,19 +75,19 @@ func TestDecide(t *testing.T) {
 		{"age", same, TrimPolicy{Retention: Retention{MaxAge: 150 * time.Minute}}, nil, "xx--", "was last appended to 2h0m0s ago"},
 		{"age, to the moment", same, TrimPolicy{Retention: Retention{MaxAge: 3 * h}}, nil, "x---", "was last appended to 3h0m0s ago"},
 		{"all too old", same, TrimPolicy{Retention: Retention{MaxAge: time.Minute}}, nil, "xxxx", "was last appended to 1h0m0s ago, more than 1m0s"},
-		{"the strictest decides", same, TrimPolicy{Before: 10, Retention: Retention{MaxRecords: 20, MaxAge: 1000 * h}}, nil, "xx--", "reaches beyond offset 9, is needed for the last 20 records, was last appended to 2h0m0s ago"},
+		{"the strictest decides", same, TrimPolicy{Before: 10, Retention: Retention{MaxRecords: 20, MaxAge: 1000 * h}}, nil, "xx--", "extends past offset 9, is needed for the last 20 records, was last appended to 2h0m0s ago"},
 		{"one time in the future", tens(0, 4*h, -1000*h, 2*h, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "xxx-", "was last appended to 0s ago"},
-		{"it goes with the next one only", tens(0, 4*h, -1000*h, 0, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "x---", "was last appended to in the future, which counts as the time of the next segment, 0s ago"},
-		{"the last in the future", tens(0, 4*h, 3*h, -h), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "xx-", "was last appended to at an unknown time: no file has one that is not in the future"},
-		{"all in the future", tens(0, -h, -h, -h), TrimPolicy{Retention: Retention{MaxAge: time.Nanosecond}}, nil, "---", "was last appended to at an unknown time: no file has one that is not in the future"},
+		{"it goes with the next one only", tens(0, 4*h, -1000*h, 0, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "x---", "has a modification time in the future; a later segment was last appended to 0s ago"},
+		{"the last in the future", tens(0, 4*h, 3*h, -h), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "xx-", "has a modification time in the future, so its age is unknown"},
+		{"all in the future", tens(0, -h, -h, -h), TrimPolicy{Retention: Retention{MaxAge: time.Nanosecond}}, nil, "---", "has a modification time in the future, so its age is unknown"},
 		{"a young one before an old one", tens(0, 0, 5*h, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "---", "was last appended to 0s ago"},
 		{"held", same, TrimPolicy{Before: 30}, []Hold{{"slow", 12}, {"slower", 11}, {"fast", 40}}, "x---", "held by slower, which needs offset 11"},
 		{"held for the last record", same, TrimPolicy{Before: 30}, []Hold{{"slow", 19}}, "x---", "held by slow, which needs offset 19"},
 		{"held at a joint", same, TrimPolicy{Before: 30}, []Hold{{"slow", 10}}, "x---", "held by slow, which needs offset 10"},
-		{"held beyond what goes", same, TrimPolicy{Before: 10}, []Hold{{"slow", 10}}, "x---", "reaches beyond offset 9"},
+		{"held beyond what goes", same, TrimPolicy{Before: 10}, []Hold{{"slow", 10}}, "x---", "extends past offset 9"},
 		{"held from the beginning", same, TrimPolicy{Before: math.MaxUint64}, []Hold{{"new", 0}}, "----", "held by new, which needs offset 0"},
-		{"held and forced", same, TrimPolicy{Before: math.MaxUint64, Force: true}, []Hold{{"new", 0}}, "xxxx", "all records go"},
-		{"nobody holds what all have read", same, TrimPolicy{Before: math.MaxUint64}, []Hold{{"done", 40}}, "xxxx", "all records go"},
+		{"held and forced", same, TrimPolicy{Before: math.MaxUint64, Force: true}, []Hold{{"new", 0}}, "xxxx", "all records are dropped"},
+		{"nobody holds what all have read", same, TrimPolicy{Before: math.MaxUint64}, []Hold{{"done", 40}}, "xxxx", "all records are dropped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			plan := decide(c.log, c.policy, c.holds, true)
@@ -110,7 +110,7 @@ func TestDecide(t *testing.T) {
 func TestDecideKeepsActive(t *testing.T) {
 	plan := decide(tens(0, 3*time.Hour, 2*time.Hour), TrimPolicy{Before: math.MaxUint64}, nil, false)
 	require.Equal(t, "x-", shape(plan))
-	require.Equal(t, "is being appended to", plan.Segments[1].Reason)
+	require.Equal(t, "is the active segment", plan.Segments[1].Reason)
 	require.False(t, plan.seals())
 }
 
@@ -190,7 +190,7 @@ func TestSegmentsFrom(t *testing.T) {
 		var b strings.Builder
 		for _, s := range log.segs {
 			fmt.Fprintf(&b, "%d:%d-%d", s.base, s.from, s.end)
-			if s.away {
+			if s.missing {
 				b.WriteString(" away")
 			}
 			if s.active {
@@ -200,11 +200,11 @@ func TestSegmentsFrom(t *testing.T) {
 		}
 		return b.String()
 	}
-	require.Equal(t, "0:0-10; 10:10-20 active; ", show(segmentsFrom(0, 20, pairs(0, 10)).withAway(nil)))
-	require.Equal(t, "10:10-20; 20:20-20 active; ", show(segmentsFrom(10, 20, pairs(0, 10, 20)).withAway(nil)))
-	require.Equal(t, "0:0-10 away; 10:10-20 active; ", show(segmentsFrom(0, 20, pairs(10)).withAway(nil)))
-	require.Equal(t, "0:5-10; 10:10-20 active; ", show(segmentsFrom(5, 20, pairs(0, 10)).withAway(nil)))
-	require.Equal(t, "", show(segmentsFrom(0, 0, nil).withAway(nil)))
+	require.Equal(t, "0:0-10; 10:10-20 active; ", show(segmentsFrom(0, 20, pairs(0, 10)).withMissing(nil)))
+	require.Equal(t, "10:10-20; 20:20-20 active; ", show(segmentsFrom(10, 20, pairs(0, 10, 20)).withMissing(nil)))
+	require.Equal(t, "0:0-10 away; 10:10-20 active; ", show(segmentsFrom(0, 20, pairs(10)).withMissing(nil)))
+	require.Equal(t, "0:5-10; 10:10-20 active; ", show(segmentsFrom(5, 20, pairs(0, 10)).withMissing(nil)))
+	require.Equal(t, "", show(segmentsFrom(0, 0, nil).withMissing(nil)))
 }
 
 // TestFilesBelow: only what ends at start or before it is below, and of a log

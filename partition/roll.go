@@ -14,14 +14,14 @@ import (
 // holds no record.
 var ErrEmptySegment = writer.ErrEmpty
 
-// ErrNoSegments is matched by the errors of a bare file that is to be rolled,
-// or opened with limits of segments.
+// ErrNoSegments is matched by the error from rolling or trimming a plain file, or
+// from opening one with segment or retention limits.
 var ErrNoSegments = writer.ErrNoSegments
 
-// Roll seals the active segment and begins the next, durably: from then on
-// its files do not change any more. Where it is empty, the error is
-// [ErrEmptySegment]. Where the files of the next one cannot be made, the error
-// says why, and appends go on in the old one.
+// Roll seals the active segment and durably starts a new one. A sealed segment's
+// files never change. If the active segment is empty, the error matches
+// [ErrEmptySegment]. If the new segment cannot be created, Roll returns the error
+// and appends continue in the current one.
 func (p *Partition) Roll() error {
 	if p.write == nil {
 		return ErrReadOnly
@@ -33,21 +33,21 @@ func (p *Partition) Roll() error {
 	return err
 }
 
-// rollsAlone reports whether a limit makes the log roll.
-func (o *Options) rollsAlone() bool {
+// hasSegmentLimit reports whether a limit makes the log roll.
+func (o *Options) hasSegmentLimit() bool {
 	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
 }
 
-// refuseLimits: a bare file has one segment for good.
+// refuseLimits rejects segment and retention limits for a plain file.
 func (p *Partition) refuseLimits() error {
 	o := &p.opts
-	if !p.place.Bare || !o.rollsAlone() && !o.Retention.any() {
+	if !p.place.Bare || !o.hasSegmentLimit() && !o.Retention.any() {
 		return nil
 	}
 	return &fs.PathError{Op: "open", Path: p.place.Path, Err: ErrNoSegments}
 }
 
-// owner is what the writer asks of the partition.
+// owner returns the callbacks that the writer needs.
 func (p *Partition) owner() writer.Owner {
 	o := writer.Owner{Warn: p.warn, Relock: p.relock}
 	if p.opts.Shared {
@@ -56,7 +56,7 @@ func (p *Partition) owner() writer.Owner {
 	if p.place.Bare {
 		return o
 	}
-	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.rollPutOff, p.retain.wake, p.meta.now().Created
+	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.logDeferredRoll, p.retention.wake, p.meta.current().Created
 	return o
 }
 
@@ -78,8 +78,8 @@ func (p *Partition) relock(records string) error {
 // warn logs an event that fails no call.
 func (p *Partition) warn(message string) { p.opts.Logger.Warn(message, "log", p.place.Path) }
 
-// save makes it durable how far the active segment is synced, and since when
-// it holds records, where that is known.
+// save stores the durable watermark and, if known, the time of the active
+// segment's first record.
 func (p *Partition) save(position int64, created time.Time) error {
 	return p.meta.change(func(m *segment.Meta) {
 		m.Synced.Position = position
@@ -89,8 +89,8 @@ func (p *Partition) save(position int64, created time.Time) error {
 	})
 }
 
-// nextSegment does the steps of a roll that package internal/segment numbers 1
-// to 4, and then lets go of the old segment.
+// nextSegment performs steps 1 to 4 of a roll, as package segment numbers them,
+// and releases the old segment.
 func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
 	if err := p.removeLeftovers(); err != nil {
 		return nil, err
@@ -100,39 +100,38 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	}
 	next, err := old.Next(base, &p.locks)
 	if err == nil {
-		err = p.promiseNext(next)
+		err = p.commitRoll(next)
 	}
 	if err != nil {
-		p.halfMade = append(p.halfMade, segment.PairAt(p.place.Path, base))
+		p.rollLeftovers = append(p.rollLeftovers, p.store().Pair(base))
 		return nil, err
 	}
 	if !p.opts.Shared {
 		p.log.Rolled(base)
 	}
-	// The old files are synced and nothing is written to them any more, so that
-	// they cannot be closed costs no record.
+	// The old files are synced and sealed, so a failed close loses no record.
 	if err := errors.Join(p.locks.GiveUp(old.Records), old.Close()); err != nil {
 		p.opts.Logger.Warn("the files of a sealed segment could not be closed", "log", p.place.Path, "base", old.Base, "error", err)
 	}
-	p.putOff = ""
+	p.rollError = ""
 	return next, nil
 }
 
-// removeLeftovers removes what rolls that were put off could not. Behind the
-// next segment nobody would look for it again, and readers would take it for
-// the end of the old one.
+// removeLeftovers removes the files of failed rolls. After a successful roll,
+// recovery would not find them, and readers would take them for the end of the
+// old segment.
 func (p *Partition) removeLeftovers() error {
-	for _, pair := range p.halfMade {
+	for _, pair := range p.rollLeftovers {
 		if err := segment.RemoveEmpty(p.opts.FS, pair); err != nil {
 			return err
 		}
 	}
-	p.halfMade = nil
+	p.rollLeftovers = nil
 	return nil
 }
 
 // errWithin is about a file of another program that has a segment's name.
-var errWithin = errors.New("the name is that of a segment within the one that is to be sealed; move the file away")
+var errWithin = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
 // listedPerRoll is the average number of segments that a roll may list. A larger
 // directory is listed only every few rolls, so that n rolls take O(n) time.
@@ -147,7 +146,7 @@ func (p *Partition) clearWithin(from, next uint64) error {
 		p.unlistedRolls--
 		return nil
 	}
-	found, err := p.place.Files(p.opts.FS)
+	found, err := p.store().List()
 	if err != nil {
 		return err
 	}
@@ -171,10 +170,9 @@ func (p *Partition) clearWithin(from, next uint64) error {
 	return nil
 }
 
-// promiseNext makes partition.json durable that names the next segment. Where
-// that failed and the old one stands, the segment is taken back. Where it
-// cannot be known which one stands, nobody may append to either.
-func (p *Partition) promiseNext(next *segment.Active) error {
+// commitRoll names next as the active segment in partition.json. If that fails,
+// it removes next. If the outcome is unknown, neither segment may be appended to.
+func (p *Partition) commitRoll(next *segment.Active) error {
 	err := p.meta.roll(next.Base, p.readMeta)
 	switch {
 	case err == nil:
@@ -185,11 +183,11 @@ func (p *Partition) promiseNext(next *segment.Active) error {
 	return errors.Join(err, next.Discard(&p.locks))
 }
 
-// rollPutOff tells why a roll did not come about, once for each reason.
-func (p *Partition) rollPutOff(err error) {
-	if p.putOff == err.Error() {
+// logDeferredRoll logs why a roll failed, once for each reason.
+func (p *Partition) logDeferredRoll(err error) {
+	if p.rollError == err.Error() {
 		return
 	}
-	p.putOff = err.Error()
-	p.opts.Logger.Warn("the next segment could not be made; appends go on in the old one", "log", p.place.Path, "error", err)
+	p.rollError = err.Error()
+	p.opts.Logger.Warn("cannot create the next segment; appends continue in the current one", "log", p.place.Path, "error", err)
 }

@@ -196,7 +196,7 @@ func beside(t *testing.T, opts Options) {
 	for i := range uint64(2) {
 		run(&reading, func() error { return c.read(i, done) })
 	}
-	run(&reading, func() error { return c.rollByHand(opts.rollsAlone(), done) })
+	run(&reading, func() error { return c.rollByHand(opts.hasSegmentLimit(), done) })
 	writing.Wait()
 	close(done)
 	reading.Wait()
@@ -204,7 +204,7 @@ func beside(t *testing.T, opts Options) {
 	for err := range failed {
 		require.NoError(t, err)
 	}
-	if c.p.Stats().Written.Rolls == 0 && !opts.rollsAlone() {
+	if c.p.Stats().Written.Rolls == 0 && !opts.hasSegmentLimit() {
 		require.NoError(t, c.p.Roll()) // the others were done before a roll had its turn
 	}
 	require.Eventually(t, func() bool { return c.p.Stats().Written.Rolls > 0 }, time.Minute, time.Millisecond)

@@ -5,23 +5,24 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/writer"
 )
 
-// What a shared log is, turn by turn: see Options.Shared, package writer for
-// what a crash leaves, and turn for who is next.
+// This file implements Options.Shared. Package writer describes the crash states,
+// and handoff decides which process gets the lock next.
 
-// checkShared reports options that do not go together.
+// checkShared rejects options that conflict with Shared.
 func (o *Options) checkShared() error {
 	if o.Shared && o.Sync == SyncBuffered {
-		return fmt.Errorf("%w: SyncBuffered keeps records back that other processes must see; a shared log takes any other mode", fs.ErrInvalid)
+		return fmt.Errorf("%w: a shared log cannot use SyncBuffered, because other processes cannot see buffered records; use another sync mode", fs.ErrInvalid)
 	}
 	return nil
 }
 
-// locking makes try one that leaves no lock behind where it fails.
+// locking wraps try so that it releases all locks if it fails.
 func (p *Partition) locking(try func() error) func() error {
 	return func() error {
 		err := try()
@@ -32,12 +33,11 @@ func (p *Partition) locking(try func() error) func() error {
 	}
 }
 
-// enter begins a turn: it takes the locks and finds out what there is to append
-// to by now.
+// enter takes the locks for one batch and finds the current end of the log.
 func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
-	err = p.turn.wait(p.locking(func() (err error) {
+	err = p.handoff.wait(p.locking(func() (err error) {
 		var ok bool
-		if t, ok, err = p.takeIn(now); err != nil || ok {
+		if t, ok, err = p.catchUp(now); err != nil || ok {
 			return err
 		}
 		// A file that differs from the log is left to recovery, as at opening.
@@ -52,7 +52,7 @@ func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
 		if err := p.saveChecksums(now); err != nil {
 			return err
 		}
-		// Recovering takes the locks itself, and looks at everything anew.
+		// Recovery takes the locks itself.
 		if err := p.locks.Release(); err != nil {
 			return err
 		}
@@ -83,28 +83,26 @@ func (p *Partition) saveChecksums(now *segment.Active) error {
 	return nil
 }
 
-// leave ends a turn.
+// leave releases the locks after a batch.
 func (p *Partition) leave() {
 	if err := p.locks.Release(); err != nil {
-		// Closing gives a lock up in any case, and records do not depend on it.
-		p.opts.Logger.Warn("a lock could not be given up in order", "log", p.place.Path, "error", err)
+		// Even a failed close releases the lock, and no record depends on it.
+		p.opts.Logger.Warn("cannot release a lock cleanly", "log", p.place.Path, "error", err)
 	}
-	p.turn.ended()
+	p.handoff.released = time.Now()
 }
 
-// retire closes a segment that others have sealed, or whose files are others by
-// now.
+// retire closes a segment that another process has sealed or replaced.
 func (p *Partition) retire(old *segment.Active) {
 	if err := old.Close(); err != nil {
 		p.opts.Logger.Warn("the files of a segment could not be closed", "log", p.place.Path, "base", old.Base, "error", err)
 	}
 }
 
-// takeIn takes the locks, and takes over what others appended in order. ok is
-// false where the log has to be recovered as at opening: where its files are
-// not the ones that this process knows, or partition.json promises something
-// else, or somebody died in his turn.
-func (p *Partition) takeIn(now *segment.Active) (t writer.Taken, ok bool, err error) {
+// catchUp takes the locks and accounts for the records of other writers. ok is
+// false if the log needs recovery: its files were replaced, partition.json
+// records other guarantees, or a writer crashed while it held the lock.
+func (p *Partition) catchUp(now *segment.Active) (t writer.Taken, ok bool, err error) {
 	t = writer.Taken{Active: now}
 	if p.place.Bare {
 		ok, err = p.lockBare(now)
@@ -119,20 +117,20 @@ func (p *Partition) takeIn(now *segment.Active) (t writer.Taken, ok bool, err er
 		return t, false, err
 	}
 	if records > 0 {
-		p.turn.saw()
+		p.handoff.contended = time.Now()
 		p.unlistedRolls = 0 // the other process may have left the files of a failed roll
 	}
 	t.Next = p.live.Next() + records
 	if p.place.Bare {
 		return t, true, nil
 	}
-	// A roll that was broken off before partition.json named the next segment:
-	// what is appended here would lie behind it.
+	// A roll may have been interrupted before partition.json named the next segment.
+	// Records appended here would overlap that segment.
 	begun, err := now.Begun(p.place.Path, t.Next)
 	return t, !begun, err
 }
 
-// lockBare locks a bare file, where it is the one that is open.
+// lockBare locks a plain file, and reports whether it is still the open one.
 func (p *Partition) lockBare(now *segment.Active) (ok bool, err error) {
 	for _, name := range []string{now.Index, now.Records} { // the records may be missing during a save
 		if ok, err := p.lockFile(name); err != nil || !ok {
@@ -142,8 +140,8 @@ func (p *Partition) lockBare(now *segment.Active) (ok bool, err error) {
 	return now.LockedBy(&p.locks) == nil && now.IndexLockedBy(&p.locks) == nil, nil
 }
 
-// lockDir locks the directory and the active segment, where it still is the
-// one that is open, and reads partition.json.
+// lockDir locks the directory and reads partition.json. If now is still the
+// active segment, it locks that too.
 func (p *Partition) lockDir(now *segment.Active, t *writer.Taken) (ok bool, err error) {
 	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return false, err
@@ -169,29 +167,29 @@ func (p *Partition) lockFile(name string) (ok bool, err error) {
 	return err == nil, err
 }
 
-// agrees reports whether partition.json names the segment that is open, and
-// promises what this writer does: else its records would pass for something
-// that they are not.
+// agrees reports whether partition.json names the open segment and this writer's
+// guarantees. Otherwise recovery would assume the wrong guarantees for its
+// records.
 func (p *Partition) agrees(meta *segment.Meta, now *segment.Active) bool {
 	mode := p.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch && meta.Synced.Base == now.Base
 }
 
-// recoverAgain recovers the log as opening does. Where that fails, what was wrong
-// with it still is, and the next turn begins with it.
+// recoverAgain recovers the log as Open does. If it fails, the next batch
+// retries.
 func (p *Partition) recoverAgain() (writer.Taken, error) {
 	a, next, report, err := p.recover()
 	p.pairs = nil
 	if err != nil {
 		return writer.Taken{}, err
 	}
-	p.turn.saw()
+	p.handoff.contended = time.Now()
 	if lines := report.Lines(); len(lines) > 0 {
 		p.opts.Logger.Info(strings.Join(lines, "; "), "log", p.place.Path)
 	}
 	t := writer.Taken{Active: a, Next: next, Recovered: true}
 	if p.meta != nil {
-		t.Created = p.meta.now().Created
+		t.Created = p.meta.current().Created
 	}
 	return t, nil
 }

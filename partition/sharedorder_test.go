@@ -187,27 +187,27 @@ func TestSharedSyncOfOld(t *testing.T) {
 // are others, and once in a while where none were seen.
 func TestTurnPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turn := newTurn(0, func(error) {})
+		h := newHandoff(0, func(error) {})
 		took := func() time.Duration {
 			begin := time.Now()
-			require.NoError(t, turn.wait(func() error { return nil }))
-			turn.ended()
+			require.NoError(t, h.wait(func() error { return nil }))
+			h.released = time.Now()
 			return time.Since(begin)
 		}
 		require.Zero(t, took())
 		require.Zero(t, took())
-		turn.saw()
+		h.contended = time.Now()
 		require.Equal(t, pollLock, took())
 		require.Equal(t, pollLock, took())
-		time.Sleep(crowded)
+		time.Sleep(contentionWindow)
 		require.Zero(t, took(), "it was free for long enough")
 		require.Zero(t, took(), "they seem to have gone")
 		paused := 0
 		for range 1000 { // a turn of 1 ms each, one after the other
-			require.NoError(t, turn.wait(func() error { return nil }))
+			require.NoError(t, h.wait(func() error { return nil }))
 			time.Sleep(time.Millisecond)
-			turn.ended()
-			if time.Since(turn.paused) < 2*time.Millisecond {
+			h.released = time.Now()
+			if time.Since(h.paused) < 2*time.Millisecond {
 				paused++
 			}
 		}
@@ -220,33 +220,33 @@ func TestTurnPause(t *testing.T) {
 func TestTurnWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
-		turn := newTurn(10*time.Second, func(error) { told++ })
+		h := newHandoff(10*time.Second, func(error) { told++ })
 		busy := func() error { return &LockedError{Path: "p", PID: 1} }
 		begin := time.Now()
-		err := turn.wait(busy)
+		err := h.wait(busy)
 		require.ErrorIs(t, err, ErrLocked)
 		require.ErrorContains(t, err, "process 1")
 		require.InDelta(t, 10, time.Since(begin).Seconds(), 0.1)
 		require.Equal(t, 1, told)
 
 		tries := 0
-		require.NoError(t, turn.wait(func() error {
+		require.NoError(t, h.wait(func() error {
 			if tries++; tries < 100 {
 				return busy()
 			}
 			return nil
 		}))
 		require.Equal(t, 100, tries)
-		require.ErrorIs(t, turn.wait(func() error { return fs.ErrPermission }), fs.ErrPermission)
+		require.ErrorIs(t, h.wait(func() error { return fs.ErrPermission }), fs.ErrPermission)
 
-		time.AfterFunc(time.Second, turn.stop)
+		time.AfterFunc(time.Second, h.stop)
 		begin = time.Now()
-		err = turn.wait(busy)
+		err = h.wait(busy)
 		require.ErrorIs(t, err, fs.ErrClosed)
 		require.ErrorIs(t, err, ErrLocked)
 		require.InDelta(t, 1, time.Since(begin).Seconds(), 0.1)
 		begin = time.Now()
-		require.ErrorIs(t, turn.wait(busy), fs.ErrClosed)
-		require.InDelta(t, lastWait.Seconds(), time.Since(begin).Seconds(), 0.01)
+		require.ErrorIs(t, h.wait(busy), fs.ErrClosed)
+		require.InDelta(t, closeWait.Seconds(), time.Since(begin).Seconds(), 0.01)
 	})
 }

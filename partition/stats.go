@@ -5,30 +5,32 @@ import (
 	"example.com/jlq/writer"
 )
 
-// Stats is a snapshot of a partition: where it stands, and what this process
-// did with it since it was opened.
-//
-// It costs what Bounds costs, and the sizes of the files that are open, so that
-// it may be asked for every second. Counters only grow; what is open or held is
-// as it is now. The names in JSON are part of the interface. Everything that
-// the files hold is told by Info of [reader.Log], and from outside by jlq stat.
+// Stats is a snapshot of a partition's offsets and of this process's activity
+// since it opened the log. Counters never decrease, and resource figures are
+// current values. The JSON keys are stable. For the contents of the files, see
+// [reader.Log.Info] or run 'jlq stat'.
 type Stats struct {
-	Start   uint64 `json:"start"`   // first offset that is kept
-	Next    uint64 `json:"next"`    // offset that the next append gets
-	Durable uint64 `json:"durable"` // offset below which every record survives a power loss; 0 when opened for reading
+	Start   uint64 `json:"start"`   // first retained offset
+	Next    uint64 `json:"next"`    // offset of the next append
+	Durable uint64 `json:"durable"` // see Partition.Durable
 
 	Read    reader.Stats `json:"read"`
-	Written writer.Stats `json:"written"` // zero when opened for reading
+	Written writer.Stats `json:"written"` // zero for a read-only partition
 
-	Retention RetentionStats `json:"retention"` // zero when opened for reading
+	Retention RetentionStats `json:"retention"` // zero for a read-only partition
 }
 
-// Histogram counts values in buckets that double, see [writer.Histogram].
+// Histogram counts values in power-of-two buckets. See [writer.Histogram].
 type Histogram = writer.Histogram
 
-// Stats returns a snapshot. The counters are always on.
+// Stats returns the current statistics, which are always collected. It costs one
+// [Partition.Bounds] and a size check of the open files, so it can be called
+// every second.
 func (p *Partition) Stats() Stats {
-	s := Stats{Durable: p.Durable(), Read: p.log.Stats(), Retention: p.retentionStats()}
+	s := Stats{Durable: p.Durable(), Read: p.log.Stats()}
+	p.retention.mu.Lock()
+	s.Retention = p.retention.stats
+	p.retention.mu.Unlock()
 	s.Start, s.Next = p.Bounds()
 	if p.write != nil {
 		s.Written = p.write.Stats()

@@ -60,8 +60,8 @@ func TestStats(t *testing.T) {
 			"appended  25 records, 200 bytes in 25 batches (records: mean 1.0, p50 ≤ 1, p99 ≤ 1, max 1)\n",
 			"index     25 entries in 25 writes (entries: mean 1.0, p50 ≤ 1, p99 ≤ 1, max 1)\n",
 			"(mean 1.5ms, p50 ≤ 1.5ms, p99 ≤ 1.5ms, max 1.5ms)\n",
-			"rolls     2, put off 0\n",
-			"1 records at random\n",
+			"rolls     2, deferred 0\n",
+			"1 point reads\n",
 			" bytes in memory\n",
 			" of 3 segments (",
 		} {
@@ -108,7 +108,7 @@ func TestStatsOfRollPutOff(t *testing.T) {
 		_, err := p.Append([]byte("1"))
 		require.NoError(t, err)
 	}
-	require.Contains(t, p.Stats().String(), "rolls     0, put off 1: ")
+	require.Contains(t, p.Stats().String(), "rolls     0, deferred 1: ")
 	require.Contains(t, p.Stats().String(), syscall.EMFILE.Error())
 	require.NoError(t, p.Close())
 }

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// String tells the figures to a person, a subject a line; those that are zero
-// throughout are left out.
+// String formats s for display, one subject per line. It omits write and
+// retention figures that are all zero.
 func (s Stats) String() string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -30,13 +30,13 @@ func (s Stats) String() string {
 		line("stalls", "%d", w.Stalls)
 	}
 	if w := s.Written; w.Rolls+w.RollsPutOff > 0 {
-		line("rolls", "%d, put off %d%s", w.Rolls, w.RollsPutOff, becauseText(w.RollError))
+		line("rolls", "%d, deferred %d%s", w.Rolls, w.RollsPutOff, becauseText(w.RollError))
 	}
 	if r := s.Retention; r.Rounds+r.Segments > 0 {
 		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, heldText(r.Held), becauseText(r.Error))
 	}
 	r := s.Read
-	line("read", "%d bytes in %d blocks, %d records at random", r.Bytes, r.Blocks, r.Gets)
+	line("read", "%d bytes in %d blocks, %d point reads", r.Bytes, r.Blocks, r.Gets)
 	line("from", "disk %s, mappings %s, tail %s", readsText(r.Disk), readsText(r.Mapping), readsText(r.Tail))
 	if r.TailBound > 0 {
 		line("tail", "%d of at most %d bytes in memory", r.TailHeld, r.TailBound)
@@ -45,7 +45,7 @@ func (s Stats) String() string {
 	return b.String()
 }
 
-// heldText says who keeps segments from being dropped.
+// heldText lists the holds that keep segments.
 func heldText(holds []Hold) string {
 	text := ""
 	for _, h := range holds {
@@ -54,7 +54,7 @@ func heldText(holds []Hold) string {
 	return text
 }
 
-// becauseText is a reason, where there is one.
+// becauseText formats an optional reason.
 func becauseText(reason string) string {
 	if reason == "" {
 		return ""
@@ -62,12 +62,12 @@ func becauseText(reason string) string {
 	return ": " + reason
 }
 
-// numbersText tells a histogram of numbers.
+// numbersText summarizes a histogram of counts.
 func numbersText(h Histogram) string {
 	return fmt.Sprintf("mean %.1f, p50 ≤ %d, p99 ≤ %d, max %d", h.Mean(), h.Quantile(0.5), h.Quantile(0.99), h.Max)
 }
 
-// latencyText tells a histogram of nanoseconds.
+// latencyText summarizes a histogram of nanoseconds.
 func latencyText(h Histogram) string {
 	round := func(ns uint64) time.Duration {
 		d := time.Duration(ns)

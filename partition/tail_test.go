@@ -352,20 +352,20 @@ func (m *tailModel) limits(t *rapid.T) {
 	}
 	plan, err := m.p.trim(&TrimPolicy{Retention: r}, false)
 	require.NoError(t, err)
-	start, left := m.bounds(t), remains{}
+	start, left := m.bounds(t), trimCandidate{}
 	for i, s := range slices.Backward(plan.Segments) {
 		if s.Action == TrimDrop {
 			break
 		}
-		enough := r.MaxRecords > 0 && left.records >= r.MaxRecords || r.MaxBytes > 0 && left.bytes >= r.MaxBytes ||
-			r.MaxSegments > 0 && left.segments >= r.MaxSegments
+		enough := r.MaxRecords > 0 && left.newerRecords >= r.MaxRecords || r.MaxBytes > 0 && left.newerBytes >= r.MaxBytes ||
+			r.MaxSegments > 0 && left.newerSegments >= r.MaxSegments
 		require.True(t, !enough || i == len(plan.Segments)-1, "segment %d of %d need not be there", i, len(plan.Segments))
-		left.records, left.bytes = left.records+s.Records, left.bytes+s.Bytes
+		left.newerRecords, left.newerBytes = left.newerRecords+s.Records, left.newerBytes+s.Bytes
 		if s.Records > 0 {
-			left.segments++
+			left.newerSegments++
 		}
 	}
-	require.Equal(t, uint64(len(m.want))-start, left.records)
+	require.Equal(t, uint64(len(m.want))-start, left.newerRecords)
 }
 
 func (m *tailModel) append(t *rapid.T) {

@@ -1,30 +1,29 @@
 package partition
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/offsets"
 	"example.com/jlq/writer"
 )
 
-// Trim drops the segments of which every record lies below offset before; the
-// first record that is kept is at most before. Where that is the next offset,
-// the segment that is appended to goes as well: it is sealed first, so that
-// the next record keeps its offset. What Options.Retention holds is kept, and so
-// is by default what a registered consumer group has not consumed.
-// Offsets never change.
+// Trim drops every segment whose records are all below offset before, so the log
+// may still start below that offset. The remaining records keep their offsets. If
+// before is the next offset, Trim seals and drops the active segment too.
+//
+// Trim keeps held records: by default, those that a registered consumer group has
+// not consumed. See [Retention.Hold]. Its errors are those of [Partition.ApplyTrim].
 func (p *Partition) Trim(before uint64) error {
-	_, err := p.applyTrim(TrimPolicy{Before: before, brief: true})
+	_, err := p.ApplyTrim(TrimPolicy{Before: before, brief: true})
 	return err
 }
 
-// PlanTrim says what [Partition.ApplyTrim] would do, and why. It changes
-// nothing, and works on a partition that was opened for reading.
+// PlanTrim reports what [Partition.ApplyTrim] would do, and why. It changes
+// nothing, and also works on a read-only partition.
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
@@ -32,38 +31,27 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
 	}
-	policy.holdAs(&p.opts)
+	preview := func(holds []Hold) (TrimPlan, error) { return p.planTrim(&policy, holds, true) }
 	if p.write == nil {
-		return p.planHeld(&policy)
+		return p.withHolds(&policy, false, preview)
 	}
+	// Lock the log before the holds, as trim does, or two processes could deadlock.
 	var plan TrimPlan
-	// As in a trim, the turn comes before the holds: in the other order two
-	// processes could wait for each other.
 	err := p.write.Alone(func(writer.Turn) (err error) {
-		plan, err = p.planHeld(&policy)
+		plan, err = p.withHolds(&policy, false, preview)
 		return err
 	})
 	return plan, err
 }
 
-// planHeld plans with what is held now.
-func (p *Partition) planHeld(policy *TrimPolicy) (TrimPlan, error) {
-	h, err := p.holds(policy, false)
-	if err != nil {
-		return TrimPlan{}, err
-	}
-	plan, err := p.planTrim(policy, &h, true)
-	return plan, errors.Join(err, h.release())
-}
-
-// ApplyTrim drops the segments from the front that the policy does not keep,
-// and says what it did. Where it would drop the segment that is appended to,
-// that is sealed first. The plan it returns with an error says what was done
-// all the same; files that could not be removed are tried again by the next
-// trim, and by the next opening.
-func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) { return p.applyTrim(policy) }
-
-func (p *Partition) applyTrim(policy TrimPolicy) (TrimPlan, error) {
+// ApplyTrim drops the oldest segments, up to the first that policy keeps, and
+// reports what it did. If that includes the active segment, it seals it first.
+//
+// The error matches [ErrNoSegments] for a plain file, and is a [*RangeError] if
+// policy.Before is past the end of the log. Even after an error, [TrimPlan.Done]
+// reports whether segments were dropped. If a file cannot be removed, the next trim
+// or [Open] tries again.
+func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
@@ -73,20 +61,17 @@ func (p *Partition) applyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
 	}
-	policy.holdAs(&p.opts)
 	return p.trim(&policy, true)
 }
 
-// trim is ApplyTrim; the background, which does not seal, does it too. One
-// goes on at a time.
+// trim applies policy. It may drop the active segment only if seal is set.
 //
-// Crash table, by the step before which the power fails:
+// The effect of a power loss before each step:
 //
-//	sync of what stays          nothing has changed
-//	partition.json with start   nothing has changed
-//	each unlink                 names below start are no part of the log: nobody
-//	                            reads them, and the next opening removes those
-//	                            that partition.json says were to be removed
+//	sync the retained records   nothing has changed
+//	write the new start offset  nothing has changed
+//	each unlink                 readers ignore segments below the start, and Open
+//	                            removes those that partition.json lists as dropped
 func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
@@ -95,65 +80,103 @@ func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	}
 	var plan TrimPlan
 	err := p.write.Alone(func(turn writer.Turn) (err error) {
-		plan, err = p.raiseStart(turn, policy, seal)
-		return errors.Join(err, p.finishTrim())
+		plan, err = p.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
+			return p.raiseStart(turn, policy, holds, seal)
+		})
+		_, removeErr := p.removeDropped()
+		return errors.Join(err, removeErr)
 	})
-	p.noteTrim(&plan, err)
+	p.retention.count(&plan, err)
 	return plan, err
 }
 
-// raiseStart decides what goes and makes that durable, while the holds stand
-// still. From then on the segments below are no part of the log.
-func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, seal bool) (TrimPlan, error) {
-	h, err := p.holds(policy, true)
-	if err != nil {
-		return TrimPlan{}, err
+// withHolds calls do with the current holds, and then releases them. With lock
+// set, consumer groups cannot commit or reset meanwhile: a group that rewound
+// during a trim would lose the records it rewound to.
+func (p *Partition) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (TrimPlan, error)) (TrimPlan, error) {
+	holds, release, holdErr := p.readHolds(policy.Hold, lock)
+	if holdErr != nil && !policy.Force {
+		return TrimPlan{}, errors.Join(fmt.Errorf("nothing was dropped, because the holds cannot be read: %w", holdErr), release())
 	}
-	plan, err := p.raiseStartOver(turn, policy, &h, seal)
-	return plan, errors.Join(err, h.release())
+	plan, err := do(holds)
+	plan.HoldsUnknown = errorText(holdErr)
+	return plan, errors.Join(err, release())
 }
 
-func (p *Partition) raiseStartOver(turn writer.Turn, policy *TrimPolicy, h *held, seal bool) (TrimPlan, error) {
-	plan, err := p.planTrim(policy, h, seal)
+// readHolds returns the holds from the first source that is set: hold, the
+// partition's HoldFunc, or the consumer groups. release is never nil.
+func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release func() error, err error) {
+	release = func() error { return nil }
+	if hold == nil {
+		hold = p.opts.Retention.Hold
+	}
+	if hold != nil {
+		holds, done, err := hold()
+		if done != nil {
+			release = func() error { done(); return nil }
+		}
+		return holds, release, err
+	}
+	// The location is not cached, because the log may have joined a topic.
+	place, err := offsets.Locate(p.opts.FS, p.place.Path)
+	if err != nil {
+		return nil, release, err
+	}
+	var groups []offsets.Hold
+	if lock {
+		groups, release, err = offsets.Holds(p.opts.FS, place, place.Partition)
+	} else {
+		groups, err = offsets.Peek(p.opts.FS, place, place.Partition)
+	}
+	for _, g := range groups {
+		holds = append(holds, Hold{Name: g.Group, Offset: g.Next})
+	}
+	return holds, release, err
+}
+
+// raiseStart plans a trim and makes the new start offset durable. From then on,
+// the segments below it are not part of the log.
+func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
+	plan, err := p.planTrim(policy, holds, seal)
 	if err != nil {
 		return plan, err
 	}
 	var sealing error
 	if plan.seals() {
-		// Records may have been appended since, and those that limit says
-		// nothing about must not go: it is all decided again.
 		if sealing = turn.Roll(); errors.Is(sealing, ErrEmptySegment) {
-			sealing = nil // another roll has sealed it since
+			sealing = nil // another roll sealed it first
 		}
-		if plan, err = p.planTrim(policy, h, false); err != nil {
+		// Plan again: records appended before the roll may have to be kept.
+		if plan, err = p.planTrim(policy, holds, false); err != nil {
 			return plan, errors.Join(sealing, err)
 		}
 	}
 	if plan.NewStart == plan.Start {
 		return plan, sealing
 	}
-	// Others go because of the records that stay: those must not be lost with
-	// the power once the others are gone. What a roll has sealed is durable, and
-	// a roll that is under way is not waited for.
+	// The newer records justify dropping the older ones, so they must be durable
+	// first. Sealed records already are, so this does not wait for a roll.
 	if p.write.Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
 			return plan, errors.Join(sealing, err)
 		}
 	}
-	// Another directory may have the name by now.
+	// The path may name another directory by now.
 	if err := turn.CheckNames(); err != nil {
 		return plan, errors.Join(sealing, err)
 	}
-	if err := p.drop(&plan); err != nil {
+	if err := p.commitTrim(&plan); err != nil {
 		return plan, errors.Join(sealing, err)
 	}
 	plan.Done = true
-	p.sizes.forget(&plan)
+	for _, s := range plan.Segments[:plan.dropped()] {
+		p.statCache.Delete(s.Base)
+	}
 	return plan, errors.Join(sealing, p.log.Refresh())
 }
 
-// planTrim looks at the log and decides.
-func (p *Partition) planTrim(policy *TrimPolicy, h *held, seal bool) (TrimPlan, error) {
+// planTrim applies policy to the current segments.
+func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
 	for {
 		log, err := p.trimLog()
 		if err != nil {
@@ -162,44 +185,24 @@ func (p *Partition) planTrim(policy *TrimPolicy, h *held, seal bool) (TrimPlan, 
 		if policy.Before > log.next && policy.Before != math.MaxUint64 {
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
-		d := decision{policy: policy, log: log, holds: h.holds, now: time.Now(), seal: seal}
-		plan := d.decide()
-		plan.HoldsUnknown = errorText(h.unknown)
-		changed, err := p.lookAgain(log.segs[:min(plan.dropped()+1, len(log.segs))])
-		if err != nil || !changed {
-			return plan, err
+		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
+		plan := d.plan()
+
+		// A user may have touched or replaced a sealed segment. Check the cached
+		// values of the dropped segments and of the first one that is kept.
+		stale := false
+		for _, old := range log.segs[:min(plan.dropped()+1, len(log.segs))] {
+			if !old.cached {
+				continue
+			}
+			s := old
+			if err := p.statSegment(&s); err != nil {
+				return plan, err
+			}
+			stale = stale || s.missing || s.indexed != old.indexed || s.bytes != old.bytes || !s.last.Equal(old.last)
+		}
+		if !stale {
+			return plan, nil
 		}
 	}
-}
-
-// trimLog finds the segments, their sizes and times. A roll may be under way:
-// the segment that was appended to before counts as the active one, whatever
-// names there are by now, because the roll may yet be taken back.
-func (p *Partition) trimLog() (trimLog, error) {
-	active := uint64(math.MaxUint64)
-	if p.live != nil {
-		active = p.live.Base()
-	}
-	// What a reader knows may be old.
-	if err := p.log.Refresh(); err != nil {
-		return trimLog{}, err
-	}
-	found, err := p.place.Files(p.opts.FS)
-	if err != nil {
-		return trimLog{}, err
-	}
-	found = slices.DeleteFunc(found, func(f segment.Files) bool { return f.Base > active })
-	start, next, err := p.log.Bounds(context.Background())
-	if err != nil {
-		return trimLog{}, err
-	}
-	widows, err := p.widows(found, &segment.Meta{Start: start})
-	if err != nil {
-		return trimLog{}, err
-	}
-	log := segmentsFrom(start, next, segment.WithRecords(found))
-	if err := p.look(log.segs); err != nil {
-		return trimLog{}, err
-	}
-	return log.withAway(widows), nil
 }

@@ -404,7 +404,7 @@ func TestTrimHolds(t *testing.T) {
 	failure = errors.New("the offsets cannot be read")
 	err := p.Trim(20)
 	require.ErrorIs(t, err, failure)
-	require.ErrorContains(t, err, "nothing is dropped")
+	require.ErrorContains(t, err, "nothing was dropped")
 	requireHolds(t, p, 0, 25)
 
 	failure, holds = nil, []Hold{{"billing", 12}, {"audit", 25}}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -59,7 +60,7 @@ func TestTrimMiddleAway(t *testing.T) {
 			plan, err = p.ApplyTrim(TrimPolicy{Before: 20})
 			require.NoError(t, err)
 			require.Equal(t, []string{"10: 10 records, 0 bytes, away, drop", "20: 5 records, 50 bytes, keep"}, rows(plan))
-			require.Equal(t, "lies below offset 20; its files are away", plan.Segments[0].Reason)
+			require.Equal(t, "is below offset 20; its files are missing", plan.Segments[0].Reason)
 			requireHolds(t, p, 20, 25)
 			require.NoError(t, p.Close())
 		})
@@ -89,7 +90,7 @@ func TestDecideAway(t *testing.T) {
 	middle := func() trimLog {
 		log := tens(0, 40*h, 30*h, 20*h, 10*h, 0)
 		s := &log.segs[1]
-		s.away, s.bytes, s.last = true, 0, time.Time{}
+		s.missing, s.bytes, s.last = true, 0, time.Time{}
 		return log
 	}
 	for _, c := range []struct {
@@ -98,14 +99,14 @@ func TestDecideAway(t *testing.T) {
 		want   string
 		reason string // of the one that is away
 	}{
-		{"age", TrimPolicy{Retention: Retention{MaxAge: h}}, "x----", "is away, so nobody knows when it was last appended to"},
+		{"age", TrimPolicy{Retention: Retention{MaxAge: h}}, "x----", "is missing, so its age is unknown"},
 		{"records, not enough behind it", TrimPolicy{Retention: Retention{MaxRecords: 31}}, "x----", "is needed for the last 31 records"},
-		{"records behind it", TrimPolicy{Retention: Retention{MaxRecords: 30}}, "xx---", "30 records or more are behind it; its files are away"},
-		{"bytes behind it", TrimPolicy{Retention: Retention{MaxBytes: 300}}, "xx---", "300 bytes or more are behind it; its files are away"},
+		{"records behind it", TrimPolicy{Retention: Retention{MaxRecords: 30}}, "xx---", "is followed by at least 30 records; its files are missing"},
+		{"bytes behind it", TrimPolicy{Retention: Retention{MaxBytes: 300}}, "xx---", "is followed by at least 300 bytes; its files are missing"},
 		{"its bytes are not known", TrimPolicy{Retention: Retention{MaxBytes: 301}}, "-----", "is needed for the last 301 bytes"},
-		{"segments behind it", TrimPolicy{Retention: Retention{MaxSegments: 3}}, "xx---", "3 segments or more are behind it; its files are away"},
-		{"below an offset", TrimPolicy{Before: 35}, "xxx--", "lies below offset 35; its files are away"},
-		{"everything", TrimPolicy{Before: math.MaxUint64}, "xxxxx", "all records go; its files are away"},
+		{"segments behind it", TrimPolicy{Retention: Retention{MaxSegments: 3}}, "xx---", "is followed by at least 3 segments; its files are missing"},
+		{"below an offset", TrimPolicy{Before: 35}, "xxx--", "is below offset 35; its files are missing"},
+		{"everything", TrimPolicy{Before: math.MaxUint64}, "xxxxx", "all records are dropped; its files are missing"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			plan := decide(middle(), c.policy, nil, true)
@@ -119,7 +120,7 @@ func TestDecideAway(t *testing.T) {
 	log := middle()
 	log.segs[0].last = planNow.Add(h)
 	require.Equal(t, "x----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
-	log.segs[0].away = true
+	log.segs[0].missing = true
 	require.Equal(t, "-----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
 }
 
@@ -170,4 +171,26 @@ func TestTrimMostAway(t *testing.T) {
 		}
 		require.NoError(t, p.Close())
 	})
+}
+
+// TestTrimUnreachableSegment: a segment can be listed but unreachable, as a link to
+// an unmounted disk is. Its cached size must not make the planner retry forever.
+func TestTrimUnreachableSegment(t *testing.T) {
+	unreachable, stats := false, 0
+	fsys := vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if !unreachable || op.Kind != vfstest.OpStat || op.Path != segment.PairAt("p", 0).Records {
+			return nil
+		}
+		if stats++; stats > 100 {
+			return errors.New("the planner does not terminate")
+		}
+		return os.ErrNotExist
+	})
+	p := mustOpen(t, "p", &Options{FS: fsys})
+	for _, unreachable = range []bool{false, true} {
+		plan, err := p.PlanTrim(TrimPolicy{Before: 10})
+		require.NoError(t, err)
+		require.Equal(t, unreachable, plan.Segments[0].Away)
+	}
+	require.NoError(t, p.Close())
 }

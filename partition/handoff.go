@@ -1,0 +1,100 @@
+package partition
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+const (
+	// defaultLockWait outlasts any batch, even on a disk that stalls.
+	defaultLockWait = time.Minute
+
+	// pollLock is the interval between attempts to lock. Writers poll because a
+	// blocking lock call cannot be canceled.
+	pollLock = 500 * time.Microsecond
+	// pollLong replaces pollLock after longWait, when the holder is probably not a
+	// shared writer.
+	pollLong = 5 * time.Millisecond
+	longWait = time.Second
+
+	// contentionWindow is how long another writer is assumed to be waiting after it
+	// was last seen.
+	contentionWindow = 100 * time.Millisecond
+	// yieldInterval is how often a writer pauses even without seeing contention,
+	// because a starved writer leaves no trace.
+	yieldInterval = 100 * time.Millisecond
+
+	// closeWait is how long Close waits for the lock, which it can do without.
+	closeWait = 20 * time.Millisecond
+)
+
+// handoff passes the lock of a shared log fairly between processes. A free lock goes
+// to the first caller, which is nearly always the process that just released it. Under
+// contention, that process therefore pauses for one poll interval. There is no queue,
+// so a process that dies needs no cleanup.
+//
+// Only stop is safe for concurrent use.
+type handoff struct {
+	timeout    time.Duration // negative means none
+	onLongWait func(error)
+	quit       chan struct{}
+	stop       func() // ends current and future waits
+
+	released  time.Time // when this process last released the lock
+	paused    time.Time // when it last left the lock free for a poll interval
+	contended time.Time // when it last found the lock taken, or another writer's records
+}
+
+func newHandoff(timeout time.Duration, onLongWait func(error)) *handoff {
+	h := &handoff{timeout: cmp.Or(timeout, defaultLockWait), onLongWait: onLongWait, quit: make(chan struct{})}
+	h.stop = sync.OnceFunc(func() { close(h.quit) })
+	return h
+}
+
+// wait calls try until it returns anything but ErrLocked, or the timeout expires.
+func (h *handoff) wait(try func() error) error {
+	if now := time.Now(); now.Sub(h.released) >= pollLock {
+		h.paused = now
+	} else if now.Sub(h.contended) < contentionWindow || now.Sub(h.paused) >= yieldInterval {
+		h.sleep(pollLock)
+		h.paused = time.Now()
+	}
+	begin, reported := time.Now(), false
+	for {
+		err := try()
+		if !errors.Is(err, ErrLocked) {
+			return err
+		}
+		waited := time.Since(begin)
+		delay := pollLock/2 + rand.N(pollLock/2) // jitter keeps the waiters apart
+		if waited >= longWait {
+			if !reported {
+				h.onLongWait(err)
+			}
+			delay, reported = pollLong, true
+		}
+		h.contended = time.Now()
+		switch stopped := !h.sleep(delay); {
+		case stopped && waited >= closeWait:
+			return fmt.Errorf("%w; %w", errClosed, err)
+		case stopped:
+			time.Sleep(pollLock)
+		case h.timeout >= 0 && waited >= h.timeout:
+			return fmt.Errorf("%w; timed out after %v", err, h.timeout)
+		}
+	}
+}
+
+// sleep waits for d. It returns false as soon as stop has been called.
+func (h *handoff) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-h.quit:
+		return false
+	}
+}

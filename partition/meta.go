@@ -1,0 +1,80 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// metaWriter serializes updates of partition.json. Background syncs, rolls and
+// trims change different fields concurrently, and no update may be lost.
+type metaWriter struct {
+	fs   vfs.FS
+	dir  string
+	perm fs.FileMode
+
+	mu   sync.Mutex
+	meta segment.Meta // as last written
+	err  error        // if set, all further updates fail
+}
+
+// change applies do and durably replaces partition.json. After an error, the
+// change may or may not be on disk, and the next one starts from the old value.
+func (w *metaWriter) change(do func(*segment.Meta)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.write(do)
+}
+
+// write is change for a caller that holds mu.
+func (w *metaWriter) write(do func(*segment.Meta)) error {
+	if w.err != nil {
+		return w.err
+	}
+	m := w.meta
+	do(&m)
+	if err := segment.WriteMeta(w.fs, w.dir, m, w.perm); err != nil {
+		return err
+	}
+	w.meta = m
+	return nil
+}
+
+// roll makes the segment at base the active one. If the write fails, roll calls
+// read to check partition.json. Unless the file still names the old segment,
+// either segment could be active after a power loss, and the error matches
+// [segment.ErrUncertain]. All later updates then fail, because a concurrent trim
+// would write the old segment back.
+func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	err := w.write(func(m *segment.Meta) { *m = m.Rolled(base, time.Now()) })
+	if err == nil || w.err != nil {
+		return err
+	}
+	now, readErr := read()
+	if readErr == nil && now != nil && now.Synced.Base == w.meta.Synced.Base {
+		return err
+	}
+	w.err = segment.Uncertain(errors.Join(fmt.Errorf("roll: cannot determine which segment is active: %w", err), readErr))
+	return w.err
+}
+
+// restart resets w to m, after another process may have changed partition.json.
+func (w *metaWriter) restart(m segment.Meta) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.meta, w.err = m, nil
+}
+
+// current returns the content of partition.json.
+func (w *metaWriter) current() segment.Meta {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.meta
+}

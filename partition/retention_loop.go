@@ -1,0 +1,129 @@
+package partition
+
+import (
+	"math"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// retryRetention is the delay after a round that failed or found segments held.
+	// Nothing signals that a hold was released, so the loop polls.
+	retryRetention = 10 * time.Second
+
+	// maxAgeRound is the longest time between two checks of segment ages.
+	maxAgeRound = time.Minute
+)
+
+// RetentionStats counts the work of [Options.Retention] and of explicit trims since
+// the partition was opened.
+type RetentionStats struct {
+	Rounds   uint64 `json:"rounds"`          // retention checks and trims
+	Segments uint64 `json:"segments"`        // segments dropped
+	Records  uint64 `json:"records"`         // records dropped
+	Bytes    int64  `json:"bytes"`           // bytes of records dropped
+	Held     []Hold `json:"held,omitempty"`  // holds that kept segments in the last round
+	Lost     uint64 `json:"lost,omitempty"`  // records dropped despite a hold
+	Error    string `json:"error,omitempty"` // error of the last round, if any
+}
+
+// retentionState is the state of the retention loop and the statistics of all trims.
+type retentionState struct {
+	rolled, quit chan struct{} // nil if no loop runs
+	running      sync.WaitGroup
+
+	mu    sync.Mutex
+	stats RetentionStats
+	// The last values that were logged, so that each is logged once.
+	loggedError, loggedHolders string
+}
+
+// wake requests a round, because the log has rolled.
+func (r *retentionState) wake() {
+	select {
+	case r.rolled <- struct{}{}:
+	default: // a round is pending, or no loop runs
+	}
+}
+
+// retentionLoop applies Options.Retention from Open until Close.
+func (p *Partition) retentionLoop() {
+	policy := TrimPolicy{Retention: p.opts.Retention, brief: true}
+	for closing := false; ; {
+		plan, err := p.trim(&policy, false)
+		p.logTrim(&plan, err)
+		if closing {
+			return
+		}
+		wait := time.Duration(math.MaxInt64)
+		if policy.MaxAge > 0 {
+			wait = min(max(policy.MaxAge/8, time.Millisecond), maxAgeRound)
+		}
+		if err != nil || len(plan.Held) > 0 {
+			wait = min(wait, retryRetention)
+		}
+		select {
+		case <-time.After(wait):
+		case <-p.retention.rolled:
+		case <-p.retention.quit:
+			// A final round makes the result independent of when Close is called.
+			closing = true
+		}
+	}
+}
+
+// count adds a trim to the statistics.
+func (r *retentionState) count(plan *TrimPlan, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stats.Rounds++
+	r.stats.Held, r.stats.Error = plan.Held, errorText(err)
+	if !plan.Done {
+		return
+	}
+	segments, records, bytes := plan.Dropped()
+	r.stats.Segments += uint64(segments)
+	r.stats.Records += records
+	r.stats.Bytes += bytes
+	lost := uint64(0)
+	for _, l := range plan.Lost {
+		lost = max(lost, l.Records) // the ranges overlap
+	}
+	r.stats.Lost += lost
+}
+
+// logTrim logs a background trim. It logs errors and holders only when they change.
+func (p *Partition) logTrim(plan *TrimPlan, err error) {
+	if plan.Done {
+		segments, records, bytes := plan.Dropped()
+		p.opts.Logger.Debug("retention dropped segments", "log", p.place.Path,
+			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
+		for _, l := range plan.Lost {
+			p.opts.Logger.Warn("retention dropped records that were still needed", "log", p.place.Path,
+				"by", l.Name, "offset", l.Offset, "records", l.Records)
+		}
+	}
+	var names []string
+	for _, h := range plan.Held {
+		names = append(names, h.Name)
+	}
+	r, holders := &p.retention, strings.Join(names, ", ")
+	r.mu.Lock()
+	newHolders, newError := holders != r.loggedHolders, errorText(err) != r.loggedError
+	r.loggedHolders, r.loggedError = holders, errorText(err)
+	r.mu.Unlock()
+	if newHolders && holders != "" {
+		p.opts.Logger.Info("retention keeps segments that are still needed", "log", p.place.Path, "by", holders)
+	}
+	if newError && err != nil {
+		p.opts.Logger.Warn("retention could not drop segments and will retry", "log", p.place.Path, "error", err)
+	}
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

@@ -1,0 +1,172 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+	"time"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/segment"
+)
+
+// trimLog is the snapshot of a log from which a trim is planned.
+type trimLog struct {
+	start, next uint64
+	segs        []trimSeg // in order; the last is the active one
+}
+
+// trimSeg is one segment of a trimLog.
+type trimSeg struct {
+	base      uint64
+	from, end uint64 // its retained offsets, half-open
+	bytes     int64
+	last      time.Time // of the last append; zero if unknown
+	indexed   uint64    // record count if the index is complete, otherwise 0
+	active    bool
+	missing   bool // there is no records file
+	cached    bool // bytes, last and indexed come from Partition.statCache
+}
+
+// trimLog takes a snapshot of the log.
+func (p *Partition) trimLog() (trimLog, error) {
+	active := uint64(math.MaxUint64)
+	if p.live != nil {
+		active = p.live.Base()
+	}
+	if err := p.log.Refresh(); err != nil {
+		return trimLog{}, err
+	}
+	found, err := p.store().List()
+	if err != nil {
+		return trimLog{}, err
+	}
+	// Ignore the files of a roll in progress, which may still be undone.
+	found = slices.DeleteFunc(found, func(f segment.Files) bool { return f.Base > active })
+	start, next, err := p.log.Bounds(context.Background())
+	if err != nil {
+		return trimLog{}, err
+	}
+	// An orphan index marks a missing segment, unless it was left by a crash during
+	// a trim (below start) or a roll (no entries).
+	var orphans []uint64
+	for _, f := range found {
+		if f.HasRecords || f.Base < start {
+			continue
+		}
+		info, err := p.store().StatIndex(f.Pair)
+		if ignoreMissing(err) != nil {
+			return trimLog{}, err
+		}
+		if err == nil && index.Count(info.Size) > 0 {
+			orphans = append(orphans, f.Base)
+		}
+	}
+	log := segmentsFrom(start, next, segment.WithRecords(found))
+	for i := range log.segs {
+		s := &log.segs[i]
+		if v, ok := p.statCache.Load(s.base); ok && !s.active {
+			known := v.(trimSeg)
+			s.bytes, s.last, s.indexed, s.cached = known.bytes, known.last, known.indexed, true
+		} else if err := p.statSegment(s); err != nil {
+			return trimLog{}, err
+		}
+	}
+	return log.withMissing(orphans), nil
+}
+
+// segmentsFrom builds a trimLog from file names alone: each segment ends where the
+// next one begins, and the last ends at next.
+func segmentsFrom(start, next uint64, pairs []segment.Pair) trimLog {
+	pairs = segment.Kept(pairs, start)
+	log := trimLog{start: start, next: next}
+	for i, pair := range pairs {
+		s := trimSeg{base: pair.Base, from: max(pair.Base, start), end: next, active: i == len(pairs)-1}
+		if !s.active {
+			s.end = pairs[i+1].Base
+		}
+		log.segs = append(log.segs, s)
+	}
+	return log
+}
+
+// withMissing adds a segment for each range of offsets that no file holds, split
+// at the sorted base offsets in orphans. Otherwise the range would count as part of
+// the previous segment, and would be dropped unreported and by that segment's age.
+func (l trimLog) withMissing(orphans []uint64) trimLog {
+	untilOrphan := func(from, end uint64) uint64 {
+		if i, _ := slices.BinarySearch(orphans, from+1); i < len(orphans) {
+			return min(end, orphans[i])
+		}
+		return end
+	}
+	all := make([]trimSeg, 0, len(l.segs))
+	covered := l.start
+	for _, s := range l.segs {
+		for covered < s.from {
+			gap := trimSeg{base: covered, from: covered, end: untilOrphan(covered, s.from), missing: true}
+			all, covered = append(all, gap), gap.end
+		}
+		switch {
+		case s.active:
+		case s.indexed > 0:
+			s.end = min(s.end, s.base+s.indexed)
+		default:
+			s.end = untilOrphan(s.base, s.end)
+		}
+		if s.end > s.from || s.active { // otherwise it ends below start
+			all, covered = append(all, s), s.end
+		}
+	}
+	l.segs = all
+	return l
+}
+
+// statSegment fills in s from its files and updates the cache.
+func (p *Partition) statSegment(s *trimSeg) error {
+	pair := p.store().Pair(s.base)
+	info, err := p.store().Stat(pair)
+	if err != nil {
+		p.statCache.Delete(s.base)
+		s.missing = errors.Is(err, fs.ErrNotExist)
+		return ignoreMissing(err)
+	}
+	s.bytes, s.last, s.indexed = info.Size, info.ModTime, 0
+	if s.active {
+		return nil
+	}
+	// A read-only partition caches nothing: a segment that looks sealed to it
+	// grows again if the writer's roll fails.
+	if s.indexed, err = p.indexedRecords(pair, s); err == nil && p.live != nil {
+		p.statCache.Store(s.base, *s)
+	}
+	return err
+}
+
+// indexedRecords returns the record count of a sealed segment, or 0 if its index
+// is missing or does not cover exactly its records file.
+func (p *Partition) indexedRecords(pair segment.Pair, s *trimSeg) (uint64, error) {
+	info, err := p.store().StatIndex(pair)
+	if err != nil {
+		return 0, ignoreMissing(err)
+	}
+	n := index.Count(info.Size)
+	if n == 0 || s.base+n == s.end {
+		return n, nil
+	}
+	f, _, err := p.store().OpenIndex(pair)
+	if err != nil {
+		return 0, ignoreMissing(err)
+	}
+	defer f.Close() // read-only
+	end, err := index.Entry(f, n)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		return 0, failed
+	}
+	if err != nil || end != s.bytes {
+		return 0, nil
+	}
+	return n, nil
+}
