@@ -109,7 +109,7 @@ func rollPutOff(t *testing.T, at rollFault, mode SyncMode) {
 	require.NoError(t, err)
 	if at.path != nextIndex && at.path != nextRecords { // the next attempt has other names
 		require.Equal(t, uint64(2), p.Stats().Written.RollsPutOff)
-		require.Equal(t, 1, strings.Count(log.String(), "appends go on in the old one"), "%s", &log)
+		require.Equal(t, 1, strings.Count(log.String(), "appends continue in the current one"), "%s", &log)
 	}
 	at.set(0)
 	time.Sleep(1100 * time.Millisecond)

@@ -102,7 +102,7 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 // putOff reports whether the process warned that a roll, a trim or saving
 // checksums failed, and why.
 func (r *traced) putOff(f *fault) bool {
-	told := strings.Contains(r.stderr, "appends go on in the old one") || strings.Contains(r.stderr, "it is tried again") ||
+	told := strings.Contains(r.stderr, "appends continue in the current one") || strings.Contains(r.stderr, "will retry") ||
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }
