@@ -2,15 +2,19 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"runtime"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/workload"
+	"example.com/jlq/partition"
 )
 
 const benchLong = `bench measures how fast a log is read. It never writes to LOG or locks it.
@@ -20,7 +24,7 @@ const benchLong = `bench measures how fast a log is read. It never writes to LOG
   random       one reader fetches up to 20,000 records by offset; needs an index
 
 The baseline reads the same bytes with plain read(2), or with one pread(2) per random
-record at a position that is already known. It does not look at the bytes. The ratio is
+record at a position that is already known. It does not examine the bytes. The ratio is
 jlq's time divided by the baseline's; it can be below 1 because files are memory-mapped.
 Records appended during the run are ignored. Use -o to measure part of a large log.
 
@@ -41,22 +45,9 @@ const maxBenchReaders = 128
 type benchCommand struct {
 	*app
 	pickFlags
-	rounds, readers int
-	json            bool
-	results         []benchResult
-}
-
-// benchResult is one row of the report.
-type benchResult struct {
-	Workload         string  `json:"workload"`
-	Readers          int     `json:"readers"`
-	Records          uint64  `json:"records"`
-	Bytes            int64   `json:"bytes"` // including newlines
-	Seconds          float64 `json:"seconds"`
-	RecordsPerSecond float64 `json:"records_per_second"`
-	BytesPerSecond   float64 `json:"bytes_per_second"`
-	BaselineSeconds  float64 `json:"baseline_seconds,omitempty"`
-	Ratio            float64 `json:"ratio,omitempty"`
+	bench   workload.Bench
+	readers int
+	json    bool
 }
 
 func (a *app) benchCmd() *cobra.Command {
@@ -74,7 +65,7 @@ func (a *app) benchCmd() *cobra.Command {
 	}
 	c.readFlags.add(cmd)
 	c.offsets.add(cmd, "the records to read: "+offsetsHelp)
-	cmd.Flags().IntVar(&c.rounds, "rounds", 3, "time each workload `N` times and report the median")
+	cmd.Flags().IntVar(&c.bench.Rounds, "rounds", 3, "time each workload `N` times and report the median")
 	cmd.Flags().IntVar(&c.readers, "readers", 0, "use `N` readers in the parallel workload (default: one per core)")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per workload")
 	return cmd
@@ -86,8 +77,8 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		c.readers = min(runtime.GOMAXPROCS(0), maxBenchReaders)
 	}
 	switch {
-	case c.rounds < 1:
-		return usagef("bench: --rounds %d: want at least 1", c.rounds)
+	case c.bench.Rounds < 1:
+		return usagef("bench: --rounds %d: want at least 1", c.bench.Rounds)
 	case c.readers < 1 || c.readers > maxBenchReaders:
 		return usagef("bench: --readers %d: want 1 to %d", c.readers, maxBenchReaders)
 	case len(args) == 1:
@@ -95,7 +86,7 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 	case given("offset") || given("readers"):
 		return usagef("bench: --offset and --readers need a LOG")
 	default:
-		err = c.benchOriginal(cmd.Context())
+		err = c.bench.Builtin(cmd.Context())
 	}
 	if err != nil {
 		return err
@@ -103,54 +94,62 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 	return c.print()
 }
 
-// trial runs a workload once and returns the duration of its timed part.
-type trial func() (time.Duration, error)
-
-func timed(work func() error) trial {
-	return func() (time.Duration, error) {
-		start := time.Now()
-		err := work()
-		// A coarse clock must not cause a division by zero.
-		return max(time.Since(start), 1), err
-	}
-}
-
-// measure completes r and adds it to the report. The first trial is the workload,
-// and an optional second one is its baseline. They alternate, so that other load
-// on the machine affects both.
-func (c *benchCommand) measure(ctx context.Context, r benchResult, trials ...trial) error {
-	seconds := make([][]float64, len(trials))
-	for round := 0; round <= c.rounds; round++ {
-		for i, run := range trials {
-			took, err := run()
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
+// benchLog measures reads of the records that path holds when it is opened.
+func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
+	return c.pick(cmd, &c.pickFlags, path, func(string) {}, func(t *topicView) error {
+		spans, err := t.spans(c.offsets.offsets)
+		if err != nil {
+			return err
+		}
+		var ranges []workload.Range
+		for _, i := range t.meta.Consumed() {
+			log, err := t.log(i)
 			if err != nil {
 				return err
 			}
-			if round > 0 { // round 0 warms the caches
-				seconds[i] = append(seconds[i], took.Seconds())
-			}
+			ranges = append(ranges, workload.Range{Log: log, From: spans[i].From, To: spans[i].To})
+		}
+		return c.measure(cmd.Context(), path, ranges)
+	}, func(r *resolver) error {
+		spans, err := r.clamped(c.offsets.offsets)
+		if err != nil {
+			return err
+		}
+		return c.measure(cmd.Context(), path, []workload.Range{{Log: r.log, From: spans[0].from, To: spans[0].to}})
+	})
+}
+
+func (c *benchCommand) measure(ctx context.Context, path string, ranges []workload.Range) (err error) {
+	if !slices.ContainsFunc(ranges, func(r workload.Range) bool { return r.From < r.To }) {
+		return missing("%s: no records to read", path)
+	}
+	for _, name := range []string{"sequential", "parallel", "random"} {
+		bar := c.ui.Progress(name)
+		c.bench.Progress = bar.Set
+		switch log := ranges[0].Log; {
+		case name == "sequential":
+			err = c.bench.Scan(ctx, name, ranges, 1)
+		case name == "parallel":
+			err = c.bench.Scan(ctx, name, ranges, c.readers)
+		case log.Place().Bare && !log.Info().HasIndex:
+			c.report("%s: random reads need an index and were skipped; run 'jlq index %[1]s' first", log.Path())
+		default:
+			err = c.bench.Random(ctx, ranges)
+		}
+		bar.Finish()
+		if hasType[*partition.RangeError](err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return &usageError{err, "if the log is being trimmed, use -o to measure only its newer records"}
+		}
+		if err != nil {
+			return err
 		}
 	}
-	median := func(s []float64) float64 {
-		slices.Sort(s)
-		return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
-	}
-	r.Seconds = median(seconds[0])
-	r.RecordsPerSecond, r.BytesPerSecond = float64(r.Records)/r.Seconds, float64(r.Bytes)/r.Seconds
-	if len(trials) > 1 {
-		r.BaselineSeconds = median(seconds[1])
-		r.Ratio = r.Seconds / r.BaselineSeconds
-	}
-	c.results = append(c.results, r)
 	return nil
 }
 
 func (c *benchCommand) print() error {
 	if c.json {
-		for _, r := range c.results {
+		for _, r := range c.bench.Results {
 			if err := c.out.WriteJSON(r); err != nil {
 				return err
 			}
@@ -159,11 +158,11 @@ func (c *benchCommand) print() error {
 	}
 	t := ui.NewTable("lrrrrrrr")
 	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
-	if c.results[0].BaselineSeconds > 0 {
+	if c.bench.Results[0].BaselineSeconds > 0 {
 		heading = append(heading, "read(2)", "ratio")
 	}
 	t.Add(heading...)
-	for _, r := range c.results {
+	for _, r := range c.bench.Results {
 		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
 			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
 		if r.BaselineSeconds > 0 {

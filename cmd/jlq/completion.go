@@ -1,98 +1,65 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/complete"
+	"example.com/jlq/internal/help"
 )
 
-// completionScript is cobra's script for one shell, and the edits that jlq makes to it.
-type completionScript struct {
-	generate func(root *cobra.Command, w io.Writer) error
-	edits    []scriptEdit
-}
+const completionLong = `completion prints a script that makes a shell complete commands, flags, log names, offsets,
+field names and consumer groups.
 
-// scriptEdit replaces every occurrence of old.
-type scriptEdit struct{ old, new string }
-
-var shells = map[string]completionScript{
-	"bash": {func(root *cobra.Command, w io.Writer) error { return root.GenBashCompletionV2(w, true) }, bashEdits},
-	"zsh": {(*cobra.Command).GenZshCompletion, []scriptEdit{
-		// The script evaluates this match. It must be a flag, not part of a file name.
-		{`=~ '-.*='`, `=~ '^-[-[:alnum:]]*='`},
-	}},
-	"fish": {func(root *cobra.Command, w io.Writer) error { return root.GenFishCompletion(w, true) }, []scriptEdit{
-		// commandline strips the quotes from words that the script then evaluates.
-		// Quote them again, except for ~ and variables.
-		{`(commandline -opc)`, `(commandline -opc | string escape -n | string replace -ra '\\\\(~|\$\w)' '$1')`},
-		// A candidate such as --fields=a is not an option of string split.
-		{`string split --max 1 \t`, `string split --max 1 -- \t`},
-	}},
-	"powershell": {generate: (*cobra.Command).GenPowerShellCompletionWithDesc},
-}
-
-// write prints the edited script. It fails if an edit no longer applies, so that
-// an upgrade of cobra cannot silently drop one.
-func (s completionScript) write(root *cobra.Command, w io.Writer) error {
-	var generated strings.Builder
-	if err := s.generate(root, &generated); err != nil {
-		return err
-	}
-	script := generated.String()
-	for _, edit := range s.edits {
-		if !strings.Contains(script, edit.old) {
-			return fmt.Errorf("completion: cobra's script lacks %q; build jlq with the cobra version in its go.mod", edit.old)
-		}
-		script = strings.ReplaceAll(script, edit.old, edit.new)
-	}
-	_, err := io.WriteString(w, script)
-	return err
-}
-
-const completionLong = `completion prints the script with which a shell completes a command line: commands and
-flags with what they do, logs, offsets (and the bounds of the log that was named),
-fields of its records, consumer groups.
-
-bash: for this shell (or in ~/.bashrc), or once for all that come, which takes the package
-bash-completion:
+For bash, run the first line or add it to ~/.bashrc. If the bash-completion package is
+installed, the second line enables completion permanently:
 
   source <(jlq completion bash)
   jlq completion bash > ~/.local/share/bash-completion/completions/jlq
 
-zsh: into a directory of $fpath; compinit has to run in ~/.zshrc:
+For zsh, write the script to a directory in $fpath, and run compinit in ~/.zshrc:
 
   jlq completion zsh > "${fpath[1]}/_jlq"
 
-fish:
+For fish:
 
   jlq completion fish > ~/.config/fish/completions/jlq.fish
 
-PowerShell, at the end of the file that $PROFILE names:
+For PowerShell, add this line to the file named by $PROFILE:
 
   jlq completion powershell | Out-String | Invoke-Expression
 
-Fields and groups come from the log named earlier on the line: type
-jlq cat app.jsonl --fields and press Tab. Names that need quoting are not offered, so a
-shell cannot run text from a record; jlq stat --fields lists them.`
+Offsets, fields and groups come from the log named earlier on the line: type
+'jlq cat app.jsonl --fields' and press Tab. Names that need quoting are not offered, so a
+shell cannot run text from a record. Run 'jlq stat --fields LOG' to list them.`
 
 func (a *app) completionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish|powershell",
-		Short: "let the shell complete commands, flags, offsets, fields and groups",
+		Short: "print a shell completion script",
 		Long:  completionLong,
 		Example: `  source <(jlq completion bash)
   jlq completion zsh > _jlq`,
 		Args:      wantArgs(1, 1, "a shell: bash, zsh, fish or powershell"),
-		ValidArgs: []string{"bash", "zsh", "fish", "powershell"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			script, ok := shells[args[0]]
-			if !ok {
-				return &usageError{err: errors.New("completion: " + args[0] + ": want bash, zsh, fish or powershell" + meant(nearest(args[0], sortedKeys(shells)))), hint: seeHelp(cmd)}
+		ValidArgs: complete.Shells(),
+		RunE:      func(cmd *cobra.Command, args []string) error { return complete.Script(a.out, cmd.Root(), args[0]) },
+	}
+}
+
+// completeTime limits the work for one key press. Tests raise it.
+var completeTime = 300 * time.Millisecond
+
+// enableCompletion prepares all commands for a completion request from a shell.
+func enableCompletion(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	for _, cmd := range help.Commands(root) {
+		complete.Register(cmd, completeTime, func(value pflag.Value) []string {
+			if enum, ok := value.(interface{ offered() []string }); ok {
+				return enum.offered()
 			}
-			return script.write(cmd.Root(), a.out)
-		},
+			return nil
+		})
 	}
 }

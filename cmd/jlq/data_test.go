@@ -140,7 +140,7 @@ func indexSample(t *testing.T, content []byte) {
 	lines := linesOf(content)
 	jlq(t, 0, "index", "in")
 	jlq(t, 0, "index", "--check", "in")
-	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !complete(lines[last]) {
+	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isComplete(lines[last]) {
 		lines = lines[:last] // held back until it is complete
 	}
 	for i, line := range lines {
@@ -158,8 +158,8 @@ func indexSample(t *testing.T, content []byte) {
 	require.Equal(t, content, after, "reading changes nothing")
 }
 
-// complete reports whether a last line without newline is a record.
-func complete(line []byte) bool {
+// isComplete reports whether a last line without newline is a record.
+func isComplete(line []byte) bool {
 	line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\uFEFF")))
 	return len(line) > 0 && (line[0] == '{' || line[0] == '[') && valid(line)
 }

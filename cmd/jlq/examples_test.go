@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/help"
 )
 
 // exampleWorld makes what the examples talk about, in one of three shapes: orders
@@ -61,14 +62,14 @@ func TestExamples(t *testing.T) {
 		out, code := runExample(bash, bin, worlds[kind], exampleWorld, kind)
 		require.Zero(t, code, "%s: %s", kind, out)
 	}
-	eachCommand(newApp(nil, nil, nil).root(), func(cmd *cobra.Command) {
+	for _, cmd := range help.Commands(newApp(nil, nil, nil).root()) {
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			for line := range strings.SplitSeq(strings.ReplaceAll(cmd.Example, "\\\n", " "), "\n") {
 				requireExample(t, bash, bin, worlds, strings.TrimSpace(line))
 			}
 		})
-	})
+	}
 }
 
 // TestFirstSteps: the five things of the bare command, in this order.

@@ -1,13 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/help"
 )
 
 // offsetsFlag is a RANGE given as a flag.
@@ -47,10 +52,10 @@ func (f *sizeFlag) Set(text string) error {
 	return err
 }
 
-// maxSize is the most that a number of bytes held in memory may be.
+// maxSize limits the sizes of things that are held in memory.
 const maxSize = 1 << 30
 
-// diskSizeFlag is a number of bytes on disk; 0 while it was not given.
+// diskSizeFlag is a number of bytes on disk; 0 if the flag is not given.
 type diskSizeFlag int64
 
 func (f *diskSizeFlag) Type() string { return "BYTES" }
@@ -70,11 +75,12 @@ func (f *diskSizeFlag) Set(text string) error {
 
 const maxDiskSize = 1 << 60
 
-// parseSize reads a number of bytes, up to most: 4096, 64K, 16M, 1G, 1T
+// parseSize parses a size of 1 to most bytes: 4096, 64K, 16M, 1G, 1T
 // (powers of 1,024).
 func parseSize(text string, most int64) (int64, error) {
 	digits := strings.TrimRight(text, "KMGTiBkb")
-	shift, ok := map[string]int{"": 0, "B": 0, "K": 10, "M": 20, "G": 30, "T": 40}[strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(text[len(digits):]), "B"), "I")]
+	unit := strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(text[len(digits):]), "B"), "I")
+	shift, ok := map[string]int{"": 0, "B": 0, "K": 10, "M": 20, "G": 30, "T": 40}[unit]
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || !ok {
 		return 0, fmt.Errorf("%q is not a size, such as 4096, 64K or 16M", text)
@@ -85,20 +91,16 @@ func parseSize(text string, most int64) (int64, error) {
 	return n << shift, nil
 }
 
-// sizeText is the inverse of parseSize, for what help shows.
+// sizeText is the inverse of parseSize.
 func sizeText(n int64) string {
-	for _, unit := range []struct {
-		name  string
-		shift int
-	}{{"T", 40}, {"G", 30}, {"M", 20}, {"K", 10}} {
-		if n > 0 && n%(1<<unit.shift) == 0 {
-			return strconv.FormatInt(n>>unit.shift, 10) + unit.name
-		}
+	units := []string{"", "K", "M", "G", "T"}
+	for n > 0 && n%1024 == 0 && len(units) > 1 {
+		n, units = n/1024, units[1:]
 	}
-	return strconv.FormatInt(n, 10)
+	return strconv.FormatInt(n, 10) + units[0]
 }
 
-// choice is a flag with a few values.
+// choice is an enumerated flag whose first value is the default.
 type choice struct {
 	value  string
 	values []string
@@ -112,16 +114,14 @@ func (c *choice) String() string { return c.value }
 func (c *choice) Type() string   { return strings.Join(c.values, "|") }
 
 func (c *choice) Set(text string) error {
-	for _, v := range c.values {
-		if v == text {
-			c.value = text
-			return nil
-		}
+	if !slices.Contains(c.values, text) {
+		return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), help.DidYouMean(help.Nearest(text, c.values)))
 	}
-	return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), meant(nearest(text, c.values)))
+	c.value = text
+	return nil
 }
 
-// ageFlag is a length of time; 0 while it was not given.
+// ageFlag is a positive duration; 0 if the flag is not given.
 type ageFlag time.Duration
 
 func (f *ageFlag) Type() string { return "AGE" }
@@ -133,31 +133,25 @@ func (f *ageFlag) String() string {
 	return time.Duration(*f).String()
 }
 
-// Set reads 90s, 30m, 24h, 7d or a sum of such, as Go writes it.
+// Set parses a Go duration, optionally preceded by a number of days: 90s, 7d, 1d12h.
 func (f *ageFlag) Set(text string) error {
-	rest, d := text, time.Duration(0)
-	if days, behind, ok := strings.Cut(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
-			return fmt.Errorf("%q is not an age, such as 90s, 30m, 24h or 7d", text)
-		}
-		d, rest = time.Duration(n)*24*time.Hour, behind
+	days, rest, found := strings.Cut(text, "d")
+	if !found {
+		days, rest = "0", text
 	}
-	if rest != "" {
-		more, err := time.ParseDuration(rest)
-		if err != nil {
-			return fmt.Errorf("%q is not an age, such as 90s, 30m, 24h or 7d", text)
-		}
-		d += more
+	n, daysErr := strconv.ParseUint(days, 10, 16)
+	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	if daysErr != nil || err != nil {
+		return fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d", text)
 	}
-	if d <= 0 {
-		return fmt.Errorf("%q: want more than nothing", text)
+	if d += time.Duration(n) * 24 * time.Hour; d <= 0 {
+		return fmt.Errorf("%q: want a positive duration", text)
 	}
 	*f = ageFlag(d)
 	return nil
 }
 
-// countFlag is a number of records; negative while it was not given.
+// countFlag is a number of records; negative if the flag is not given.
 type countFlag int64
 
 func (c *countFlag) Type() string { return "N" }
@@ -171,7 +165,7 @@ func (c *countFlag) String() string {
 
 func (c *countFlag) Set(text string) error {
 	if strings.HasPrefix(text, "+") {
-		return fmt.Errorf("%q is not a number of records; -o N prints from offset N on, and the first is 0", text)
+		return fmt.Errorf("%q is not a number of records; use -o N to start at offset N (offsets start at 0)", text)
 	}
 	n, err := strconv.ParseInt(text, 10, 63)
 	if err != nil || n < 0 {
@@ -186,7 +180,7 @@ type pagerFlag string
 
 func (f *pagerFlag) add(cmd *cobra.Command) {
 	*f = "auto"
-	cmd.Flags().Var(f, "pager", "what shows output that does not fit on a terminal: auto ($PAGER, or less), never, or a command")
+	cmd.Flags().Var(f, "pager", "pager for long output on a terminal: auto ($PAGER or less), never, or a command")
 }
 
 func (f *pagerFlag) String() string    { return string(*f) }
@@ -199,4 +193,33 @@ func (f *pagerFlag) Set(text string) error {
 	}
 	*f = pagerFlag(text)
 	return nil
+}
+
+// fieldsFlag is --fields, which may be given several times.
+type fieldsFlag string
+
+func (f *fieldsFlag) String() string { return string(*f) }
+func (f *fieldsFlag) Type() string   { return "FIELDS" }
+
+func (f *fieldsFlag) Set(text string) error {
+	if *f != "" && text == "" {
+		return errors.New("want a field")
+	}
+	if *f != "" {
+		text = string(*f) + "," + text
+	}
+	*f = fieldsFlag(text)
+	return nil
+}
+
+// parseMode parses --mode. An empty text yields 0, which selects the default.
+func parseMode(command, text string) (fs.FileMode, error) {
+	if text == "" {
+		return 0, nil
+	}
+	mode, err := strconv.ParseUint(text, 8, 32)
+	if err != nil || mode == 0 || mode > 0o777 || mode&0o600 != 0o600 {
+		return 0, usagef("%s: --mode %q: want an octal mode that lets the owner read and write, such as 0640", command, text)
+	}
+	return fs.FileMode(mode), nil
 }

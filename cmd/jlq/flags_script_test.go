@@ -9,10 +9,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/help"
 )
 
 // Each command, and each of its flags, is in some script of testdata/script.
-// --help is not asked for: TestHelpIsThere looks at that of every command.
+// --help is not asked for: TestHelpConventions checks every command.
 func TestScriptsUseEveryFlag(t *testing.T) {
 	root := newApp(nil, nil, nil).root()
 	used := map[string]bool{}
@@ -26,7 +28,7 @@ func TestScriptsUseEveryFlag(t *testing.T) {
 		}
 	}
 	var missing []string
-	eachCommand(root, func(cmd *cobra.Command) {
+	for _, cmd := range help.Commands(root) {
 		if cmd.Runnable() && !used[cmd.CommandPath()] {
 			missing = append(missing, cmd.CommandPath())
 		}
@@ -35,7 +37,7 @@ func TestScriptsUseEveryFlag(t *testing.T) {
 				missing = append(missing, name)
 			}
 		})
-	})
+	}
 	require.Empty(t, missing, "in no script:\n%s", strings.Join(missing, "\n"))
 }
 

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"regexp"
-	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 )
 
@@ -82,60 +77,4 @@ func TestGuardNegatives(t *testing.T) {
 	} {
 		require.Equal(t, test[1], guardNegatives(root, test[0]))
 	}
-}
-
-func TestDistance(t *testing.T) {
-	for _, test := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"abc", "abd", 1}, {"offest", "offset", 2}, {"kitten", "sitting", 3}} {
-		require.Equal(t, test.want, distance(test.a, test.b))
-		require.Equal(t, test.want, distance(test.b, test.a))
-	}
-}
-
-// Each command has a help with two examples, and each flag is explained.
-func TestHelpIsThere(t *testing.T) {
-	root := newApp(nil, nil, nil).root()
-	eachCommand(root, func(cmd *cobra.Command) {
-		if cmd == root {
-			return
-		}
-		require.NotEmpty(t, cmd.Short, cmd.CommandPath())
-		require.NotEmpty(t, cmd.Long, cmd.CommandPath())
-		require.GreaterOrEqual(t, countLines(cmd), 2, "%s: examples", cmd.CommandPath())
-	})
-}
-
-// No help names a command that is not there, a default that says nothing, or a
-// kind of value that only programmers know; and it fits into a terminal.
-func TestHelpIsRight(t *testing.T) {
-	root := newApp(nil, nil, nil).root()
-	named := regexp.MustCompile(`jlq ([a-z-]+)`)
-	eachCommand(root, func(cmd *cobra.Command) {
-		for _, m := range named.FindAllStringSubmatch(cmd.Long+cmd.Example+cmd.Flags().FlagUsages(), -1) {
-			found, _, err := root.Find(m[1:])
-			require.True(t, err == nil && (found != root || m[1] == "help" || notCommand[m[1]]), "%s names %q", cmd.CommandPath(), m[0])
-		}
-		for line := range strings.Lines(cmd.Long) {
-			require.LessOrEqual(t, utf8.RuneCountInString(line), 97, "%s: %s", cmd.CommandPath(), line)
-		}
-		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			kind, _ := pflag.UnquoteUsage(f)
-			require.NotContains(t, []string{"int", "uint", "string", "strings", "stringArray", "duration"}, kind, "%s --%s", cmd.CommandPath(), f.Name)
-		})
-		require.NotContains(t, cmd.Flags().FlagUsages(), "(default )", cmd.CommandPath())
-	})
-}
-
-// notCommand are the words that follow the name of the program in sentences.
-var notCommand = map[string]bool{"appends": true, "descends": true, "did": true}
-
-func countLines(cmd *cobra.Command) (n int) {
-	for _, c := range cmd.Example {
-		if c == '\n' {
-			n++
-		}
-	}
-	return n + 1
 }

@@ -1,10 +1,30 @@
+// Jlq appends to, queries, follows and verifies logs that are stored as JSON lines.
+//
+// Usage:
+//
+//	jlq COMMAND [flags]
+//
+// Run "jlq help" for the commands and exit codes, or see docs/commands.md.
+//
+// Only data is written to stdout. Messages go to stderr with the prefix "jlq: ".
+// On a terminal, control characters, bidirectional marks and invalid UTF-8 are
+// escaped, so that the contents of a log cannot control the terminal.
+//
+// This package only turns flags into library calls and results into text. Each
+// file is named for the command that it serves.
 package main
 
 import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/ui"
 )
@@ -13,28 +33,34 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// run is the program: it executes args and returns the exit code.
+// run executes a command line and returns the exit code.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := untilSignal(context.Background())
 	defer stop()
 	a := newApp(stdin, stdout, stderr)
-	a.args = args
+	defer a.ui.FlushReports()
 	root := a.root()
-	root.SetArgs(guardNegatives(root, args))
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		enableCompletion(root)
+	} else {
+		args = guardNegatives(root, args)
+	}
+	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
-		// What could not be written outranks what else went wrong: the
-		// reader of stdout does not have all of it.
+		// Incomplete output takes precedence over any other failure.
 		a.complain(err)
 		err = closed
 	}
-	a.complain(err)
-	a.blameEnvironment(err)
-	a.ui.FlushReports()
 	if a.out.Paged() && brokenPipe(err) {
-		return exitOK // the pager was left
+		return exitOK // the user quit the pager
 	}
-	return exitCode(err)
+	a.complain(err)
+	code := exitCode(err)
+	if len(a.fromEnv) > 0 && (code == exitUsage || code == exitFilter) && !quiet(err) {
+		a.hint("flags came from the environment: " + strings.Join(a.fromEnv, ", "))
+	}
+	return code
 }
 
 // app is one run of the program.
@@ -43,14 +69,56 @@ type app struct {
 	out     *ui.Output  // stdout, buffered
 	ui      *ui.Console // stderr: messages and progress bars
 	reading *reading    // how far a log is read, where that is shown
-	told    error       // the last one that was reported
+	told    error       // the last error reported
 	skip    *skipper    // of --on-bad skip; nil without
 
-	args    []string // the command line
-	fromEnv []string // the variables that flags were taken from
+	fromEnv []string // the environment variables that set flags
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	console := ui.New(stdout, stderr)
 	return &app{stdin: stdin, out: console.Out, ui: console}
+}
+
+// report prints a message to stderr.
+func (a *app) report(format string, args ...any) { a.ui.Report(format, args...) }
+
+// hint suggests an action, unless text is empty.
+func (a *app) hint(text string) { a.ui.Hint(text) }
+
+// logger reports what the library does on its own, such as crash recovery.
+func (a *app) logger() *slog.Logger { return a.ui.Logger(slog.LevelInfo) }
+
+// warner reports only warnings, each once. Consumers use it because they claim
+// partitions and reread files repeatedly.
+func (a *app) warner() *slog.Logger { return a.ui.Logger(slog.LevelWarn) }
+
+// untilSignal returns a context that is canceled by the first SIGINT, SIGTERM or
+// SIGHUP, so that a command can finish its current record and store the input it
+// has read. A second signal kills the process.
+func untilSignal(parent context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	ch := make(chan os.Signal, 1)
+	signal.Notify(ch, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
+		signal.Notify(ch, syscall.SIGHUP)
+	}
+	// Without this, writing to a closed stdout kills the process; with it,
+	// the write fails, and files and locks are closed in order.
+	pipe := make(chan os.Signal, 1)
+	signal.Notify(pipe, syscall.SIGPIPE)
+	go func() {
+		select {
+		case sig := <-ch:
+			signal.Stop(ch)
+			number, _ := sig.(syscall.Signal)
+			cancel(signalError{number})
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(ch)
+		signal.Stop(pipe)
+		cancel(nil)
+	}
 }

@@ -50,7 +50,7 @@ func sampleFiles(t *testing.T) (all []sampleFile) {
 // back until it is complete.
 func recordsOf(content []byte) [][]byte {
 	lines := linesOf(content)
-	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !complete(lines[last]) {
+	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isComplete(lines[last]) {
 		lines = lines[:last]
 	}
 	return lines
@@ -109,7 +109,7 @@ func likeWC(t *testing.T, files []sampleFile) {
 		require.NoError(t, err)
 		newlines, err := strconv.Atoi(strings.TrimSpace(asked(t, content, "wc", "-l")))
 		require.NoError(t, err)
-		if rest := content[bytes.LastIndexByte(content, '\n')+1:]; complete(rest) {
+		if rest := content[bytes.LastIndexByte(content, '\n')+1:]; isComplete(rest) {
 			newlines++
 		}
 		require.Equal(t, fmt.Sprintln(newlines), said(t, "count", f.path))

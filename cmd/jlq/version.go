@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"slices"
 
 	"github.com/spf13/cobra"
 )
@@ -12,46 +14,42 @@ func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "print the version",
-		Long:  "version prints the version of jlq, of the source it was built from, and of Go.",
+		Long:  "version prints the release, source revision, Go version and platform of this build.",
 		Example: `  jlq version
   jlq version | cut -d' ' -f2`,
-		Args: wantArgs(0, 0, "nothing"),
+		Args: wantArgs(0, 0, "no arguments"),
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintln(a.out, versionText(debug.ReadBuildInfo()))
+			_, err := fmt.Fprintln(a.out, versionText())
 			return err
 		},
 	}
 }
 
-// release is the version that the linker was told (-X main.release=v1.2.0), for
-// builds outside of version control.
+// release is set by the linker (-X main.release=v1.2.0) in builds outside version control.
 var release string
 
-// versionText says what build information says: "jlq v1.2.0 (0a1b2c3d4e5f,
-// modified) go1.26.0 linux/amd64".
-func versionText(info *debug.BuildInfo, ok bool) string {
-	version, source := "(unknown)", ""
-	if ok {
-		version, source = info.Main.Version, sourceText(info.Settings)
+// versionText returns a line such as
+// "jlq v1.2.0 (0a1b2c3d4e5f, modified) go1.26.0 linux/amd64".
+func versionText() string {
+	version, revision := buildVersion()
+	if revision != "" {
+		version += " (" + revision + ")"
 	}
-	if release != "" {
-		version = release
-	}
-	return fmt.Sprintf("jlq %s%s %s %s/%s", version, source, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("jlq %s %s %s/%s", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-func sourceText(settings []debug.BuildSetting) string {
-	var revision, modified string
-	for _, s := range settings {
-		switch {
-		case s.Key == "vcs.revision":
+func buildVersion() (version, revision string) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return cmp.Or(release, "(unknown)"), ""
+	}
+	for _, s := range info.Settings {
+		if s.Key == "vcs.revision" {
 			revision = s.Value[:min(12, len(s.Value))]
-		case s.Key == "vcs.modified" && s.Value == "true":
-			modified = ", modified"
 		}
 	}
-	if revision == "" {
-		return ""
+	if revision != "" && slices.Contains(info.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "true"}) {
+		revision += ", modified"
 	}
-	return " (" + revision + modified + ")"
+	return cmp.Or(release, info.Main.Version), revision
 }

@@ -27,7 +27,7 @@ var groups = [][]string{
 		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
 	},
-	{"cmd/jlq", "internal/ui", "internal/help", "internal/workload"},
+	{"cmd/jlq", "internal/ui", "internal/help", "internal/complete", "internal/workload"},
 	{"query", "internal/ingest", "internal/inspect"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
@@ -53,7 +53,7 @@ var owners = map[string][]string{
 	"github.com/bytedance/sonic":    {"internal/jsonl"},
 	"golang.org/x/exp/mmap":         {"internal/vfs"},
 	"github.com/fsnotify/fsnotify":  {"reader"},
-	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help"},
+	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
 	"github.com/itchyny/gojq":       {"internal/jq", "internal/program"},
 	"github.com/klauspost/compress": {"internal/compress", "cmd/jlq"},
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,18 +24,18 @@ func TestFromEnvironment(t *testing.T) {
 		cmd, _, err := a.root().Find([]string{"append"})
 		require.NoError(t, err)
 		require.NoError(t, cmd.ParseFlags(test.args))
-		require.NoError(t, a.fromEnvironment(cmd, test.environ))
+		require.NoError(t, a.fromEnvironment(cmd, getenv(test.environ...)))
 		require.Equal(t, test.sync, cmd.Flags().Lookup("sync").Value.String(), test.environ)
 		require.Equal(t, test.taken, a.fromEnv)
 	}
 }
 
-// What drops data is never taken from the environment.
+// Destructive flags are never read from the environment.
 func TestFromEnvironmentNever(t *testing.T) {
 	a := newApp(nil, &bytes.Buffer{}, &bytes.Buffer{})
 	cmd, _, err := a.root().Find([]string{"trim"})
 	require.NoError(t, err)
-	require.NoError(t, a.fromEnvironment(cmd, []string{"JLQ_EXECUTE=true", "JLQ_TRIM_EXECUTE=true", "JLQ_FORCE=true", "JLQ_BEFORE=end", "JLQ_HELP=true", "JLQ_OFFSET=7", "JLQ_PARTITION=1"}))
+	require.NoError(t, a.fromEnvironment(cmd, getenv("JLQ_EXECUTE=true", "JLQ_TRIM_EXECUTE=true", "JLQ_FORCE=true", "JLQ_BEFORE=end", "JLQ_HELP=true", "JLQ_OFFSET=7", "JLQ_PARTITION=1")))
 	require.Empty(t, a.fromEnv)
 	require.False(t, cmd.Flags().Changed("execute"))
 }
@@ -46,12 +47,16 @@ func TestVariableName(t *testing.T) {
 
 func TestEnvironmentText(t *testing.T) {
 	root := newApp(nil, &bytes.Buffer{}, &bytes.Buffer{}).root()
-	require.Equal(t, "None is set now.\n", environmentText(root, []string{"HOME=/", "JLQ_SYNC="}))
-	require.Equal(t, "Set now:\n\n  JLQ_OFFSET=7   (of --exec)\n  JLQ_SYCN=os   no flag has this name; did you mean JLQ_SYNC?\n  JLQ_SYNC=os\n",
+	require.Equal(t, "No JLQ_ variable is currently set.\n", environmentText(root, []string{"HOME=/", "JLQ_SYNC="}))
+	require.Equal(t, "Currently set:\n\n  JLQ_OFFSET=7   (set by --exec)\n  JLQ_SYCN=os   no flag has this name; did you mean JLQ_SYNC?\n  JLQ_SYNC=os\n",
 		environmentText(root, []string{"JLQ_SYNC=os", "JLQ_SYCN=os", "JLQ_OFFSET=7"}))
 }
 
-func TestReflow(t *testing.T) {
-	require.Equal(t, "one two\nthree", reflow("one two\nthree", 7))
-	require.Equal(t, "one two\nthree four\n\n  a table that is long\nfive", reflow("one two three four\n\n  a table that is long\nfive", 10))
+func getenv(environ ...string) func(string) string {
+	values := map[string]string{}
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		values[name] = value
+	}
+	return func(name string) string { return values[name] }
 }

@@ -8,15 +8,13 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// Exit codes; the package comment says what each means.
+// Exit codes; see "jlq help exit-codes".
 const (
 	exitOK       = 0
 	exitMissing  = 1
@@ -30,8 +28,7 @@ const (
 	exitCanceled = exitSignal + int(syscall.SIGINT)
 )
 
-// codeError is an error that carries its exit code. Without Err it is silent:
-// what there is to say was reported before.
+// codeError is an error that carries its exit code. If err is nil, nothing is printed.
 type codeError struct {
 	code int
 	err  error
@@ -46,14 +43,14 @@ func (e *codeError) Error() string {
 
 func (e *codeError) Unwrap() error { return e.err }
 
-// silent ends the program with code when everything was said already.
+// silent ends the program with code and no further message.
 func silent(code int) error { return &codeError{code: code} }
 
 func missing(format string, args ...any) error {
 	return &codeError{exitMissing, fmt.Errorf(format, args...)}
 }
 
-// usageError is a wrong command line; its hint says what would be right.
+// usageError is an error with an optional hint on how to resolve it.
 type usageError struct {
 	err  error
 	hint string
@@ -66,12 +63,19 @@ func usagef(format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...)}
 }
 
-// exitCode finds the exit code of err: the one it carries, else the one of
-// its kind.
+// signalError is the cause of a context that was canceled by a signal.
+type signalError struct{ syscall.Signal }
+
+func (e signalError) Error() string { return e.Signal.String() }
+
+// hasType reports whether err is or wraps an E.
+func hasType[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// exitCode returns the exit code that err carries, or else the code for its kind.
 func exitCode(err error) int {
-	if err == nil {
-		return exitOK
-	}
 	if coded, ok := errors.AsType[*codeError](err); ok {
 		return coded.code
 	}
@@ -79,51 +83,59 @@ func exitCode(err error) int {
 		return exitSignal + int(sig.Signal)
 	}
 	switch {
+	case err == nil:
+		return exitOK
 	case brokenPipe(err):
 		return exitPipe
 	case errors.Is(err, context.Canceled):
 		return exitCanceled
-	}
-	return kindCode(err)
-}
-
-func kindCode(err error) int {
-	if errors.Is(err, segment.ErrIndexMismatch) {
+	case errors.Is(err, partition.ErrIndexMismatch):
 		return exitIndex
-	}
-	if _, ok := errors.AsType[*segment.RangeError](err); ok {
+	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err),
+		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime):
 		return exitMissing
-	}
-	if _, ok := errors.AsType[*partition.ConflictError](err); ok || errors.Is(err, reader.ErrNoTime) {
-		return exitMissing
-	}
-	if _, ok := errors.AsType[*topic.PartitionError](err); ok {
-		return exitMissing
-	}
-	if _, ok := errors.AsType[*segment.CorruptError](err); ok || refused(err) {
+	case hasType[*partition.CorruptError](err), refused(err):
 		return exitInvalid
-	}
-	if errors.Is(err, vfs.ErrLocked) || errors.Is(err, os.ErrDeadlineExceeded) {
+	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded):
 		return exitLocked
 	}
 	return exitUsage
 }
 
-// refused reports whether err says that a record is not one.
+// refused reports whether err means that a record is invalid.
 func refused(err error) bool {
-	if _, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
-		return true
-	}
 	for _, kind := range []error{jsonl.ErrNewline, jsonl.ErrNUL, jsonl.ErrEmpty, jsonl.ErrTooLarge, jsonl.ErrDepth} {
 		if errors.Is(err, kind) {
 			return true
 		}
 	}
-	return false
+	return hasType[*jsonl.SyntaxError](err)
 }
 
-// brokenPipe reports whether err says that the reader of stdout is gone.
+// brokenPipe reports whether err means that the reader of stdout has exited.
 func brokenPipe(err error) bool {
 	w, ok := errors.AsType[*ui.OutputError](err)
 	return ok && errors.Is(w, syscall.EPIPE)
+}
+
+// complain reports an error and its hint, unless it is quiet or was just reported.
+func (a *app) complain(err error) {
+	if err == nil || quiet(err) || errors.Is(err, a.told) {
+		return
+	}
+	a.told = err
+	a.report("%v", err)
+	if usage, ok := errors.AsType[*usageError](err); ok {
+		a.hint(usage.hint)
+	} else {
+		a.hint(lostTopic(err))
+	}
+}
+
+// quiet reports whether err ends the program without a message.
+func quiet(err error) bool {
+	if coded, ok := errors.AsType[*codeError](err); ok && coded.err == nil {
+		return true
+	}
+	return hasType[signalError](err) || brokenPipe(err) || errors.Is(err, context.Canceled)
 }

@@ -1,31 +1,26 @@
 package main
 
 import (
-	"io/fs"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// guard stands before an argument such as -1, which would otherwise be taken
-// for a flag. No argument of a process can hold it.
+// guard is prefixed to an argument such as -1 so that it is not parsed as a flag.
+// A real argument cannot contain it.
 const guard = "\x00"
 
-// guardNegatives marks the negative offsets among args, so that "get LOG -1"
-// needs no "--" before it. No flag of jlq is a digit. The number of head -5,
-// tail -5 and grep -5 gets the flag that it is short for.
+// guardNegatives guards negative offsets, so that "get LOG -1" needs no "--". No flag
+// is a digit. It also expands the shorthands "head -5", "tail -5" and "grep -5".
 func guardNegatives(root *cobra.Command, args []string) []string {
 	cmd, _, err := root.Find(args)
-	if err != nil || len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+	if err != nil {
 		return args
 	}
-	out := make([]string, len(args))
+	out := append([]string{}, args...) // given nil, cobra would use os.Args
 	for i, arg := range args {
-		out[i] = arg
 		if arg == "--" {
-			copy(out[i:], args[i:])
 			break
 		}
 		if !negative(arg) || i == 0 || takesValue(cmd, args[i-1]) {
@@ -41,7 +36,7 @@ func guardNegatives(root *cobra.Command, args []string) []string {
 	return out
 }
 
-// unguard takes the marks off again.
+// unguard removes the guards in place.
 func unguard(args []string) {
 	for i := range args {
 		args[i] = strings.TrimPrefix(args[i], guard)
@@ -66,16 +61,4 @@ func takesValue(cmd *cobra.Command, arg string) bool {
 		flag = cmd.Flags().ShorthandLookup(arg[len(arg)-1:])
 	}
 	return flag != nil && flag.NoOptDefVal == ""
-}
-
-// parseMode reads --mode; "" is 0, the default.
-func parseMode(command, text string) (fs.FileMode, error) {
-	if text == "" {
-		return 0, nil
-	}
-	mode, err := strconv.ParseUint(text, 8, 32)
-	if err != nil || mode == 0 || mode > 0o777 || mode&0o600 != 0o600 {
-		return 0, usagef("%s: --mode %q: want an octal mode of files that the owner can read and write, such as 0640", command, text)
-	}
-	return fs.FileMode(mode), nil
 }

@@ -1,9 +1,4 @@
-package main
-
-// bashWords stands in for two functions of the package bash-completion, which
-// many containers and servers do not have. The words are those of bash, joined
-// again where it broke them at = and : and so without a blank between.
-const bashWords = `__jlq_words()
+__jlq_words()
 {
     if declare -F _get_comp_words_by_ref >/dev/null 2>&1; then
         _get_comp_words_by_ref "$@" cur prev words cword
@@ -43,19 +38,4 @@ __jlq_filedir()
             COMPREPLY+=("$name")
         fi
     done
-}
-
-`
-
-// bashEdits are applied to cobra's script in order.
-var bashEdits = []scriptEdit{
-	{"_get_comp_words_by_ref", "__jlq_words"},
-	{"_filedir", "__jlq_filedir"},
-	// Times and ids contain @, where bash would break words.
-	{"__jlq_debug()", "COMP_WORDBREAKS=${COMP_WORDBREAKS//@/}\n\n" + bashWords + "__jlq_debug()"},
-	// Candidates repeat the typed part of an expression, which must stay quoted.
-	{`COMPREPLY[0]=$(printf "%q" "${COMPREPLY[0]}")`, `COMPREPLY[0]=$(printf "%q" "${COMPREPLY[0]}")
-        elif (( ${#COMPREPLY[@]} > 1 && COMP_TYPE != 63 )); then
-            # Unless bash only lists them, it inserts their common prefix.
-            IFS=$'\n' read -ra COMPREPLY -d '' < <(printf "%q\n" "${COMPREPLY[@]}")`},
 }

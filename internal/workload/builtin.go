@@ -1,4 +1,4 @@
-package main
+package workload
 
 import (
 	"context"
@@ -7,30 +7,31 @@ import (
 	"os"
 	"time"
 
-	"example.com/jlq/internal/workload"
 	"example.com/jlq/partition"
 )
 
-// originalWorkload is one of the workloads that bench runs without a LOG.
+// originalWorkload is one of the workloads of [Bench.Builtin].
 type originalWorkload struct {
 	name    string
 	readers int
 	filled  bool // the records are written before the clock starts
-	run     func(s workload.Store, readers ...func([]byte)) error
+	run     func(s Store, readers ...func([]byte)) error
 }
 
-func (c *benchCommand) benchOriginal(ctx context.Context) error {
-	records := workload.Records()
+// Builtin measures the five original workloads, each on a new log in the default
+// directory for temporary files.
+func (b *Bench) Builtin(ctx context.Context) error {
+	records := Records()
 	for _, w := range []originalWorkload{
-		{"write", 0, false, func(s workload.Store, _ ...func([]byte)) error { return workload.Write(s, records, 1) }},
-		{"read", 1, true, workload.Read},
-		{"read-3", workload.Readers, true, workload.Read},
-		{"write-then-read", 1, false, func(s workload.Store, r ...func([]byte)) error { return workload.Series(s, records, r[0]) }},
-		{"write-while-read", 1, false, func(s workload.Store, r ...func([]byte)) error { return workload.Parallel(s, records, r[0]) }},
+		{"write", 0, false, func(s Store, _ ...func([]byte)) error { return Write(s, records, 1) }},
+		{"read", 1, true, Read},
+		{"read-3", Readers, true, Read},
+		{"write-then-read", 1, false, func(s Store, r ...func([]byte)) error { return Series(s, records, r[0]) }},
+		{"write-while-read", 1, false, func(s Store, r ...func([]byte)) error { return Parallel(s, records, r[0]) }},
 	} {
 		n := len(records) * max(w.readers, 1)
-		r := benchResult{Workload: w.name, Readers: w.readers, Records: uint64(n), Bytes: int64(n) * (workload.RecordBytes + 1)}
-		if err := c.measure(ctx, r, func() (time.Duration, error) { return w.once(records) }); err != nil {
+		r := Result{Workload: w.name, Readers: w.readers, Records: uint64(n), Bytes: int64(n) * (RecordBytes + 1)}
+		if err := b.measure(ctx, r, func() (time.Duration, error) { return w.once(records) }); err != nil {
 			return err
 		}
 	}
@@ -41,7 +42,7 @@ func (c *benchCommand) benchOriginal(ctx context.Context) error {
 func (w originalWorkload) once(records [][]byte) (took time.Duration, err error) {
 	dir, err := os.MkdirTemp("", "jlq-bench-")
 	if err != nil {
-		return 0, &usageError{err, "set TMPDIR to a writable directory"}
+		return 0, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	// The log is private and temporary, so a network file system is harmless.
@@ -64,7 +65,7 @@ func (w originalWorkload) once(records [][]byte) (took time.Duration, err error)
 	for i := range readers {
 		readers[i] = func([]byte) { seen[i].records++ }
 	}
-	if took, err = timed(func() error { return w.run(workload.Log{Partition: p}, readers...) })(); err != nil {
+	if took, err = timed(func() error { return w.run(Log{Partition: p}, readers...) })(); err != nil {
 		return 0, err
 	}
 	for _, s := range seen {

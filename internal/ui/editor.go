@@ -1,19 +1,17 @@
-package main
+package ui
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
-
-	"example.com/jlq/internal/ui"
 )
 
 // editors lists the arguments that open FILE at LINE, read-only where the editor
@@ -52,7 +50,7 @@ func editorArgs(command, file string, line uint64) (args []string) {
 		}
 		programs = append(programs, word)
 	}
-	fill := strings.NewReplacer("FILE", file, "LINE", ui.Int(line))
+	fill := strings.NewReplacer("FILE", file, "LINE", Int(line))
 	for _, program := range programs {
 		name, _, _ := strings.Cut(strings.ToLower(filepath.Base(program)), ".") // vim.basic, code.cmd
 		for _, editor := range editors {
@@ -67,29 +65,24 @@ func editorArgs(command, file string, line uint64) (args []string) {
 	return nil
 }
 
-// openEditor shows a line of a file in the user's editor and waits for it to exit.
-func (a *app) openEditor(file string, line uint64) error {
-	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), "less")
+// Edit shows a line of a file in the user's editor and waits for it to exit.
+func (c *Console) Edit(stdin io.Reader, file string, line uint64) error {
+	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), defaultPager)
 	if strings.HasPrefix(file, "-") || strings.HasPrefix(file, "+") {
 		file = "./" + file // not an option or an editor command
 	}
 	args := editorArgs(command, file, line)
 	if args == nil {
-		a.report("the options of editor %q are not known; go to line %d, and do not save the file", command, line)
+		c.Report("the options of editor %q are not known; go to line %d, and do not save the file", command, line)
 		args = []string{file}
 	}
 
-	// As in git, the command is a program or a shell command. The file name is
-	// passed as a parameter, so sh does not interpret it.
-	var editor *exec.Cmd
+	// As in git, the command is a program or a shell command.
+	editor := shellCommand(command, args)
 	if _, err := exec.LookPath(command); err == nil {
 		editor = exec.Command(command, args...)
-	} else if runtime.GOOS == "windows" {
-		editor = shellCommand(command + ` "` + strings.Join(args, `" "`) + `"`)
-	} else {
-		editor = exec.Command("sh", append([]string{"-c", "trap : INT QUIT; " + command + ` "$@"`, "sh"}, args...)...)
 	}
-	editor.Stdin, editor.Stdout, editor.Stderr = a.stdin, a.out.Raw, a.ui.Stderr
+	editor.Stdin, editor.Stdout, editor.Stderr = stdin, c.Out.Raw, c.Stderr
 
 	// Keyboard signals belong to the editor. They are caught, here and in the
 	// shell, because the editor would inherit ignored signals.
@@ -105,7 +98,7 @@ func (a *app) openEditor(file string, line uint64) error {
 		err = editor.Wait()
 	}
 	if err != nil {
-		return &usageError{fmt.Errorf("view: editor %q: %w", command, err), "set VISUAL or EDITOR to your editor, or use --print to get the file and line"}
+		return fmt.Errorf("editor %q: %w", command, err)
 	}
 	return nil
 }

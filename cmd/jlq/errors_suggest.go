@@ -1,0 +1,109 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/help"
+)
+
+// throughPipe is the hint for an attempt to read a pipe as a log.
+const throughPipe = "to query piped input, store it first: … | jlq append NEW.jsonl"
+
+func seeHelp(cmd *cobra.Command) string { return "run '" + cmd.CommandPath() + " --help' for usage" }
+
+// unknownCommand rejects args[0], if there is one, as a subcommand of parent.
+func unknownCommand(parent *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	unguard(args)
+	given, hint := args[0], "run 'jlq help' to list the commands"
+	switch near := help.NearestCommand(parent, given); {
+	case near != "":
+		hint = "did you mean " + near + "?"
+	case parent.HasParent():
+		hint = seeHelp(parent)
+	case strings.HasPrefix(given, ".") && !strings.ContainsAny(given, `/\'`):
+		hint = fmt.Sprintf("use jlq cat LOG --jq '%s' to run a jq program, or 'jlq filter LOG EXPR' to select records", given)
+	case exists(given):
+		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", given)
+	}
+	return &usageError{fmt.Errorf("unknown command %q", given), hint}
+}
+
+// flagError adds a hint to an error from parsing flags.
+func flagError(cmd *cobra.Command, err error) error {
+	hint := seeHelp(cmd)
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		name := unknown.GetSpecifiedName()
+		switch near := help.NearestFlag(cmd, name); {
+		case slices.Contains(format.Names, name) && takes(cmd, "format"):
+			hint = "did you mean -F " + name + "?"
+		case (name == "follow" || name == "f") && takes(cmd, "offset"):
+			hint = "use 'jlq tail -f' to follow a log"
+		case slices.Contains([]string{"by", "group", "group-by"}, name) && takes(cmd, "where"):
+			hint = `run 'jlq stat --fields LOG' for each field's top values; to count all values of one field: jlq cat -F '%{FIELD}\n' LOG | sort | uniq -c`
+		case near != "":
+			hint = "did you mean --" + near + "?"
+		}
+	}
+	if cmd.HasParent() {
+		err = fmt.Errorf("%s: %w", cmd.Name(), err)
+	}
+	return &usageError{err, hint}
+}
+
+// argsHint returns the hint for a wrong number of arguments.
+func argsHint(cmd *cobra.Command, args []string) string {
+	switch {
+	case cmd.Name() == "filter" && len(args) == 1 && !exists(args[0]):
+		return "use 'jlq filter LOG EXPR', where LOG is a file or directory; " + throughPipe
+	case !strings.Contains(cmd.Use, " LOG") || len(args) < 2 || !takes(cmd, "offset"):
+		return seeHelp(cmd)
+	case !slices.ContainsFunc(args, func(arg string) bool { return !exists(arg) }):
+		return fmt.Sprintf("run 'jlq append NEW %s' to combine them, or use 'jlq grep', which accepts several logs", strings.Join(args, " "))
+	case len(args) > 2:
+		return seeHelp(cmd)
+	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
+		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], args[1])
+	}
+	if _, err := parseOffsets(args[1], time.Now()); err == nil && exists(args[0]) {
+		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), args[1], args[0])
+	}
+	return seeHelp(cmd)
+}
+
+// turned returns an error if the log and the argument after it were swapped.
+func turned(cmd *cobra.Command, what, log string, rest []string) error {
+	if len(rest) != 1 || exists(log) || !exists(rest[0]) {
+		return nil
+	}
+	return &usageError{
+		err:  fmt.Errorf("%s: the LOG comes before the %s", cmd.Name(), what),
+		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), rest[0], log),
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func takes(cmd *cobra.Command, flag string) bool { return cmd.Flags().Lookup(flag) != nil }
+
+// boundWords maps the offset keywords of other tools to those of jlq.
+var boundWords = map[string]string{
+	"beginning": "start", "earliest": "start", "oldest": "start", "first": "start",
+	"latest": "end", "newest": "end", "last": "end",
+}
+
+var nearest, meant, nearLog, logIn = help.Nearest, help.DidYouMean, help.NearestLog, help.LogIn

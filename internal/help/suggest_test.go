@@ -1,0 +1,47 @@
+package help
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNearest(t *testing.T) {
+	names := []string{"orders", "billing", "os"}
+	require.Equal(t, "orders", Nearest("orderz", names))
+	require.Equal(t, "billing", Nearest("bilng", names))
+	require.Empty(t, Nearest("orders!!!!", names))
+	require.Empty(t, Nearest("x", names))
+	require.Empty(t, Nearest("", names))
+	require.Equal(t, "; did you mean os?", DidYouMean("os"))
+}
+
+func TestNearestLog(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"app.jsonl", "app.jsonl.index", "notes.txt", "q.offsets.json"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "orders"), 0o700))
+	for given, want := range map[string]string{"orderz": "orders", "app": "app.jsonl", "ap.jsonl": "app.jsonl", "notes.tx": "", "nothing": ""} {
+		if want != "" {
+			want = filepath.Join(dir, want)
+		}
+		require.Equal(t, want, NearestLog(filepath.Join(dir, given)), given)
+	}
+	require.Empty(t, NearestLog(filepath.Join(dir, "away", "orders")))
+	t.Chdir(dir)
+	require.Equal(t, "orders", NearestLog("orderz"))
+	require.Equal(t, "orders", NearestLog("order/"))
+}
+
+func TestDistance(t *testing.T) {
+	for _, test := range []struct {
+		a, b string
+		want int
+	}{{"", "", 0}, {"a", "", 1}, {"abc", "abd", 1}, {"offest", "offset", 2}, {"kitten", "sitting", 3}} {
+		require.Equal(t, test.want, distance(test.a, test.b))
+		require.Equal(t, test.want, distance(test.b, test.a))
+	}
+}

@@ -1,0 +1,34 @@
+package help
+
+import _ "embed"
+
+// Topic is a help page on a subject that several commands share.
+type Topic struct{ Name, Summary, Text string }
+
+var (
+	//go:embed topics/offsets.txt
+	offsets string
+	//go:embed topics/time.txt
+	times string
+	//go:embed topics/formats.txt
+	formats string
+	//go:embed topics/jq.txt
+	jq string
+	//go:embed topics/exit-codes.txt
+	exitCodes string
+	//go:embed topics/environment.txt
+	environment string
+)
+
+// Topics returns the help topics in display order. The filter language is
+// described in the help of the filter command.
+func Topics() []Topic {
+	return []Topic{
+		{"offsets", "offsets, ranges and record IDs", offsets},
+		{"time", "time syntax and record timestamps", times},
+		{"formats", "output formats and templates for -F", formats},
+		{"jq", "transforming records with --jq", jq},
+		{"exit-codes", "the meaning of each exit code", exitCodes},
+		{"environment", "setting flags through environment variables", environment},
+	}
+}
