@@ -44,5 +44,5 @@ func ExampleOptions_shared() {
 	// 0
 	// 1
 	// 2
-	// append: expected the next offset to be 2, it is 3
+	// append: expected next offset 2, but it is 3
 }
