@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// Fields finds the values of several fields of a record in one walk over it. It
-// is for one goroutine.
+// Fields extracts several fields of a record in one pass. It is not safe for
+// concurrent use.
 type Fields struct {
 	paths [][]step
 	tree  node
@@ -25,11 +25,10 @@ type Fields struct {
 // first that is there.
 type take struct{ literal, path int }
 
-// Add adds the field that text names and returns its number, from 0. A text with
-// a dot in front is a path as in a filter: .user.id, ."odd key", .a[0]. Without
-// one it is the name of a member, or, where there is none of that name, such a
-// path (user.id), in which any character but the dot may be part of a name
-// (user-id). What is no path is an [*Error].
+// Add adds a field and returns its index. If text begins with a dot, it is a
+// filter path: .user.id, ."odd key", .a[0]. Otherwise it is a key or, in records
+// without that key, a dotted path such as user.id or user-info.id. An invalid
+// path is an [*Error].
 func (f *Fields) Add(text string) (int, error) {
 	t := take{literal: -1, path: -1}
 	path, err := ParsePath(text)
@@ -62,9 +61,8 @@ func (f *Fields) slot(path []step) int {
 	return slot
 }
 
-// Find returns the value of each field as it is spelt in the record; nil where
-// it is missing. A record that is not JSON is an error; checked says that it is
-// not to be checked for that again. The values are valid until the next call.
+// Find returns the raw value of each field, or nil for a missing one. It
+// validates rec unless checked is set. The values are valid until the next call.
 func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 	rec = jsonl.SkipBOM(rec)
 	if !checked {
@@ -115,8 +113,7 @@ func (f *Fields) Unmet() (texts []string) {
 // path is a path that was read on its own.
 type path []step
 
-// ParsePath checks that text is a path as filters have them, such as .a.b[0]. What
-// is none is an [*Error].
+// ParsePath parses a filter path such as .a.b[0]. The error is an [*Error].
 func ParsePath(text string) (path, error) {
 	p := &parser{src: text, now: time.Time{}}
 	if !strings.HasPrefix(text, ".") {

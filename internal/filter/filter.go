@@ -14,21 +14,22 @@ type Filter struct {
 	root  *expr
 	tree  node // of all paths
 	slots int
-	needs []need // one of them is met by every line that matches, unless that has escapes; nil: any line may match
+	needs []need // required literals; nil disables the prefilter
 }
 
-// Compile compiles an expression. Durations such as @-3h count back from now.
-// What does not compile is an [*Error].
+// Compile compiles an expression. Times such as @-3h are relative to now. The
+// error is an [*Error].
 func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now().UTC()) }
 
-// CompileAt is Compile at another time. What states no zone is in that of now.
+// CompileAt is like Compile with a given current time. Times without a zone use
+// its zone.
 func CompileAt(text string, now time.Time) (*Filter, error) {
 	p := &parser{src: text, now: now}
 	root, err := p.parse()
 	if err != nil {
 		return nil, err
 	}
-	f := &Filter{text: text, root: root, slots: len(p.paths), needs: root.needs()}
+	f := &Filter{text: text, root: root, slots: len(p.paths), needs: root.requiredLiterals()}
 	for slot, path := range p.paths {
 		f.tree.add(path, slot)
 	}
@@ -38,9 +39,9 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 // String is the expression.
 func (f *Filter) String() string { return f.text }
 
-// Match reports whether the filter is true of line, which is without its
-// newline and not modified. A line that is not one JSON value is an error,
-// most often a [*jsonl.SyntaxError].
+// Match reports whether line matches the filter. line has no newline and is not
+// modified. If it is not one JSON value, Match returns an error, usually a
+// [*jsonl.SyntaxError].
 func (f *Filter) Match(line []byte) (bool, error) {
 	line = jsonl.SkipBOM(line)
 	if err := jsonl.CheckStrict(line, -1); err != nil {
@@ -49,9 +50,8 @@ func (f *Filter) Match(line []byte) (bool, error) {
 	return f.MatchChecked(line)
 }
 
-// MatchChecked is Match for a line that is known to be valid JSON.
-// What is not looked at to decide may
-// be broken; what is, is an error.
+// MatchChecked is Match for a line that is known to be valid JSON. It reports
+// invalid JSON only in the part of the line that it reads.
 func (f *Filter) MatchChecked(line []byte) (bool, error) {
 	if !f.May(line) {
 		return false, nil
@@ -59,14 +59,14 @@ func (f *Filter) MatchChecked(line []byte) (bool, error) {
 	return f.decide(jsonl.SkipBOM(line), bytes.IndexByte(line, '\\') < 0)
 }
 
-// errBroken is for what the walk over a line stumbled over and the strict check
-// did not: it is the walk that would be wrong.
+// errBroken means that the skipping scanner rejected a valid line, which is a
+// bug.
 var errBroken = errors.New("record cannot be read")
 
 // inlineSlots is how many paths a filter may have before matching allocates.
 const inlineSlots = 8
 
-// decide reads line, in which there is no backslash where plain says so.
+// decide evaluates the filter on line. plain means that line has no backslash.
 func (f *Filter) decide(line []byte, plain bool) (bool, error) {
 	var inline [inlineSlots][]byte
 	slots := inline[:]

@@ -63,7 +63,7 @@ func (n *node) child(s step) *node {
 
 // quotedKey is what a line holds that has the key and no escapes.
 func quotedKey(key string) string {
-	if text := plain(`"`, key, `"`); text != nil {
+	if text := unescapedLiteral(`"`, key, `"`); text != nil {
 		return text[0].text
 	}
 	return ""
