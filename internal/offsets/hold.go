@@ -1,10 +1,12 @@
 package offsets
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"example.com/jlq/internal/vfs"
 )
@@ -35,9 +37,26 @@ func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() er
 	return holds, lock.Close, nil
 }
 
+// lastPeek is the offsets file that Peek parsed last. The partitions of a topic share
+// one file, so parsing it for each would make trimming quadratic. The entry is keyed
+// by content and therefore never stale.
+var lastPeek atomic.Pointer[state]
+
 // Peek is like [Holds] but takes no lock, so the result may be stale.
 func Peek(fsys vfs.FS, p Place, partition int) ([]Hold, error) {
-	f, _, err := Read(fsys, p)
+	data, err := vfs.ReadFile(fsys, p.File, maxFileBytes)
+	if err == nil {
+		if last := lastPeek.Load(); last != nil && bytes.Equal(last.data, data) {
+			return last.file.Holds(p.Key(partition)), nil
+		}
+		if f, err := decode(data); err == nil {
+			lastPeek.Store(&state{file: f, data: data})
+			return f.Holds(p.Key(partition)), nil
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrTooLarge) {
+		return nil, err
+	}
+	f, _, err := Read(fsys, p) // handles a missing or damaged file
 	if err != nil {
 		return nil, err
 	}

@@ -74,8 +74,11 @@ func (p Place) DeadDir(group string, partition int) string {
 
 // Locate returns the group paths of an existing log. It follows symbolic links,
 // so all names of a log share the same groups. Two hard links to one file are
-// separate logs.
+// separate logs. A nil fsys means the operating system.
 func Locate(fsys vfs.FS, path string) (Place, error) {
+	if fsys == nil {
+		fsys = vfs.OS
+	}
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return Place{}, err
