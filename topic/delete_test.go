@@ -91,7 +91,7 @@ func TestDeleteRules(t *testing.T) {
 		"a file of somebody else": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, vfs.ReplaceFile(m, "orders/1/notes.txt", []byte("mine"), 0o600))
-		}, "orders/1/notes.txt is no file of a topic"},
+		}, "orders/1/notes.txt was not created by jlq"},
 		"lines behind the index": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			consumed(t, m, 1, 3)
@@ -100,7 +100,7 @@ func TestDeleteRules(t *testing.T) {
 			_, err = f.Write([]byte("{}\n"))
 			require.NoError(t, err)
 			require.NoError(t, f.Close())
-		}, "partition 1 has 1 line behind its index, which nobody has read"},
+		}, "partition 1 has 1 line after the end of its index that no consumer has read"},
 		"its directory is away": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Rename("orders/1", "elsewhere"))
@@ -108,7 +108,7 @@ func TestDeleteRules(t *testing.T) {
 		"its index is lost": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Remove("orders/1/00000000000000000000.index"))
-		}, "partition 1 has 3 lines behind its index, which nobody has read"},
+		}, "partition 1 has 3 lines after the end of its index that no consumer has read"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, opts := filled(t)
@@ -190,7 +190,7 @@ func TestDeleteTopic(t *testing.T) {
 	require.NoError(t, dead.Close())
 
 	_, err = Delete("orders", Deletion{}, opts)
-	require.ErrorContains(t, err, "group billing has 1 dead letter of partition 0")
+	require.ErrorContains(t, err, "group billing has 1 dead letter from partition 0")
 	require.ErrorContains(t, err, "partition 0 is not hidden from producers; partition 0 is not hidden from consumers; partition 0 was not consumed by group billing, which is at offset 1 of 3; partition 1 is not hidden")
 	plan, err := Delete("orders", Deletion{Force: true}, opts)
 	require.NoError(t, err)

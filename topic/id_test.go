@@ -34,7 +34,7 @@ func TestIDRefused(t *testing.T) {
 		strings.Repeat("x", 64) + "-1@1", "orders-99999999999@1",
 	} {
 		_, err := ParseID(text)
-		require.ErrorContains(t, err, "is no record id, such as orders-0@42", "%q", text)
+		require.ErrorContains(t, err, "expected a form such as orders-0@42", "%q", text)
 	}
 }
 

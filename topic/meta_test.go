@@ -150,7 +150,7 @@ func TestPartitionAway(t *testing.T) {
 	mem, opts := newTopic(t, 2)
 	require.NoError(t, mem.Rename("orders/1", "elsewhere"))
 	_, err := Open("orders", opts)
-	require.ErrorContains(t, err, "partition 1 is away (moved or lost), and is not begun anew")
+	require.ErrorContains(t, err, "partition 1 is missing and will not be recreated")
 	top, err := OpenReader("orders", opts)
 	require.NoError(t, err)
 	_, err = top.Partition(1)
@@ -168,7 +168,7 @@ func TestCreateRefused(t *testing.T) {
 	require.ErrorIs(t, Create("orders", 2, opts), ErrExists)
 	require.ErrorIs(t, Create("none/orders", 2, opts), fs.ErrNotExist)
 	for _, n := range []int{-1, 0, MaxPartitions + 1} {
-		require.ErrorContains(t, Create("other", n, opts), "partitions: want 1 to 10000")
+		require.ErrorContains(t, Create("other", n, opts), "must be 1 to 10000")
 	}
 	require.NoError(t, mem.Mkdir("used", 0o700))
 	require.NoError(t, vfs.ReplaceFile(mem, "used/notes.txt", nil, 0o600))

@@ -1,95 +1,103 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
-const appendLong = `append stores the lines of files, or of stdin, as records: one JSON value a line,
-checked before anything is written. LOG is created when it does not exist: as a
-bare file when its name ends in .jsonl, .ndjson or .records, else as a partition
-directory. gzip and zstd input is unpacked. A last line without newline counts.
+const appendLong = `append reads JSON lines from files or stdin, validates them and stores each line as a
+record. It decompresses gzip and zstd input. The last line does not need a newline.
 
-Input is stored as soon as it pauses. At the end, and also when it fails, append
-says how many records are stored; exit code 0 means that all of them are durable.
-An invalid line ends it (--on-bad): what came before is stored.
+If LOG does not exist, append creates it. A name that ends in .jsonl, .ndjson or
+.records becomes a plain file. Any other name becomes a partition directory.
 
-To go on after a crash, first let append take in what the crash left; the next offset
-is then where the input goes on (a log that held records before the input began adds
-their number), and --expect-offset makes sure of it:
+Records are stored as soon as the input pauses. By default an invalid line stops the
+command after the preceding lines are stored; see --on-bad. append reports the number
+of stored records even if it fails. Exit code 0 means that all of them are durable.
+
+--sync selects which failures a record survives once --ack has acknowledged it:
+  always    A process crash or a power loss. This is the default.
+  interval  A process crash. A power loss can lose the records of the last second
+            plus the duration of one fsync.
+  os        A process crash. A power loss can lose all records of this run, up to
+            the last 64 to 256 MiB.
+
+To resume after a crash, run recovery and then skip the lines that are already stored.
+If the log was not empty at the start, subtract its earlier records in the tail command:
 
   jlq append LOG </dev/null
   n=$(jlq count --next LOG)
   tail -n +$((n+1)) input.jsonl | jlq append --expect-offset $n LOG
 
-In a file that is no partition nothing is ever cut, so there half a line that a
-crash left stays as a line; jlq repair --execute FILE first sets it aside.
+Recovery never truncates a plain file, so a partial line from a crash stays in it. Run
+'jlq repair --execute FILE' first to quarantine that line.
 
-LOG may be a topic (jlq help topic). Records go to its partitions in turn, or with --key
-by the value of a field, such as customer or user.id: what has the same one is in one
-partition, in order. Those that have no such field go in turn, and append says how many.
---ack prints ids there, such as orders-0@42.
+If LOG is a topic (see 'jlq help topic'), records are distributed round-robin. With
+--key, records with the same value of a field, such as user.id, go to the same partition
+in order. Records without the field are distributed round-robin and counted in the
+report. --ack prints record IDs such as orders-0@42.
 
-A partition directory is one pair of files for good unless --segment-bytes,
---segment-records or --segment-age says when a new segment begins. They hold for
-this append only: give them each time. Where the files of a new segment cannot be
-made, records go on into the old one, and append says so.
+A partition keeps appending to one segment unless --segment-bytes, --segment-records or
+--segment-age is set. These limits are not saved, so pass them on every run. If a new
+segment cannot be created, append prints a warning and continues in the old one.
 
 --keep-bytes, --keep-records, --keep-segments and --max-age drop the oldest segments
-while append runs, see jlq trim; of several the strictest decides. The segment that is
-appended to stays, so they want one of the limits above. At the end append says how
-much was dropped. What a consumer group has not consumed stays as well, up to
---max-held-bytes and --max-held-age, and append says for whom.
+while append runs; see 'jlq help trim'. The strictest limit applies. The active segment
+is never dropped, so these flags require a segment limit. Records that a consumer group
+has not consumed are kept, up to --max-held-bytes and --max-held-age. append reports
+what it dropped and which groups prevented a drop.
 
-With --shared several processes append to one log at the same time: each waits for
-its turn, up to a minute, and has the log for one batch. What comes while one waits
-is one batch; lines of others may lie in between. Without it append has the log until
-it ends, refuses to begin while another has it (exit code 6), and those with --shared
-wait. Give all of them the same --sync and --validate: to change what is promised takes
-as long as an opening, each time. With --expect-offset the first batch is conditional.
+By default append locks the log until it exits. It fails with exit code 6 if another
+writer holds the lock. With --shared it locks the log for each batch and waits up to one
+minute for the lock, so batches from several processes can be interleaved. Input that
+arrives during the wait forms one batch. --expect-offset applies to the first batch.
+Give all shared writers the same --sync and --validate, because each switch between
+settings costs as much as opening the log.`
 
---sync says what a record survives once it is acknowledged (by --ack, or by exit
-code 0):
-  always    a power loss: nothing acknowledged is lost (the default)
-  interval  the death of the process; after a power loss up to 1 s and one fsync
-            of acknowledged records may be lost
-  os        the death of the process; after a power loss everything since append
-            began, or the last 64 to 256 MiB, may be lost
-With every mode, exit code 0 comes after the last fsync.`
+const (
+	validateUsage  = "strict requires one RFC 8259 JSON value in UTF-8; frame accepts any non-empty line without NUL bytes"
+	maxRecordUsage = "maximum size of a record in bytes"
+	networkUsage   = "allow writing to a network file system, where locks and fsync may be unreliable"
+)
 
 type appendCommand struct {
 	*app
-	sync, validate choice
-	compact        bool
-	onBad          string
-	max            sizeFlag
-	expect         string
-	ack            bool
-	segmentBytes   diskSizeFlag
-	segmentRecords countFlag
-	segmentAge     ageFlag
-	keep           keepFlags
-	mode           string // of new files; "" where it was not given
-	network        bool
-	shared         bool
-	key            fieldFlag // the field of it
+	ingest.Appender
+	sync, validate      choice
+	onBad, expect, mode string
+	ack                 bool
+	key                 fieldFlag
+	max                 sizeFlag
+	segmentBytes        diskSizeFlag
+	segmentRecords      countFlag
+	segmentAge          ageFlag
+	keep                keepFlags
+
+	logs     []*partition.Partition // every partition that can receive records
+	poisoned poisonWarnings
 }
 
 func (a *app) appendCmd() *cobra.Command {
-	c := &appendCommand{app: a, sync: newChoice("always", "interval", "os"), validate: newChoice("strict", "frame"), max: 16 << 20, segmentRecords: -1, keep: newKeep()}
+	c := &appendCommand{app: a, sync: newChoice("always", "interval", "os"), validate: newChoice("strict", "frame"), max: 16 << 20, segmentRecords: -1}
 	cmd := &cobra.Command{
 		Use:   "append LOG [FILE…|-]",
-		Short: "store lines as records",
+		Short: "append JSON lines to a log",
 		Long:  appendLong,
 		Example: `  app | jlq append --ack orders
   jlq append --on-bad bad.lines orders old.jsonl.gz more.jsonl
@@ -101,142 +109,214 @@ func (a *app) appendCmd() *cobra.Command {
 			return c.run(cmd.Context(), args[0], args[1:])
 		},
 	}
-	c.addFlags(cmd)
+	f := cmd.Flags()
+	f.Var(&c.sync, "sync", "durability of acknowledged records, as described above")
+	f.Var(&c.validate, "validate", validateUsage)
+	f.BoolVar(&c.Compact, "compact", false, "read JSON values that may span lines, and store each on one line without whitespace")
+	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")
+	f.Var(&c.max, "max-record", maxRecordUsage)
+	f.StringVar(&c.expect, "expect-offset", "", "store nothing and exit with code 1 unless the first record gets offset `N`")
+	f.BoolVar(&c.Options.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
+	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
+	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires")
+	f.Var(&c.segmentBytes, "segment-bytes", "start a new segment before the active one exceeds `BYTES`, such as 64M or 1G")
+	f.Var(&c.segmentRecords, "segment-records", "start a new segment before the active one exceeds `N` records")
+	f.Var(&c.segmentAge, "segment-age", "start a new segment when the first record of the active one is `AGE` old, such as 24h or 7d")
+	c.keep.add(cmd)
+	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of new files (default: those of the log, or 0600 for a new log); directories also get search permission")
+	f.BoolVar(&c.Options.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }
 
-func (c *appendCommand) addFlags(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.Var(&c.sync, "sync", "what an acknowledged record survives, see above")
-	f.Var(&c.validate, "validate", "strict: one JSON value, RFC 8259, UTF-8; frame: any line without NUL bytes that is not empty")
-	f.BoolVar(&c.compact, "compact", false, "the input is a stream of JSON values, of one or more lines each: store each on one line, without its white space")
-	f.StringVar(&c.onBad, "on-bad", "fail", "what to do about an invalid line: `fail|skip|FILE`; FILE gets it as it is")
-	f.Var(&c.max, "max-record", "the largest record that is stored, in bytes")
-	f.StringVar(&c.expect, "expect-offset", "", "store only if the first record gets offset `N`; else store nothing and exit with 1")
-	f.BoolVar(&c.shared, "shared", false, "take turns with other processes that append to the log with --shared")
-	c.key.add(cmd, "key", "put records of a topic with the same value of `FIELD` into the same partition")
-	f.BoolVar(&c.ack, "ack", false, "print the offset of each record on stdout once it is durable under --sync")
-	f.Var(&c.segmentBytes, "segment-bytes", "begin a new segment before one holds more than `BYTES`, such as 64M or 1G")
-	f.Var(&c.segmentRecords, "segment-records", "begin a new segment before one holds more than `N` records")
-	c.keep.add(cmd)
-	f.Var(&c.segmentAge, "segment-age", "begin a new segment when the first record of one is `AGE` old, such as 24h or 7d")
-	f.StringVar(&c.mode, "mode", "", "permission of new files, `OCTAL` (default: that of the log, or 0600 for a new log); directories get the search bits that go with it")
-	f.BoolVar(&c.network, "allow-network", false, "write on a network file system, where locks and fsync may not hold what they promise")
-}
-
 func (c *appendCommand) run(ctx context.Context, path string, files []string) error {
-	opts, err := c.options()
-	if err != nil {
-		return err
-	}
-	if path == "-" {
-		return &usageError{err: errors.New("append: - is an input; the LOG comes first"), hint: "jlq append LOG -"}
-	}
-	if err := checkPlain(path); err != nil {
-		return err
-	}
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
-	if err := checkInputs(path, files); err != nil {
+	if err := cmp.Or(c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
-	if topic.IsTopic(path, nil) {
-		return c.runTopic(ctx, path, files, opts)
+	// The log is opened first, so that no input is consumed if it cannot be stored.
+	log, err := c.openDestination(path)
+	if errors.Is(err, partition.ErrLocked) && !c.Options.Shared {
+		return &usageError{err: err, hint: "to append from several processes, pass --shared to all of them"}
 	}
-	if c.key != "" {
-		return &usageError{err: fmt.Errorf("append: --key chooses among the partitions of a topic, and %s is none", path), hint: "jlq topic create " + path + " makes one"}
-	}
-	// Both files are open for writing before any input is taken: what could
-	// not be stored is not consumed.
-	bar := c.ui.Progress("index " + path)
-	opts.Progress = bar.Set
-	p, err := partition.Open(path, opts)
-	bar.Finish()
 	if err != nil {
-		return c.taken(damaged(path, err))
+		return damaged(path, err)
 	}
-	c.tellCreated(p)
-	s := c.newStore(path, opts)
-	s.p, s.logs = p, []*partition.Partition{p}
-	return s.all(ctx, c, files)
-}
-
-func (c *appendCommand) newStore(path string, opts *partition.Options) *store {
-	return &store{app: c.app, path: path, shared: c.shared, ack: c.ack, compact: c.compact, max: opts.MaxRecordBytes, check: opts.Validate}
-}
-
-// tellCreated says what was made of a name that looks like that of a file.
-func (c *appendCommand) tellCreated(p *partition.Partition) {
-	if p.Recovery().Created && !p.Log().Place().Bare && filepath.Ext(p.Path()) != "" {
-		c.report("%s: created as a partition directory; names in .jsonl, .ndjson and .records become files", p.Path())
+	rejects, err := c.openOutputs()
+	for i := 0; i < len(files) && err == nil; i++ {
+		err = c.appendFile(ctx, files[i])
 	}
-}
-
-// damaged adds to the refusal of a damaged log what can be done.
-func damaged(path string, err error) error {
-	if away, ok := errors.AsType[*segment.SegmentAwayError](err); ok {
-		return &usageError{err: err, hint: awayHint(path, away.Base)}
+	for _, closeErr := range []error{log.Close(), closeRejects(rejects)} {
+		// A failure to make data durable outranks the error that ended the input.
+		if closeErr != nil && !errors.Is(err, partition.ErrPoisoned) {
+			c.reportFailure(err)
+			err = closeErr
+		}
 	}
-	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
-		return err
-	}
-	return &usageError{err: err, hint: "nothing was changed, and reading goes on; jlq verify " + path + " says what is wrong, jlq repair " + path + " shows how to mend it"}
-}
-
-// taken adds to the refusal of a log that another process appends to how
-// several can.
-func (c *appendCommand) taken(err error) error {
-	if !errors.Is(err, partition.ErrLocked) || c.shared {
-		return err
-	}
-	return &usageError{err: err, hint: "with --shared for each of them several processes append in turn"}
-}
-
-// options are those of the log.
-func (c *appendCommand) options() (*partition.Options, error) {
-	opts := &partition.Options{
-		MaxRecordBytes: int(c.max), AllowNetwork: c.network, Logger: c.logger(), Shared: c.shared,
-		SegmentBytes: int64(c.segmentBytes), SegmentRecords: uint64(max(c.segmentRecords, 0)), SegmentAge: time.Duration(c.segmentAge),
-	}
-	err := c.retention(opts)
+	c.reportFailure(err)
+	c.reportResult(path)
 	if err != nil {
-		return nil, err
-	}
-	if opts.Sync, err = partition.ParseSync(c.sync.value); err != nil {
-		return nil, err
-	}
-	if opts.Validate, err = partition.ParseValidate(c.validate.value); err != nil {
-		return nil, err
-	}
-	opts.Mode, err = parseMode("append", c.mode)
-	return opts, err
-}
-
-// retention are the limits of what is kept. Without new segments they would
-// never drop any.
-func (c *appendCommand) retention(opts *partition.Options) error {
-	opts.Retention = c.keep.retention()
-	rolls := opts.SegmentBytes > 0 || opts.SegmentRecords > 0 || opts.SegmentAge > 0
-	switch {
-	case c.keep.nothing():
-		return &usageError{err: errors.New("append: a limit of 0 keeps nothing of what is appended"), hint: "jlq trim --keep-records 0 --execute LOG removes all records"}
-	case c.keep != newKeep() && !c.keep.given():
-		return &usageError{err: errors.New("append: --max-held-bytes and --max-held-age drop nothing by themselves"), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
-	case c.keep.given() && !rolls:
-		return &usageError{err: errors.New("append: what is dropped are whole segments, and nothing says when a new one begins"), hint: "add --segment-bytes, --segment-records or --segment-age"}
+		return silent(exitCode(err))
 	}
 	return nil
 }
 
-// expected parses --expect-offset.
-func (c *appendCommand) expected() (offset uint64, given bool, err error) {
-	if c.expect == "" {
-		return 0, false, nil
+// configure applies the flags to the Appender.
+func (c *appendCommand) configure() (err error) {
+	o := &c.Options
+	c.poisoned.Handler = c.logger().Handler()
+	o.Logger, o.MaxRecordBytes, o.Retention = slog.New(&c.poisoned), int(c.max), c.keep.retention()
+	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = int64(c.segmentBytes), uint64(max(c.segmentRecords, 0)), time.Duration(c.segmentAge)
+	switch {
+	case c.keep.nothing():
+		return &usageError{err: errors.New("append: a retention limit of 0 would keep no records"), hint: "to remove all records, run 'jlq trim --keep-records 0 --execute LOG'"}
+	case !c.keep.given() && (c.keep.heldBytes != 0 || c.keep.heldAge != 0):
+		return &usageError{err: errors.New("append: --max-held-bytes and --max-held-age require a retention limit"), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
+	case c.keep.given() && o.SegmentBytes == 0 && o.SegmentRecords == 0 && o.SegmentAge == 0:
+		return &usageError{err: errors.New("append: retention drops whole segments, so it requires a segment limit"), hint: "add --segment-bytes, --segment-records or --segment-age"}
 	}
-	offset, err = strconv.ParseUint(c.expect, 10, 64)
+	c.Key = string(c.key)
+	if c.ack {
+		c.Ack = c.printAcks
+	}
+	if c.onBad != "fail" {
+		c.Skip = func(e *ingest.InvalidError) {
+			if c.Result.Skipped < invalidLinesShown {
+				c.report("%s", invalidLineText(e))
+			}
+		}
+	}
+	if c.expect != "" {
+		offset, err := strconv.ParseUint(c.expect, 10, 64)
+		if err != nil {
+			return usagef("append: invalid --expect-offset %q; expected a non-negative integer", c.expect)
+		}
+		c.Expect = &offset
+	}
+	if o.Sync, err = partition.ParseSync(c.sync.value); err != nil {
+		return err
+	}
+	if o.Validate, err = partition.ParseValidate(c.validate.value); err != nil {
+		return err
+	}
+	o.Mode, err = parseMode("append", c.mode)
+	return err
+}
+
+// checkAppendArgs rejects unusable arguments before anything is stored.
+func checkAppendArgs(path string, files []string) error {
+	if path == "-" {
+		return &usageError{err: errors.New("append: the first argument must be the log, not stdin (-)"), hint: "run 'jlq append LOG -'"}
+	}
+	for i, name := range files {
+		if name == "-" {
+			if slices.Contains(files[:i], "-") {
+				return usagef("append: stdin (-) can be read only once")
+			}
+			continue
+		}
+		info, err := os.Stat(name)
+		if err == nil && !info.IsDir() {
+			continue
+		}
+		usage := &usageError{err: fmt.Errorf("%s: is a directory; specify the files to append", name)}
+		if err != nil {
+			usage.err = fmt.Errorf("%s: %w", name, errors.Unwrap(err))
+		}
+		// The user may have put the destination last, as with cp.
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && len(files) == 1 {
+			usage.hint = fmt.Sprintf("the log comes before the input files; run 'jlq append %s %s'", name, path)
+		}
+		return usage
+	}
+	return checkPlain(path)
+}
+
+func (c *appendCommand) openDestination(path string) (log io.Closer, err error) {
+	if topic.IsTopic(path, nil) {
+		if c.Expect != nil {
+			return nil, noTopic(path, "append --expect-offset")
+		}
+		if c.Topic, err = topic.Open(path, &topic.Options{Partition: c.Options}); err != nil {
+			return nil, topicError(path, err)
+		}
+		m := c.Topic.Meta()
+		for _, i := range m.Produced() {
+			p, err := c.Topic.Partition(i)
+			if err != nil {
+				return nil, errors.Join(err, c.Topic.Close())
+			}
+			c.logs = append(c.logs, p)
+		}
+		return c.Topic, nil
+	}
+	if c.Key != "" {
+		return nil, &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run 'jlq topic create " + path + "' to create a topic"}
+	}
+	bar := c.ui.Progress("index " + path)
+	defer bar.Finish()
+	c.Options.Progress = bar.Set
+	p, err := partition.Open(path, &c.Options)
 	if err != nil {
-		return 0, false, usagef("append: --expect-offset %q: want a number", c.expect)
+		return nil, err
 	}
-	return offset, true, nil
+	if p.Recovery().Created && !p.Log().Place().Bare && filepath.Ext(p.Path()) != "" {
+		c.report("%s: created as a partition directory; for a plain file, use a name that ends in .jsonl, .ndjson or .records", p.Path())
+	}
+	c.Partition, c.logs = p, []*partition.Partition{p}
+	return p, nil
+}
+
+// openOutputs checks stdout and opens the --on-bad file, if any. The caller closes
+// that file even after an error.
+func (c *appendCommand) openOutputs() (rejects *os.File, err error) {
+	if f, ok := c.out.Raw.(*os.File); ok {
+		err = ingest.CheckOutside(c.logs, "stdout", f)
+	}
+	if err != nil || c.onBad == "fail" || c.onBad == "skip" {
+		return nil, err
+	}
+	if rejects, err = os.OpenFile(c.onBad, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err != nil {
+		return nil, err
+	}
+	c.Rejects = rejects
+	return rejects, ingest.CheckOutside(c.logs, c.onBad, rejects)
+}
+
+// closeRejects makes the invalid lines as durable as the stored ones.
+func closeRejects(f *os.File) error {
+	if f == nil {
+		return nil
+	}
+	info, err := f.Stat()
+	if err == nil && info.Mode().IsRegular() {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+func (c *appendCommand) appendFile(ctx context.Context, name string) error {
+	r := c.stdin
+	if name == "-" {
+		name = "stdin"
+	} else {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		r = f
+	}
+	if f, ok := r.(*os.File); ok {
+		if ui.IsTerminal(f) {
+			c.report("reading records from the terminal; end with Ctrl-D")
+		}
+		if err := ingest.CheckOutside(c.logs, name, f); err != nil {
+			return err
+		}
+	}
+	bar := c.ui.Progress("append " + name)
+	defer bar.Finish()
+	return c.Append(ctx, name, r, bar.Set)
 }

@@ -175,3 +175,5 @@ func linesIn(lines []byte) int {
 	}
 	return n
 }
+
+var newline = []byte{'\n'}

@@ -5,41 +5,46 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/index"
+	"example.com/jlq/internal/ingest"
 	committed "example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
 )
 
-const importLong = `import takes in what a log of another kind left: the records of a two-file partition,
-or the consumer offsets of EQueue. Lines of JSON of any other origin go in by append.
+const importLong = `import copies the records of a two-file partition, or the consumer offsets of EQueue,
+into LOG. Use 'jlq append' for any other JSON lines.
 
-FROM is one of
-  x.records   and x.index beside it, the positions of its records as unsigned 64-bit
-              numbers: the queue that jlq descends from. FROM may be named x
-  FILE.json   offsets by group, {"G":{"topic1-3":89055}} or {"G":{"topic1":{"3":89055}}}
+FROM is one of:
+  x.records   A partition of the queue that jlq is derived from. x.index holds the byte
+              positions as unsigned 64-bit integers. You can also specify it as x.
+  FILE.json   Offsets by group: {"G":{"topic1-3":89055}} or {"G":{"topic1":{"3":89055}}}
 
-RECORDS are compared with their index first, and checked; nothing is stored where
-they do not fit, or where one of them is no JSON. --validate frame stores those as
-they are (jq and the like will not read them), --wrap stores each record as a JSON
-string. Where the index is behind, because the writer died, all whole lines count; a
-last line without newline does not. LOG gets the same offsets: it is a new log, or
-one that begins with the same records, so an import that was broken off is done again
-to go on. Everything is durable when it ends with 0. FROM is only read.
+Records are first validated and compared with their index. Nothing is stored if the
+index does not match or a record is not JSON. --wrap stores each record as a JSON
+string. --validate frame stores non-JSON records unchanged, but tools such as jq cannot
+read them. If a crash left the index too short, all complete lines are imported. A last
+line without a newline is skipped.
 
-OFFSETS are set for the topic that LOG is (for a log that is no topic, --topic says
-which entry is its own, such as topic1-3). EQueue stores the offset that was consumed
-last, -1 for none; what is stored here is the one that is read next, so 89055 becomes
-89056. Names of groups get small letters. A group that is registered already and
-stands elsewhere is refused, and so is an offset beyond the end of LOG: import the
-records first.
+Records keep their offsets, so LOG must be new or start with the same records. To resume
+an interrupted import, run it again. Exit code 0 means that all records are durable.
+FROM is never modified.
 
-The chunk files of EQueue and of the .NET file queue are binary and not read: let the
-old consumer write what it gets, a line each, into jlq append, and when nothing comes
-any more, move the producers.`
+Offsets are imported for the topic with the same name as LOG. If LOG is not a topic,
+select one entry with --topic, such as topic1-3. EQueue stores the last consumed offset,
+or -1 for none. jlq stores the next offset to read, so 89055 becomes 89056. Group names
+are converted to lower case. The import fails if a group is already registered at a
+different offset, or if an offset is past the end of LOG. Import the records first.
+
+The binary chunk files of EQueue and the .NET file queue are not supported. To migrate
+them, pipe the old consumer's messages into 'jlq append', one per line. Switch the
+producers when the old queue is drained.`
 
 type importCommand struct {
 	*app
@@ -54,7 +59,7 @@ func (a *app) importCmd() *cobra.Command {
 	c := &importCommand{app: a, validate: newChoice("strict", "frame"), max: 16 << 20}
 	cmd := &cobra.Command{
 		Use:   "import FROM LOG",
-		Short: "take in the records or the consumer offsets of another log",
+		Short: "import records or consumer offsets from another queue",
 		Long:  importLong,
 		Example: `  jlq import queue.records orders
   jlq import --wrap queue.records orders
@@ -65,59 +70,85 @@ func (a *app) importCmd() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&c.validate, "validate", "strict: each record is one JSON value; frame: any line without NUL bytes that is not empty")
+	f.Var(&c.validate, "validate", validateUsage)
 	f.BoolVar(&c.wrap, "wrap", false, "store each record as a JSON string")
-	f.StringVar(&c.topic, "topic", "", "the `TOPIC` of FROM whose offsets are LOG's (default: the one of its name), or TOPIC-N where LOG is no topic")
-	f.Var(&c.max, "max-record", "the largest record that is stored, in bytes")
-	f.BoolVar(&c.network, "allow-network", false, "write on a network file system, where locks and fsync may not hold what they promise")
+	f.StringVar(&c.topic, "topic", "", "import the offsets of `TOPIC` (default: the name of LOG); use TOPIC-N if LOG is not a topic")
+	f.Var(&c.max, "max-record", maxRecordUsage)
+	f.BoolVar(&c.network, "allow-network", false, networkUsage)
 	return cmd
 }
 
-// maxOffsetsBytes bounds what is read of a file of offsets.
-const maxOffsetsBytes = 64 << 20
-
 func (c *importCommand) run(ctx context.Context, from, to string) error {
-	records, err := recordsFile(from)
-	if err != nil {
+	if filepath.Ext(from) == ".records" {
+		return c.importRecords(ctx, from, to)
+	}
+	records := strings.TrimSuffix(from, ".index") + ".records"
+	if info, err := os.Stat(records); err == nil && info.Mode().IsRegular() {
+		return c.importRecords(ctx, records, to)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if records != "" {
-		if c.topic != "" {
-			return usagef("import: --topic belongs to offsets, and %s are records", records)
-		}
-		return c.records(ctx, records, to)
+	if info, err := os.Stat(from); err == nil && info.IsDir() {
+		return &usageError{err: fmt.Errorf("import %s: is a directory", from), hint: "specify a .records file or a consumer offsets file"}
 	}
-	if info, err := vfs.OS.Stat(from); err == nil && info.Mode.IsDir() {
-		return &usageError{err: fmt.Errorf("import %s: is a directory", from), hint: "name a file of it: x.records, or a file of offsets"}
-	}
-	data, err := vfs.ReadFile(vfs.OS, from, maxOffsetsBytes)
-	if err != nil {
-		return err
-	}
-	all, err := committed.DecodeFlat(data)
-	if err != nil {
-		return &usageError{
-			err:  fmt.Errorf("import %s: is neither a file of offsets (%w) nor named x.records", from, err),
-			hint: "lines of JSON go in by jlq append " + to + " " + from,
-		}
-	}
-	return c.offsets(from, to, all)
+	return c.importOffsets(from, to)
 }
 
-// recordsFile is the file of records that from names, "" where it names none.
-func recordsFile(from string) (string, error) {
-	if filepath.Ext(from) == ".records" {
-		return from, nil
+func (c *importCommand) importRecords(ctx context.Context, from, to string) error {
+	if c.topic != "" {
+		return usagef("import: --topic applies only to consumer offsets, but %s contains records", from)
 	}
-	if filepath.Ext(from) == ".index" {
-		from = strings.TrimSuffix(from, ".index")
+	validate, err := partition.ParseValidate(c.validate.value)
+	if err != nil {
+		return err
 	}
-	info, err := vfs.OS.Stat(from + ".records")
+	var bar *ui.Progress
+	n, err := ingest.ImportRecords(ctx, from, to, ingest.ImportOptions{
+		Log:  partition.Options{Validate: validate, MaxRecordBytes: int(c.max), AllowNetwork: c.network, Logger: c.logger()},
+		Wrap: c.wrap,
+		Progress: func(pass string) func(done, total int64) {
+			bar.Finish()
+			bar = c.ui.Progress(pass)
+			return bar.Set
+		},
+	})
+	bar.Finish()
 	switch {
-	case err == nil && info.Mode.IsRegular():
-		return from + ".records", nil
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return "", err
+	case n != nil && n.Existing > 0:
+		c.report("%s: %s imported, %d already present", to, ui.Records(n.Stored), n.Existing)
+	case n != nil:
+		c.report("%s: %s imported", to, ui.Records(n.Stored))
+	case errors.Is(err, ingest.ErrSourceIndex):
+		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
+	case errors.Is(err, ingest.ErrNotUTF8):
+		return &usageError{err: err, hint: "use --validate frame instead of --wrap to store the record unchanged"}
+	case errors.As(err, new(*partition.CorruptError)), errors.As(err, new(*partition.SegmentAwayError)):
+		return damaged(to, err)
+	case errors.Is(err, partition.ErrTooLarge):
+		return &usageError{err: err, hint: "use --max-record to raise the size limit"}
+	case errors.As(err, new(*partition.SyntaxError)):
+		return &usageError{err: err, hint: "--wrap stores each record as a JSON string; --validate frame stores any non-empty line without NUL bytes unchanged"}
 	}
-	return "", nil
+	return err
+}
+
+func (c *importCommand) importOffsets(from, to string) error {
+	imported, skipped, err := ingest.ImportOffsets(from, to, c.topic, &partition.Options{Logger: c.logger()})
+	switch selection, ok := errors.AsType[*ingest.SelectionError](err); {
+	case ok && len(selection.Choices) > 0:
+		return &usageError{err: err, hint: "use --topic to select one of: " + strings.Join(selection.Choices, ", ")}
+	case errors.Is(err, ingest.ErrNotOffsets):
+		return &usageError{err: err, hint: fmt.Sprintf("import reads records only from a .records file; for JSON lines, run 'jlq append %s %s'", to, from)}
+	case errors.Is(err, committed.ErrRegistered):
+		return &usageError{err: err, hint: "run 'jlq group reset' to move the group or 'jlq group delete' to remove it"}
+	case err != nil:
+		return noLog(to, err)
+	}
+	for _, o := range imported {
+		c.report("%s: group %s resumes at offset %d of partition %s", to, o.Group, o.Next, o.Partition)
+	}
+	if skipped > 0 {
+		c.report("%s: skipped %s of other topics or partitions", from, ui.Count(skipped, "offset"))
+	}
+	return nil
 }

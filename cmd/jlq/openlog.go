@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/compress"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/ui"
@@ -184,7 +185,7 @@ func (a *app) checkIndexEnd(log *reader.Log, path string) (code int) {
 
 // checkPlain refuses what cannot be a log although it may hold records.
 func checkPlain(path string) error {
-	packing := packedFile(path)
+	packing := compress.FileFormat(path)
 	if packing == "" && missingPacked(path) {
 		packing = "a compressed file by its name"
 	}

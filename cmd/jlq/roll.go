@@ -2,13 +2,12 @@ package main
 
 import (
 	"errors"
-	"math"
+	"os"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
 
@@ -18,15 +17,16 @@ func (a *app) rollCmd() *cobra.Command {
 
 		SuggestFor: []string{"seal", "rotate"},
 
-		Short: "seal the active segment and begin the next",
-		Long: `roll seals the active segment of a partition and begins the next. The files of a
-sealed segment do not change any more: they can be packed, copied, or moved to
-another disk and back. It takes the writer's lock, and recovers first what a crash
-left. Where the active segment is empty, nothing is done and the exit code is 1.
+		Short: "seal the active segment and start a new one",
+		Long: `roll seals the active segment of a partition and starts a new one. The files of a sealed
+segment never change, so you can copy them, or compress or move them and restore them
+later. roll takes the writer lock and runs crash recovery first. If the active segment
+is empty, roll does nothing and exits with code 1.
 
-Of a topic it rolls each partition; one that sealed something makes the exit code 0.
+On a topic, roll processes every partition. Empty active segments cause exit code 1 only
+if no segment was sealed.
 
-A writer that runs rolls by itself: jlq append --segment-bytes.`,
+To roll while a writer is running, use 'jlq append --segment-bytes'.`,
 		Example: `  jlq roll orders
   jlq append --segment-bytes 64M orders more.jsonl`,
 		Args: wantArgs(1, 1, "one LOG"),
@@ -37,58 +37,30 @@ A writer that runs rolls by itself: jlq append --segment-bytes.`,
 }
 
 func (a *app) roll(path string) error {
-	opts, err := a.asLastWritten(path)
-	if err != nil {
+	if err := checkPlain(path); err != nil {
 		return err
 	}
-	p, err := partition.Open(path, opts)
+	p, err := ingest.Reopen(path, partition.Options{Logger: a.logger()})
 	if err != nil {
-		return damaged(path, err)
+		return damaged(path, noLog(path, err))
 	}
 	files := p.Log().Files()
 	err = p.Roll()
 	_, next := p.Bounds()
-	if closed := p.Close(); err == nil || closed != nil && !errors.Is(err, partition.ErrPoisoned) {
-		err = errors.Join(err, closed)
+	if closeErr := p.Close(); closeErr != nil && !errors.Is(err, partition.ErrPoisoned) {
+		return errors.Join(err, closeErr)
 	}
 	if errors.Is(err, partition.ErrEmptySegment) {
-		return missing("%s: the active segment, from offset %d on, is empty; there is nothing to seal", path, next)
+		return missing("%s: active segment %d is empty; there is nothing to seal", path, next)
 	}
 	if err != nil {
 		return err
 	}
 	sealed := files[len(files)-1]
-	info, err := vfs.OS.Stat(sealed.Records)
+	info, err := os.Stat(sealed.Records)
 	if err != nil {
 		return err
 	}
-	a.report("%s: sealed segment %d, %s, %s; the next one begins at offset %d", path, sealed.Base, ui.Count(next-sealed.Base, "record"), ui.Bytes(info.Size), next)
+	a.report("%s: sealed segment %d, %s, %s; the next one begins at offset %d", path, sealed.Base, ui.Records(next-sealed.Base), ui.Bytes(info.Size()), next)
 	return nil
-}
-
-// asLastWritten returns options with the modes that partition.json has, so
-// that who only rolls a partition does not change what is promised of it.
-// What is no partition directory is refused, and nothing is made.
-func (a *app) asLastWritten(path string) (*partition.Options, error) {
-	if err := checkPlain(path); err != nil {
-		return nil, err
-	}
-	place, err := segment.Locate(vfs.OS, path)
-	if err != nil {
-		return nil, noLog(path, err)
-	}
-	if place.Bare {
-		return nil, usagef("roll: %s: %v", path, partition.ErrNoSegments)
-	}
-	opts := &partition.Options{Logger: a.logger()}
-	meta, known, err := segment.ReadMeta(vfs.OS, path)
-	if err != nil || !known {
-		return opts, damaged(path, err)
-	}
-	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
-	if opts.Sync, err = partition.ParseSync(meta.Sync); err != nil {
-		return nil, err
-	}
-	opts.Validate, err = partition.ParseValidate(meta.Validate)
-	return opts, err
 }

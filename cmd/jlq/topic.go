@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -10,23 +11,22 @@ import (
 	"example.com/jlq/topic"
 )
 
-const topicLong = `A topic is a directory of several partitions, each a log of its own, numbered from 0:
+const topicLong = `A topic is a directory of partitions, numbered from 0. Each partition is a separate log.
 
-  orders/topic.json   name and number of partitions, who sees them
+  orders/topic.json   the name, the partition count and the hidden partitions
   orders/0/ …         the partitions
 
-jlq append --key FIELD puts all records with the same value of a field into the same
-partition, in order; without --key they go to the partitions in turn. cat, head, tail,
-filter and count read a topic as one log; verify, stat, trim, roll and repair look at
-each partition. A record's id names partition and offset: orders-0@42.
+'jlq append --key FIELD' sends records with the same field value to the same partition,
+in order. Without --key, records are distributed round-robin. cat, head, tail, filter
+and count read a topic as one log. verify, stat, trim, roll and repair process each
+partition. A record ID, such as orders-0@42, gives the partition and the offset.
 
-Any partition is a LOG, too: jlq cat orders/0.`
+You can use a partition wherever a LOG is expected, as in 'jlq cat orders/0'.`
 
-// topicCmd is the parent of the commands about topics as such.
 func (a *app) topicCmd() *cobra.Command {
 	return a.withCommands(&cobra.Command{
 		Use:   "topic COMMAND",
-		Short: "logs of several partitions: create, list, show, hide, delete",
+		Short: "manage topics, which are logs with several partitions",
 		Long:  topicLong,
 		Example: `  jlq topic create orders --partitions 4
   jlq append orders --key customer input.jsonl
@@ -44,13 +44,13 @@ func (a *app) topicCreateCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
-		Short: "make a topic",
-		Long: `create makes a topic: a directory with so many empty partitions. Its name, which is a
-part of every record's id, is that of the directory unless --name says another: 1 to
-63 of a-z, 0-9, dot, underscore and hyphen, the first a letter or digit.
+		Short: "create a topic",
+		Long: `create creates a topic directory with empty partitions. The topic name is part of every
+record ID and defaults to the directory name. It has 1 to 63 characters from a-z, 0-9,
+dot, underscore and hyphen, and starts with a letter or digit.
 
-Where there is a topic already, or a directory with other files, nothing is changed
-and the exit code is 2. A create that was interrupted is done by the next one.`,
+If the directory is already a topic or contains other files, create changes nothing and
+exits with code 2. To complete an interrupted create, run it again.`,
 		Example: `  jlq topic create orders --partitions 4
   jlq topic create /var/log/shop --name orders -p 8`,
 		Args: wantArgs(1, 1, "one TOPIC"),
@@ -60,30 +60,23 @@ and the exit code is 2. A create that was interrupted is done by the next one.`,
 				return err
 			}
 			opts := &topic.Options{Name: name, Partition: partition.Options{Mode: perm, AllowNetwork: network, Logger: a.logger()}}
-			if err := topic.Create(args[0], n, opts); err != nil {
-				return topicNameError(args[0], err)
+			switch err := topic.Create(args[0], n, opts); {
+			case errors.Is(err, topic.ErrName):
+				return &usageError{err: err, hint: "use --name to choose a valid topic name"}
+			case errors.Is(err, topic.ErrExists):
+				return &usageError{err: err, hint: fmt.Sprintf("run 'jlq topic show %s' to inspect it or 'jlq topic add-partition %[1]s' to extend it", args[0])}
+			case err != nil:
+				return err
 			}
 			a.report("%s: created with %s", args[0], ui.Count(n, "partition"))
 			return nil
 		},
 	}
-	cmd.Flags().IntVarP(&n, "partitions", "p", 1, "how many `N` partitions")
-	cmd.Flags().StringVar(&name, "name", "", "the `NAME` of the topic (default: that of its directory)")
-	cmd.Flags().StringVar(&mode, "mode", "", "permission of new files, `OCTAL` (default 0600); directories get the search bits that go with it")
-	cmd.Flags().BoolVar(&network, "allow-network", false, "make it on a network file system, where locks and fsync may not hold what they promise")
+	cmd.Flags().IntVarP(&n, "partitions", "p", 1, "create `N` partitions")
+	cmd.Flags().StringVar(&name, "name", "", "topic `NAME` (default: the directory name)")
+	cmd.Flags().StringVar(&mode, "mode", "", "`OCTAL` permissions of new files (default 0600); directories also get search permission")
+	cmd.Flags().BoolVar(&network, "allow-network", false, networkUsage)
 	return cmd
-}
-
-// topicNameError says what to do about a directory that is a topic already, or
-// whose name is none for a topic.
-func topicNameError(path string, err error) error {
-	if errors.Is(err, topic.ErrName) {
-		return &usageError{err: err, hint: "jlq topic create " + path + " --name NAME"}
-	}
-	if errors.Is(err, topic.ErrExists) {
-		return &usageError{err: err, hint: "jlq topic show " + path + " tells about it, jlq topic add-partition " + path + " gives it more partitions"}
-	}
-	return err
 }
 
 func (a *app) topicAddCmd() *cobra.Command {
@@ -91,11 +84,11 @@ func (a *app) topicAddCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-partition TOPIC",
 		Short: "add partitions to a topic",
-		Long: `add-partition adds empty partitions. Their numbers follow the highest that there ever
-was. Processes that have the topic open use them within a second.
+		Long: `add-partition adds empty partitions. They are numbered after all earlier partitions,
+including deleted ones. Running processes start to use them within one second.
 
-Most keys change their partition with the number of partitions: records that are
-appended from then on may overtake older ones of the same key.`,
+Adding partitions maps most keys to a different partition. New records may then be
+consumed before older records with the same key.`,
 		Example: "  jlq topic add-partition orders\n  jlq topic add-partition orders -n 4",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -103,7 +96,7 @@ appended from then on may overtake older ones of the same key.`,
 			if err != nil {
 				return topicError(args[0], err)
 			}
-			a.report("%s: added %s, from number %d on; the topic has %d now", args[0], ui.Count(n, "partition"), m.Partitions-n, len(m.All()))
+			a.report("%s: added %s starting at number %d; the topic now has %d", args[0], ui.Count(n, "partition"), m.Partitions-n, len(m.All()))
 			return nil
 		},
 	}

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"errors"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -10,18 +10,17 @@ import (
 	"example.com/jlq/topic"
 )
 
-const topicDeleteLong = `delete deletes partitions by number, or without any the topic as a whole, with the
-offsets of its groups and their dead letters. It first shows what would be lost and
-what speaks against it; --execute does it.
+const topicDeleteLong = `delete removes the given partitions. Without partition numbers it removes the whole
+topic, including its consumer offsets and dead letters. By default it is a dry run that
+shows the affected data and any reasons to refuse. --execute performs the deletion.
 
-A partition must be hidden from producers and from consumers, and every registered
-group must have consumed all of it. --force goes over that, and over files in its
-directory that jlq did not make, but not over a writer or a member of a group that is
-at work: exit code 6. Nothing else is touched: deleting the last partition leaves the
-topic, its offsets and dead letters. The number of a deleted partition is never used
-again.
+A partition must be hidden from producers and consumers, fully consumed by every
+registered group, and free of files that jlq did not create. Otherwise the exit code
+is 1. --force overrides these checks. If a writer or group member is using the
+partition, the exit code is 6, even with --force.
 
-The exit code is 1 when something speaks against it and --force was not given.`
+Deleting the last partition keeps the topic, its offsets and its dead letters. Partition
+numbers are never reused.`
 
 func (a *app) topicDeleteCmd() *cobra.Command {
 	var (
@@ -30,23 +29,21 @@ func (a *app) topicDeleteCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "delete TOPIC [PARTITION…]",
-		Short: "delete partitions or a topic: show what is lost, then do it",
+		Short: "delete partitions or a topic (dry run unless --execute is given)",
 		Long:  topicDeleteLong,
 		Example: `  jlq topic delete orders 2
   jlq topic delete --execute orders 2
   jlq topic delete --execute --force orders`,
 		Args: wantArgs(1, -1, "a TOPIC"),
 		RunE: func(_ *cobra.Command, args []string) (err error) {
-			if len(args) > 1 {
-				if what.Partitions, err = partitionArgs(args[1:]); err != nil {
-					return err
-				}
+			if what.Partitions, err = partitionArgs(args[1:]); err != nil {
+				return err
 			}
 			return a.topicDelete(args[0], what, execute, asJSON)
 		},
 	}
-	cmd.Flags().BoolVar(&execute, "execute", false, "do it; without it nothing is changed")
-	cmd.Flags().BoolVar(&what.Force, "force", false, "delete also what is visible, or not consumed")
+	cmd.Flags().BoolVar(&execute, "execute", false, "perform the deletion instead of showing a dry run")
+	cmd.Flags().BoolVar(&what.Force, "force", false, "also delete visible or unconsumed partitions")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }
@@ -58,69 +55,52 @@ func (a *app) topicDelete(path string, what topic.Deletion, execute, asJSON bool
 	}
 	allowed := len(plan.Against()) == 0 || what.Force
 	if execute && allowed {
-		// What is lost is said first; it is decided again under the locks.
-		a.tellLoss(path, &plan, "will be lost")
-		done, err := topic.Delete(path, what, nil)
+		a.reportDeletion(path, &plan, "deleting")
+		plan, err = topic.Delete(path, what, nil)
+		// Delete repeats the checks under its locks, and the topic may have changed.
 		if refused, ok := errors.AsType[*topic.RefusedError](err); ok {
-			plan, allowed = refused.Plan, false // it changed meanwhile
+			plan, allowed = refused.Plan, false
 		} else if err != nil {
-			if done.Done {
-				a.report("%s: deleted, but files are left; the next change of the topic removes them", path)
+			if plan.Done {
+				a.report("%s: deleted, but some files remain; the next change to the topic removes them", path)
 			}
 			return err
-		} else {
-			plan = done
 		}
 	}
-	if err := a.showDeletion(&plan, asJSON); err != nil {
-		return err
-	}
-	return a.deletionVerdict(path, &plan, allowed, what.Force)
-}
-
-// showDeletion prints the plan on stdout.
-func (a *app) showDeletion(plan *topic.DeletePlan, asJSON bool) error {
 	if asJSON {
-		return a.out.WriteJSON(plan)
+		err = a.out.WriteJSON(&plan)
+	} else {
+		t := ui.NewTable("rrrrr")
+		t.Add("partition", "start", "next", "records", "bytes")
+		for _, p := range plan.Partitions {
+			t.Add(ui.Int(p.Partition), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Records), ui.Bytes(p.Bytes))
+		}
+		err = cmp.Or(a.out.WriteText(t.Text("")), a.out.Flush())
 	}
-	t := ui.NewTable("rrrrr")
-	t.Add("partition", "start", "next", "records", "bytes")
-	for i := range plan.Partitions {
-		p := &plan.Partitions[i]
-		t.Add(strconv.Itoa(p.Partition), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Records), ui.Bytes(p.Bytes))
-	}
-	if err := a.out.WriteText(t.Text("")); err != nil {
+	switch {
+	case err != nil:
 		return err
+	case plan.Done:
+		a.report("%s: deleted", path)
+	case allowed:
+		a.reportDeletion(path, &plan, "would delete")
+		a.hint("nothing was changed; add --execute to apply")
+	default:
+		a.reportDeletion(path, &plan, "refusing to delete")
+		a.hint("run 'jlq topic hide' and let the groups finish consuming, or use --force")
+		return silent(exitMissing)
 	}
-	return a.out.Flush()
+	return nil
 }
 
-func (a *app) tellLoss(path string, plan *topic.DeletePlan, verb string) {
+func (a *app) reportDeletion(path string, plan *topic.DeletePlan, verb string) {
 	records, bytes := plan.Lost()
 	what := ui.Count(len(plan.Partitions), "partition")
 	if plan.Whole {
-		what = "the topic, " + what
+		what = "the topic and its " + what
 	}
-	a.report("%s: %s with %s (%s) %s", path, what, ui.Records(records), ui.Bytes(bytes), verb)
-	for _, why := range plan.Against() {
-		a.report("%s: %s", path, why)
+	a.report("%s: %s %s with %s (%s)", path, verb, what, ui.Records(records), ui.Bytes(bytes))
+	for _, reason := range plan.Against() {
+		a.report("%s: %s", path, reason)
 	}
-}
-
-// deletionVerdict says on stderr what it comes to.
-func (a *app) deletionVerdict(path string, plan *topic.DeletePlan, allowed, force bool) error {
-	switch {
-	case plan.Done:
-		a.report("%s: deleted", path)
-		return nil
-	case allowed && force:
-		a.tellLoss(path, plan, "would be lost; nothing was changed yet: --execute does it")
-		return nil
-	case allowed:
-		a.tellLoss(path, plan, "would be deleted; nothing was changed yet: --execute does it")
-		return nil
-	}
-	a.tellLoss(path, plan, "would be lost; nothing was changed")
-	a.hint("hide it with jlq topic hide, let the groups consume it, or give --force")
-	return silent(exitMissing)
 }

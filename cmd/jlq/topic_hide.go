@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,19 +13,21 @@ func (a *app) topicHideCmd(undo bool) *cobra.Command {
 	var from choice
 	use, short, change := "hide", "hide partitions from producers or consumers", topic.Hide
 	if undo {
-		use, short, change = "unhide", "show partitions to producers or consumers again", topic.Unhide
+		use, short, change = "unhide", "make hidden partitions visible again", topic.Unhide
 	}
 	cmd := &cobra.Command{
 		Use:   use + " TOPIC PARTITION…",
 		Short: short,
-		Long: `hide takes partitions away from producers, from consumers or from both (--from). unhide
-is the inverse. What is hidden from producers gets no new records: its keys go to the
-other partitions. What is hidden from consumers is not claimed by members of groups,
-and cat, tail and count of the topic leave it out. No record is lost by it. Processes
-that have the topic open notice within a second.
+		Long: `hide hides partitions from producers, consumers or both; see --from. unhide makes them
+visible again. Neither deletes records. Running processes apply the change within one
+second.
 
-To delete a partition: hide it from producers, let every group consume it, hide it
-from consumers, delete it.`,
+A partition that is hidden from producers receives no new records. Its keys are sent to
+the other partitions. A partition that is hidden from consumers is not assigned to group
+members. cat, tail and count skip it when they read the topic.
+
+To retire a partition, hide it from producers and wait until every group has consumed
+it. Then hide it from consumers and delete it.`,
 		Example: fmt.Sprintf("  jlq topic %s orders 2 --from producers\n  jlq topic %s orders 2 3", use, use),
 		Args:    wantArgs(2, -1, "a TOPIC and at least one PARTITION"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -38,23 +41,25 @@ from consumers, delete it.`,
 				if err != nil {
 					return topicError(args[0], err)
 				}
-				a.report("%s: partition %d: hidden %s", args[0], i, hiddenText(&m, i))
+				state := map[bool]string{true: "hidden from", false: "visible to"}
+				a.report("%s: partition %d is %s producers and %s consumers", args[0], i,
+					state[slices.Contains(m.Hidden.Producers, i)], state[slices.Contains(m.Hidden.Consumers, i)])
 			}
 			return nil
 		},
 	}
 	from = newChoice("both", "producers", "consumers")
-	cmd.Flags().Var(&from, "from", "whom to hide them from, or show them to again")
+	cmd.Flags().Var(&from, "from", "the clients that the change applies to")
 	return cmd
 }
 
-// partitionArgs reads numbers of partitions.
+// partitionArgs parses partition numbers. It returns nil if there are none.
 func partitionArgs(args []string) ([]int, error) {
 	var out []int
 	for _, arg := range args {
 		id, err := topic.ParseKey(arg)
 		if err != nil || id.Topic != "" {
-			return nil, usagef("topic: %q is not the number of a partition", arg)
+			return nil, usagef("topic: invalid partition number %q", arg)
 		}
 		out = append(out, id.Partition)
 	}

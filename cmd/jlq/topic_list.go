@@ -1,7 +1,7 @@
 package main
 
 import (
-	"strconv"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +14,7 @@ func (a *app) topicListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [DIR]",
 		Short:   "list the topics in a directory",
-		Long:    "list prints the topics that lie in DIR (default: the current directory), not those further down.\nThe exit code is 1 when there is none, and 4 when a topic.json is damaged.",
+		Long:    "list prints the topics directly inside DIR, which defaults to the current directory.\nThe exit code is 1 if there are no topics, and 4 if a topic.json is damaged.",
 		Example: "  jlq topic list /var/lib/jlq\n  jlq topic list --json | jq -r .name",
 		Args:    wantArgs(0, 1, "at most one DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -25,7 +25,7 @@ func (a *app) topicListCmd() *cobra.Command {
 			return a.topicList(root, asJSON)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object a line")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object per topic")
 	return cmd
 }
 
@@ -46,21 +46,20 @@ func (a *app) topicList(root string, asJSON bool) error {
 	failed := exitOK
 	for i := range found {
 		l := &found[i]
+		out := listedTopic{Path: l.Dir, Meta: l.Meta}
 		if l.Err != nil {
+			out.Error = l.Err.Error()
 			a.complain(l.Err)
 			failed = max(failed, exitCode(l.Err))
 		}
 		if asJSON {
-			out := listedTopic{Path: l.Dir, Meta: l.Meta}
-			if l.Err != nil {
-				out.Error = l.Err.Error()
-			}
 			if err := a.out.WriteJSON(out); err != nil {
 				return err
 			}
 		} else if l.Err == nil {
-			all := len(l.Meta.All())
-			t.Add(l.Meta.Name, strconv.Itoa(all), strconv.Itoa(all-min(len(l.Meta.Produced()), len(l.Meta.Consumed()))), strconv.Itoa(len(l.Meta.Deleted)), l.Dir)
+			hidden := slices.Concat(l.Meta.Hidden.Producers, l.Meta.Hidden.Consumers)
+			slices.Sort(hidden)
+			t.Add(l.Meta.Name, ui.Int(len(l.Meta.All())), ui.Int(len(slices.Compact(hidden))), ui.Int(len(l.Meta.Deleted)), l.Dir)
 		}
 	}
 	switch {

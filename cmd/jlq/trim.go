@@ -1,45 +1,44 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ingest"
 	"example.com/jlq/partition"
-	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
-const trimLong = `trim drops the oldest records of a partition: whole segments from the front. It first
-shows what would go and why; --execute does it, which takes the writer's lock. A
-writer that is at work trims its own log, see jlq append --keep-bytes.
+const trimLong = `trim drops the oldest segments of a partition. By default it is a dry run that shows
+which segments would be dropped and why. --execute takes the writer lock and drops them.
+To trim while a writer is running, use 'jlq append --keep-bytes' or a related flag.
 
-Each limit drops by itself, so of several the strictest decides. A segment goes only
-as a whole: what remains is what was asked for, and up to a segment more. Where the
-limits leave nothing of the last segment either, it is sealed and dropped as well.
-Offsets never change: the next record gets the offset that it would have got.
+If several limits are set, the strictest applies. Only whole segments are dropped, so
+up to one segment more than the limit can remain. If the limits keep none of the active
+segment, it is sealed and dropped too. Offsets never change and are never reused.
 
---max-age goes by the last append to a segment, which is the modification time of its
-records file, and by no field of the records. A time in the future counts as that of
-the next segment that has a sane one; where none has, nothing is too old. A copy
-made without keeping times (cp without -p) is as young as the copying. --before @TIME
-goes by the time in the records (--time-field).
+--max-age uses the modification time of each segment's records file. A time in the
+future is replaced by that of the next segment with a valid time. If there is none, the
+segment does not expire. Copying a log without preserving times (cp without -p) resets
+its age. To use the timestamps in the records, pass --before @TIME; see --time-field.
 
-What a registered consumer group has not consumed is kept, and trim says for whom.
---max-held-bytes and --max-held-age say how much of that is too much; --force drops it
-without further ado. Both name each group that loses records, and how many, before
-anything is done. Where offsets.json cannot be read, nothing goes but by --force.
+trim keeps records that a registered consumer group has not consumed, and names the
+group. --max-held-bytes and --max-held-age limit this protection, and --force disables
+it. The dry run shows how many records each group would lose. If offsets.json cannot be
+read, nothing is dropped without --force.
 
-Of a topic each partition is trimmed by itself: the limits hold for each of them.
---before takes a time, or a record's id, which is about its partition only.
+On a topic, the limits apply to each partition separately. --before takes a time or a
+record ID. With an ID, only that partition is trimmed.
 
-Readers that are inside a segment finish it. Later ones are told how many records are
-gone, and where the log begins. Files named BASE.torn-POSITION, which hold what was
-cut off damaged segments, stay; remove them by hand.
+A reader that is already inside a dropped segment can finish it. Later reads report the
+number of dropped records and the new first offset. Quarantine files named
+BASE.torn-POSITION are not dropped; remove them manually.
 
-The exit code is 1 when nothing is dropped, and 6 when a writer has the log.`
+The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 
 type trimCommand struct {
 	*app
@@ -51,14 +50,13 @@ type trimCommand struct {
 	force   bool
 	json    bool
 	network bool
-	in      *topic.ID // the partition that --before names
 }
 
 func (a *app) trimCmd() *cobra.Command {
-	c := &trimCommand{app: a, keep: newKeep()}
+	c := &trimCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "trim LOG",
-		Short: "drop the oldest segments of a log: show which, then do it",
+		Short: "drop the oldest segments (dry run unless --execute is given)",
 		Long:  trimLong,
 		Example: `  jlq trim --keep-bytes 20G orders
   jlq trim --before @-30d --execute orders
@@ -66,138 +64,94 @@ func (a *app) trimCmd() *cobra.Command {
   jlq trim --keep-records 0 --execute orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.all(cmd, args[0])
+			return c.run(cmd, args[0])
 		},
 	}
 	c.readFlags.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.before, "before", "", "drop segments all of whose records lie before this `OFFSET|@TIME`")
+	f.StringVar(&c.before, "before", "", "drop segments that end before `OFFSET|@TIME`")
 	c.keep.add(cmd)
-	c.field.add(cmd, "time-field", "the `FIELD` with the time of a record, for --before @TIME (default: the first of ts, time, timestamp, @timestamp that holds one)")
+	c.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: the first of ts, time, timestamp, @timestamp that holds a time)")
 	new(zoneFlag).add(cmd)
-	f.BoolVar(&c.execute, "execute", false, "do it; without it nothing is changed")
-	f.BoolVar(&c.force, "force", false, "drop also what somebody still needs")
+	f.BoolVar(&c.execute, "execute", false, "drop the segments instead of showing a dry run")
+	f.BoolVar(&c.force, "force", false, "also drop records that a consumer group has not consumed")
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
-	f.BoolVar(&c.network, "allow-network", false, "write on a network file system, where locks and fsync may not hold what they promise")
+	f.BoolVar(&c.network, "allow-network", false, networkUsage)
 	return cmd
 }
 
-// all trims a log, each partition of a topic, or the partition that the id in
-// --before names.
-func (c *trimCommand) all(cmd *cobra.Command, path string) error {
-	before, err := c.bound(cmd)
+func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
+	if c.before == "" && !c.keep.given() {
+		return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age"}
+	}
+	var before offsets
+	if c.before != "" {
+		if before, err = parseLocation(c.before, zoneOf(cmd).now()); err == nil && !before.single {
+			err = fmt.Errorf("%q is a range; expected one OFFSET or @TIME", c.before)
+		}
+		if err != nil {
+			return &usageError{err: fmt.Errorf("trim: --before: %w", err), hint: seeHelp(cmd)}
+		}
+	}
+	if c.field != "" && before.from.kind != atTime {
+		return &usageError{
+			err:  errors.New("trim: --time-field requires --before @TIME; --max-age uses the time of the last append to a segment"),
+			hint: "for example: jlq trim --before @-24h --time-field " + string(c.field) + " LOG",
+		}
+	}
+	path, whole, err := within(path, before.in)
+	if err == nil && whole {
+		err = topicOffset(path, before)
+	}
 	if err != nil {
 		return err
 	}
-	path, whole, err := within(path, c.in)
-	if err == nil && whole && before != nil {
-		err = topicOffset(path, offsets{text: c.before, from: *before})
-	}
-	if err != nil {
-		return err
-	}
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.run(cmd, path, before) })
+	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, before.from) })
 }
 
-func (c *trimCommand) run(cmd *cobra.Command, path string, before *bound) error {
-	plan, policy, err := c.plan(cmd.Context(), path, before)
+func (c *trimCommand) trim(ctx context.Context, path string, before bound) error {
+	plan, policy, err := c.plan(ctx, path, before)
 	if err != nil {
 		return named(path, err)
 	}
 	if n, _, _ := plan.Dropped(); c.execute && n > 0 {
-		if plan, err = c.apply(path, policy); err != nil && !plan.Done {
+		var p *partition.Partition
+		if p, err = ingest.Reopen(path, partition.Options{Logger: c.logger(), AllowNetwork: c.network}); err == nil {
+			plan, err = p.ApplyTrim(policy)
+			err = cmp.Or(err, p.Close())
+		}
+		if err != nil && !plan.Done {
 			return damaged(path, err)
 		}
 	}
-	if shown := c.show(path, &plan); shown != nil {
-		return shown
+	if err := c.printPlan(path, &plan); err != nil {
+		return err
 	}
-	c.verdict(path, &plan)
-	if err != nil {
-		return err // segments are dropped, but files of theirs are still there
-	}
-	if n, _, _ := plan.Dropped(); n == 0 {
+	if n, _, _ := plan.Dropped(); n == 0 && err == nil {
 		return silent(exitMissing)
 	}
-	return nil
+	return err // If set, the segments are dropped but some of their files remain.
 }
 
-// bound reads --before, and makes sure that something was asked for.
-func (c *trimCommand) bound(cmd *cobra.Command) (*bound, error) {
-	if c.before == "" && !c.keep.given() {
-		return nil, &usageError{err: fmt.Errorf("trim: nothing says what is to go"), hint: "--before OFFSET, --keep-records N, --keep-bytes SIZE, --keep-segments N or --max-age DURATION"}
-	}
-	if c.before == "" {
-		return nil, c.fieldUnused()
-	}
-	o, err := parseLocation(c.before, zoneOf(cmd).now())
-	if err == nil && !o.single {
-		err = fmt.Errorf("%q is a range; want one OFFSET or @TIME", c.before)
-	}
-	if err != nil {
-		return nil, &usageError{err: fmt.Errorf("trim: --before: %w", err), hint: seeHelp(cmd)}
-	}
-	c.in = o.in
-	if o.from.kind != atTime {
-		return &o.from, c.fieldUnused()
-	}
-	return &o.from, nil
-}
-
-// fieldUnused refuses a field that nothing would look at: who gives one means
-// that it decides.
-func (c *trimCommand) fieldUnused() error {
-	if c.field == "" {
-		return nil
-	}
-	return &usageError{
-		err:  fmt.Errorf("trim: --time-field belongs to --before @TIME; --max-age goes by the time of the last append to a segment"),
-		hint: "jlq trim --before @-24h --time-field " + string(c.field) + " LOG",
-	}
-}
-
-// plan looks at the log without its lock.
-func (c *trimCommand) plan(ctx context.Context, path string, before *bound) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
+// plan is the dry run. It does not take the writer lock.
+func (c *trimCommand) plan(ctx context.Context, path string, before bound) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
 	p, err := c.openReadOnly(path, c.readFlags, nil)
 	if err != nil {
 		return plan, policy, err
 	}
-	defer p.Close() // it was only read
+	defer p.Close()
 	policy = partition.TrimPolicy{Retention: c.keep.retention(), Force: c.force}
-	if before != nil {
-		if policy.Before, err = c.offset(ctx, p.Log(), *before); err != nil {
-			return plan, policy, err
-		}
+	if before.kind == atTime {
+		policy.Before, err = p.Log().OffsetAt(ctx, before.time, string(c.field))
+	} else if c.before != "" {
+		policy.Before, err = (&resolver{ctx: ctx, log: p.Log()}).offset(before)
+	}
+	if err != nil {
+		return plan, policy, err
 	}
 	if c.keep.nothing() {
 		policy.Before = math.MaxUint64
 	}
 	plan, err = p.PlanTrim(policy)
 	return plan, policy, err
-}
-
-func (c *trimCommand) offset(ctx context.Context, log *reader.Log, b bound) (uint64, error) {
-	if b.kind == atTime {
-		return log.OffsetAt(ctx, b.time, string(c.field))
-	}
-	r := &resolver{ctx: ctx, log: log}
-	return r.offset(b)
-}
-
-// apply does it, as a writer that promises what the last one did.
-func (c *trimCommand) apply(path string, policy partition.TrimPolicy) (plan partition.TrimPlan, err error) {
-	opts, err := c.asLastWritten(path)
-	if err != nil {
-		return plan, err
-	}
-	opts.AllowNetwork = c.network
-	p, err := partition.Open(path, opts)
-	if err != nil {
-		return plan, err
-	}
-	plan, err = p.ApplyTrim(policy)
-	if closed := p.Close(); err == nil {
-		err = closed
-	}
-	return plan, err
 }

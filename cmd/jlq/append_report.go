@@ -1,0 +1,147 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+const (
+	invalidLinesShown = 20
+	partitionsShown   = 16
+)
+
+// printAcks flushes after every batch, because a producer may be waiting for it.
+func (c *appendCommand) printAcks(ids []topic.ID) error {
+	var line []byte
+	for _, id := range ids {
+		if c.Topic != nil {
+			line = id.Append(line[:0])
+		} else {
+			line = strconv.AppendUint(line[:0], id.Offset, 10)
+		}
+		if err := c.out.WriteLine(line, "\n"); err != nil {
+			return err
+		}
+	}
+	return c.out.Flush()
+}
+
+// poisonWarnings is a log handler that remembers reports of a poisoned writer. An
+// idle writer logs its failure immediately, and the next append returns it again.
+type poisonWarnings struct {
+	slog.Handler
+	printed sync.Map // set of lines
+}
+
+func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {
+	if strings.Contains(r.Message, partition.ErrPoisoned.Error()) {
+		for line := range strings.SplitSeq(r.Message, "\n") {
+			h.printed.Store(line, true)
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+// reportFailure prints err. The log must be closed, so that no warning can follow.
+func (c *appendCommand) reportFailure(err error) {
+	if errors.Is(err, partition.ErrPoisoned) {
+		for line := range strings.SplitSeq(err.Error(), "\n") { // one per failed partition
+			if _, printed := c.poisoned.printed.LoadOrStore(line, true); !printed {
+				c.report("%s", line)
+			}
+		}
+		return
+	}
+	invalid, ok := errors.AsType[*ingest.InvalidError](err)
+	if !ok {
+		c.complain(err)
+		return
+	}
+	c.report("%s", invalidLineText(invalid))
+	switch syntax, ok := errors.AsType[*partition.SyntaxError](err); {
+	case !ok:
+		c.hint("use --max-record to raise the size limit")
+	case errors.Is(err, jsonl.ErrEmpty):
+		c.hint("use --on-bad skip to ignore blank lines")
+	case !c.Compact && syntax.Position >= len(bytes.TrimSuffix(invalid.Raw, []byte("\n"))):
+		c.hint("use --compact for JSON values that span several lines")
+	case bytes.IndexAny(bytes.TrimLeft(invalid.Raw, " \t"), `{["`) != 0:
+		c.hint("each line must be one JSON value; use 'jq -R .' to convert lines of text to JSON strings")
+	}
+}
+
+// invalidLineText describes an invalid line and shows an excerpt of it.
+func invalidLineText(e *ingest.InvalidError) string {
+	if errors.Is(e, jsonl.ErrEmpty) {
+		return fmt.Sprintf("%s:%d: blank line", e.Input, e.Line)
+	}
+	syntax, ok := errors.AsType[*partition.SyntaxError](e)
+	if !ok {
+		return fmt.Sprintf("%v\n%s", e, ui.Locate(e.Raw, 0).Excerpt())
+	}
+	at := ui.Locate(e.Raw, syntax.Position)
+	return fmt.Sprintf("%s:%d: %s, column %d\n%s", e.Input, e.Line+at.Line, syntax.Reason, at.Column, at.Excerpt())
+}
+
+// reportResult prints what was stored, skipped and dropped.
+func (c *appendCommand) reportResult(path string) {
+	r := &c.Result
+	if r.Skipped > 0 && c.Rejects != nil {
+		c.report("%s written to %s", ui.Count(r.Skipped, "invalid line"), c.onBad)
+	} else if r.Skipped > 0 {
+		c.report("%s skipped", ui.Count(r.Skipped, "invalid line"))
+	}
+	var where string
+	switch {
+	case r.Stored == 0:
+	case len(r.PerPartition) > partitionsShown:
+		counts := slices.Collect(maps.Values(r.PerPartition))
+		where = fmt.Sprintf(" in %d partitions, %d to %d in each", len(counts), slices.Min(counts), slices.Max(counts))
+	case c.Topic != nil:
+		for _, i := range slices.Sorted(maps.Keys(r.PerPartition)) {
+			where += fmt.Sprintf(", %d in partition %d", r.PerPartition[i], i)
+		}
+	case r.Stored == 1:
+		where = fmt.Sprintf(", offset %d", r.First)
+	case r.Stored == r.Next-r.First:
+		where = fmt.Sprintf(", offsets %d to %d", r.First, r.Next-1)
+	default:
+		where = fmt.Sprintf(", at offsets between %d and %d, interleaved with other writers", r.First, r.Next-1)
+	}
+	c.report("%s: %s stored%s", path, ui.Records(r.Stored), where)
+	if r.Unknown {
+		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
+	}
+	if r.Keyless > 0 {
+		c.report("%s: distributed %s without the field %s round-robin", path, ui.Records(r.Keyless), c.Key)
+	}
+	for _, p := range c.logs {
+		r := p.Stats().Retention
+		if r.Segments > 0 {
+			c.report("%s: retention dropped %s with %s (%s)", p.Path(), ui.Count(r.Segments, "segment"), ui.Records(r.Records), ui.Bytes(r.Bytes))
+		}
+		for _, h := range r.Held {
+			c.report("%s: retention limit exceeded: group %s still needs offset %d", p.Path(), h.Name, h.Offset)
+		}
+		if r.Lost > 0 {
+			c.report("%s: retention dropped %s that a group had not consumed", p.Path(), ui.Records(r.Lost))
+		}
+		if r.Error != "" {
+			c.report("%s: retention failed: %s", p.Path(), r.Error)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	groups "example.com/jlq/internal/offsets"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// within returns the log that a record ID refers to: path, or one partition of the
+// topic at path. If in is nil, it returns path and whether that is a topic.
+func within(path string, in *topic.ID) (log string, whole bool, err error) {
+	isTopic := topic.IsTopic(path, nil)
+	if in == nil {
+		return path, isTopic, nil
+	}
+	place, err := groups.Locate(nil, path)
+	if err != nil {
+		return path, false, noLog(path, err)
+	}
+	key := groups.Place{Topic: in.Topic}.Key(in.Partition)
+	if place.Topic != in.Topic || !isTopic && place.Partition != in.Partition {
+		is := "partition " + place.Key(max(place.Partition, 0))
+		if isTopic {
+			is = "topic " + place.Topic
+		}
+		return path, false, &usageError{err: fmt.Errorf("%s is %s, but the record ID refers to partition %s", path, is, key)}
+	}
+	if !isTopic {
+		return path, false, nil
+	}
+	m, err := topic.ReadMeta(nil, path)
+	if err == nil && !m.Has(in.Partition) {
+		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
+	}
+	return topic.PartitionPath(path, in.Partition), false, err
+}
+
+// eachPartition calls do for each partition of a topic, or once for any other log.
+// It reports failures and continues. With anyIsEnough, exitMissing counts only if
+// no partition succeeded.
+func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, do func(path string) error) error {
+	if !topic.IsTopic(path, nil) {
+		return do(path)
+	}
+	m, err := topic.ReadMeta(nil, path)
+	if err != nil {
+		return err
+	}
+	worst, some := exitOK, false
+	for _, i := range m.All() {
+		err := do(topic.PartitionPath(path, i))
+		code := exitCode(err)
+		if ctx.Err() != nil || code >= exitSignal {
+			return err
+		}
+		some = some || code == exitOK
+		a.complain(err)
+		worst = max(worst, code)
+	}
+	if worst == exitOK || worst == exitMissing && some && anyIsEnough {
+		return nil
+	}
+	return silent(worst)
+}
+
+// topicOffset rejects absolute offsets, which are ambiguous in a topic.
+func topicOffset(path string, o offsets) error {
+	for _, b := range []bound{o.from, o.to} {
+		if b.kind != atOffset {
+			continue
+		}
+		name := "TOPIC"
+		if m, err := topic.ReadMeta(nil, path); err == nil {
+			name = m.Name
+		}
+		return &usageError{
+			err:  fmt.Errorf("%s: offset %d is ambiguous in a topic, because each partition has its own offsets", path, b.n),
+			hint: fmt.Sprintf("specify the partition, as in %s-0@%s", name, o.text),
+		}
+	}
+	return nil
+}
+
+// noTopic returns an error if path is a topic.
+func noTopic(path, command string) error {
+	if !topic.IsTopic(path, nil) {
+		return nil
+	}
+	return &usageError{err: fmt.Errorf("%s: %s is a topic", command, path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
+}
+
+// hiddenText says from whom a partition is hidden.
+func hiddenText(m *topic.Meta, i int) string {
+	producers, consumers := slices.Contains(m.Hidden.Producers, i), slices.Contains(m.Hidden.Consumers, i)
+	switch {
+	case producers && consumers:
+		return "from all"
+	case producers:
+		return "from producers"
+	case consumers:
+		return "from consumers"
+	}
+	return "no"
+}
+
+// topicError adds a hint if path does not exist or is not a topic.
+func topicError(path string, err error) error {
+	if errors.Is(err, topic.ErrNotTopic) {
+		return &usageError{err: err, hint: "run 'jlq topic create " + path + "' to create a topic in a new or empty directory"}
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
+		err := &usageError{err: fmt.Errorf("%s: no such topic: %w", path, e.Err)}
+		if near := nearLog(path); near != "" {
+			err.hint = "did you mean " + near + "?"
+		}
+		return err
+	}
+	return err
+}
+
+// lostTopic returns a hint if err reports a missing or damaged topic.json. jlq
+// never recreates that file, because record IDs and consumer offsets depend on the
+// name in it.
+func lostTopic(err error) string {
+	corrupt, ok := errors.AsType[*partition.CorruptError](err)
+	if !ok || filepath.Base(corrupt.Path) != "topic.json" {
+		return ""
+	}
+	dir := filepath.Dir(corrupt.Path)
+	return fmt.Sprintf(`restore topic.json from a backup, or recreate it with the original name and partition count: {"format":1,"name":%q,"partitions":N}; until then, use the partitions individually, such as %s`,
+		filepath.Base(dir), topic.PartitionPath(dir, 0))
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+)
+
+// printPlan prints the plan on stdout and a summary on stderr.
+func (c *trimCommand) printPlan(path string, plan *partition.TrimPlan) (err error) {
+	n, records, bytes := plan.Dropped()
+	if c.json {
+		err = c.out.WriteJSON(struct {
+			Log      string `json:"log"`
+			Segments int    `json:"dropped_segments"`
+			Records  uint64 `json:"dropped_records"`
+			Bytes    int64  `json:"dropped_bytes"`
+			*partition.TrimPlan
+		}{path, n, records, bytes, plan})
+	} else {
+		err = cmp.Or(c.out.WriteText(trimTable(plan.Segments)), c.out.Flush())
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range plan.Held {
+		c.report("%s: group %s still needs offset %d; use --force to drop it anyway", path, h.Name, h.Offset)
+	}
+	lost := "would lose"
+	if plan.Done {
+		lost = "lost"
+	}
+	for _, l := range plan.Lost {
+		c.report("%s: group %s %s %s starting at offset %d", path, l.Name, lost, ui.Records(l.Records), l.Offset)
+	}
+	if plan.HoldsUnknown != "" {
+		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
+	}
+	dropped := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), ui.Bytes(bytes))
+	switch {
+	case len(plan.Segments) == 0:
+		c.report("%s: nothing to drop: there are no segments", path)
+	case n == 0:
+		c.report("%s: nothing to drop: segment %d %s", path, plan.Segments[0].Base, plan.Segments[0].Reason)
+	case plan.Done:
+		c.report("%s: dropped %s; the log now starts at offset %d", path, dropped, plan.NewStart)
+	default:
+		c.report("%s: would drop %s; the log would start at offset %d; add --execute to apply", path, dropped, plan.NewStart)
+	}
+	return nil
+}
+
+// trimTable lists segments. It omits the middle of a long run with the same action.
+func trimTable(segments []partition.TrimSegment) string {
+	const shown = 10
+	t := ui.NewTable("llllll")
+	t.Add("segment", "records", "bytes", "last append", "action", "reason")
+	for len(segments) > 0 {
+		run := 1
+		for run < len(segments) && segments[run].Action == segments[0].Action {
+			run++
+		}
+		for i := 0; i < run; i++ {
+			s := &segments[i]
+			size, last := ui.Bytes(s.Bytes), "-"
+			if s.Away {
+				size = "missing"
+			}
+			if !s.LastAppend.IsZero() {
+				last = s.LastAppend.Local().Format(time.RFC3339)
+			}
+			t.Add(ui.Int(s.Base), ui.Int(s.Records), size, last, s.Action, s.Reason)
+			if omitted := run - i - 1 - shown; i == shown && omitted > shown {
+				t.Add("…", "", "", "", s.Action, fmt.Sprintf("%d more segments; use --json to list all", omitted))
+				i += omitted
+			}
+		}
+		segments = segments[run:]
+	}
+	return t.Text("")
+}
