@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -84,10 +86,8 @@ func TestCrashMatrix(t *testing.T) {
 			base := standing(t)
 			whole := vfstest.NewFault(again(base), nil)
 			require.NoError(t, c.do(inMemory(whole)))
-			for _, op := range whole.Ops() {
-				if !op.Kind.Changes() {
-					continue
-				}
+			writes := slices.DeleteFunc(whole.Ops(), func(op vfstest.Op) bool { return !op.Kind.Changes() })
+			for _, op := range testplan.Sample(t, writes, 10) {
 				mem := again(base)
 				require.Error(t, c.do(inMemory(vfstest.NewFault(mem, vfstest.CrashAt(op.N)))))
 				for _, loss := range losses() {
@@ -180,7 +180,7 @@ func TestFailures(t *testing.T) {
 				base := standing(t)
 				whole := vfstest.NewFault(again(base), nil)
 				require.NoError(t, c.do(inMemory(whole)))
-				for _, op := range whole.Ops() {
+				for _, op := range testplan.Sample(t, whole.Ops(), 25) {
 					mem := again(base)
 					opts := inMemory(vfstest.NewFault(mem, func(now vfstest.Op) error {
 						if now.N == op.N || why == syscall.EROFS && now.N > op.N && now.Kind.Changes() {

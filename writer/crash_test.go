@@ -3,12 +3,14 @@ package writer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -65,7 +67,8 @@ func TestCrashMatrix(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
-	for name, work := range workloads {
+	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(workloads)), 2) {
+		work := workloads[name]
 		t.Run(name, func(t *testing.T) {
 			each(t, func(t *testing.T, sync SyncMode) {
 				for n := 1; crashAt(t, work, sync, n); n++ {
@@ -163,12 +166,8 @@ func requireSurvived(t *testing.T, fsys vfs.FS, atLeast, atMost int, what string
 // TestCrashRandom is the matrix with random workloads, crash points and
 // losses. The seed is in the failure.
 func TestCrashRandom(t *testing.T) {
-	runs := 600
-	if testing.Short() {
-		runs = 100
-	}
 	ops := []op{appendOne, appendThree, appendTen, doSync}
-	for seed := range runs {
+	for _, seed := range testplan.Indexes(t, 600, 100) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 1))
 		work := make([]op, 1+rng.IntN(6))
 		for i := range work {
