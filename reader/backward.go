@@ -75,7 +75,7 @@ func (r *Reader) fillBack() error {
 		r.bad = badRange{}
 		if done, err := r.loadRecentBack(); done || err != nil {
 			r.i = r.block.n
-			return r.loadedOr(err)
+			return r.loaded(err)
 		}
 		if err := r.readyBack(); err != nil {
 			return err
@@ -86,12 +86,12 @@ func (r *Reader) fillBack() error {
 		err := r.loadBack(final)
 		if err == nil && r.block.n > 0 {
 			r.i = r.block.n
-			return r.loaded()
+			return r.loaded(nil)
 		}
 		if err != nil && !final && r.doubtful(err) {
 			final, err = true, r.renew(r.next-1)
 		} else if err != nil {
-			err = r.widenBack(err)
+			err = r.widen(err, true)
 		}
 		if err != nil {
 			return err
@@ -106,7 +106,10 @@ func (r *Reader) readyBack() error {
 		return err
 	}
 	if r.step == 0 {
-		return eofIf(r.line.pos == 0)
+		if r.line.pos == 0 {
+			return io.EOF
+		}
+		return nil
 	}
 	if r.next <= r.log.layout.Load().start {
 		return io.EOF
@@ -118,13 +121,6 @@ func (r *Reader) readyBack() error {
 		return nil
 	}
 	return r.enterAt(r.next - 1)
-}
-
-func eofIf(end bool) error {
-	if end {
-		return io.EOF
-	}
-	return nil
 }
 
 // loadBack reads the block that ends before r.next.
@@ -217,25 +213,13 @@ func (r *Reader) readBlockBack(src *source, posts []int64, final bool) error {
 	}
 	r.block.n = n
 	if !r.block.proven() {
-		if err := r.unprovenBack(src, final); err != nil {
-			return err
+		first := r.block.goodSuffix()
+		if !final || first == n {
+			return r.mismatchAt(src, r.next-1, n-1)
 		}
+		r.block.posts, r.block.n = posts[first:], n-first
 	}
 	return r.withinLimitBack()
-}
-
-func (r *Reader) unprovenBack(src *source, final bool) error {
-	n := r.block.n
-	first := n
-	if final {
-		first = r.block.goodSuffix()
-	}
-	if first == n {
-		return r.mismatchAt(src, r.next-1, n-1)
-	}
-	r.block.posts = r.block.posts[first:]
-	r.block.n = n - first
-	return nil
 }
 
 // withinLimitBack cuts the block behind a record that is larger than the

@@ -21,11 +21,46 @@ const settle = 20 * time.Millisecond
 // milliseconds. At most [BehindLimit] bytes are looked at, and where bytes is
 // that number there may be more. For bare files, whose lines are all records,
 // and in the process of the writer, both are 0.
-func (l *Log) Behind() (lines uint64, bytes int64, err error) {
+func (l *Log) Behind() (lines uint64, size int64, err error) {
 	if l.place.Bare || l.live != nil {
 		return 0, 0, nil
 	}
-	return l.behind()
+	if _, _, err := l.watermark(); err != nil && !isAway(err) {
+		return 0, 0, err
+	}
+	s := l.layout.Load().last()
+	if s == nil {
+		return 0, 0, nil
+	}
+	src, err := l.acquireFresh(s)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer src.release()
+	fileSize, err := src.size()
+	if err != nil {
+		return 0, 0, err
+	}
+	end, err := src.indexEnd()
+	if err != nil || end >= fileSize {
+		return 0, 0, err
+	}
+	time.Sleep(settle)
+	if end, err = src.indexEnd(); err != nil || end >= fileSize {
+		return 0, 0, err
+	}
+	from, end := end, min(fileSize, end+BehindLimit)
+	err = l.scan(l.ctx, src, from, end, func(at int64, p []byte) bool {
+		lines += uint64(bytes.Count(p, newline))
+		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
+			size = at + int64(last) + 1 - from
+		}
+		return true
+	})
+	if end-from == BehindLimit && lines > 0 {
+		size = BehindLimit
+	}
+	return lines, size, err
 }
 
 // Unindexed reports whether the index of a partition ends before what its
@@ -45,37 +80,9 @@ func (l *Log) Unindexed() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	end, err := src.indexEnd()
 	return err == nil && end < ly.synced.Position, err
-}
-
-func (l *Log) behind() (uint64, int64, error) {
-	if _, _, err := l.watermark(); err != nil && !isAway(err) {
-		return 0, 0, err
-	}
-	s := l.layout.Load().last()
-	if s == nil {
-		return 0, 0, nil
-	}
-	src, err := l.acquireFresh(s)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer l.pool.release(src)
-	size, err := src.size()
-	if err != nil {
-		return 0, 0, err
-	}
-	end, err := src.indexEnd()
-	if err != nil || end >= size {
-		return 0, 0, err
-	}
-	time.Sleep(settle)
-	if end, err = src.indexEnd(); err != nil || end >= size {
-		return 0, 0, err
-	}
-	return l.countBehind(src, end, min(size, end+BehindLimit))
 }
 
 // indexEnd returns the last entry: where published data ends.
@@ -85,18 +92,4 @@ func (s *source) indexEnd() (int64, error) {
 		return 0, err
 	}
 	return index.Entry(s.Idx, n)
-}
-
-func (l *Log) countBehind(src *source, from, end int64) (lines uint64, size int64, err error) {
-	err = l.scan(l.ctx, src, from, end, func(at int64, p []byte) bool {
-		lines += uint64(bytes.Count(p, newline))
-		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
-			size = at + int64(last) + 1 - from
-		}
-		return true
-	})
-	if end-from == BehindLimit && lines > 0 {
-		size = BehindLimit
-	}
-	return lines, size, err
 }

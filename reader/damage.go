@@ -112,69 +112,43 @@ func (r *Reader) damage(err error, offset uint64) Damage {
 	return d
 }
 
-// widen makes an error about the record at r.next one about all those that
-// cannot be read, up to the next one that proves itself.
-func (r *Reader) widen(err error) error {
+// widen extends an error about one record to the whole run of unreadable records in
+// the direction of reading.
+func (r *Reader) widen(err error, backward bool) error {
 	e, ok := errors.AsType[*segment.CorruptError](err)
-	if !ok || !r.bad.set || r.byLine || r.bad.joint || e.Records > 0 {
+	src, ly := r.lease.src, r.log.layout.Load()
+	if !ok || !r.bad.set || r.byLine || r.bad.joint || e.Records > 0 || src.Idx == nil {
 		return err
 	}
-	src := r.lease.src
-	k := r.next - src.Base
-	end := max(k+1, min(r.indexed, r.limit-src.Base))
-	s, err := r.newSearch(src)
+	s, err := r.log.newResync(r.ctx, src, ly.limit, r.log.noNUL())
 	if err != nil {
 		return err
 	}
-	found, err := s.ahead(k, end)
+	var run damagedRun
+	if k := r.next - src.Base; backward {
+		run, err = s.backward(k, ly.start-min(ly.start, src.Base))
+	} else {
+		run, err = s.forward(k, max(k+1, min(r.indexed, r.limit-src.Base)))
+	}
 	if err != nil {
 		return err
 	}
-	r.bad.records = found.to - k
-	return r.describe(s, e, r.next, found)
-}
-
-// widenBack is widen for the record before r.next, and those before that.
-func (r *Reader) widenBack(err error) error {
-	e, ok := errors.AsType[*segment.CorruptError](err)
-	if !ok || !r.bad.set || r.byLine || e.Records > 0 {
-		return err
+	r.bad.records = run.to - run.from
+	wide := *e
+	wide.Offset, wide.Records = src.Base+run.from, r.bad.records
+	if !run.located {
+		return &wide
 	}
-	src := r.lease.src
-	s, err := r.newSearch(src)
-	if err != nil {
-		return err
+	wide.Path, wide.Position, wide.End = src.Records, run.start, run.end
+	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
+		wide.End = e.End // unconfirmed, from the index
 	}
-	k := r.next - src.Base
-	first := r.log.layout.Load().start
-	found, err := s.behind(k, first-min(first, src.Base))
-	if err != nil {
-		return err
-	}
-	r.bad.records = k - found.from
-	return r.describe(s, e, src.Base+found.from, found)
-}
-
-// describe makes the error about all records of found, the first of which has
-// that offset. Where the index has no entry for it any more, the place is what
-// it was.
-func (r *Reader) describe(s *search, e *segment.CorruptError, offset uint64, found stretch) error {
-	wide := &segment.CorruptError{
-		Path: e.Path, Offset: offset, Records: r.bad.records, Position: e.Position, End: e.End, Err: e.Err,
-	}
-	if !found.placed {
-		return wide
-	}
-	wide.Path, wide.Position, wide.End = r.lease.src.Records, found.start, found.end
-	if found.end == 0 && wide.Records == 1 && e.Path == wide.Path {
-		wide.End = e.End // by its index entry, for what that is worth
-	}
-	hole, err := s.hole(found)
+	hole, err := s.contains(run.start, run.start+min(max(run.end-run.start, smallRead), ly.limit), 0)
 	if err != nil {
 		return err
 	}
 	if hole && !r.log.place.Bare {
-		wide.Err = jsonl.ErrNUL // the index is not to blame
+		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
 	}
-	return wide
+	return &wide
 }

@@ -3,6 +3,7 @@ package reader
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 )
 
@@ -42,7 +43,8 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	}
 	s := ly.last()
 	if s == nil {
-		return l.edgeOfNone(ly)
+		_, err = l.store.Stat(l.store.Pair(ly.start))
+		return ly.start, err == nil, ignoreMissing(err)
 	}
 	src, err := l.acquireFresh(s)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,7 +57,7 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	n, err := src.recount()
 	if err != nil {
 		return 0, false, err
@@ -64,8 +66,9 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	if src.Idx == nil {
 		// It looks like one that holds nothing yet, also where it is sealed by
 		// now and its index is away.
-		if more, err := l.followed(s); more || err != nil {
-			return next, more, err
+		pairs, err := l.store.Pairs()
+		if err != nil || len(pairs) > 0 && pairs[len(pairs)-1].Base > s.Base {
+			return next, err == nil, err
 		}
 	}
 	if n == 0 && len(ly.slots) > 1 {
@@ -78,8 +81,12 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 			return next, more, err
 		}
 	}
-	if more, err := l.firstGone(ly); more || err != nil {
-		return next, more, err
+	// Check for a trim. A sole segment is not checked: an editor may be saving it, and
+	// a trim would have left a later one.
+	if len(ly.slots) > 1 {
+		if more, err := l.gone(ly.slots[0]); more || err != nil {
+			return next, more, err
+		}
 	}
 	if n > 0 {
 		more, err = l.continued(s, next)
@@ -113,23 +120,6 @@ func (l *Log) continued(s *slot, next uint64) (bool, error) {
 	return false, nil
 }
 
-// followed reports whether there is a segment behind s by its name.
-func (l *Log) followed(s *slot) (bool, error) {
-	pairs, err := l.store.Pairs()
-	n := len(pairs)
-	return n > 0 && pairs[n-1].Base > s.Base, err
-}
-
-// firstGone reports whether retention has taken the first segment. The only one
-// that is known may lie between an editor's unlink and rename; where it was
-// dropped, there is a later one.
-func (l *Log) firstGone(ly *layout) (bool, error) {
-	if len(ly.slots) == 1 {
-		return false, nil
-	}
-	return l.gone(ly.slots[0])
-}
-
 // gone reports whether the name of a segment is no longer there.
 func (l *Log) gone(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
@@ -145,13 +135,6 @@ func (l *Log) leadsNowhere(s *slot) (bool, error) {
 	}
 	_, err = l.store.Stat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
-}
-
-// edgeOfNone is edge for a partition that had no segment when it was looked
-// at.
-func (l *Log) edgeOfNone(ly *layout) (next uint64, more bool, err error) {
-	_, err = l.store.Stat(l.store.Pair(ly.start))
-	return ly.start, err == nil, ignoreMissing(err)
 }
 
 func ignoreMissing(err error) error {
@@ -181,13 +164,16 @@ func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	next, err = l.countTo(ctx, src, size, l.opts.WholeLines)
 	return 0, next, err
 }
 
 // bareEnd returns the source of a bare file, retained, and its size now.
 func (l *Log) bareEnd() (*source, int64, error) {
+	if !l.place.Bare {
+		return nil, 0, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.place.Path)
+	}
 	if err := l.alive(); err != nil {
 		return nil, 0, err
 	}
@@ -197,7 +183,7 @@ func (l *Log) bareEnd() (*source, int64, error) {
 	}
 	size, err := src.size()
 	if err != nil {
-		l.pool.release(src)
+		src.release()
 		return nil, 0, err
 	}
 	return src, size, nil

@@ -17,72 +17,44 @@ import (
 // records that cannot be read: who reads up to them gets the error, and who
 // asks where the log ends is told where the last one is that can.
 
-// recount looks how many records the index describes now.
+// recount returns the current number of records in the index.
 func (s *source) recount() (uint64, error) {
 	if !s.believed {
 		return 0, nil
 	}
 	n, err := s.Published()
-	if err != nil || n == 0 || s.bare || n == s.judged.Load() {
-		return s.counted(n, err)
+	if err == nil && n > 0 && !s.bare && n != s.judged.Load() {
+		// The size has changed, so check the last entry, once.
+		if _, _, err = index.Span(s.Idx, n-1); err == nil {
+			s.judged.Store(n)
+		} else if !isSystem(err) {
+			n, err = s.withoutGarbage(n)
+		}
 	}
-	// It grew or was cut: the last entry is looked at, once.
-	_, _, err = index.Span(s.Idx, n-1)
-	if err == nil {
-		s.judged.Store(n)
-		return s.counted(n, nil)
-	}
-	if isSystem(err) {
-		return 0, err
-	}
-	n, err = s.cutTail(n)
-	return s.counted(n, err)
-}
-
-func (s *source) counted(n uint64, err error) (uint64, error) {
-	if err == nil {
-		s.count.Store(n)
-	}
-	return n, err
-}
-
-// cutTail leaves out what is no entry at the end of an index of n records:
-// zeros, and where a line ends at the last entry above the one before, all that
-// lies behind that. Where none does, the index is noise, not one with a tail, and
-// whoever reads its records has to be told.
-func (s *source) cutTail(n uint64) (uint64, error) {
-	m, end, err := s.lastEntry(n, func(v, before uint64) bool { return v <= math.MaxInt64 && v > before })
 	if err != nil {
 		return 0, err
 	}
-	ok, err := s.lineEnds(end)
-	if ok || err != nil {
-		return m, err
-	}
-	m, _, err = s.lastEntry(n, func(v, _ uint64) bool { return v != 0 })
-	return m, err
+	s.count.Store(n)
+	return n, nil
 }
 
-// lastEntry returns the number and the value of the last of entries 1 to n that
-// is wanted; entry 0 where none is.
-func (s *source) lastEntry(n uint64, wanted func(v, before uint64) bool) (at, v uint64, err error) {
-	e := &search{src: s}
-	for n > 0 {
-		k := min(n, blockPosts)
-		entries, err := e.entries(n-k, k+1)
-		if err != nil {
-			return 0, 0, err
-		}
-		for i := entries.len(); i > 1; i-- {
-			if v := entries.at(i - 1); wanted(v, entries.at(i-2)) {
-				return n - k + i - 1, v, nil
-			}
-		}
-		if n -= k; n == 0 && entries.len() > 0 {
-			v = entries.at(0)
-		}
+// withoutGarbage returns how many of n records remain without the garbage after the
+// last increasing entry. If that entry does not end a line, the whole index is suspect
+// and readers must get errors, so only trailing zeros are dropped.
+func (s *source) withoutGarbage(n uint64) (uint64, error) {
+	entries := index.NewCursor(s.Idx)
+	m, err := s.findLast(entries, 0, n, func(_, start, end uint64) (bool, error) { return start < end && end <= math.MaxInt64, nil })
+	if err != nil {
+		return 0, err
 	}
-	return 0, v, nil
+	end, err := entries.At(m)
+	if err != nil {
+		return 0, ignoreEOF(err)
+	}
+	if ok, err := s.lineEnds(end); ok || err != nil {
+		return m, err
+	}
+	return s.findLast(entries, 0, n, func(_, _, end uint64) (bool, error) { return end != 0, nil })
 }
 
 // lineEnds reports whether a line ends at a position, or the file begins.
@@ -95,45 +67,26 @@ func (s *source) lineEnds(position uint64) (bool, error) {
 	return n == 1 && b[0] == '\n', err
 }
 
-// sound returns how many of the first n records of the segment there are up to
-// the last entry that proves itself: it is above the one before, inside the
-// file and behind a newline.
+// sound returns how many of the first n records lie up to the last valid entry. A
+// valid entry is greater than its predecessor and follows a newline in the file.
 func (l *Log) sound(src *source, n uint64) (uint64, error) {
 	if n == 0 || n == src.proven.Load() {
 		return n, nil
 	}
-	size, err := src.size()
+	s, err := l.newResync(l.ctx, src, 0, false)
 	if err != nil {
 		return 0, err
 	}
-	s := &search{log: l, ctx: l.ctx, src: src, size: size}
-	for at := n; at > 0; {
-		k := min(at, blockPosts)
-		if at == n {
-			k = 1 // as a rule, that is it
+	valid, err := src.findLast(s.entries, 0, n, func(_, start, end uint64) (bool, error) {
+		if end <= start {
+			return false, nil
 		}
-		entries, err := s.entries(at-k, k+1)
-		if err != nil {
-			return 0, err
-		}
-		for i := entries.len(); i > 1; i-- {
-			end := entries.at(i - 1)
-			if end <= entries.at(i-2) {
-				continue
-			}
-			if ok, err := s.begins(end); err != nil {
-				return 0, err
-			} else if ok {
-				at = at - k + i - 1
-				if at == n {
-					src.proven.Store(n)
-				}
-				return at, nil
-			}
-		}
-		at -= k
+		return s.startsLine(end)
+	})
+	if err == nil && valid == n {
+		src.proven.Store(n)
 	}
-	return 0, nil
+	return valid, err
 }
 
 // soundEnd returns the end of a log that ends at next by its index: less where
@@ -150,7 +103,7 @@ func (l *Log) soundEnd(next uint64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	n, err := l.sound(src, min(next-s.Base, src.count.Load()))
 	return s.Base + n, err
 }
@@ -182,7 +135,7 @@ func (l *Log) Ahead() (uint64, error) {
 	if err != nil {
 		return 0, ignoreMissing(err)
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	if !src.believed {
 		return 0, nil
 	}

@@ -2,6 +2,7 @@ package reader_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -125,7 +126,7 @@ func ExampleLog_Follow() {
 		}
 		fmt.Println(rec.Offset)
 		if rec.Offset == 2 {
-			cancel() // or wait for what another program appends
+			cancel() // without this, Follow waits for new records
 		}
 	}
 	// Output:
@@ -134,10 +135,10 @@ func ExampleLog_Follow() {
 	// context canceled
 }
 
-// A line that was split by hand is damage to a log that is read through its
-// index. Options.Skip is told all of it, and reading goes on.
+// The second record was split in two, so it no longer matches the index.
+// Options.Skip reports it, and reading continues.
 func ExampleOptions_skip() {
-	dir, remove := splitLine()
+	dir, remove := onePartition(0, "{\"n\":0}\n{\"n\"\n1}\n{\"n\":2}\n")
 	defer remove()
 	log, err := reader.Open(dir, &reader.Options{Skip: func(bad reader.Damage) error {
 		fmt.Printf("%d record from offset %d, bytes %d to %d\n", bad.Records, bad.Offset, bad.Position, bad.End)
@@ -161,26 +162,42 @@ func ExampleOptions_skip() {
 	// 2 {"n":2}
 }
 
-// splitLine makes a partition whose second line was split.
-func splitLine() (dir string, remove func()) {
-	dir, err := os.MkdirTemp("", "jlq")
-	if err != nil {
-		panic(err)
-	}
-	name := filepath.Join(dir, "00000000000000000000")
+// onePartition writes a partition with one segment of three 8-byte records.
+func onePartition(base uint64, lines string) (dir string, remove func()) {
+	path, remove := sample(lines)
+	dir = filepath.Dir(path)
+	name := filepath.Join(dir, fmt.Sprintf("%020d", base))
 	var entries []byte
 	for _, position := range []int64{0, 8, 16, 24} {
 		entries = index.AppendEntry(entries, position)
 	}
-	lines := "{\"n\":0}\n{\"n\"\n1}\n{\"n\":2}\n"
-	err = os.WriteFile(name+".jsonl", []byte(lines), 0o600)
-	if err == nil {
-		err = os.WriteFile(name+".index", entries, 0o600)
-	}
-	if err != nil {
+	if err := errors.Join(os.Rename(path, name+".jsonl"), os.WriteFile(name+".index", entries, 0o600)); err != nil {
 		panic(err)
 	}
-	return dir, func() { os.RemoveAll(dir) }
+	return dir, remove
+}
+
+// After a trim, offset 0 no longer exists. Earliest is always a valid start.
+func ExampleLog_Records_earliest() {
+	dir, remove := onePartition(7, "{\"n\":7}\n{\"n\":8}\n{\"n\":9}\n")
+	defer remove()
+	log, err := reader.Open(dir, nil)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer log.Close()
+	for rec, err := range log.Records(reader.Earliest) {
+		if err != nil {
+			fmt.Println(err)
+			return
+		}
+		fmt.Println(rec.Offset, string(rec.Data))
+	}
+	// Output:
+	// 7 {"n":7}
+	// 8 {"n":8}
+	// 9 {"n":9}
 }
 
 func ExampleReader_WriteTo() {
@@ -198,7 +215,7 @@ func ExampleReader_WriteTo() {
 	// 43 <nil>
 }
 
-// All records of a log are looked at by several goroutines at the same time.
+// Several goroutines count the records of a log concurrently.
 func ExampleLog_Pieces() {
 	path, remove := sample(threeLines)
 	defer remove()

@@ -32,74 +32,50 @@ func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error]
 	return l.follow(ctx, func(r *Reader) { r.tail = &n })
 }
 
-func (l *Log) follow(ctx context.Context, place func(*Reader)) iter.Seq2[Record, error] {
+func (l *Log) follow(ctx context.Context, start func(*Reader)) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		f := l.newFollower(ctx)
-		defer f.close()
-		place(f.r)
-		for {
-			rec, err := f.next()
-			if err != nil {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		defer context.AfterFunc(l.life, func() { cancel(context.Cause(l.life)) })()
+		if l.isView {
+			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
+		}
+		f := &follower{log: l, r: l.borrow()}
+		defer func() {
+			if err := f.waiter.Close(); err != nil {
+				l.log.Debug("cannot close the file watcher", "error", err)
+			}
+			f.r.giveBack()
+		}()
+		f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
+		start(f.r)
+		for ctx.Err() == nil {
+			rec, err := f.read()
+			if err == nil && !yield(rec, nil) {
+				return
+			}
+			if err == io.EOF {
+				err = f.wait(ctx)
+			}
+			if err != nil && err != errAgain {
 				yield(Record{}, err)
 				return
 			}
-			if !yield(rec, nil) {
-				return
-			}
 		}
+		yield(Record{}, context.Cause(ctx))
 	}
 }
 
-// follower is one range over Follow.
+// follower is the state of one iteration of Follow.
 type follower struct {
-	log   *Log
-	r     *Reader
-	ctx   context.Context
-	stop  func()
-	files Waiter
+	log    *Log
+	r      *Reader
+	waiter Waiter
 
-	again   bool      // the file is to be followed from its beginning, once it can be opened
-	leaving time.Time // the file was replaced: when to go over to the new one
-	missed  bool      // that the file, or the index, is gone has been told
-	begun   bool      // where it stands was there once
-}
-
-func (l *Log) newFollower(ctx context.Context) *follower {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(l.life, func() { cancel(context.Cause(l.life)) })
-	stopView := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
-	f := &follower{log: l, r: l.borrow(), ctx: ctx}
-	f.stop = func() { stop(); stopView(); cancel(nil) }
-	f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
-	return f
-}
-
-func (f *follower) close() {
-	f.stop()
-	if err := f.files.Close(); err != nil {
-		f.log.log.Debug("cannot close the file watcher", "error", err)
-	}
-	f.r.giveBack()
-}
-
-// next returns the next record, waiting for it.
-func (f *follower) next() (Record, error) {
-	for f.ctx.Err() == nil {
-		rec, err := f.read()
-		if err == nil {
-			return rec, nil
-		}
-		if err == io.EOF {
-			err = f.wait()
-		}
-		if err == errAgain {
-			continue
-		}
-		if err != nil {
-			return Record{}, err
-		}
-	}
-	return Record{}, context.Cause(f.ctx)
+	again   bool      // restart at offset 0 as soon as the file can be opened
+	leaving time.Time // when to switch to the file that replaced the open one
+	missed  bool      // the missing file or index has been logged
+	begun   bool      // the current offset has been valid before
 }
 
 // read returns the next record that is there, or io.EOF.
@@ -124,8 +100,11 @@ func (f *follower) read() (Record, error) {
 		}
 		return Record{}, err
 	}
+	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
+		err = e.Err // the message has the path already
+	}
 	f.log.log.Warn("file was cut short or rewritten; following it from its beginning",
-		"path", f.log.place.Path, "reason", reason(err))
+		"path", f.log.place.Path, "reason", err)
 	f.again = true
 	return Record{}, errAgain
 }
@@ -183,14 +162,6 @@ func (f *follower) rewritten(err error) bool {
 	return !src.believed || !src.RecInfo.Same(f.r.lease.src.RecInfo)
 }
 
-// reason is what is wrong, without the place that the log line names anyway.
-func reason(err error) error {
-	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
-		return e.Err
-	}
-	return err
-}
-
 // restart begins at offset 0 of what the name denotes now, or returns io.EOF
 // where that is nothing. The file is opened again even where it is the same
 // one, because its index has to be judged again.
@@ -203,12 +174,12 @@ func (f *follower) restart() error {
 	if err != nil {
 		return err
 	}
-	if src, err = f.log.pool.put(src); err != nil {
+	if err := openFiles.add(f.log.shared, src); err != nil {
 		return err
 	}
 	f.log.stats.restarts.Add(1)
 	if err := f.r.Seek(0); err != nil {
-		f.log.pool.release(src)
+		src.release()
 		return err
 	}
 	f.r.hold(src, UnknownOffset)
@@ -217,18 +188,18 @@ func (f *follower) restart() error {
 }
 
 // wait returns when there may be more to read.
-func (f *follower) wait() error {
+func (f *follower) wait(ctx context.Context) error {
 	l := f.log
 	if l.live != nil {
-		return l.live.Wait(f.ctx, f.r.next)
+		return l.live.Wait(ctx, f.r.next)
 	}
 	if l.place.Bare && !f.again {
 		if err := f.compareName(); err != nil || f.again {
 			return err
 		}
 	}
-	f.files.watch(Place{Log: l})
-	return f.files.sleep(f.ctx, nil, l.opts.Poll)
+	f.waiter.watch(Place{Log: l})
+	return f.waiter.sleep(ctx, nil, l.opts.Poll)
 }
 
 // compareName looks whether the name of a bare file denotes another one. Who
@@ -260,18 +231,12 @@ func (f *follower) compareName() error {
 	if now.Before(f.leaving) {
 		return nil
 	}
+	var unfinished int64 // bytes after the last newline of the old file
+	if size, err := src.size(); err == nil && f.r.byLine {
+		unfinished = max(0, size-f.r.line.pos)
+	}
 	f.log.log.Info("file was replaced; following the new one from its beginning",
-		"path", f.log.place.Path, "unfinished", f.unfinished(src))
+		"path", f.log.place.Path, "unfinished", unfinished)
 	f.again = true
 	return nil
-}
-
-// unfinished is how many bytes follow the last newline of a file that is left
-// behind.
-func (f *follower) unfinished(src *source) int64 {
-	size, err := src.size()
-	if err != nil || !f.r.byLine {
-		return 0
-	}
-	return max(0, size-f.r.line.pos)
 }

@@ -434,8 +434,8 @@ func TestFollowBreak(t *testing.T) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.DeadlineExceeded)
-	for src := range log.pool.all {
-		require.Zero(t, src.refs)
+	for _, src := range openFiles.sources(log.shared) {
+		require.EqualValues(t, 1, src.refs.Load(), "only the slot holds a reference")
 	}
 }
 
@@ -444,8 +444,7 @@ func TestFollowBreak(t *testing.T) {
 func TestFollowIndexBack(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 200)...))
-	f := d.open(t, "", Options{}).newFollower(t.Context())
-	defer f.close()
+	f := newFollower(t, d.open(t, "", Options{}))
 	require.NoError(t, f.r.Seek(100))
 	f.begun = true
 	require.True(t, f.withdrawn(&segment.RangeError{Offset: 100}))
@@ -453,4 +452,11 @@ func TestFollowIndexBack(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 100, rec.Offset)
 	require.False(t, f.withdrawn(&segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
+}
+
+// newFollower returns a follower that the test drives step by step.
+func newFollower(t *testing.T, l *Log) *follower {
+	f := &follower{log: l, r: l.Reader(0)}
+	t.Cleanup(func() { require.NoError(t, f.waiter.Close()) })
+	return f
 }

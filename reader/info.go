@@ -85,7 +85,7 @@ func (l *Log) inspect(s *slot, info *Info) {
 		info.note(err)
 		return
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	info.HasIndex = src.believed
 	last := &info.Segments[len(info.Segments)-1]
 	switch {
@@ -102,7 +102,7 @@ func (l *Log) hasBOM(s *slot) bool {
 	if err != nil {
 		return false
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	head := make([]byte, len(bom))
 	n, err := src.readAt(head, 0)
 	return err == nil && bytes.Equal(head[:n], bom)
@@ -121,3 +121,6 @@ func (l *Log) Files() []segment.Pair {
 	}
 	return pairs
 }
+
+// Path is the log that is read, as it was opened.
+func (l *Log) Path() string { return l.place.Path }

@@ -6,10 +6,20 @@ import (
 	"io/fs"
 	"math"
 	"sort"
+	"sync"
+	"sync/atomic"
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
+
+// slot represents one segment of the log, whether or not its files are open.
+type slot struct {
+	segment.Pair
+	opening sync.Mutex             // held while the files are being opened
+	src     atomic.Pointer[source] // nil if they are not open
+	counts  atomic.Pointer[segmentCounts]
+}
 
 // layout is the segments of a log as they were found at one moment. It is
 // never changed.
@@ -80,9 +90,14 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 	old := l.layout.Load()
 	var gone []*slot
 	ly.slots, gone = slotsOf(pairs, old)
-	l.change(ly, gone)
+	l.stats.gone.mu.Lock()
+	l.layout.Store(ly)
 	for _, s := range gone {
-		l.pool.drop(s)
+		l.stats.retire(s)
+	}
+	l.stats.gone.mu.Unlock()
+	for _, s := range gone {
+		s.src.Swap(nil).release()
 	}
 	return ly, nil
 }
@@ -122,17 +137,6 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 		}
 	}
 	return slots, append(gone, known...)
-}
-
-// change makes now the layout, without the segments that retention has taken.
-// They are closed; who is reading one finishes it.
-func (l *Log) change(now *layout, gone []*slot) {
-	l.stats.gone.mu.Lock()
-	defer l.stats.gone.mu.Unlock()
-	l.layout.Store(now)
-	for _, s := range gone {
-		l.stats.retire(s)
-	}
 }
 
 // survey reads what a layout is made from. partition.json comes first: names

@@ -62,19 +62,25 @@ func (l *Log) overgrown(before, pair segment.Pair) (bool, error) {
 	return l.hasRecord(before, pair.Base-before.Base)
 }
 
-// hasRecord reports whether record k of a segment proves itself.
+// hasRecord reports whether record k of a segment passes validation.
 func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	h, err := l.store.Open(pair)
-	if err != nil || h.Idx == nil {
+	if err != nil {
 		return false, ignoreMissing(err)
 	}
 	defer h.Close() // it was only read
-	s := &search{log: l, ctx: l.ctx, src: &source{Handle: h, counts: new(segmentCounts)}, size: h.RecInfo.Size, limit: l.opts.limit(0)}
-	entries, err := s.entries(k, 2)
-	if err != nil || entries.len() < 2 {
+	if h.Idx == nil {
+		return false, nil
+	}
+	s, err := l.newResync(l.ctx, &source{Handle: h, counts: new(segmentCounts)}, l.opts.limit(0), false)
+	if err != nil {
 		return false, err
 	}
-	return s.fits(entries.at(0), entries.at(1))
+	start, end, err := rawSpan(s.entries, k)
+	if err != nil {
+		return false, ignoreEOF(err)
+	}
+	return s.isRecord(start, end)
 }
 
 // leftover reports whether the last segment of ly, in which there is nothing,

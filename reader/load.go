@@ -22,7 +22,7 @@ func (r *Reader) fillOnce() error {
 	for t := (attempts{}); t.another(r.log, turns); {
 		r.bad = badRange{}
 		if done, err := r.loadRecent(); done || err != nil {
-			return r.loadedOr(err)
+			return r.loaded(err)
 		}
 		if err := r.ready(); err != nil {
 			return err
@@ -32,14 +32,14 @@ func (r *Reader) fillOnce() error {
 		}
 		err := r.load(final)
 		if err == nil && r.block.n > 0 {
-			return r.loaded()
+			return r.loaded(nil)
 		}
 		if err == nil {
 			err = r.leave()
 		} else if !final && r.doubtful(err) {
 			final, err = true, r.renew(r.next)
 		} else {
-			err = r.widen(err)
+			err = r.widen(err, false)
 		}
 		if err != nil {
 			return err
@@ -66,20 +66,14 @@ func (r *Reader) ready() error {
 	return nil
 }
 
-// loadedOr is loaded where nothing went wrong.
-func (r *Reader) loadedOr(err error) error {
-	if err != nil {
-		return err
+// loaded counts the new block unless loading it failed with err, which it returns.
+func (r *Reader) loaded(err error) error {
+	if err == nil {
+		r.log.stats.blocks.Add(1)
+		r.log.stats.bytes.Add(uint64(r.block.posts[r.block.n] - r.block.posts[0]))
+		r.makeRoom()
 	}
-	return r.loaded()
-}
-
-// loaded counts the block.
-func (r *Reader) loaded() error {
-	r.log.stats.blocks.Add(1)
-	r.log.stats.bytes.Add(uint64(r.block.posts[r.block.n] - r.block.posts[0]))
-	r.makeRoom()
-	return nil
+	return err
 }
 
 // doubtful reports whether err may come from files that were replaced.
@@ -252,8 +246,8 @@ func (r *Reader) readBlock(posts []int64, offset uint64, final bool) error {
 	}
 	r.block.n = n
 	if !r.block.proven() {
-		if err := r.unproven(src, offset, final); err != nil {
-			return err
+		if r.block.n = r.block.goodPrefix(); !final || r.block.n == 0 {
+			return r.mismatchAt(src, offset, 0)
 		}
 	}
 	if err := r.withinLimit(offset); err != nil || r.log.indexed() {
@@ -270,19 +264,6 @@ func (r *Reader) readBytes(src *source, start, end int64) error {
 	got, err := r.readRecords(src, buf, at)
 	r.block.buf, r.block.at = buf[:got], at
 	return err
-}
-
-// unproven decides about a block that is not what the index says.
-func (r *Reader) unproven(src *source, offset uint64, final bool) error {
-	good := 0
-	if final {
-		good = r.block.goodPrefix()
-	}
-	if good > 0 {
-		r.block.n = good
-		return nil
-	}
-	return r.mismatchAt(src, offset, 0)
 }
 
 // mismatchAt makes the error about line i of the block.

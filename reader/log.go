@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"io/fs"
@@ -32,7 +33,7 @@ type shared struct {
 	surveying sync.Mutex
 	rolled    uint64 // the last segment that the writer of this process made; surveying guards it
 	layout    atomic.Pointer[layout]
-	pool      pool
+	open      list.List // of *source; guarded by openFiles.mu
 	stats     counters
 	warnMeta  sync.Once
 	metaPath  string                   // "" in the process of the writer
@@ -68,7 +69,6 @@ func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Op
 	if live == nil {
 		l.metaPath = filepath.Join(place.Path, segment.MetaName)
 	}
-	l.pool.all = map[*source]struct{}{}
 	l.life, l.end = context.WithCancelCause(context.Background())
 	l.ctx = l.life
 	if err := l.probe(pairs); err != nil {
@@ -86,7 +86,7 @@ func (l *Log) probe(pairs []segment.Pair) error {
 		s := ly.last()
 		src, failed := l.acquire(s)
 		if failed == nil {
-			l.pool.release(src)
+			src.release()
 			return nil
 		}
 		if l.place.Bare || !errors.Is(failed, fs.ErrNotExist) {
@@ -111,8 +111,14 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.end(&fs.PathError{Op: "read", Path: l.place.Path, Err: ErrClosed})
-	l.ended.Store(true)
-	return l.pool.close()
+	if l.ended.Swap(true) {
+		return ErrClosed
+	}
+	var err error
+	for _, src := range openFiles.sources(l.shared) {
+		err = errors.Join(err, openFiles.close(src))
+	}
+	return err
 }
 
 // alive returns an error once the log is closed or the view's context is done. It
@@ -137,23 +143,26 @@ func (l *Log) cause() error {
 // acquire returns the source of s, opening it where it is not. The caller
 // releases it.
 func (l *Log) acquire(s *slot) (*source, error) {
-	if src, err := l.pool.retain(s); src != nil || err != nil {
-		return src, err
+	if l.ended.Load() {
+		return nil, ErrClosed
+	}
+	if src := s.retain(); src != nil {
+		return src, nil
 	}
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if src, err := l.pool.retain(s); src != nil || err != nil {
-		return src, err
+	if src := s.retain(); src != nil {
+		return src, nil
 	}
 	src, err := l.openSource(s)
 	if vfs.Exhausted(err) {
-		opened.empty()
+		openFiles.evictIdle()
 		src, err = l.openSource(s)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return l.pool.put(src)
+	return src, openFiles.add(l.shared, src)
 }
 
 // acquireFresh is acquire, but looks first whether the names of the files
@@ -173,7 +182,7 @@ func (l *Log) acquireFresh(s *slot) (*source, error) {
 	if err == nil && (fresh || s.src.Load() == src) {
 		return src, nil
 	}
-	l.pool.release(src)
+	src.release()
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +211,9 @@ func (l *Log) replace(src *source) error {
 	} else {
 		l.log.Info("files were replaced; reading the new ones", "path", s.Records)
 	}
-	if now, err = l.pool.put(now); err != nil {
+	if err := openFiles.add(l.shared, now); err != nil {
 		return err
 	}
-	l.pool.release(now)
+	now.release()
 	return nil
 }

@@ -175,9 +175,7 @@ func TestReaderAbandoned(t *testing.T) {
 	src := log.layout.Load().last().src.Load()
 	require.Eventually(t, func() bool {
 		runtime.GC()
-		log.pool.mu.Lock()
-		defer log.pool.mu.Unlock()
-		return src.refs == 0
+		return src.refs.Load() == 1
 	}, patience, 5*time.Millisecond)
 }
 
@@ -193,10 +191,10 @@ func TestReplacedIsReleased(t *testing.T) {
 		if rec.Offset == 0 {
 			d.rename(t, "app.jsonl", text("new"))
 			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
-			require.Len(t, log.pool.all, 2)
+			require.Len(t, openFiles.sources(log.shared), 2)
 		}
 	}
-	require.Len(t, log.pool.all, 1)
+	require.Len(t, openFiles.sources(log.shared), 1)
 }
 
 // TestInfo describes the files.

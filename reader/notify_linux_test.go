@@ -36,16 +36,16 @@ func writeSegment(t *testing.T, dir string, base int) string {
 func watching(t *testing.T, path string) *follower {
 	l, err := Open(path, &Options{Poll: time.Hour})
 	require.NoError(t, err)
-	f := l.newFollower(t.Context())
-	t.Cleanup(func() { f.close(); require.NoError(t, l.Close()) })
-	require.NoError(t, f.wait())
+	f := newFollower(t, l)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	require.NoError(t, f.wait(t.Context()))
 	return f
 }
 
 func requireEvent(t *testing.T, f *follower) {
 	t.Helper()
 	select {
-	case <-f.files.changed:
+	case <-f.waiter.changed:
 	case <-time.After(time.Minute):
 		t.Fatal("no event for", f.log.Path())
 	}
@@ -59,14 +59,14 @@ func TestFollowersShareOneWatcher(t *testing.T) {
 		require.NoError(t, os.Symlink(dir, link))
 		first := watching(t, dir)
 		followers = append(followers, watching(t, link))
-		require.NoError(t, first.files.Close()) // must not end the other's watch
+		require.NoError(t, first.waiter.Close()) // must not end the other's watch
 	}
 	require.Equal(t, 1, inotifyInstances(t))
 	for _, f := range followers {
-		require.Empty(t, f.files.changed, "woken by another log")
+		require.Empty(t, f.waiter.changed, "woken by another log")
 		writeSegment(t, f.log.Path(), 1)
 		requireEvent(t, f)
-		require.NoError(t, f.files.Close())
+		require.NoError(t, f.waiter.Close())
 	}
 	require.Zero(t, inotifyInstances(t))
 }
@@ -81,16 +81,16 @@ func TestWatchFilesWatchesOnlyTheActiveIndex(t *testing.T) {
 	f := watching(t, dir)
 	active := writeSegment(t, dir, 1)
 	for range 2 {
-		_, err := f.next()
+		_, err := f.read()
 		require.NoError(t, err)
 	}
-	require.NoError(t, f.wait())
+	require.NoError(t, f.wait(t.Context()))
 	require.Equal(t, []string{active}, notifications.watcher.WatchList())
 
 	require.NoError(t, os.Rename(active, active+".old"))
 	requireEvent(t, f)
 	writeSegment(t, dir, 1)
-	require.NoError(t, f.wait())
+	require.NoError(t, f.wait(t.Context()))
 	require.Equal(t, []string{active}, notifications.watcher.WatchList(), "a rebuilt index is watched again")
 	writeSegment(t, dir, 1)
 	requireEvent(t, f)

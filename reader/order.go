@@ -4,6 +4,8 @@ import (
 	"context"
 	"sort"
 	"time"
+
+	"example.com/jlq/internal/jsonl"
 )
 
 // Order is what looking at all records found out about the order of their times.
@@ -46,7 +48,6 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 	if err != nil {
 		return o.Order, err
 	}
-	s := &timeSearch{log: l, ctx: ctx, field: field, start: start, next: next}
 	for rec, err := range l.Range(start, next) {
 		if err == nil && rec.Offset%blockPosts == 0 {
 			if err = context.Cause(ctx); progress != nil {
@@ -57,7 +58,7 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 			return o.Order, err
 		}
 		o.Records++
-		if t, ok := s.stampOf(rec); ok {
+		if t, ok := jsonl.Time(rec.Data, field); ok {
 			o.take(stamp{rec.Offset, t})
 		} else {
 			o.Timeless++
@@ -67,6 +68,12 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 		return o.Order, l.noTime(field)
 	}
 	return o.Order, nil
+}
+
+// stamp is a record with a timestamp.
+type stamp struct {
+	offset uint64
+	time   time.Time
 }
 
 type orderChecker struct {
@@ -90,18 +97,13 @@ func (o *orderChecker) take(st stamp) {
 		return
 	}
 	o.Late++
-	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: o.behind(st)}
+	i := sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(st.time) })
+	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: st.offset - o.peaks[i].offset}
 	o.MostRecords = max(o.MostRecords, late.Behind)
 	o.MostTime = max(o.MostTime, o.Last.Sub(st.time))
 	if len(o.Places) < lateShown {
 		o.Places = append(o.Places, late)
 	}
-}
-
-// behind is how far st lies behind the first record that has a later time.
-func (o *orderChecker) behind(st stamp) uint64 {
-	i := sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(st.time) })
-	return st.offset - o.peaks[i].offset
 }
 
 // thin forgets every other of the older half of the peaks. What is forgotten

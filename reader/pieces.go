@@ -123,17 +123,13 @@ func copies(blocks iter.Seq2[Lines, error]) iter.Seq[Piece] {
 			buf := copied.Get().(*[]byte)
 			*buf = append((*buf)[:0], lines.Data...)
 			lines.Data = *buf
-			if !yield(oneBlock(lines, err, buf)) {
+			piece := func(yield func(Lines, error) bool) {
+				yield(lines, err)
+				copied.Put(buf)
+			}
+			if !yield(piece) {
 				return
 			}
 		}
-	}
-}
-
-// oneBlock is a piece of one block in memory that is given back.
-func oneBlock(lines Lines, err error, buf *[]byte) Piece {
-	return func(yield func(Lines, error) bool) {
-		yield(lines, err)
-		copied.Put(buf)
 	}
 }

@@ -22,7 +22,7 @@ func (l *Log) Uncounted() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer l.pool.release(src)
+	defer src.release()
 	return size-src.lines.furthest().pos > countAhead, nil
 }
 
@@ -30,67 +30,61 @@ func (l *Log) Uncounted() (bool, error) {
 // [UnknownOffset].
 func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
-		if s.From >= s.To {
-			return
-		}
 		r := l.borrow()
 		defer r.giveBack()
-		r.blocks(r.boundAt(s), yield)
+		r.blocks(r.boundAt(s, false), yield)
 	}
 }
 
 // RecordsAt returns the records of a stretch of a bare file, with [UnknownOffset].
-func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] { return l.recordsAt(s, l.opts.skip()) }
-
-func (l *Log) recordsAt(s Stretch, skip func(Damage) error) iter.Seq2[Record, error] {
+func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		if s.From >= s.To {
-			return
-		}
 		r := l.borrow()
 		defer r.giveBack()
-		r.skip = skip
-		r.records(r.boundAt(s), yield)
+		r.records(r.boundAt(s, false), yield)
 	}
 }
 
 // PiecesAt returns the lines of a stretch of a bare file, as [Log.Pieces] does.
 func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] { return copies(l.BlocksAt(s)) }
 
-// boundAt makes a stretch of a bare file what is read.
-func (r *Reader) boundAt(s Stretch) error {
+// boundAt restricts the reader to a byte range of a plain file and places it at the
+// start, or at the end for reading backwards. It returns io.EOF for an empty range.
+func (r *Reader) boundAt(s Stretch, backward bool) error {
+	if s.From >= s.To {
+		return io.EOF
+	}
 	src, size, err := r.log.bareEnd()
 	if err != nil {
 		return err
 	}
 	r.hold(src, UnknownOffset)
-	r.step, r.next, r.ranging = 0, UnknownOffset, true
+	r.step, r.next, r.ranging = 0, UnknownOffset, !backward
 	r.end, r.bounded = min(s.To, size), true
-	return r.standAt(s.From)
+	if !backward {
+		return r.standAt(max(s.From, 0))
+	}
+	if err := r.standAtEnd(r.end); err != nil || !r.line.open {
+		return err
+	}
+	return r.loadLastLine(r.line.pos)
 }
 
 // BackwardAt returns the records of a stretch of a bare file, the last one first, with
 // [UnknownOffset].
 func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
-	return l.backwardAt(s, l.opts.skip())
-}
-
-func (l *Log) backwardAt(s Stretch, skip func(Damage) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		if s.From >= s.To {
-			return
-		}
 		r := l.borrow()
 		defer r.giveBack()
-		if skip != nil {
+		if skip := r.skip; skip != nil {
 			r.skip = func(d Damage) error {
 				if d.Position < s.From {
-					return io.EOF // what was asked for ended with it
+					return io.EOF // the damage is before the range
 				}
 				return skip(d)
 			}
 		}
-		r.recordsBack(r.standBehind(s), func(rec Record, err error) bool {
+		r.recordsBack(r.boundAt(s, true), func(rec Record, err error) bool {
 			if err == nil && rec.Position < s.From {
 				return false
 			}
@@ -99,26 +93,10 @@ func (l *Log) backwardAt(s Stretch, skip func(Damage) error) iter.Seq2[Record, e
 	}
 }
 
-// standBehind places the reader for going backwards from the end of a stretch.
-func (r *Reader) standBehind(s Stretch) error {
-	src, size, err := r.log.bareEnd()
-	if err != nil {
-		return err
-	}
-	r.hold(src, UnknownOffset)
-	r.step, r.next = 0, UnknownOffset
-	r.end, r.bounded = min(s.To, size), true
-	if err := r.standAtEnd(r.end); err != nil || !r.line.open {
-		r.byLine = true
-		return err
-	}
-	return r.loadLastLine(r.line.pos)
-}
-
 // LastAt returns the part of parts, which ascend, that holds their last n records.
 func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	for i := len(parts) - 1; i >= 0 && n > 0; i-- {
-		for rec, err := range l.backwardAt(parts[i], l.quietSkip()) {
+		for rec, err := range l.quiet().BackwardAt(parts[i]) {
 			if err != nil {
 				return nil, err
 			}

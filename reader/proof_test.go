@@ -79,7 +79,7 @@ func TestMappedProof(t *testing.T) {
 				idx = append(idx, 0, 0, 0, 0, 0, 0, 0, byte(post))
 			}
 			m := &maps{idx: inMemory{bytes.NewReader(idx)}, rec: inMemory{bytes.NewReader([]byte(c.recs))}, count: 1, limit: c.limit}
-			_, ok := m.get(nil, 0)
+			_, ok := m.get(nil, 0, false)
 			require.Equal(t, c.good, ok)
 		})
 	}
@@ -93,21 +93,19 @@ func TestMapReplaced(t *testing.T) {
 		d := osDisk(t)
 		d.pair(t, 0, records)
 		log := d.open(t, "", Options{})
-		if log.mapper == nil {
+		if _, ok := d.fs.(vfs.Mapper); !ok {
 			t.Skip("this system does not map files")
 		}
 		src := log.layout.Load().last().src.Load()
-		m, err := log.mapSource(src)
-		require.NoError(t, err)
-		require.NotNil(t, m)
+		_, _, ok := log.store.Map(src.Handle)
+		require.True(t, ok)
 		if pair := segment.PairAt(".", 0); which == "index" {
 			d.rename(t, pair.Index, entries(records))
 		} else {
 			d.rename(t, pair.Records, records)
 		}
-		m, err = log.mapSource(src)
-		require.NoError(t, err)
-		require.Nil(t, m, which)
+		_, _, ok = log.store.Map(src.Handle)
+		require.False(t, ok, which)
 	}
 }
 
@@ -129,8 +127,7 @@ func TestFollowStaysAWhile(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a0"))
 	log := d.open(t, "app.jsonl", Options{Poll: time.Hour})
-	f := log.newFollower(t.Context())
-	defer f.close()
+	f := newFollower(t, log)
 	_, err := f.read()
 	require.NoError(t, err)
 	d.rename(t, "app.jsonl", text("b0"))

@@ -25,25 +25,28 @@ func (l *Log) PullBackward(before uint64) *Pull {
 	return &Pull{r: l.borrow(), to: before, back: true}
 }
 
-// Next returns the next record, whose Data is valid until the next call, and
-// [io.EOF] behind the last. Errors are final.
+// Next returns the next record, or [io.EOF] after the last. Data is valid until the
+// next call. After an error, every call returns that error.
 func (p *Pull) Next() (rec Record, err error) {
-	switch {
-	case p.err != nil:
-		return Record{}, p.err
-	case !p.started:
-		p.start()
+	if !p.started && p.err == nil {
+		if p.started = true; p.back {
+			p.err = p.r.startBack(p.to)
+		} else {
+			p.err = p.r.bound(p.to)
+		}
 	}
 	for p.err == nil {
 		if p.back {
-			rec, err = p.r.prev()
+			if rec, err = p.r.prev(); err == nil {
+				return rec, nil
+			}
+			p.err = p.r.passOverBack(err)
 		} else {
-			rec, err = p.r.Next()
+			if rec, err = p.r.Next(); err == nil {
+				return rec, nil
+			}
+			p.err = p.r.passOver(err)
 		}
-		if err == nil {
-			return rec, nil
-		}
-		p.passOver(err)
 	}
 	return Record{}, p.err
 }
@@ -61,24 +64,6 @@ func (p *Pull) Records() iter.Seq2[Record, error] {
 				return
 			}
 		}
-	}
-}
-
-// start finds out where the range ends, or where it begins backwards.
-func (p *Pull) start() {
-	p.started = true
-	if p.back {
-		p.err = p.r.startBack(p.to)
-	} else {
-		p.err = p.r.bound(p.to)
-	}
-}
-
-func (p *Pull) passOver(err error) {
-	if p.back {
-		p.err = p.r.passOverBack(err)
-	} else {
-		p.err = p.r.passOver(err)
 	}
 }
 

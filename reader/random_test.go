@@ -26,7 +26,7 @@ func warm(t testing.TB, log *Log, offset uint64) {
 
 // mappable: what another program may replace at any time is never mapped.
 func mappable(log *Log) bool {
-	_, can := log.fs.(vfs.Mapper)
+	_, can := log.opts.FS.(vfs.Mapper)
 	return can && log.indexed()
 }
 

@@ -70,7 +70,6 @@ func (r *Reader) init(l *Log) {
 		step:   1, limit: math.MaxUint64, end: math.MaxInt64,
 		whole: l.opts.WholeLines, skip: l.opts.skip(), ctx: l.ctx,
 	}
-	r.lease.pool = &l.pool
 }
 
 // giveBack ends the use of a borrowed Reader.
@@ -197,7 +196,9 @@ func (r *Reader) enter() error { return r.enterAt(r.next) }
 func (r *Reader) enterAt(offset uint64) error {
 	slot, end, err := r.log.find(offset)
 	if err != nil {
-		r.beforeFirst(offset, err)
+		if ly := r.log.layout.Load(); isAway(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
+			r.absent(ly.start, offset, ly.slots[0].Base)
+		}
 		return err
 	}
 	acquire := r.log.acquire
@@ -210,16 +211,6 @@ func (r *Reader) enterAt(offset uint64) error {
 	}
 	r.hold(src, end)
 	return r.compareNames(src)
-}
-
-// beforeFirst marks the records in front of the first segment that is there,
-// where that of the first record kept is away: so many can be left out.
-func (r *Reader) beforeFirst(offset uint64, err error) {
-	ly := r.log.layout.Load()
-	if !isAway(err) || len(ly.slots) == 0 || offset >= ly.slots[0].Base {
-		return
-	}
-	r.absent(ly.start, offset, ly.slots[0].Base)
 }
 
 // absent marks the records from base to end, of which that at offset is to be
@@ -266,4 +257,21 @@ func (r *Reader) gone(s *slot, offset uint64, err error) error {
 func (r *Reader) leaveSource() {
 	r.lease.set(nil)
 	r.window.src = nil
+}
+
+// Replaced reports whether the name of a bare file denotes another file than
+// the one that the Reader is reading, so that offsets mean something else from
+// here on: [Log.Follow] goes over to the new one, and who keeps an offset has to
+// be told. A file that is gone is not replaced yet. For a partition, whose
+// segments are looked at by name, it is false.
+func (r *Reader) Replaced() (bool, error) {
+	src := r.lease.src
+	if !r.log.place.Bare || src == nil {
+		return false, nil
+	}
+	info, err := r.log.store.Stat(r.log.store.Pair(0))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && !info.Same(src.RecInfo), err
 }

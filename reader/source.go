@@ -12,35 +12,40 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// source is the open files of one segment, and what is known about them.
+// source is an open segment and the cached facts about it.
 type source struct {
 	*segment.Handle
 	slot   *slot
-	counts *segmentCounts // those of the slot
+	counts *segmentCounts // shared with the slot
 
-	believed  bool          // the index is there and may be used
-	bare      bool          // a bare file, whose index is used as a whole or not at all
-	count     atomic.Uint64 // records that the index described when last looked at
-	judged    atomic.Uint64 // records by its size then, where the last entry is above the one before
-	held      atomic.Int64  // size of a bare file whose lines were where the index says
-	proven    atomic.Uint64 // so many have been found to end in a line
-	compared  atomic.Bool   // its count with the names of the segments
-	used      atomic.Bool   // since the clock of the pool last came by
+	believed  bool          // the index exists and may be used
+	bare      bool          // a plain file, whose index is used entirely or not at all
+	count     atomic.Uint64 // records in the index at the last recount
+	judged    atomic.Uint64 // last count whose final entry was found to increase
+	proven    atomic.Uint64 // last count whose final entry was found to end a line
+	held      atomic.Int64  // last size at which a plain file still matched its index
+	compared  atomic.Bool   // count was compared with the base of the next segment
 	checksums atomic.Pointer[checksumPage]
 	random    random
-	lines     lineTable // bare files
+	lines     lineTable // for plain files
 
-	pool  *pool
-	refs  int           // who reads it; belongs to the pool, as does gone
-	gone  bool          // no longer in its slot: closed when refs is 0
-	place *list.Element // on the shelf
+	// The state of the file cache.
+	used           atomic.Bool  // read since the last eviction pass
+	refs           atomic.Int32 // one for the slot and one for each reader
+	owner          *shared      // nil once closed; guarded by openFiles.mu
+	inLog, inCache *list.Element
 }
 
 // openSource opens the files that the names of s denote now.
 func (l *Log) openSource(s *slot) (*source, error) {
 	h, err := l.store.Open(s.Pair)
 	if l.place.Bare && errors.Is(err, fs.ErrPermission) {
-		h, err = l.openWithoutIndex(s, err)
+		// A plain file can be read without its index. If the records are what is
+		// forbidden, the same error comes again.
+		denied := err
+		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
+			l.log.Warn("index cannot be read; reading the lines without it", "path", s.Index, "error", denied)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -52,17 +57,6 @@ func (l *Log) openSource(s *slot) (*source, error) {
 		return nil, errors.Join(err, h.Close())
 	}
 	return src, nil
-}
-
-// openWithoutIndex opens a bare file whose index may not be read: its lines
-// are all there is to a bare file, so it is read by them. Where the records
-// are what may not be read, that error comes again.
-func (l *Log) openWithoutIndex(s *slot, cause error) (*segment.Handle, error) {
-	h, err := l.store.Open(segment.Pair{Base: s.Base, Records: s.Records})
-	if err == nil {
-		l.log.Warn("index cannot be read; reading the lines without it", "path", s.Index, "error", cause)
-	}
-	return h, err
 }
 
 // judgeIndex decides whether the index is used. In a partition it always is,
@@ -79,7 +73,13 @@ func (l *Log) judgeIndex(src *source) error {
 			return err
 		}
 	}
-	return src.startLines(n)
+	// The line table starts where the index ends.
+	m := mark{offset: n}
+	if n > 0 {
+		m.pos, err = index.Entry(src.Idx, n)
+	}
+	src.lines.start(m)
+	return err
 }
 
 // trust returns n where the index fits the file, as far as a sample shows, and
@@ -102,20 +102,6 @@ func (l *Log) trust(src *source, n uint64) (uint64, error) {
 	src.believed = false
 	src.count.Store(0)
 	return 0, nil
-}
-
-// startLines makes the end of the index the first line that is known.
-func (s *source) startLines(n uint64) error {
-	var m mark
-	if n > 0 {
-		end, err := index.Entry(s.Idx, n)
-		if err != nil {
-			return err
-		}
-		m = mark{n, end}
-	}
-	s.lines.start(m)
-	return nil
 }
 
 // holds reports whether a bare file still has the lines up to where its index
@@ -148,10 +134,7 @@ func (s *source) size() (int64, error) {
 func (s *source) readAt(p []byte, at int64) (int, error) {
 	n, err := s.Rec.ReadAt(p, at)
 	s.counts.disk.count(n)
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n, err
+	return n, ignoreEOF(err)
 }
 
 // corrupt makes an error about the records from offset on.

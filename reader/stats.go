@@ -175,7 +175,17 @@ func (l *Log) Stats() Stats {
 		s.TailHeld, s.TailBound = l.live.Tail()
 	}
 	s.Gets += s.Mapping.Reads
-	l.pool.stats(&s)
+	for _, src := range openFiles.sources(l.shared) {
+		s.OpenSegments++
+		s.OpenFiles++
+		if src.Idx != nil {
+			s.OpenFiles++
+		}
+		if n := src.mappedBytes(); n > 0 {
+			s.Mappings++
+			s.MappedBytes += n
+		}
+	}
 	return s
 }
 
@@ -246,22 +256,4 @@ func (s *source) mappedBytes() int64 {
 		return 0
 	}
 	return m.idx.Len() + m.rec.Len()
-}
-
-// stats fills in what is open, also of files that are no longer in the log but
-// still read.
-func (p *pool) stats(s *Stats) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s.OpenSegments = len(p.all)
-	for src := range p.all {
-		s.OpenFiles++
-		if src.Idx != nil {
-			s.OpenFiles++
-		}
-		if n := src.mappedBytes(); n > 0 {
-			s.Mappings++
-			s.MappedBytes += n
-		}
-	}
 }

@@ -107,10 +107,12 @@ func (r *Reader) standAtEnd(size int64) error {
 // backLines moves the reader, which stands at the end, n records back.
 func (r *Reader) backLines(n uint64) error {
 	if r.line.open {
-		if n == 0 {
-			return r.passOpenLine()
-		}
 		r.line.open = false
+		if n == 0 { // move past the unterminated last line
+			err := r.loadLines()
+			r.i = r.block.n
+			return err
+		}
 		n--
 	}
 	if n == 0 {
@@ -121,14 +123,6 @@ func (r *Reader) backLines(n uint64) error {
 		return err
 	}
 	return r.standAt(pos)
-}
-
-// passOpenLine moves behind the last line, which has no newline.
-func (r *Reader) passOpenLine() error {
-	r.line.open = false
-	err := r.loadLines()
-	r.i = r.block.n
-	return err
 }
 
 // lineStart returns the position behind the n-th newline before position end,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -115,7 +114,7 @@ func TestOffsetAtField(t *testing.T) {
 	none := d.open(t, "none.jsonl", Options{})
 	_, err = none.OffsetAt(t.Context(), epoch, "")
 	require.ErrorIs(t, err, ErrNoTime)
-	require.ErrorContains(t, err, strings.Join(timeFields, ", "))
+	require.ErrorContains(t, err, "ts, time, timestamp, @timestamp")
 	require.Less(t, none.Stats().Bytes, uint64(4<<20))
 
 	d.write(t, "empty.jsonl", nil)

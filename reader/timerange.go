@@ -2,29 +2,34 @@ package reader
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
-// TimeRange says which records are wanted by their times: those from Since on,
-// and before Until. The zero time is no bound.
+// ErrNoTime is returned by searches by time when no record has a timestamp.
+var ErrNoTime = errors.New("no record has a timestamp")
+
+// TimeRange selects the records with Since ≤ timestamp < Until. A zero time leaves
+// that end of the range open.
 type TimeRange struct {
 	Since, Until time.Time
 
-	// Field is the field with the time of a record; "" is the first of ts, time,
-	// timestamp and @timestamp that parses.
+	// Field names the timestamp field. The default is the first of ts, time,
+	// timestamp and @timestamp that holds a time.
 	Field string
 
-	// Slack is how many places a record may lie behind the first one that has a
-	// later time. 0 is 2,048, which no record does that is at most 1,024 places
-	// from where its time belongs.
+	// Slack is the tolerance for out-of-order records: the greatest distance, in
+	// records, between a record and the first earlier record with a later timestamp.
+	// The default is 2,048, which is enough if every record is within 1,024 records
+	// of its sorted position.
 	Slack uint64
 
-	// SlackTime is how much earlier than the latest record before it a record
-	// may be. Where it is not 0, it takes the place of Slack.
+	// SlackTime, if nonzero, replaces Slack. It is the most by which a record may
+	// be older than any record before it.
 	SlackTime time.Duration
 }
 
-// Holds reports whether a record of that time is wanted.
+// Holds reports whether t is in the range.
 func (r *TimeRange) Holds(t time.Time) bool {
 	return (r.Since.IsZero() || !t.Before(r.Since)) && (r.Until.IsZero() || t.Before(r.Until))
 }
@@ -32,105 +37,60 @@ func (r *TimeRange) Holds(t time.Time) bool {
 // Span is a half-open range of offsets.
 type Span struct{ From, To uint64 }
 
-// Between returns where the records of a range of times lie: exactly those, as
-// long as none is later than r allows. In a log whose times ascend it is one
-// span. A record without a time is taken to have that of the one before it; those
-// in front of all times count as earlier. The ends are found by binary search, and
-// as many records are looked at there as may be late. As [Log.OffsetAt], it returns
-// [ErrNoTime] where no record has a time.
+// OffsetAt returns the offset of the first record whose timestamp is t or later, or
+// the high watermark if there is none. field is interpreted as in [TimeRange].
+//
+// It runs a binary search and then checks the preceding 2,048 records, so the result
+// is exact if every record is within 1,024 records of its sorted position. It ignores
+// records without a timestamp and, if Options.Skip is set, unreadable records. It
+// returns [ErrNoTime] if a sample of the log has no timestamps. A missing segment is
+// an error only if the result could be in it or in the 2,048 records after it.
+func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
+	start, next, err := l.Bounds(ctx)
+	if err != nil {
+		return 0, err
+	}
+	s, err := l.newTimeSearch(ctx, &TimeRange{Field: field}, nil, start, next)
+	if err != nil {
+		return 0, err
+	}
+	return s.boundary(t)
+}
+
+// Between returns the offsets of the records in r, in ascending order. A nil r is the
+// zero TimeRange. The result is a single span if timestamps ascend, and it is exact
+// if no record is further out of order than r allows.
+//
+// A record without a timestamp takes that of its predecessor. Records before the first
+// timestamp count as older than any time. The search and its errors are those of
+// [Log.OffsetAt].
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
-	if err != nil || start == next {
+	if err != nil {
 		return nil, err
 	}
-	if r == nil {
-		r = &TimeRange{}
-	}
-	c := &timeChooser{want: r}
-	c.s = timeSearch{log: l, ctx: ctx, field: r.Field, slack: r.Slack, start: start, next: next}
-	if r.Slack == 0 {
-		c.s.slack = maxLate
-	}
-	if err := c.s.mustHaveTimes(); err != nil {
+	s, err := l.newTimeSearch(ctx, r, nil, start, next)
+	if err != nil {
 		return nil, err
 	}
-	return c.spans()
+	return s.spans()
 }
 
-// timeChooser puts together the spans of a range of times.
-type timeChooser struct {
-	s     timeSearch
-	want  *TimeRange
-	in    bool // the last record that has a time is wanted
-	found []Span
-}
-
-func (c *timeChooser) spans() ([]Span, error) {
-	at, end := c.s.start, c.s.next
-	var err error
-	if since := c.want.Since; since.IsZero() {
-		c.in = true
-	} else if at, err = c.edge(since); err == nil {
-		at, err = c.cross(since, at, at)
+// BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It
+// counts no lines, so it is fast even on a very large file without an index.
+func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stretch, err error) {
+	src, size, err := l.bareEnd()
+	if err != nil {
+		return nil, err
 	}
-	if until := c.want.Until; err == nil && !until.IsZero() {
-		if end, err = c.edge(until); err == nil {
-			c.add(at, end)
-			_, err = c.cross(until, max(at, end), end)
-		}
-		return c.found, err
+	defer src.release()
+	s, err := l.newTimeSearch(ctx, r, src, 0, uint64(size))
+	if err != nil {
+		return nil, err
 	}
-	c.add(at, end)
-	return c.found, err
-}
-
-// edge returns an offset before which all records are earlier than t.
-func (c *timeChooser) edge(t time.Time) (uint64, error) {
-	if d := c.want.SlackTime; d > 0 {
-		return c.s.low(t.Add(-d))
+	spans, err := s.spans()
+	for _, span := range spans {
+		parts = append(parts, Stretch{int64(span.From), int64(span.To)})
 	}
-	return c.s.find(t)
-}
-
-// cross chooses record by record from offset at on, as long as there may be some
-// on either side of t, which begin at edge, and returns the offset behind them.
-func (c *timeChooser) cross(t time.Time, at, edge uint64) (uint64, error) {
-	end := c.s.next
-	settled := t.Add(c.want.SlackTime)
-	if c.want.SlackTime == 0 {
-		end = edge + min(c.s.slack+1, end-edge)
-	}
-	next := at
-	for rec, err := range c.s.log.sequenceSkipping(at, end, true, c.s.log.quietSkip()) {
-		if err == nil && c.s.ctx.Err() != nil {
-			err = context.Cause(c.s.ctx)
-		}
-		if err != nil {
-			return next, err
-		}
-		next = rec.Offset + 1
-		stamp, ok := c.s.stampOf(rec)
-		if ok {
-			c.in = c.want.Holds(stamp)
-		}
-		if c.in {
-			c.add(rec.Offset, next)
-		}
-		if ok && c.want.SlackTime > 0 && !stamp.Before(settled) {
-			return next, nil
-		}
-	}
-	return max(at, end), nil
-}
-
-// add takes the records of [from, to), which lie behind those that were taken.
-func (c *timeChooser) add(from, to uint64) {
-	if from >= to {
-		return
-	}
-	if last := len(c.found) - 1; last >= 0 && c.found[last].To == from {
-		c.found[last].To = to
-		return
-	}
-	c.found = append(c.found, Span{from, to})
+	return parts, err
 }

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -231,4 +232,25 @@ func TestBetweenErrors(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, parts)
 	}
+}
+
+func TestBetweenUnusualArguments(t *testing.T) {
+	d := osDisk(t)
+	lines := text(`{"ts":3}`, `{"ts":1}`, `{"ts":4}`)
+	d.write(t, "app.jsonl", lines)
+	log := d.open(t, "app.jsonl", Options{})
+	spans, err := log.Between(t.Context(), nil)
+	require.NoError(t, err)
+	require.Equal(t, []Span{{0, 3}}, spans)
+	parts, err := log.BetweenPositions(t.Context(), nil)
+	require.NoError(t, err)
+	require.Equal(t, []Stretch{{0, 27}}, parts)
+
+	spans, err = log.Between(t.Context(), &TimeRange{Since: time.Unix(2, 0), Slack: math.MaxUint64})
+	require.NoError(t, err)
+	require.Equal(t, []Span{{0, 1}, {2, 3}}, spans)
+
+	d.pair(t, 0, lines)
+	_, err = d.open(t, "", Options{}).BetweenPositions(t.Context(), nil)
+	require.ErrorContains(t, err, "cannot read a partition by byte range")
 }

@@ -40,7 +40,19 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 	if poll := w.watch(at...); poll > 0 {
 		limit = min(limit, poll)
 	}
-	defer awaitLive(ctx, at, w.changed)()
+	var running sync.WaitGroup
+	defer running.Wait()
+	live, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, p := range at {
+		if p.Log.live != nil {
+			running.Go(func() {
+				if p.Log.live.Wait(live, p.Next) == nil || live.Err() == nil {
+					signal(w.changed) // if the log was closed, the next read reports it
+				}
+			})
+		}
+	}
 	return w.sleep(ctx, wake, limit)
 }
 
@@ -55,26 +67,6 @@ func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Dur
 	case <-timer.C:
 	}
 	return context.Cause(ctx)
-}
-
-// awaitLive waits for the writers of this process; the function that it
-// returns ends that.
-func awaitLive(ctx context.Context, at []Place, moved chan<- struct{}) func() {
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	for _, p := range at {
-		if p.Log.live == nil {
-			continue
-		}
-		wg.Go(func() {
-			err := p.Log.live.Wait(ctx, p.Next)
-			if err != nil && ctx.Err() != nil {
-				return
-			}
-			signal(moved) // the next read reports a closed log
-		})
-	}
-	return func() { cancel(); wg.Wait() }
 }
 
 // watch subscribes to the logs of the places and to no others. It returns how

@@ -99,7 +99,7 @@ func (c *chain) recovery(f Files) *recovery {
 // Holds reports whether there is a record in a segment, or an entry of one.
 func Holds(fsys vfs.FS, f Files) (bool, error) {
 	if f.HasRecords {
-		info, err := fsys.Lstat(f.Records)
+		info, err := Store{FS: fsys}.Lstat(f.Pair)
 		if err != nil || info.Size > 0 {
 			return err == nil, err
 		}

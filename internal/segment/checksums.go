@@ -167,10 +167,10 @@ func checksumRange(blocks checksum.Blocks, rec io.ReaderAt, from mark, end int64
 
 // indexedAt returns entry n of an index, or -1 if there is no such entry.
 func indexedAt(idx vfs.File, n uint64) (int64, error) {
-	if idx == nil || n >= math.MaxInt64/index.EntrySize {
+	if idx == nil {
 		return -1, nil
 	}
-	position, err := NewEntryReader(idx, n, n).Next()
+	position, err := index.NewCursor(idx).At(n)
 	if errors.Is(err, io.EOF) || position > math.MaxInt64 {
 		return -1, nil
 	}

@@ -2,14 +2,16 @@ package segment
 
 import (
 	"fmt"
-	"io"
+
+	"example.com/jlq/index"
 )
 
 // fit compares the lines up to a place that the index vouches for with the
 // entries up to it. Both are sorted, so that a line or an entry too many is
 // one difference and does not shift all that follow.
 type fit struct {
-	entries *EntryReader
+	entries *index.Cursor
+	last    uint64 // number of the last entry to compare
 	number  uint64 // of entry
 	entry   uint64
 	ended   bool
@@ -23,11 +25,11 @@ type fit struct {
 
 // next takes the next entry.
 func (f *fit) next() error {
-	entry, err := f.entries.Next()
-	if err == io.EOF {
+	if f.number >= f.last {
 		f.ended = true
 		return nil
 	}
+	entry, err := f.entries.At(f.number + 1)
 	f.unsound = f.unsound || err == nil && entry <= f.entry
 	f.number, f.entry = f.number+1, entry
 	return err
@@ -62,7 +64,7 @@ func (s *surveyor) prove(l *Line) error {
 	}
 	f := &s.fit
 	if f.entries == nil {
-		f.entries, f.number, f.entry = NewEntryReader(s.idx, s.anchor.n+1, s.proof.n), s.anchor.n, uint64(s.anchor.pos)
+		f.entries, f.last, f.number, f.entry = index.NewCursor(s.idx), s.proof.n, s.anchor.n, uint64(s.anchor.pos)
 	}
 	if err := f.line(s.end.n, l); err != nil {
 		return err

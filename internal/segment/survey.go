@@ -204,7 +204,7 @@ func (s *surveyor) syncedMark() (at mark, ok bool, err error) {
 // with those of the index, and stops at the first bad byte.
 func (s *surveyor) scan() error {
 	lines := NewScanner(s.rec, s.anchor.pos, s.recSize, s.limit)
-	entries := NewEntryReader(s.idx, s.anchor.n+1, s.claimed)
+	entries := index.NewCursor(s.idx)
 	s.end = s.anchor
 	for {
 		l, err := lines.Next()
@@ -255,11 +255,11 @@ func (s *surveyor) stop(l Line, bad error) error {
 }
 
 // compare holds the line that was just counted against its index entry.
-func (s *surveyor) compare(entries *EntryReader) error {
+func (s *surveyor) compare(entries *index.Cursor) error {
 	if s.rebuild != "" || s.end.n > s.claimed {
 		return nil
 	}
-	pos, err := entries.Next()
+	pos, err := entries.At(s.end.n)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -92,6 +93,5 @@ func firstEntry(fsys vfs.FS, name string, n uint64, position int64) (uint64, err
 		return 0, err
 	}
 	defer f.Close()
-	entry := func(i uint64) (uint64, error) { return NewEntryReader(f, i, i).Next() }
-	return searchEntries(entry, 0, n+1, func(v uint64) bool { return v >= uint64(position) })
+	return searchEntries(index.NewCursor(f).At, 0, n+1, func(v uint64) bool { return v >= uint64(position) })
 }

@@ -13,10 +13,10 @@ import (
 )
 
 // fewOpen lets all logs have so few segments open, for one test.
-func fewOpen(t *testing.T, segments int64) {
-	was := opened.limit
-	opened.limit = opened.count.Load() + segments
-	t.Cleanup(func() { opened.limit = was })
+func fewOpen(t *testing.T, segments int) {
+	was := openFiles.limit
+	openFiles.limit = int(openFiles.count.Load()) + segments
+	t.Cleanup(func() { openFiles.limit = was })
 }
 
 // manyLogs are logs of n records each, on a file system that counts.
@@ -101,25 +101,25 @@ func TestReaderWaitsWithoutFiles(t *testing.T) {
 		_, err = readers[i].Next()
 		require.ErrorIs(t, err, io.EOF)
 	}
-	require.LessOrEqual(t, opened.count.Load(), opened.limit+2)
+	require.LessOrEqual(t, int(openFiles.count.Load()), openFiles.limit+2)
 	for i, r := range readers {
 		_, err := r.Next()
 		require.ErrorIs(t, err, io.EOF, "log %d", i)
 	}
 }
 
-// TestReadStaysOnTheShelf: what somebody reads stays in its place.
-func TestReadStaysOnTheShelf(t *testing.T) {
+// A segment that is in use is not evicted.
+func TestInUseNotEvicted(t *testing.T) {
 	logs, _ := manyLogs(t, 1, 3, nil)
 	r := logs[0].Reader(0)
 	_, err := r.Next()
 	require.NoError(t, err)
 	src := r.lease.src
 	require.NotNil(t, src)
-	opened.empty()
+	openFiles.evictIdle()
 	require.Same(t, src, src.slot.src.Load())
 	r.leaveSource()
-	opened.empty()
+	openFiles.evictIdle()
 	require.Nil(t, src.slot.src.Load())
 }
 
@@ -140,7 +140,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 		return nil
 	})
 	require.Equal(t, 40, handles)
-	opened.empty()
+	openFiles.evictIdle()
 	require.Zero(t, handles)
 	most = 10
 	for _, log := range logs {
@@ -152,9 +152,9 @@ func TestTooManyOpenFiles(t *testing.T) {
 
 // TestLimitFitsSystem: the part of the handles that logs take.
 func TestLimitFitsSystem(t *testing.T) {
-	require.Equal(t, usualOpen, fitting(0))
-	require.Equal(t, leastOpen, fitting(20))
-	require.Equal(t, 8, fitting(64), "a quarter of the handles, also where there are few")
-	require.Equal(t, 128, fitting(1024))
-	require.Equal(t, mostOpen, fitting(1<<30))
+	require.Equal(t, 128, cacheLimit(0))
+	require.Equal(t, 4, cacheLimit(20))
+	require.Equal(t, 8, cacheLimit(64), "a quarter of the handles, also where there are few")
+	require.Equal(t, 128, cacheLimit(1024))
+	require.Equal(t, 4096, cacheLimit(1<<30))
 }

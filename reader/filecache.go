@@ -1,0 +1,146 @@
+package reader
+
+import (
+	"container/list"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/vfs"
+)
+
+const (
+	// maxOpen is the number of segments that one log keeps open, unless more are in use.
+	maxOpen = 16
+
+	// maxSweep bounds the work of one eviction pass.
+	maxSweep = 64
+)
+
+// openFiles is shared by all logs, because the system limits open files per process.
+var openFiles = fileCache{limit: cacheLimit(vfs.OpenLimit())}
+
+// cacheLimit returns the number of segments to keep open in a process that may open
+// the given number of files, or an unknown number if it is 0. At two files each, they
+// take a quarter of the limit and leave the rest to writers and locks.
+func cacheLimit(files int) int {
+	if files == 0 {
+		return 128
+	}
+	return min(max(files/8, 4), 4096)
+}
+
+// fileCache tracks open segments and evicts idle ones with the clock algorithm, both
+// per log and per process. Sources are reference counted, so a segment that is
+// evicted, trimmed or replaced stays readable until its last reader releases it.
+type fileCache struct {
+	limit int
+	count atomic.Int64 // all.Len(), readable without mu
+
+	mu  sync.Mutex // also guards each log's list; never held during I/O
+	all list.List  // of *source, in clock order
+}
+
+func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
+
+// add installs a newly opened source in its slot, replacing any other. On success
+// the caller holds a reference. On failure the source is closed.
+func (c *fileCache) add(l *shared, src *source) error {
+	src.refs.Store(2) // the slot and the caller
+	src.used.Store(true)
+	c.mu.Lock()
+	if l.ended.Load() {
+		c.mu.Unlock()
+		return errors.Join(ErrClosed, src.Close())
+	}
+	src.owner, src.inLog, src.inCache = l, l.open.PushBack(src), c.all.PushBack(src)
+	c.count.Add(1)
+	c.mu.Unlock()
+	src.slot.src.Swap(src).release()
+	c.evict(&l.open, maxOpen, maxSweep)
+	c.evict(&c.all, c.limit, maxSweep)
+	return nil
+}
+
+// evict advances a clock by up to steps while it holds more than limit sources. It
+// closes the idle sources that were not used since its previous pass.
+func (c *fileCache) evict(clock *list.List, limit, steps int) {
+	for range steps {
+		c.mu.Lock()
+		if clock.Len() <= limit {
+			c.mu.Unlock()
+			return
+		}
+		src := clock.Front().Value.(*source)
+		clock.MoveToBack(clock.Front())
+		c.mu.Unlock()
+		if !src.used.Swap(false) && src.refs.Load() == 1 && src.slot.src.CompareAndSwap(src, nil) {
+			src.release()
+		}
+	}
+}
+
+// evictIdle closes every source that is not in use, which takes two passes.
+func (c *fileCache) evictIdle() { c.evict(&c.all, 0, 2*int(c.count.Load())) }
+
+// close closes src unless it is closed already, even if it is in use.
+func (c *fileCache) close(src *source) error {
+	c.mu.Lock()
+	if src.owner == nil {
+		c.mu.Unlock()
+		return nil
+	}
+	src.owner.open.Remove(src.inLog)
+	c.all.Remove(src.inCache)
+	c.count.Add(-1)
+	src.owner = nil
+	c.mu.Unlock()
+	return src.Close()
+}
+
+// sources returns the open sources of l, including those that have left their slots.
+func (c *fileCache) sources(l *shared) []*source {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	open := make([]*source, 0, l.open.Len())
+	for e := l.open.Front(); e != nil; e = e.Next() {
+		open = append(open, e.Value.(*source))
+	}
+	return open
+}
+
+// retain returns a reference to the slot's source, or nil if the segment is not open.
+func (s *slot) retain() *source {
+	for src := s.src.Load(); src != nil; src = s.src.Load() {
+		if n := src.refs.Load(); n > 0 && src.refs.CompareAndSwap(n, n+1) {
+			src.used.Store(true)
+			return src
+		}
+	}
+	return nil
+}
+
+// release drops one reference to s, which may be nil.
+func (s *source) release() {
+	if s != nil && s.refs.Add(-1) == 0 {
+		_ = openFiles.close(s) // the files were only read
+	}
+}
+
+// lease is a Reader's reference to a source. It is allocated separately so that a
+// cleanup can release it after the Reader has been collected.
+type lease struct{ src *source }
+
+// set replaces the referenced source with src, which may be nil.
+func (l *lease) set(src *source) {
+	l.src.release()
+	l.src = src
+}
+
+// makeRoom releases the reader's segment between blocks if too many are open. A plain
+// file stays open, because its offsets are valid only for that very file.
+func (r *Reader) makeRoom() {
+	if openFiles.overLimit() && r.log.indexed() && !r.single {
+		r.leaveSource()
+	}
+}

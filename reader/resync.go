@@ -1,0 +1,222 @@
+package reader
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"example.com/jlq/index"
+)
+
+// damagedRun is the records [from, to) of a segment that fail validation, and their
+// byte range.
+type damagedRun struct {
+	from, to   uint64
+	start, end int64 // end is 0 if unknown
+	located    bool  // start is known
+}
+
+// resync searches a damaged segment for valid records, so that reading can resume.
+// It trusts no index entry until the bytes confirm it.
+type resync struct {
+	log     *Log
+	ctx     context.Context
+	src     *source
+	entries *index.Cursor
+	size    uint64 // of the records file
+	limit   int64  // largest record
+	noNUL   bool
+
+	buf []byte // cached bytes of the records file
+	at  int64  // position of buf
+}
+
+// newResync prepares a search in src, which must have an index.
+func (l *Log) newResync(ctx context.Context, src *source, limit int64, noNUL bool) (*resync, error) {
+	size, err := src.size()
+	return &resync{log: l, ctx: ctx, src: src, entries: index.NewCursor(src.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
+}
+
+// ignoreEOF treats the end of a file, which may have been truncated, as no error.
+func ignoreEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// rawSpan returns the two unvalidated entries of record k.
+func rawSpan(entries *index.Cursor, k uint64) (start, end uint64, err error) {
+	if start, err = entries.At(k); err == nil {
+		end, err = entries.At(k + 1)
+	}
+	return start, end, err
+}
+
+// findLast searches the records [first, n) backwards for one whose entries match. It
+// returns the number of the record after it, or first if there is none.
+func (s *source) findLast(entries *index.Cursor, first, n uint64, match func(k, start, end uint64) (bool, error)) (uint64, error) {
+	for ; n > first; n-- {
+		start, end, err := rawSpan(entries, n-1)
+		ok := false
+		if err == nil {
+			ok, err = match(n-1, start, end)
+		} else if errors.Is(err, io.EOF) { // the index was truncated: resume at its new end
+			var count uint64
+			count, err = s.Published()
+			n = min(n, count+1)
+		}
+		if ok || err != nil {
+			return n, err
+		}
+	}
+	return first, nil
+}
+
+// forward returns the run from the damaged record k to the next valid record, or to
+// record limit.
+func (s *resync) forward(k, limit uint64) (damagedRun, error) {
+	const lookBack = 64
+	run := damagedRun{from: k, to: limit}
+	claimed, err := s.entries.At(k)
+	if err != nil {
+		return run, ignoreEOF(err)
+	}
+	run.located = true
+	if k > lookBack && claimed <= s.size {
+		run.start = int64(claimed) // unconfirmed, but better than nothing
+	}
+	// The run starts at the nearest entry up to k that is the start of a line.
+	var anchor, anchorAt uint64
+	for i := k; i > 0 && k-i <= lookBack && anchor == 0; i-- {
+		at, ok, err := s.lineAt(i)
+		if err != nil {
+			return run, err
+		}
+		if ok && at > 0 {
+			anchor, anchorAt, run.start = i, at, int64(at)
+		}
+	}
+	for i := k + 1; i < limit; i++ {
+		start, end, err := rawSpan(s.entries, i)
+		if err != nil {
+			return run, ignoreEOF(err)
+		}
+		if start < anchorAt+(i-anchor) {
+			continue // each record in between takes at least one byte
+		}
+		if ok, err := s.isRecord(start, end); ok || err != nil {
+			run.to, run.end = i, int64(start)
+			return run, err
+		}
+	}
+	end, ok, err := s.lineAt(limit)
+	if ok && end > uint64(run.start) {
+		run.end = int64(end)
+	} else if limit == s.src.count.Load() && int64(s.size) > run.start {
+		run.end = int64(s.size)
+	}
+	return run, err
+}
+
+// backward returns the run from the damaged record k-1 back to the previous valid
+// record, or to record first.
+func (s *resync) backward(k, first uint64) (damagedRun, error) {
+	run := damagedRun{to: k, located: true}
+	high, exact, err := s.lineAt(k)
+	if err != nil {
+		return run, err
+	}
+	if exact {
+		run.end = int64(high)
+	}
+	run.from, err = s.src.findLast(s.entries, first, k-1, func(i, start, end uint64) (bool, error) {
+		if exact && (end > high || high-end < k-i-1) {
+			return false, nil // each record in between takes at least one byte
+		}
+		ok, err := s.isRecord(start, end)
+		if ok {
+			run.start = int64(end)
+		}
+		return ok, err
+	})
+	return run, err
+}
+
+// lineAt returns entry i and reports whether it exists and a line starts there.
+func (s *resync) lineAt(i uint64) (position uint64, ok bool, err error) {
+	if position, err = s.entries.At(i); err == nil {
+		ok, err = s.startsLine(position)
+	}
+	return position, ok, ignoreEOF(err)
+}
+
+// startsLine reports whether position is 0 or follows a newline. With noNUL, it may
+// also follow a NUL byte, since a hole may have replaced the newline.
+func (s *resync) startsLine(position uint64) (bool, error) {
+	if position == 0 || position > s.size {
+		return position == 0, nil
+	}
+	p, err := s.read(int64(position) - 1)
+	return len(p) > 0 && (p[0] == '\n' || s.noNUL && p[0] == 0), err
+}
+
+// isRecord reports whether the bytes [start, end) are exactly one line.
+func (s *resync) isRecord(start, end uint64) (bool, error) {
+	if end <= start || end > s.size || end-start-1 > uint64(s.limit) {
+		return false, nil
+	}
+	if ok, err := s.startsLine(start); !ok || err != nil {
+		return false, err
+	}
+	if p, err := s.read(int64(end) - 1); len(p) == 0 || p[0] != '\n' || err != nil {
+		return false, err
+	}
+	bad, err := s.contains(int64(start), int64(end)-1, '\n')
+	if !bad && err == nil && s.noNUL {
+		bad, err = s.contains(int64(start), int64(end)-1, 0)
+	}
+	return !bad && err == nil, err
+}
+
+// contains reports whether c occurs in the bytes [start, end).
+func (s *resync) contains(start, end int64, c byte) (bool, error) {
+	for start < end {
+		p, err := s.read(start)
+		if err != nil || len(p) == 0 {
+			return false, err
+		}
+		if bytes.IndexByte(p[:min(int64(len(p)), end-start)], c) >= 0 {
+			return true, nil
+		}
+		start += int64(len(p))
+	}
+	return false, nil
+}
+
+// read returns some bytes from position start, or none at the end of the file. It
+// reads ahead in the direction of a sequential search, and reads little when garbage
+// entries make the search jump.
+func (s *resync) read(start int64) ([]byte, error) {
+	at, n := start, int64(smallRead)
+	switch cached := s.at + int64(len(s.buf)); {
+	case start >= s.at && start < cached:
+		return s.buf[start-s.at:], nil
+	case start >= cached && start-cached < blockBytes:
+		n = blockBytes
+	case start < s.at && s.at-start < blockBytes:
+		at = max(0, start+1-blockBytes)
+		n = start + 1 - at
+	}
+	if s.ctx.Err() != nil {
+		return nil, context.Cause(s.ctx)
+	}
+	if err := s.log.alive(); err != nil {
+		return nil, err
+	}
+	s.buf = grown(s.buf, int(n))
+	got, err := s.src.readAt(s.buf, at)
+	s.buf, s.at = s.buf[:got], at
+	return s.buf[min(start-at, int64(got)):], err
+}
