@@ -5,19 +5,17 @@ import (
 	"io/fs"
 )
 
-// turns bounds how often a read is begun again because the files changed, while
-// the log itself stays where it is.
+// turns bounds the retries of a read whose files keep changing.
 const turns = 16
 
-// attempts counts how often something was begun again. Where the log has moved
-// on meanwhile, because it was rolled or trimmed, they are counted anew: a
-// reader is overtaken, or gets there.
+// attempts counts the retries of a read. A roll or a trim resets the count, because
+// the reader then either catches up or fails with a range error.
 type attempts struct {
 	n           int
 	start, last uint64 // of the log
 }
 
-// another reports whether there is to be another one.
+// another reports whether another attempt is allowed.
 func (t *attempts) another(l *Log, most int) bool {
 	ly := l.layout.Load()
 	start, last := ly.start, uint64(0)
@@ -32,5 +30,5 @@ func (t *attempts) another(l *Log, most int) bool {
 }
 
 func (l *Log) restless() error {
-	return &fs.PathError{Op: "read", Path: l.place.Path, Err: errors.New("its files change faster than they can be read")}
+	return &fs.PathError{Op: "read", Path: l.place.Path, Err: errors.New("the log's files keep changing during the read; try again")}
 }

@@ -6,12 +6,12 @@ import (
 	"sort"
 )
 
-// Backward returns the records before-1, before-2 and so on, down to the
-// first. A before beyond the high watermark that is seen when the range begins
-// is that watermark; [UnknownOffset] always is. In a bare file, offsets are
-// found by counting what its index does not cover; where that is more than
-// 64 MiB and before is UnknownOffset, nothing is counted and the records have
-// UnknownOffset.
+// Backward yields the records before offset before, last first. An offset past the
+// high watermark, such as [UnknownOffset], starts at the end of the log.
+//
+// In a plain file, lines that the index does not cover are counted to find their
+// offsets. If that means more than 64 MiB and before is UnknownOffset, nothing is
+// counted and the records have UnknownOffset.
 func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
@@ -20,8 +20,8 @@ func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	}
 }
 
-// recordsBack yields the records before the place of the reader, the last one first;
-// err is how getting there ended.
+// recordsBack yields the preceding records, last first. err is the result of
+// positioning the reader.
 func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 	for err == nil {
 		var rec Record
@@ -49,9 +49,8 @@ func (r *Reader) prev() (Record, error) {
 	return Record{r.next, r.block.posts[r.i], r.block.data(r.i)}, nil
 }
 
-// startBack places the reader for going backwards: r.next is the offset
-// behind the records that come, and r.i counts the lines of the block that are
-// left.
+// startBack positions the reader for reading backwards. r.next is then the offset
+// after the next record, and r.i the number of lines left in the block.
 func (r *Reader) startBack(before uint64) error {
 	if err := r.placeBefore(before); err != nil {
 		return err
@@ -100,7 +99,7 @@ func (r *Reader) fillBack() error {
 	return r.log.restless()
 }
 
-// readyBack sees to it that there is a source, where there is more to read.
+// readyBack opens the segment of the previous record, or returns io.EOF.
 func (r *Reader) readyBack() error {
 	if err := r.log.alive(); err != nil {
 		return err
@@ -222,7 +221,7 @@ func (r *Reader) readBlockBack(src *source, posts []int64, final bool) error {
 	return r.withinLimitBack()
 }
 
-// withinLimitBack cuts the block behind a record that is larger than the
+// withinLimitBack cuts the block after a record that is larger than the
 // limit.
 func (r *Reader) withinLimitBack() error {
 	limit := r.log.layout.Load().limit

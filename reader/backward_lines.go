@@ -29,7 +29,7 @@ func (r *Reader) loadLastLine(pos int64) error {
 		return err
 	}
 	if r.block.n == 0 {
-		return r.changed("its last line is another")
+		return r.changed("its last line has changed")
 	}
 	r.i = r.block.n
 	r.line = linePlace{pos: pos, lead: r.line.lead[:0]}
@@ -78,7 +78,7 @@ func (r *Reader) tooLongBack(floor int64) error {
 	return r.checkLimit(src.Records, r.next-r.step, start, end-start)
 }
 
-// findLinesBack finds the lines that begin at position from or behind it.
+// findLinesBack finds the lines that begin at position from or after it.
 func (r *Reader) findLinesBack(from int64) {
 	b := &r.block
 	posts := r.posts[:0]

@@ -13,7 +13,7 @@ type block struct {
 	posts []int64 // n+1 positions, increasing
 	buf   []byte  // the bytes from position at on
 	at    int64   // one below posts[0], or posts[0] where that is 0 or the lines come from memory
-	noNUL bool    // a line with a NUL byte does not prove itself
+	noNUL bool    // a line with a NUL byte does not pass validation
 	open  bool    // the last line has no newline, and its post is one beyond the bytes
 }
 
@@ -61,27 +61,27 @@ func (b *block) startsLine(i int) bool {
 	return before < int64(len(b.buf)) && (b.buf[before] == '\n' || b.noNUL && b.buf[before] == 0)
 }
 
-// flaw says what is wrong with line i, or "" where it proves itself.
+// flaw returns why line i fails validation, or "" if it passes.
 func (b *block) flaw(i int) string {
 	start, end := b.posts[i]-b.at, b.posts[i+1]-b.at
 	switch {
 	case b.posts[i] < b.at || end <= start:
-		return "its entries do not increase"
+		return "the record's index entries do not increase"
 	case end > int64(len(b.buf)):
-		return "the records file ends before it does"
+		return "the record extends past the end of the file"
 	case !b.startsLine(i):
-		return "no newline before it"
+		return "no newline before the record"
 	case b.buf[end-1] != '\n':
-		return "no newline at its end"
+		return "no newline at the end of the record"
 	case bytes.IndexByte(b.buf[start:end-1], '\n') >= 0:
-		return "a newline within it"
+		return "the record contains a newline"
 	case b.noNUL && bytes.IndexByte(b.buf[start:end], 0) >= 0:
-		return "a NUL byte within it"
+		return "the record contains a NUL byte"
 	}
 	return ""
 }
 
-// goodPrefix returns how many lines from the first on prove themselves.
+// goodPrefix returns the number of leading lines that pass validation.
 func (b *block) goodPrefix() int {
 	for i := range b.n {
 		if b.flaw(i) != "" {
@@ -91,8 +91,7 @@ func (b *block) goodPrefix() int {
 	return b.n
 }
 
-// goodSuffix returns the first of the lines that prove themselves up to the
-// last one.
+// goodSuffix returns the first of the trailing lines that pass validation.
 func (b *block) goodSuffix() int {
 	for i := b.n - 1; i >= 0; i-- {
 		if b.flaw(i) != "" {

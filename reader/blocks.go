@@ -6,13 +6,13 @@ import (
 	"iter"
 )
 
-// Lines is a run of whole lines as they are stored; or, with Options.SkipLarge, the
-// place of a record that is larger than it may be: only First and Large are set then.
+// Lines is a block of complete lines as they are stored. With Options.SkipLarge it
+// can instead stand for an oversized record; then only First and Large are set.
 type Lines struct {
-	First uint64 // offset of the first, or UnknownOffset
-	Count int    // how many there are, at least one
-	Data  []byte // the lines with their newlines; the last line of a bare file may lack its own
-	Large *Damage
+	First uint64  // offset of the first line, or UnknownOffset
+	Count int     // number of lines; at least 1 unless Large is set
+	Data  []byte  // the lines with their newlines; the last line of a plain file may lack one
+	Large *Damage // the oversized record, or nil
 
 	// Valid reports that every line is known to be valid JSON: the lines were
 	// validated when they were stored and still match their checksum. It is set only
@@ -20,9 +20,8 @@ type Lines struct {
 	Valid bool
 }
 
-// Blocks returns the records of [from, to) as [Log.Range] does, but many at a
-// time: it is for who looks at all of them. Data is valid until the next step
-// and must not be modified.
+// Blocks is like [Log.Range] but yields many records at a time, which is faster for
+// full scans. Data is valid until the next iteration and must not be modified.
 func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
 		r := l.borrowRange(from, true)
@@ -32,8 +31,7 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	}
 }
 
-// blocks yields what lies within the bounds, block by block; err is how setting
-// these ended.
+// blocks yields the blocks within the bounds. err is the result of setting them.
 func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	if o := &r.log.opts; o.Skip == nil && o.SkipLarge != nil {
 		r.skip = onlyLarge(func(d Damage) error {
@@ -61,7 +59,7 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 // errLeft ends a range that its caller left.
 var errLeft = errors.New("the range was left")
 
-// takeBlock returns what is left of the block, and moves behind it.
+// takeBlock returns what is left of the block, and moves after it.
 func (r *Reader) takeBlock() Lines {
 	b := Lines{First: r.next, Count: r.block.n - r.i, Data: r.block.lines(r.i)}
 	r.next += r.step * uint64(b.Count)

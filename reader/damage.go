@@ -7,17 +7,16 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// Damage is a run of records that cannot be read, as Options.Skip is told of
-// it.
+// Damage describes a run of unreadable records. It is passed to Options.Skip.
 type Damage struct {
-	Offset   uint64 // of the first of them, or UnknownOffset
-	Records  uint64 // how many there are; 0: none is lost, but something is wrong between Offset-1 and Offset
-	Position int64  // where they begin in their records file
-	End      int64  // where they end; 0 where that is not known
-	Err      error  // what Next returns for them
+	Offset   uint64 // offset of the first record, or UnknownOffset
+	Records  uint64 // number of records; 0 for an inconsistency just before Offset that loses none
+	Position int64  // start of the run in its records file, in bytes
+	End      int64  // end of the run, or 0 if unknown
+	Err      error  // the error that Reader.Next returns for the run
 }
 
-// badRange is what the last error was about, and Skip leaves out.
+// badRange is the records that caused the last error and that Skip moves past.
 type badRange struct {
 	set     bool
 	line    bool   // a line that is too long to be held, of which only the start is known
@@ -27,8 +26,8 @@ type badRange struct {
 	end     int64  // 0 where that is not known
 }
 
-// damaged marks err as one that Skip can leave behind. What the operating
-// system says is not: an I/O error says nothing about the records.
+// damaged marks err as skippable, unless it is an I/O error, which says nothing
+// about the records.
 func (r *Reader) damaged(err error) error {
 	if !isSystem(err) {
 		r.bad = badRange{set: true, records: 1}
@@ -36,9 +35,8 @@ func (r *Reader) damaged(err error) error {
 	return err
 }
 
-// Skip goes on behind what the last error of Next was about: a run of records
-// that do not prove themselves, or one that is larger than the limit. Where
-// the last call of Next gave no such error, it does nothing.
+// Skip moves past the damaged or oversized records that caused the last error of
+// Next. It does nothing after any other result of Next.
 func (r *Reader) Skip() error {
 	if !r.bad.set {
 		return nil
@@ -74,8 +72,8 @@ func onlyLarge(skip func(Damage) error) func(Damage) error {
 	}
 }
 
-// passOver returns nil where err is about damage that Options.Skip wants left
-// out, and the reader stands behind it.
+// passOver skips the damage that err reports if the policy allows it, and otherwise
+// returns an error.
 func (r *Reader) passOver(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err

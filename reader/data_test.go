@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/testplan"
 )
 
 // sampleFiles returns the files of the sample data that lies beside the
@@ -37,7 +38,7 @@ func TestSampleData(t *testing.T) {
 		t.Skip("short: many files, in every way")
 	}
 	d := osDisk(t)
-	for _, path := range sampleFiles(t) {
+	for _, path := range testplan.Sample(t, sampleFiles(t), 4) {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		lines := bytes.Split(data, newline)

@@ -1,77 +1,67 @@
-// Package reader reads a log: in sequence, at random, backwards, from a time
-// on, and following its writer.
+// Package reader reads a log sequentially, by offset, backwards or by time, and
+// follows it as it grows. A log is a partition directory or a plain JSON-lines file.
 //
-//	log, err := reader.Open("orders/0", nil) // or app.jsonl
+//	log, err := reader.Open("orders/0", nil) // or "app.jsonl"
 //	if err != nil {
 //		return err
 //	}
 //	defer log.Close()
-//	for rec, err := range log.Records(0) {
+//	for rec, err := range log.Records(reader.Earliest) {
 //		if err != nil {
 //			return err
 //		}
 //		fmt.Println(rec.Offset, string(rec.Data))
 //	}
 //
-// # Bytes on disk
+// A sequence does no work until it is iterated, and releases its resources when the
+// loop ends. Unless it follows the log, it stops at the high watermark (the offset
+// of the next append) as of the start of the iteration. An error is yielded once,
+// with a zero [Record], and ends the sequence.
 //
-// A records file is lines; its index is one big-endian uint64 for each line
-// and one more, so that entries i and i+1 are where line i begins and ends:
+// # Validation
 //
-//	records  {"n":0}\n{"n":1}\n          positions 0 to 16
-//	index    0, 8, 16                    24 bytes
+// An index holds one big-endian uint64 per line, plus one. Entries i and i+1 are the
+// start and end of line i:
 //
-// A reader takes the entries that it can see, then reads just those bytes, and
-// keeps nothing beyond the last entry it read: a writer may take back what it
-// has not published. What was read proves itself. There is a newline before
-// the first byte, one at each boundary, and as many as there are entries. Where
-// that fails, names, index and bytes are read once more, because another
-// program may have replaced the files; then it is [segment.ErrIndexMismatch]
-// inside a [*segment.CorruptError] with path, offset and position.
+//	records  {"n":0}\n{"n":1}\n
+//	index    0, 8, 16
 //
-// What is read at random, or scanned again, is copied from a guarded mapping of
-// the files, where there is one, and proves itself in the same way.
+// A reader reads only indexed bytes, because a writer may roll back data that it has
+// not published. Each block, whether read or memory-mapped, must have a newline
+// before every entry except the first of the file, and no other newlines. After a
+// mismatch the reader retries once, since another program may have replaced the
+// files. In the writer's process, recent records come from memory and need no
+// validation.
 //
-// In the process of the writer, the lines that were appended last are taken from
-// its memory instead, see [segment.Live]. They need no proof: the writer checked
-// and accepted them, and nobody else can reach them there.
-//
-// A bare file, which is any JSON-lines file outside a partition directory, may
-// have no index, or one that lags behind. It is then read by its newlines.
+// A plain file may have no index, or one that covers only its beginning. The rest is
+// split at newlines.
 //
 // # Errors
 //
-// Damage is a [*segment.CorruptError]. It names all records that cannot be read,
-// up to the next one that proves itself, and [Reader.Skip], or Options.Skip for
-// whole sequences, goes on there. Two kinds are found inside it:
-// [segment.ErrIndexMismatch] where index and records contradict each other, and
-// [ErrChanged] where a bare file was cut or rewritten while it was read, behind
-// which nothing can be skipped. An offset that is not there is a
-// [*segment.RangeError], a segment that is missing a [*segment.SegmentAwayError].
-// What is larger than it may be is a plain error that names path, offset and
-// position. What the operating system says is passed on as it is, an
-// [*fs.PathError] as a rule; so are the cause of a context and, from WriteTo, the
-// error of the writer. None of these are damage, and Skip does nothing about
-// them. [io.EOF], from Next only, means the high watermark.
+// The error types are exported by package [example.com/jlq/partition].
 //
-// Where a log ends is what its index says up to the last entry that proves
-// itself: it is above the one before, within the file and behind a newline.
-// [Log.Bounds] and [Log.Tail] go by that. Zeros and noise behind that entry are
-// nobody's records; entries of lines that are not in the file are an error for who
-// reads up to them. [Log.Ahead] counts both.
+// A CorruptError gives the path, offsets and byte range of a run of unreadable
+// records. It wraps the cause, such as partition.ErrIndexMismatch. [Reader.Skip] and
+// Options.Skip continue after the run, unless the cause is [ErrChanged]. They also
+// skip oversized records, whose errors match partition.ErrTooLarge.
 //
-// # Concurrency
+// A RangeError reports an offset outside the log, and a SegmentAwayError a missing
+// segment. I/O errors and context causes are returned unchanged and are never
+// skipped. Only Next returns [io.EOF].
 //
-// A [Log] serves any number of goroutines. No lock is taken for a record or a
-// block; one is held for a moment when a reader enters or leaves a segment. A
-// [Reader], and every range over a sequence, belongs to one goroutine. Reading
-// starts no goroutines of its own; following a log of another process watches
-// its directory, and that ends with the range.
+// For [Log.Bounds] and [Log.Tail], a log ends at its last valid index entry: one
+// that exceeds its predecessor and follows a newline in the file. Zeros and garbage
+// after it are ignored. Entries whose lines are missing cause an error when a read
+// reaches them. [Log.Ahead] counts both kinds.
 //
-// # Crashes
+// # Concurrency and crashes
 //
-// Reading takes no lock, writes nothing and creates nothing, so there is
-// nothing that a crash could leave. In a partition directory the index is the
-// end of what is read: whole lines behind it belong to a writer that is at work
-// or died, see [Log.Behind].
+// A [Log] is safe for concurrent use, and [Log.View] gives each user its own context
+// and damage policy. A [Reader] or an iteration belongs to one goroutine. Only
+// following and waiting start goroutines, and those end with the loop or the
+// [Waiter].
+//
+// Reading locks, writes and creates no files, so a crash leaves nothing to clean up.
+// In a partition, lines after the end of the index belong to a running or crashed
+// writer and are not read; see [Log.Behind].
 package reader

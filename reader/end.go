@@ -9,13 +9,11 @@ import (
 	"example.com/jlq/index"
 )
 
-// Where a log ends is what its index says, but a power loss may leave zeros or
-// noise behind the last entry, and a line may be missing that an entry tells of.
-// So there are two ends. Entries that cannot be the end of a record, because
-// they are not above the one before, are no records: nothing that reads sees
-// them. Of the others, those at the end that do not prove themselves are
-// records that cannot be read: who reads up to them gets the error, and who
-// asks where the log ends is told where the last one is that can.
+// The index defines the end of a log, but a power loss can leave zeros or garbage
+// after its last entry, or entries whose lines are missing. Trailing entries that do
+// not increase are not records, and no read sees them. Other invalid trailing
+// entries are unreadable records: a scan that reaches them fails, and Bounds
+// excludes them.
 
 // recount returns the current number of records in the index.
 func (s *source) recount() (uint64, error) {
@@ -89,8 +87,7 @@ func (l *Log) sound(src *source, n uint64) (uint64, error) {
 	return valid, err
 }
 
-// soundEnd returns the end of a log that ends at next by its index: less where
-// its last entries do not prove themselves.
+// soundEnd lowers next to exclude invalid entries at the end of the index.
 func (l *Log) soundEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
@@ -108,8 +105,7 @@ func (l *Log) soundEnd(next uint64) (uint64, error) {
 	return s.Base + n, err
 }
 
-// isSystem reports whether err is what the operating system says, which tells
-// nothing about the bytes.
+// isSystem reports whether err is an I/O error rather than a problem with the data.
 func isSystem(err error) bool {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return false
@@ -118,11 +114,10 @@ func isSystem(err error) bool {
 	return system
 }
 
-// Ahead returns how many entries lie in the index of a partition's last segment
-// behind the last one that proves itself: entries of records that are not in the
-// file, zeros, or noise. A crash or a broken disk left them; they go when a
-// writer opens the partition, or by repair. For bare files, and in the process of
-// the writer, it is 0.
+// Ahead returns the number of entries after the last valid entry in the index of a
+// partition's last segment. A crash or disk failure can leave zeros, garbage or
+// entries without records there. Recovery or repair removes them. The result is 0
+// for a plain file and in the writer's process.
 func (l *Log) Ahead() (uint64, error) {
 	if l.place.Bare || l.live != nil {
 		return 0, nil

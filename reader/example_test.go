@@ -68,7 +68,7 @@ func ExampleLog_Get() {
 	fmt.Println(err)
 	// Output:
 	// {"ts":"2024-05-01T10:00:07Z","msg":"work"} <nil>
-	// offset 9 is not there yet: the log holds 0 to 2
+	// offset 9 does not exist yet: the log holds 0 to 2
 }
 
 func ExampleLog_Backward() {

@@ -11,23 +11,24 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// Follow returns the records from offset from on and then those that are
-// appended, as they come. from may be the high watermark. Only whole lines are
-// records, each once.
+// Follow yields the records from offset from and then waits for new ones. from may
+// be [Earliest] or the high watermark. Each complete line is yielded once.
 //
-// The sequence ends when ctx does, with its cause, or when the log or its
-// writer in this process is closed, with an error that matches [ErrClosed]. It
-// survives a roll and a rebuilt index, and waits for an index that is removed or
-// cut; Options.Logger is told. A bare file that is replaced is followed
-// to its last newline and then from the beginning of the new one; one that is
-// cut or rewritten, from its beginning: offsets begin at 0 again, and
-// Options.Logger is told. One that is gone is waited for.
+// The sequence ends with the cause of ctx, or with an error that matches [ErrClosed]
+// when the log or its writer in this process is closed. It continues across rolls
+// and index rebuilds. If the index is removed or truncated, Follow waits for it to
+// be rebuilt.
+//
+// If a plain file is replaced, Follow reads the old file to its last newline and
+// then starts the new one at offset 0. It also restarts at offset 0 if the file is
+// truncated or rewritten, and waits if the file is removed. These events are
+// reported to Options.Logger.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
 	return l.follow(ctx, func(r *Reader) { r.startAt(from) })
 }
 
-// FollowTail returns the last n records and then those that are appended, as
-// [Log.Follow] does. Offsets are those of [Log.Tail].
+// FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
+// unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
 	return l.follow(ctx, func(r *Reader) { r.tail = &n })
 }
@@ -103,16 +104,15 @@ func (f *follower) read() (Record, error) {
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
 		err = e.Err // the message has the path already
 	}
-	f.log.log.Warn("file was cut short or rewritten; following it from its beginning",
+	f.log.log.Warn("file was truncated or rewritten; following it from the beginning",
 		"path", f.log.place.Path, "reason", err)
 	f.again = true
 	return Record{}, errAgain
 }
 
-// withdrawn reports whether err comes from a partition that ends before the
-// place that was reached, or did a moment ago: somebody removed, emptied or cut
-// the index. The records are still there, so it will be back, made again by hand
-// or by the next writer, and is waited for.
+// withdrawn reports whether err arose because the index was removed or truncated
+// below the current offset. The records still exist, so the follower waits for a
+// repair or the next writer to rebuild it.
 func (f *follower) withdrawn(err error) bool {
 	l := f.log
 	if !f.begun || l.place.Bare || l.live != nil {
@@ -130,7 +130,7 @@ func (f *follower) withdrawn(err error) bool {
 		return beyond // it was missing a moment ago, and is back
 	}
 	if !f.missed {
-		l.log.Warn("the index ends before what was read; waiting for it",
+		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",
 			"path", l.place.Path, "read", f.r.next, "index", next)
 	}
 	f.missed = true
@@ -141,9 +141,7 @@ func (f *follower) withdrawn(err error) bool {
 // errAgain: read is to be called again, unless the context has ended.
 var errAgain = errors.New("again")
 
-// rewritten reports whether err comes from a bare file that another program
-// wrote anew: what was read last is no longer there, or the index, of which a
-// part was still to be read, no longer fits.
+// rewritten reports whether err arose because another program rewrote a plain file.
 func (f *follower) rewritten(err error) bool {
 	if f.log.indexed() || f.r.lease.src == nil {
 		return false
@@ -202,16 +200,15 @@ func (f *follower) wait(ctx context.Context) error {
 	return f.waiter.sleep(ctx, nil, l.opts.Poll)
 }
 
-// compareName looks whether the name of a bare file denotes another one. Who
-// has the old one open may still be writing to it, so it is read for one more
-// interval.
+// compareName checks whether a plain file was replaced. A program may still be
+// writing to the old file, so it is read for one more poll interval.
 func (f *follower) compareName() error {
 	src := f.r.lease.src
 	info, err := f.log.store.Stat(f.log.store.Pair(0))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if !f.missed {
-			f.log.log.Info("file is gone; waiting for it", "path", f.log.place.Path)
+			f.log.log.Info("file was removed; waiting for it to reappear", "path", f.log.place.Path)
 		}
 		f.missed = true
 		return nil
@@ -235,7 +232,7 @@ func (f *follower) compareName() error {
 	if size, err := src.size(); err == nil && f.r.byLine {
 		unfinished = max(0, size-f.r.line.pos)
 	}
-	f.log.log.Info("file was replaced; following the new one from its beginning",
+	f.log.log.Info("file was replaced; following the new file from the beginning",
 		"path", f.log.place.Path, "unfinished", unfinished)
 	f.again = true
 	return nil

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // patience is how long a test waits for what must come.
@@ -210,7 +212,7 @@ func TestFollowRewritten(t *testing.T) {
 				d.write(t, "live.jsonl", text(content...))
 				f.wants(0, content...)
 				f.quiet()
-				require.GreaterOrEqual(t, strings.Count(f.log.String(), "cut short or rewritten"), min(i+1, 7))
+				require.GreaterOrEqual(t, strings.Count(f.log.String(), "truncated or rewritten"), min(i+1, 7))
 			}
 		})
 	}
@@ -219,23 +221,24 @@ func TestFollowRewritten(t *testing.T) {
 // TestFollowIndexedRewritten meets a file that was rewritten while the part
 // behind the index was still to be read.
 func TestFollowIndexedRewritten(t *testing.T) {
-	d := osDisk(t)
-	old := numbered(0, 30_000)
-	d.write(t, "app.jsonl", text(old...))
-	d.write(t, "app.jsonl.index", entries(text(old...)))
-	f := follow(t, d, "app.jsonl", 0)
-	f.wants(0, old[:10]...)
-	now := []string{"new 0", "new 1"}
-	d.write(t, "app.jsonl", text(now...))
-	// The block that was read is still given, and then the new content.
-	for got := range f.got {
-		if got.data == now[0] {
-			break
+	simulated(t, func(t *testing.T, d disk) {
+		old := numbered(0, 30_000)
+		d.write(t, "app.jsonl", text(old...))
+		d.write(t, "app.jsonl.index", entries(text(old...)))
+		f := follow(t, d, "app.jsonl", 0)
+		f.wants(0, old[:10]...)
+		now := []string{"new 0", "new 1"}
+		d.write(t, "app.jsonl", text(now...))
+		// The block that was read is still given, and then the new content.
+		for got := range f.got {
+			if got.data == now[0] {
+				break
+			}
+			require.Equal(t, old[got.offset], got.data)
 		}
-		require.Equal(t, old[got.offset], got.data)
-	}
-	f.wants(1, now[1])
-	f.told("cut short or rewritten")
+		f.wants(1, now[1])
+		f.told("truncated or rewritten")
+	})
 }
 
 // TestFollowReplaced reads a file that is renamed away to its last newline,
@@ -251,7 +254,7 @@ func TestFollowReplaced(t *testing.T) {
 			old := fmt.Sprintf("app.jsonl.%d", i)
 			require.NoError(t, d.fs.Rename(d.path("app.jsonl"), d.path(old)))
 			f.wants(1, "late 1", "late 2")
-			f.told("file is gone")
+			f.told("file was removed")
 			d.append(t, old, []byte(" that ends\n"))
 			f.wants(3, "a fragment that ends")
 			d.write(t, "app.jsonl", text("b0", "b1"))
@@ -351,15 +354,16 @@ func TestFollowTooLarge(t *testing.T) {
 
 // TestFollowDamaged ends with the error of a partition that is damaged.
 func TestFollowDamaged(t *testing.T) {
-	d := osDisk(t)
-	data := text(numbered(0, 10)...)
-	d.write(t, recordsName, data)
-	d.write(t, indexName, setEntry(entries(data), 5, 3))
-	f := follow(t, d, "", 0)
-	f.wants(0, numbered(0, 4)...)
-	_, more := <-f.got
-	require.False(t, more)
-	requireCorrupt(t, f.last, segment.ErrIndexMismatch, 4)
+	simulated(t, func(t *testing.T, d disk) {
+		data := text(numbered(0, 10)...)
+		d.write(t, recordsName, data)
+		d.write(t, indexName, setEntry(entries(data), 5, 3))
+		f := follow(t, d, "", 0)
+		f.wants(0, numbered(0, 4)...)
+		_, more := <-f.got
+		require.False(t, more)
+		requireCorrupt(t, f.last, segment.ErrIndexMismatch, 4)
+	})
 }
 
 // TestFollowIndexGone follows a partition whose index is removed, emptied or
@@ -384,7 +388,7 @@ func TestFollowIndexGone(t *testing.T) {
 			f.wants(0, records[:100]...)
 			c.gone(d)
 			f.quiet()
-			f.told("the index ends before what was read; waiting for it")
+			f.told("index ends before the current offset; waiting for it to be rebuilt")
 			d.append(t, recordsName, text(records[100:]...))
 			d.rename(t, indexName, idx[:8*101])
 			f.quiet()
@@ -459,4 +463,14 @@ func newFollower(t *testing.T, l *Log) *follower {
 	f := &follower{log: l, r: l.Reader(0)}
 	t.Cleanup(func() { require.NoError(t, f.waiter.Close()) })
 	return f
+}
+
+// simulated runs f in memory on a simulated clock, because a follower waits several
+// seconds before it reports damage.
+func simulated(t *testing.T, f func(*testing.T, disk)) {
+	synctest.Test(t, func(t *testing.T) {
+		d := disk{vfstest.NewMem(), "/log"}
+		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
+		f(t, d)
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 )
 
 // hole is a partition with records of which a run of bytes is damaged.
@@ -99,7 +100,7 @@ func TestHoleInTheMiddle(t *testing.T) {
 	}
 	noise := rand.NewChaCha8([32]byte{7})
 	records := numbered(0, 20_000)
-	for _, c := range []struct {
+	for _, c := range testplan.Sample(t, []struct {
 		name     string
 		from, to uint64
 		want     error
@@ -135,7 +136,7 @@ func TestHoleInTheMiddle(t *testing.T) {
 		{"zeros in the index", 4999, 15_000, segment.ErrIndexMismatch, func(_ *hole, _, idx []byte) {
 			clear(idx[8*5000 : 8*15_000])
 		}},
-	} {
+	}, 2) {
 		t.Run(c.name, func(t *testing.T) {
 			h := &hole{records: records, from: c.from, to: c.to}
 			openHole(t, h, func(recs, idx []byte) { c.do(h, recs, idx) })
@@ -244,24 +245,25 @@ func TestManyHoles(t *testing.T) {
 
 // TestSkipRefused ends a range with the error of Options.Skip.
 func TestSkipRefused(t *testing.T) {
-	d := osDisk(t)
-	recs := text(numbered(0, 10)...)
-	recs[3] = '\n'
-	d.write(t, recordsName, recs)
-	d.write(t, indexName, entries(text(numbered(0, 10)...)))
-	log := d.open(t, "", Options{Skip: func(bad Damage) error { return fmt.Errorf("no: %w", io.ErrNoProgress) }})
-	for rec, err := range log.Records(0) {
-		require.Zero(t, rec)
-		require.ErrorIs(t, err, io.ErrNoProgress)
-	}
-	for rec, err := range log.Backward(1) {
-		require.Zero(t, rec)
-		require.ErrorIs(t, err, io.ErrNoProgress)
-	}
-	for rec, err := range log.Follow(t.Context(), 0) {
-		require.Zero(t, rec)
-		require.ErrorIs(t, err, io.ErrNoProgress)
-	}
+	simulated(t, func(t *testing.T, d disk) {
+		recs := text(numbered(0, 10)...)
+		recs[3] = '\n'
+		d.write(t, recordsName, recs)
+		d.write(t, indexName, entries(text(numbered(0, 10)...)))
+		log := d.open(t, "", Options{Skip: func(bad Damage) error { return fmt.Errorf("no: %w", io.ErrNoProgress) }})
+		for rec, err := range log.Records(0) {
+			require.Zero(t, rec)
+			require.ErrorIs(t, err, io.ErrNoProgress)
+		}
+		for rec, err := range log.Backward(1) {
+			require.Zero(t, rec)
+			require.ErrorIs(t, err, io.ErrNoProgress)
+		}
+		for rec, err := range log.Follow(t.Context(), 0) {
+			require.Zero(t, rec)
+			require.ErrorIs(t, err, io.ErrNoProgress)
+		}
+	})
 }
 
 // TestSkipTooLarge goes on behind records that are larger than they may be.

@@ -12,28 +12,28 @@ import (
 
 // Info describes the files of a log.
 type Info struct {
-	Bare     bool          // a JSON-lines file; else a partition directory
-	HasIndex bool          // the last segment, or the bare file, is read through its index
+	Bare     bool          // the log is a plain JSON-lines file, not a partition directory
+	HasIndex bool          // the last segment or the plain file has a usable index
 	BOM      bool          // the first record begins with a byte order mark
-	Start    uint64        // the first offset that is kept
+	Start    uint64        // first retained offset
 	Paths    []string      // the records files, in order
-	Segments []SegmentInfo // the same, with details
-	Err      error         // why something could not be found out; a missing file is no reason
+	Segments []SegmentInfo // details of each file in Paths
+	Err      error         // first I/O error, other than a missing file
 }
 
 // SegmentInfo describes one segment.
 type SegmentInfo struct {
 	Base       uint64    // offset of its first record
 	Records    string    // path of its records file
-	Index      string    // path of its index, whether there is one or not
+	Index      string    // path of its index, which may not exist
 	Bytes      int64     // size of the records file
-	IndexBytes int64     // size of the index; 0 where there is none
-	ModTime    time.Time // of the records file: its last append
-	Count      uint64    // records that the index describes up to the last that can be read; of a bare file whose index is not used, 0
+	IndexBytes int64     // size of the index, or 0 if it is missing
+	ModTime    time.Time // modification time of the records file
+	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
 }
 
-// Info looks at the files and describes them. What cannot be found out, because
-// a file is missing or cannot be read, is zero; Err tells the two apart.
+// Info returns a current description of the log's files. Values that depend on a
+// missing or unreadable file are zero; Err is set only for an unreadable one.
 func (l *Log) Info() Info {
 	ly, err := l.refresh()
 	if err != nil {
@@ -78,7 +78,7 @@ func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 }
 
 // inspect corrects what is said of the last segment: an index that lies beside
-// a bare file need not be its own.
+// a plain file need not be its own.
 func (l *Log) inspect(s *slot, info *Info) {
 	src, err := l.acquireFresh(s)
 	if err != nil {
@@ -108,11 +108,14 @@ func (l *Log) hasBOM(s *slot) bool {
 	return err == nil && bytes.Equal(head[:n], bom)
 }
 
-// Place returns where the log lies.
+// Place returns the location of the log.
+//
+// It is not for use outside this module.
 func (l *Log) Place() segment.Place { return l.place }
 
-// Files returns the names of the segments' files, in order, as they were last
-// seen. It looks at none of them.
+// Files returns the file names of the known segments, in order. It does no I/O.
+//
+// It is not for use outside this module.
 func (l *Log) Files() []segment.Pair {
 	slots := l.layout.Load().slots
 	pairs := make([]segment.Pair, len(slots))
@@ -122,5 +125,5 @@ func (l *Log) Files() []segment.Pair {
 	return pairs
 }
 
-// Path is the log that is read, as it was opened.
+// Path returns the path with which the log was opened.
 func (l *Log) Path() string { return l.place.Path }

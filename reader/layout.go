@@ -66,9 +66,9 @@ func (ly *layout) find(offset uint64) (*slot, uint64) {
 	return ly.slots[i], end
 }
 
-// Refresh looks again at partition.json and at the names of the segments. A
-// reader does so by itself wherever something is not there; it is for a caller
-// who knows that they changed.
+// Refresh rereads partition.json and the list of segments. Reads do this
+// automatically when they miss a record, so Refresh is needed only to see a known
+// change at once.
 func (l *Log) Refresh() error {
 	_, err := l.refresh()
 	return err
@@ -102,8 +102,10 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 	return ly, nil
 }
 
-// Rolled adds the segment that begins at base, which the writer of this process
-// made and goes over to. It reads nothing, so it cannot fail.
+// Rolled registers the new active segment of the writer in this process. It does no
+// I/O.
+//
+// It is not for use outside this module.
 func (l *Log) Rolled(base uint64) {
 	l.surveying.Lock()
 	defer l.surveying.Unlock()
@@ -139,9 +141,8 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	return slots, append(gone, known...)
 }
 
-// survey reads what a layout is made from. partition.json comes first: names
-// that are read later are at least as new, and a segment that it tells of was
-// created before it was written.
+// survey reads the inputs of a layout. It reads partition.json first, so that the
+// listing includes every segment that the file mentions.
 func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if l.place.Bare {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
@@ -183,7 +184,7 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 }
 
 // movedOn reports whether partition.json says something else than it did when
-// ly was made: a segment that it told of then may have been dropped before the
+// ly was made: a segment that it mentioned then may have been dropped before the
 // names were read.
 func (l *Log) movedOn(ly *layout) bool {
 	now, known, err := l.readMeta()
@@ -203,8 +204,8 @@ func (l *Log) statMeta() (*vfs.Info, error) {
 	return &info, nil
 }
 
-// readMeta reads partition.json. One that is damaged promises nothing, and a
-// reader can do without it: the log must be readable to be rescued.
+// readMeta reads partition.json. A damaged file is ignored, so that the records can
+// still be rescued.
 func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 	meta, known, err = segment.ReadMeta(l.opts.FS, l.place.Path)
 	if bad, ok := errors.AsType[*segment.CorruptError](err); ok {
@@ -214,8 +215,8 @@ func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 	return meta, known, err
 }
 
-// lastAway returns an error where partition.json tells of a segment behind all
-// that are there.
+// lastAway returns an error if partition.json mentions a segment after all existing
+// ones.
 func (l *Log) lastAway(meta segment.Meta, pairs []segment.Pair) *segment.SegmentAwayError {
 	base := max(meta.Synced.Base, meta.Start)
 	if len(pairs) > 0 && pairs[len(pairs)-1].Base >= base {
@@ -231,10 +232,9 @@ func (l *Log) awayError(base uint64) *segment.SegmentAwayError {
 	return &segment.SegmentAwayError{Path: l.store.Pair(base).Records, Base: base}
 }
 
-// find returns the segment that holds offset, looking at the names again
-// where it is not among those that are known. The names may be changing while
-// they are read, so a missing segment is believed only once start stands
-// still.
+// find returns the segment that holds offset, refreshing the layout if necessary. A
+// trim may be in progress, so a segment counts as missing only once the start offset
+// is stable.
 func (l *Log) find(offset uint64) (*slot, uint64, error) {
 	ly := l.layout.Load()
 	for {
@@ -282,8 +282,8 @@ func (l *Log) rangeError(offset uint64) error {
 	return &segment.RangeError{Offset: offset, Start: start, Next: next}
 }
 
-// beyond is the error about an offset behind the end that was just seen. Where
-// the log holds that offset now, it returns where the log ends instead.
+// beyond returns the error for an offset past the end, or the new end if the log has
+// grown to include it.
 func (l *Log) beyond(offset uint64) (next uint64, err error) {
 	err = l.rangeError(offset)
 	if next, ok := cameMeanwhile(err); ok {
@@ -292,9 +292,8 @@ func (l *Log) beyond(offset uint64) (next uint64, err error) {
 	return 0, err
 }
 
-// cameMeanwhile reports whether err is about an offset that the log held when
-// the error was made, and where the log ended then: it was appended behind the
-// end that was seen, or files that were away for a moment are back.
+// cameMeanwhile reports whether err is a range error for an offset that has since
+// appeared, through an append or restored files, and returns the new end.
 func cameMeanwhile(err error) (next uint64, ok bool) {
 	e, ok := errors.AsType[*segment.RangeError](err)
 	if !ok || e.Offset < e.Start || e.Offset >= e.Next {

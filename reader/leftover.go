@@ -5,12 +5,11 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// A roll that was put off leaves its empty files behind where they could not
-// be removed, and the segment before goes on beyond their base. They are no
-// segment then: the records above that base are where they were appended.
+// A deferred roll leaves its empty files if it cannot remove them, and the previous
+// segment then grows past their base offset. Such files are not a segment.
 
 // withoutLeftovers leaves out what a roll is making, or has left behind. Only
-// what lies behind the segment that partition.json tells of can be that.
+// what lies after the segment that partition.json mentions can be that.
 func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
 	n := len(pairs)
 	if l.live != nil {
@@ -42,9 +41,9 @@ func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bo
 	return kept, nil
 }
 
-// overgrown reports whether a pair lies within the one before. One that holds
-// something is another program's then; that the one before has a record where
-// it begins must be beyond doubt.
+// overgrown reports whether the base of pair lies within the previous segment. A
+// non-empty pair would then be another program's, so the overlapping record must
+// pass validation.
 func (l *Log) overgrown(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {

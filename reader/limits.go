@@ -35,7 +35,7 @@ func (r *Reader) checkLength(src *source, offset uint64, start, end int64) error
 	case err != nil:
 		return err
 	case end <= start || start < 0:
-		return r.damaged(src.corrupt(offset, start, 0, mismatch("its entries do not increase")))
+		return r.damaged(src.corrupt(offset, start, 0, mismatch("the record's index entries do not increase")))
 	case end > size && r.log.live == nil:
 		return r.damaged(src.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
 	}

@@ -23,9 +23,9 @@ const (
 	maxLines = 32 << 10
 )
 
-// ErrChanged is what a bare file is reported for, inside a
-// [*segment.CorruptError], when it was cut or rewritten while it was read.
-var ErrChanged = errors.New("the file was changed while it was read")
+// ErrChanged reports that a plain file was truncated or rewritten during a read. It
+// is wrapped in a partition.CorruptError.
+var ErrChanged = errors.New("file changed while it was being read")
 
 // linePlace is where a reader stands that goes by newlines. lead are the last
 // bytes before pos, as they were when they were read: whoever rewrites a file
@@ -180,9 +180,9 @@ func (r *Reader) checkLead(buf []byte, ended bool) error {
 	case len(buf) < len(lead):
 		return r.changed("it ends before position %d", r.line.pos)
 	case !bytes.Equal(buf[:len(lead)], lead):
-		return r.changed("the bytes before position %d are others", r.line.pos)
+		return r.changed("the bytes before position %d are different", r.line.pos)
 	case ended && r.bounded && !r.line.open:
-		return r.changed("it ended at %d when reading began, and is shorter now", r.end)
+		return r.changed("it had %d bytes when reading started and is shorter now", r.end)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (r *Reader) findLines(body []byte, most int) []int64 {
 	return posts
 }
 
-// passLines moves r.line behind the block and lets the table of lines know.
+// passLines moves r.line after the block and lets the table of lines know.
 func (r *Reader) passLines() error {
 	if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
 		return err
@@ -239,7 +239,7 @@ func (r *Reader) pass(open bool) {
 	r.block.open = open
 }
 
-// loadOpenLine makes the bytes behind the last newline a block where they are
+// loadOpenLine makes the bytes after the last newline a block where they are
 // a line that counts.
 func (r *Reader) loadOpenLine(tail []byte) error {
 	if r.whole || len(tail) == 0 || r.mostLines() == 0 {
@@ -255,7 +255,7 @@ func (r *Reader) loadOpenLine(tail []byte) error {
 	return nil
 }
 
-// skipLine moves behind the newline of a line that is too long to be held. It
+// skipLine moves after the newline of a line that is too long to be held. It
 // returns io.EOF where the line does not end yet.
 func (r *Reader) skipLine() error {
 	end, err := r.log.lineEnd(r.ctx, r.lease.src, r.line.pos, r.end)

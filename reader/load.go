@@ -48,7 +48,7 @@ func (r *Reader) fillOnce() error {
 	return r.log.restless()
 }
 
-// ready sees to it that there is a source, where there is more to read.
+// ready opens the segment of the next record, or returns io.EOF.
 func (r *Reader) ready() error {
 	if r.step == 1 && r.next >= r.limit {
 		if r.next == UnknownOffset && !r.bounded {
@@ -81,8 +81,8 @@ func (r *Reader) doubtful(err error) bool {
 	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed)
 }
 
-// renew looks at the names again and takes the files that they denote, where
-// these are others. offset is that of the record that is to be read.
+// renew refreshes the layout and reopens the segment of offset if its files were
+// replaced.
 func (r *Reader) renew(offset uint64) error {
 	r.log.stats.retries.Add(1)
 	r.window.src = nil
@@ -111,9 +111,9 @@ func (r *Reader) renew(offset uint64) error {
 	return nil
 }
 
-// load reads a block from the source, or leaves r.block.n 0 where the source
-// has nothing at r.next. With final, a block that does not prove itself is
-// cut to what does, and where that is nothing the error says what is wrong.
+// load reads a block, or leaves r.block.n at 0 if the segment has nothing at r.next.
+// With final, a block that fails validation is shortened to its valid prefix, if it
+// has one.
 func (r *Reader) load(final bool) error {
 	if r.byLine {
 		return r.loadLines()
@@ -205,7 +205,7 @@ func (r *Reader) indexError(src *source, offset uint64, err error) error {
 	}
 }
 
-// rising cuts posts behind the last of those that increase, but not to less
+// rising cuts posts after the last of those that increase, but not to less
 // than one record: what is read at once is taken from the last, which must not
 // be noise.
 func rising(posts []int64) []int64 {

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Log is a log that is open for reading: a partition directory or a bare
-// file. It is safe for use by many goroutines; whoever opened it closes it.
+// Log is a partition directory or a plain JSON-lines file that is open for reading.
+// It is safe for concurrent use. The caller that opened it must close it.
 type Log struct {
 	*shared
 	opts   Options
@@ -37,7 +37,7 @@ type shared struct {
 	stats     counters
 	warnMeta  sync.Once
 	metaPath  string                   // "" in the process of the writer
-	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that told of no segment behind the last
+	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that mentioned no segment after the last
 
 	// life ends with Close, which wakes followers and stops long scans.
 	life  context.Context
@@ -45,9 +45,9 @@ type shared struct {
 	ended atomic.Bool // life is over: asked by every read
 }
 
-// Open opens the partition directory or JSON-lines file at path for reading.
-// It takes no lock and writes nothing. A log that is damaged opens; reading
-// the damaged part gives errors.
+// Open opens the partition directory or JSON-lines file at path for reading. It
+// takes no lock and writes nothing. A damaged log can be opened; reads of the
+// damaged part fail.
 func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
 	place, err := segment.Locate(filled.FS, path)
@@ -57,9 +57,11 @@ func Open(path string, opts *Options) (*Log, error) {
 	return open(place, nil, nil, filled)
 }
 
-// Attach opens the log at place in the process of its writer, whose records
-// are visible as soon as live says so. Its segments are those pairs; where they
-// are nil, the directory is read.
+// Attach opens a log in the process of its writer. Records are visible as soon as
+// live publishes them. pairs lists the segments; if it is nil, Attach reads the
+// directory.
+//
+// It is not for use outside this module.
 func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
 	return open(place, live, pairs, opts.filled())
 }
@@ -77,9 +79,8 @@ func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Op
 	return l, nil
 }
 
-// probe opens what is read first, so that a missing or forbidden file is an
-// error of Open. That a segment is damaged or away is left to those who read
-// it.
+// probe opens the last segment, so that Open reports a missing or forbidden file.
+// Damage and missing segments are reported by the reads that reach them.
 func (l *Log) probe(pairs []segment.Pair) error {
 	ly, err := l.refreshFrom(pairs)
 	for err == nil && ly.last() != nil {
@@ -104,8 +105,8 @@ func (l *Log) probe(pairs []segment.Pair) error {
 	return err
 }
 
-// Close closes the files and ends every follower. It does not wait for
-// goroutines that are reading; these get errors that match [ErrClosed].
+// Close closes the log's files and stops all followers. It does not wait for reads
+// in progress; they fail with an error that matches [ErrClosed].
 func (l *Log) Close() error {
 	if l.isView {
 		return nil
@@ -165,8 +166,7 @@ func (l *Log) acquire(s *slot) (*source, error) {
 	return src, openFiles.add(l.shared, src)
 }
 
-// acquireFresh is acquire, but looks first whether the names of the files
-// denote others by now, or a bare file is no longer what its index describes.
+// acquireFresh is like acquire, but reopens files that were replaced or rewritten.
 func (l *Log) acquireFresh(s *slot) (*source, error) {
 	src, err := l.acquire(s)
 	if err != nil {
@@ -189,9 +189,8 @@ func (l *Log) acquireFresh(s *slot) (*source, error) {
 	return l.acquire(s)
 }
 
-// replace opens the files that the names of src denote now and puts them in
-// its place. Where there is nothing under the name, because an editor is
-// between unlinking and renaming, what is open serves on.
+// replace reopens the segment of src. If the file is missing, as it is during an
+// editor's save, src stays in use.
 func (l *Log) replace(src *source) error {
 	s := src.slot
 	s.opening.Lock()
@@ -207,7 +206,7 @@ func (l *Log) replace(src *source) error {
 		return err
 	}
 	if now.RecInfo.Same(src.RecInfo) && now.Idx != nil && src.Idx != nil && now.IdxInfo.Same(src.IdxInfo) {
-		l.log.Info("file was cut or rewritten; reading it anew", "path", s.Records)
+		l.log.Info("file was truncated or rewritten; reopening it", "path", s.Records)
 	} else {
 		l.log.Info("files were replaced; reading the new ones", "path", s.Records)
 	}

@@ -157,7 +157,7 @@ func TestCloseWhileReading(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(20 * time.Millisecond)
+	require.Eventually(t, func() bool { return log.Stats().Gets > 4*missesBeforeMap }, patience, time.Millisecond)
 	require.NoError(t, log.Close())
 	wg.Wait()
 }

@@ -22,65 +22,62 @@ const (
 	defaultPoll = 100 * time.Millisecond
 )
 
-// ErrClosed is returned by every method of a [Log] after Close.
+// ErrClosed is matched by the errors of reads after [Log.Close].
 var ErrClosed = fs.ErrClosed
 
-// Options changes how a log is read. Nil options are the zero value. They are
-// copied by [Open].
+// Options configures a [Log]. A nil pointer selects the defaults. [Open] copies the
+// options.
 type Options struct {
-	// MaxRecordBytes bounds the memory that one record may take. 0 means
-	// 16 MiB, or what partition.json says that the writer was allowed if
-	// that is more; a negative number, no bound.
+	// MaxRecordBytes limits the size of one record. The default is 16 MiB, or the
+	// writer's limit in partition.json if that is larger. A negative value means no
+	// limit.
 	MaxRecordBytes int
 
-	// Retain makes Data of sequential reads valid for ever, at the price of
-	// a new block of memory for each block read. A record that is kept keeps
-	// its block, 256 KiB or its own size, alive.
+	// Retain keeps the Data of sequential reads valid indefinitely, by allocating each
+	// block. A retained record keeps its whole block (256 KiB, or its own size) in
+	// memory.
 	Retain bool
 
-	// WholeLines leaves out a last line without a newline, also when it is
-	// a complete JSON value. Following does so in any case. It concerns bare
-	// files only.
+	// WholeLines ignores an unterminated last line of a plain file, even if it is
+	// complete JSON. Follow always does so.
 	WholeLines bool
 
-	// RejectNUL makes a record of a partition that holds a NUL byte an
-	// error. No writer stores one, so it is what a crash or a broken disk left.
-	// Looking for it takes about a tenth of the time of a scan, which is why it
-	// is not the default; a hole that swallowed the end of a record is found
-	// in any case. Every line of a bare file stays a record.
+	// RejectNUL treats a record of a partition that contains a NUL byte as damaged.
+	// Writers never store NUL, but a crash or disk failure can. The check adds about 10%
+	// to a scan. NUL bytes that replace a newline are detected without it. Plain files
+	// are not affected.
 	RejectNUL bool
 
 	// Checksums makes Blocks and Pieces compare the lines of a partition with their
 	// checksums and set [Lines].Valid. A mismatch is not an error.
 	Checksums bool
 
-	// Skip, where it is not nil, is told of each run of records that Records,
-	// Range, Backward, Follow or WriteTo comes to and that cannot be read,
-	// because they are damaged or larger than they may be. Where it returns
-	// nil, reading goes on behind them; an error of it ends the range. Next
-	// and Get return such errors, see [Reader.Skip].
+	// Skip is called for each run of damaged or oversized records that a sequence, a
+	// [Pull] or WriteTo reaches. Reading continues after the run unless Skip returns an
+	// error. If Skip is nil, the read fails. Reader.Next and Get always return the
+	// error; see [Reader.Skip].
 	Skip func(Damage) error
 
-	// SkipLarge, where it is not nil and Skip is, is told as Skip would be of records
-	// that are larger than they may be, and of no others. Blocks and Pieces yield
-	// these instead, in their places: see [Lines].
+	// SkipLarge is like Skip for oversized records only, and is ignored if Skip is set.
+	// Blocks and Pieces yield these records in [Lines].Large instead of calling it.
 	SkipLarge func(Damage) error
 
-	// Counting, where it is not nil, is told how far the lines of a bare file are
-	// counted that no index covers, while that goes on, and at last with both numbers
-	// the same. It may be called by several goroutines.
+	// Counting receives progress, in bytes, while the unindexed lines of a plain file
+	// are counted. The last call has position == size. It may be nil, and may be called
+	// concurrently.
 	Counting func(position, size int64)
 
-	// Poll is how often a follower of another process's log looks for
-	// more where file notification is silent or not to be had. 0 means
-	// 100 ms.
+	// Poll is how often Follow checks for records from another process when no file
+	// notification arrives. The default is 100 ms.
 	Poll time.Duration
 
-	// Logger is told what a reader did on its own: a file was replaced or
-	// cut under a follower, an index was not believed. Nil is silent.
+	// Logger receives events that the reader handles itself, such as a replaced file or
+	// an ignored index. Nil discards them.
 	Logger *slog.Logger
 
-	// FS is the file system; nil is the operating system's.
+	// FS replaces the file system in tests.
+	//
+	// It is not for use outside this module.
 	FS vfs.FS
 }
 

@@ -8,24 +8,24 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// Order is what looking at all records found out about the order of their times.
-// A record is late where one before it has a later time.
+// Order describes how well the records of a log are sorted by time. A record is out
+// of order if an earlier record has a later timestamp.
 type Order struct {
-	Records     uint64
-	Timeless    uint64        // records without a time
-	First, Last time.Time     // the earliest and the latest time
-	Late        uint64        // how many are late
-	MostRecords uint64        // the most places that one lies behind the first that has a later time
-	MostTime    time.Duration // the most that one is earlier than one before it
-	Places      []LateRecord  // the first that are late
+	Records     uint64        // records read
+	Timeless    uint64        // records without a timestamp
+	First, Last time.Time     // earliest and latest timestamps
+	Late        uint64        // out-of-order records
+	MostRecords uint64        // greatest LateRecord.Behind; compare with TimeRange.Slack
+	MostTime    time.Duration // greatest lag behind an earlier record; compare with TimeRange.SlackTime
+	Places      []LateRecord  // the first 10 out-of-order records
 }
 
-// LateRecord is a record that is late.
+// LateRecord describes an out-of-order record.
 type LateRecord struct {
 	Offset uint64
 	Time   time.Time
-	Latest time.Time // the latest time before it
-	Behind uint64    // how many places it lies behind the first that has a later time
+	Latest time.Time // latest timestamp before this record
+	Behind uint64    // distance in records from the first record with a later timestamp
 }
 
 const (
@@ -38,10 +38,10 @@ const (
 	maxPeaks = 64 << 10
 )
 
-// CheckOrder reads the log and says how far the times of its records ascend, which
-// is what [Log.OffsetAt] and [Log.Between] rely on. The time is that of the named
-// field, as there. progress, which may be nil, is told how many records of how many
-// were read.
+// CheckOrder reads the whole log and measures how far its timestamps are out of
+// order. Use it to choose the slack of a [TimeRange]. field names the timestamp
+// field, as in TimeRange. progress, if not nil, is called periodically with record
+// counts.
 func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, total uint64)) (Order, error) {
 	var o orderChecker
 	start, next, err := l.Bounds(ctx)
@@ -97,8 +97,7 @@ func (o *orderChecker) take(st stamp) {
 		return
 	}
 	o.Late++
-	i := sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(st.time) })
-	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: st.offset - o.peaks[i].offset}
+	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: o.behind(st)}
 	o.MostRecords = max(o.MostRecords, late.Behind)
 	o.MostTime = max(o.MostTime, o.Last.Sub(st.time))
 	if len(o.Places) < lateShown {
@@ -115,4 +114,10 @@ func (o *orderChecker) thin() {
 		kept = append(kept, stamp{o.peaks[i].offset, o.peaks[i+1].time})
 	}
 	o.peaks = append(kept, o.peaks[half&^1:]...)
+}
+
+// behind returns the distance from the first record with a later timestamp to st.
+func (o *orderChecker) behind(st stamp) uint64 {
+	i := sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(st.time) })
+	return st.offset - o.peaks[i].offset
 }

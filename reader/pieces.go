@@ -12,17 +12,17 @@ const (
 	pieceBytes   = 2 << 20
 )
 
-// Piece is a part of a range of records, to be ranged over once, by any
-// goroutine. Data of its Lines is valid until the next step.
+// Piece is one part of a parallel scan. It may be iterated once, on any goroutine.
+// Data is valid until the next iteration.
 type Piece = iter.Seq2[Lines, error]
 
-// Pieces returns the records of [from, to) that are there when the range begins,
-// cut into pieces that may be read by several goroutines at the same time.
-// Pieces of a partition are read where they are ranged over; those of a bare
-// file, or with Options.Skip, by the range over Pieces itself, which copies
-// them. An error is that of the piece that it is met in. Records that retention
-// drops while the first piece is not begun are left out; later, that is an
-// error too.
+// Pieces splits [Log.Blocks] into pieces that can be read concurrently. A piece of a
+// partition does its own I/O. For a plain file, or with Options.Skip, the loop over
+// Pieces reads and copies the data.
+//
+// An error is yielded by the piece in which it occurs. A piece that is trimmed
+// before it is read is an error if an earlier piece has yielded records, and is
+// empty otherwise.
 func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	if from == Earliest {
 		from = 0

@@ -5,15 +5,14 @@ import (
 	"iter"
 )
 
-// What follows reads lines of a bare file by their positions, so that a part of a
+// What follows reads lines of a plain file by their positions, so that a part of a
 // file of 200 GB is there without counting the lines before it.
 
-// Stretch is a half-open range of positions that begins and ends between lines.
+// Stretch is a half-open byte range that starts and ends on line boundaries.
 type Stretch struct{ From, To int64 }
 
-// Uncounted reports whether it would take reading much of a bare file to know the
-// offsets in it: more than 64 MiB of it are neither in its index nor were read
-// before.
+// Uncounted reports whether finding offsets in a plain file would be slow, because
+// more than 64 MiB of it are neither indexed nor counted by an earlier read.
 func (l *Log) Uncounted() (bool, error) {
 	if l.indexed() {
 		return false, nil
@@ -26,7 +25,7 @@ func (l *Log) Uncounted() (bool, error) {
 	return size-src.lines.furthest().pos > countAhead, nil
 }
 
-// BlocksAt returns the lines of a stretch of a bare file, as [Log.Blocks] does, with
+// BlocksAt is like [Log.Blocks] for a byte range of a plain file. The blocks have
 // [UnknownOffset].
 func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
@@ -36,7 +35,8 @@ func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 	}
 }
 
-// RecordsAt returns the records of a stretch of a bare file, with [UnknownOffset].
+// RecordsAt yields the records in a byte range of a plain file. They have
+// [UnknownOffset].
 func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
@@ -45,7 +45,7 @@ func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	}
 }
 
-// PiecesAt returns the lines of a stretch of a bare file, as [Log.Pieces] does.
+// PiecesAt is like [Log.Pieces] for a byte range of a plain file.
 func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] { return copies(l.BlocksAt(s)) }
 
 // boundAt restricts the reader to a byte range of a plain file and places it at the
@@ -70,8 +70,7 @@ func (r *Reader) boundAt(s Stretch, backward bool) error {
 	return r.loadLastLine(r.line.pos)
 }
 
-// BackwardAt returns the records of a stretch of a bare file, the last one first, with
-// [UnknownOffset].
+// BackwardAt is like [Log.RecordsAt] but yields the last record first.
 func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
@@ -93,7 +92,7 @@ func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 	}
 }
 
-// LastAt returns the part of parts, which ascend, that holds their last n records.
+// LastAt narrows parts, which must be in ascending order, to their last n records.
 func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	for i := len(parts) - 1; i >= 0 && n > 0; i-- {
 		for rec, err := range l.quiet().BackwardAt(parts[i]) {

@@ -5,9 +5,9 @@ import (
 	"iter"
 )
 
-// Pull is a range of records that is taken step by step, for who reads several
-// logs in turn: a step costs what it does in a loop over the range, and a
-// fraction of one of [iter.Pull2]. It belongs to one goroutine, which closes it.
+// Pull is a pull-style iterator over a range of records, for reading several logs in
+// turn. It is much cheaper than [iter.Pull2]. A Pull is not safe for concurrent use
+// and must be closed.
 type Pull struct {
 	r       *Reader
 	to      uint64
@@ -16,11 +16,11 @@ type Pull struct {
 	err     error // what it ended with
 }
 
-// Pull returns the records of [Log.Range] one call at a time.
+// Pull returns the records of [Log.Range] one call at a time. The range is resolved
+// by the first call to Next.
 func (l *Log) Pull(from, to uint64) *Pull { return &Pull{r: l.borrowRange(from, true), to: to} }
 
-// PullBackward returns the records before-1, before-2 and so on, as
-// [Log.Backward] does.
+// PullBackward returns the records of [Log.Backward] one call at a time.
 func (l *Log) PullBackward(before uint64) *Pull {
 	return &Pull{r: l.borrow(), to: before, back: true}
 }
@@ -51,8 +51,8 @@ func (p *Pull) Next() (rec Record, err error) {
 	return Record{}, p.err
 }
 
-// Records returns what is left of the range. It can be ranged over once, and
-// Next must not be called behind that.
+// Records yields the remaining records. The sequence may be iterated once, and Next
+// must not be called afterwards.
 func (p *Pull) Records() iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		for {
@@ -67,7 +67,7 @@ func (p *Pull) Records() iter.Seq2[Record, error] {
 	}
 }
 
-// Close ends the use of the range. Next then returns [ErrClosed].
+// Close releases the iterator. Next then returns [ErrClosed].
 func (p *Pull) Close() {
 	if p.r != nil {
 		p.r.giveBack()

@@ -40,8 +40,8 @@ const (
 	bytesPerMiss    = 1 << 20
 )
 
-// Get returns record offset as a slice of the caller's own. One that retention
-// has dropped may be returned for as long as its segment is open.
+// Get returns a copy of the record at offset. A trimmed record may still be returned
+// while its segment is open.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -58,10 +58,9 @@ func (l *Log) Get(offset uint64) ([]byte, error) {
 
 var scratches = sync.Pool{New: func() any { return new([]byte) }}
 
-// GetInto reads record offset into the memory of dst and returns it. The
-// result begins where dst does, or is new memory where dst has too little: with
-// one byte more than the longest record, and 16 at least, it never is. What is
-// beyond the length of the result is not preserved.
+// GetInto is like [Log.Get] but reads into dst[:0], and allocates only if dst is too
+// small. A capacity of one byte more than the record, and at least 16, is enough.
+// The whole capacity of dst may be overwritten.
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
 		if src := s.src.Load(); src != nil {
@@ -191,7 +190,7 @@ func (l *Log) mapWhenDue(src *source) {
 	}
 }
 
-// mayMap reports whether the source can be mapped. A bare file that another
+// mayMap reports whether the source can be mapped. A plain file that another
 // program writes may be replaced at any time, and a read from the mapping does
 // not look at names.
 func (l *Log) mayMap(src *source) bool {
@@ -217,8 +216,8 @@ func (l *Log) remap(src *source) {
 	})
 }
 
-// Locate returns where record offset lies on disk: the records file, the
-// position of its first byte in it, and its length without the newline.
+// Locate returns the file that holds the record at offset, its byte position there,
+// and its length without the newline.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
 	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
 		defer h.Release()

@@ -11,9 +11,9 @@ import (
 	"sync"
 )
 
-// Reader is a cursor over a log, and what every way of reading is built on.
-// It belongs to one goroutine. It needs no Close: what it holds is released
-// when its log is closed or the Reader is garbage.
+// Reader is a cursor over a log. It is not safe for concurrent use. It needs no
+// Close: its resources are released when the log is closed or the Reader is garbage
+// collected.
 type Reader struct {
 	log *Log
 	buffers
@@ -27,13 +27,13 @@ type Reader struct {
 	window window // entries of its index
 
 	// indexed is how many records of the source are read through the index.
-	// Behind them, in a bare file, the reader goes line by line and keeps
+	// Behind them, in a plain file, the reader goes line by line and keeps
 	// its own place.
 	indexed uint64
 	byLine  bool
 	line    linePlace
 
-	// How far to read: below offset limit and, in a bare file, below
+	// How far to read: below offset limit and, in a plain file, below
 	// position end.
 	limit   uint64
 	to      uint64 // the limit that the caller asked for
@@ -82,7 +82,7 @@ func (r *Reader) giveBack() {
 	}
 }
 
-// Reader returns a cursor at offset from.
+// Reader returns a cursor at offset from, which may be [Earliest].
 func (l *Log) Reader(from uint64) *Reader {
 	r := &Reader{lease: new(lease)}
 	r.init(l)
@@ -91,8 +91,7 @@ func (l *Log) Reader(from uint64) *Reader {
 	return r
 }
 
-// Offset returns the offset of the record that Next gives next, or
-// [UnknownOffset].
+// Offset returns the offset of the next record, or [UnknownOffset].
 func (r *Reader) Offset() uint64 {
 	if r.begin() != nil {
 		return UnknownOffset
@@ -100,8 +99,8 @@ func (r *Reader) Offset() uint64 {
 	return r.next
 }
 
-// Next returns the next record. At the high watermark it returns [io.EOF],
-// which is not final: a later call returns what was appended since.
+// Next returns the next record. At the high watermark it returns [io.EOF]; later
+// calls return any records appended since.
 func (r *Reader) Next() (Record, error) {
 	r.spoil(r.i - 1)
 	if r.i >= r.block.n {
@@ -115,10 +114,8 @@ func (r *Reader) Next() (Record, error) {
 	return Record{offset, b.posts[i], b.data(i)}, nil
 }
 
-// Records returns the records up to the high watermark that is seen when the
-// range begins. The Reader is moved, so the sequence can be ranged over once;
-// after leaving the loop the Reader stands behind the last record that was
-// yielded.
+// Records yields the records up to the high watermark at the start of the iteration.
+// It advances the Reader, which is left after the last record yielded.
 func (r *Reader) Records() iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		err := r.bound(math.MaxUint64)
@@ -137,10 +134,9 @@ func (r *Reader) Records() iter.Seq2[Record, error] {
 	}
 }
 
-// WriteTo writes the lines up to the high watermark that is seen when it
-// begins, with their newlines, whole blocks at a time. An error of w is
-// returned as it is; the records of the block that it broke off in count as
-// read.
+// WriteTo writes the lines up to the current high watermark to w, in blocks and with
+// their newlines. An error of w is returned unchanged, and the Reader is then past
+// the block that failed.
 func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
 	err = r.bound(math.MaxUint64)
 	defer r.unbound()
@@ -176,7 +172,8 @@ func (r *Reader) writeBlock(w io.Writer) (int64, error) {
 	return int64(n), err
 }
 
-// Seek moves to an offset. Whether it is there is found out by Next.
+// Seek moves the Reader to offset, which may be [Earliest]. An offset out of range
+// is reported by Next.
 func (r *Reader) Seek(offset uint64) error {
 	if err := r.log.alive(); err != nil {
 		return err
@@ -248,7 +245,7 @@ func (r *Reader) gone(s *slot, offset uint64, err error) error {
 		return nil // another turn finds what there is instead
 	}
 	if _, err := r.log.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
-		return err // it was away, and is back
+		return err // it was missing, and is back
 	}
 	r.absent(s.Base, offset, end)
 	return r.log.awayError(s.Base)
@@ -259,11 +256,9 @@ func (r *Reader) leaveSource() {
 	r.window.src = nil
 }
 
-// Replaced reports whether the name of a bare file denotes another file than
-// the one that the Reader is reading, so that offsets mean something else from
-// here on: [Log.Follow] goes over to the new one, and who keeps an offset has to
-// be told. A file that is gone is not replaced yet. For a partition, whose
-// segments are looked at by name, it is false.
+// Replaced reports whether the path of a plain file now names a different file than
+// the one being read. Saved offsets do not apply to the new file. The result is
+// false for a removed file and for a partition.
 func (r *Reader) Replaced() (bool, error) {
 	src := r.lease.src
 	if !r.log.place.Bare || src == nil {

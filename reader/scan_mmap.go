@@ -1,25 +1,21 @@
 package reader
 
-// The larger part of a scan is the kernel looking for the pages of a block and
-// copying them. Where the file is mapped, copying is all there is to it, which
-// takes half of the time, and two readers of the same pages do not get into each
-// other's way. But a new mapping has no pages, and bringing them in costs more
-// than reading them, so it pays for what is read again and again: a file is
-// mapped when ranges have read as many bytes of it as it has, and begin anew.
+// Most of a scan's time goes to the kernel finding and copying pages. Copying from a
+// mapping takes half as long, and concurrent readers do not contend. But faulting in
+// a new mapping costs more than reading, so a file is mapped only after scans have
+// read more bytes than it holds.
 //
-// A page that is not in memory stops a processor of the process while it is
-// brought in, where a system call would let go of it. So that a scan of what
-// memory does not hold stops nobody else, large files are not read that way.
+// A page fault blocks a Go processor, whereas a system call releases it. Large
+// files, which may not be in memory, are therefore never scanned through a mapping.
 //
-// What is copied proves itself as what is read does. It is read from the file
-// where it does not, where the mapping ends before it, and where another program
-// has cut the file.
+// Mapped data is validated like any other. The reader falls back to the file if
+// validation fails, the mapping is too short, or the file was truncated.
 
 // scanMapped is the size of the largest records file that ranges read from a
 // mapping.
 const scanMapped = 1 << 30
 
-// readRecords reads records from position at on, as many as there are.
+// readRecords reads from the mapping if possible, and otherwise from the file.
 func (r *Reader) readRecords(src *source, p []byte, at int64) (int, error) {
 	if m := src.random.maps.Load(); m != nil && m.read(p, at) {
 		return len(p), nil
@@ -43,8 +39,8 @@ func (m *maps) read(p []byte, at int64) bool {
 	return true
 }
 
-// mapScanned counts bytes that a range read without a mapping, and maps the
-// source when it is being read again.
+// mapScanned counts bytes scanned without a mapping, and maps the segment once it is
+// being scanned again.
 func (l *Log) mapScanned(src *source, bytes int) {
 	if src.random.scanned.Add(int64(bytes)) <= max(src.RecInfo.Size, bytesPerMiss) || !l.mayMap(src) {
 		return

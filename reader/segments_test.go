@@ -534,7 +534,7 @@ func TestCountComparedWithNames(t *testing.T) {
 				}
 				want := ""
 				if c.records > 0 {
-					want = fmt.Sprintf("it has %d records, and the next segment begins behind 100 records", c.records)
+					want = fmt.Sprintf("the index has %d records, but the next segment starts after 100 records", c.records)
 					require.Equal(t, 1, strings.Count(told.String(), "level=WARN"), "once: %s", &told)
 				}
 				require.Contains(t, told.String(), want)

@@ -6,16 +6,17 @@ import (
 	"math"
 )
 
-// Records returns the records from offset from up to the high watermark that
-// is seen when the range begins. from may be the high watermark; an offset
-// that is not there otherwise is a [*segment.RangeError]. The sequence may be
-// ranged over many times.
+// Records yields the records from offset from up to the high watermark at the start
+// of the iteration. from may be [Earliest] or the high watermark. Any other offset
+// that the log does not hold yields a partition.RangeError. The sequence can be
+// reused.
 func (l *Log) Records(from uint64) iter.Seq2[Record, error] {
 	return l.sequence(from, math.MaxUint64, false)
 }
 
-// Range returns the records of [from, to) that are there when the range
-// begins.
+// Range yields the records of [from, to) that exist at the start of the iteration.
+// Offsets outside the log are ignored, as are records that are trimmed before the
+// first one is read.
 func (l *Log) Range(from, to uint64) iter.Seq2[Record, error] {
 	return l.sequence(from, to, true)
 }
@@ -28,8 +29,7 @@ func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 	}
 }
 
-// records yields what lies within the bounds, record by record; err is how setting
-// these ended.
+// records yields the records within the bounds. err is the result of setting them.
 func (r *Reader) records(err error, yield func(Record, error) bool) {
 	for err == nil {
 		if !r.yieldBlock(yield) {

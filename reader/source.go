@@ -44,7 +44,7 @@ func (l *Log) openSource(s *slot) (*source, error) {
 		// forbidden, the same error comes again.
 		denied := err
 		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
-			l.log.Warn("index cannot be read; reading the lines without it", "path", s.Index, "error", denied)
+			l.log.Warn("index cannot be read; reading the file without it", "path", s.Index, "error", denied)
 		}
 	}
 	if err != nil {
@@ -59,9 +59,8 @@ func (l *Log) openSource(s *slot) (*source, error) {
 	return src, nil
 }
 
-// judgeIndex decides whether the index is used. In a partition it always is,
-// and a writer in this process vouches for its own; beside a bare file it may
-// be that of what the file was before somebody rewrote it.
+// judgeIndex decides whether to use the index. That of a partition or of a writer in
+// this process is always used. That of a plain file may predate a rewrite.
 func (l *Log) judgeIndex(src *source) error {
 	src.believed = src.Idx != nil
 	n, err := src.recount()
@@ -82,8 +81,8 @@ func (l *Log) judgeIndex(src *source) error {
 	return err
 }
 
-// trust returns n where the index fits the file, as far as a sample shows, and
-// 0 where it does not and is left aside.
+// trust returns n if a sample of the index matches the file. Otherwise it disables
+// the index and returns 0.
 func (l *Log) trust(src *source, n uint64) (uint64, error) {
 	// The size is asked for after the count: a writer may be at work.
 	size, err := src.size()
@@ -92,19 +91,19 @@ func (l *Log) trust(src *source, n uint64) (uint64, error) {
 	}
 	ok, reason, err := index.Trusted(src.Idx, n, src.Rec, size)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		// Somebody is writing the files anew at this moment.
+		// Somebody is writing the files again at this moment.
 		ok, reason, err = false, err.Error(), nil
 	}
 	if err != nil || ok {
 		return n, err
 	}
-	l.log.Warn("index does not fit the file; reading the lines without it", "path", src.Index, "reason", reason)
+	l.log.Warn("index does not match the file; reading the file without it", "path", src.Index, "reason", reason)
 	src.believed = false
 	src.count.Store(0)
 	return 0, nil
 }
 
-// holds reports whether a bare file still has the lines up to where its index
+// holds reports whether a plain file still has the lines up to where its index
 // ended when it was opened: whoever empties a file in place, as copytruncate
 // does, leaves the index as it was. It is looked at where the size changed.
 func (s *source) holds() (bool, error) {

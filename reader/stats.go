@@ -5,36 +5,35 @@ import (
 	"sync/atomic"
 )
 
-// Stats says what a [Log] did since it was opened, and what it holds now.
-// Counting is always on: it costs a scan next to nothing, and a random read from
-// a mapping one atomic addition.
+// Stats holds the counters of a [Log] since it was opened, and its current resource
+// use. Counting is always on. It costs one atomic addition per memory-mapped read.
 type Stats struct {
-	Blocks uint64 `json:"blocks"` // runs of records handed to scans, followers and random reads
-	Bytes  uint64 `json:"bytes"`  // of the lines in them
-	Gets   uint64 `json:"gets"`   // records read at random
+	Blocks uint64 `json:"blocks"` // blocks of records loaded
+	Bytes  uint64 `json:"bytes"`  // bytes in those blocks
+	Gets   uint64 `json:"gets"`   // point reads
 
-	Disk    Reads `json:"disk"`    // of records, by system calls: the page cache counts as the disk
-	Mapping Reads `json:"mapping"` // of records, from mapped files: one each, or a block
-	Tail    Reads `json:"tail"`    // from the memory of the writer in this process
+	Disk    Reads `json:"disk"`    // reads of records by system call, including page cache hits
+	Mapping Reads `json:"mapping"` // reads of a record or a block from a memory-mapped file
+	Tail    Reads `json:"tail"`    // reads from the tail cache of the writer in this process
 
-	TailHeld  int64 `json:"tail_held"`  // bytes that this memory takes now
-	TailBound int64 `json:"tail_bound"` // and the most that it may
+	TailHeld  int64 `json:"tail_held"`  // current size of the tail cache, in bytes
+	TailBound int64 `json:"tail_bound"` // maximum size of the tail cache, in bytes
 
 	Maps      uint64 `json:"maps"`       // times that a segment was mapped
 	Opens     uint64 `json:"opens"`      // times that the files of a segment were opened
-	Retries   uint64 `json:"retries"`    // times that names, index and records were read again because they did not agree
-	Restarts  uint64 `json:"restarts"`   // times that following began anew, because a bare file was replaced, cut or rewritten
-	ScanBytes uint64 `json:"scan_bytes"` // read only to count the lines in them
+	Retries   uint64 `json:"retries"`    // reads repeated because the index and the records disagreed
+	Restarts  uint64 `json:"restarts"`   // restarts of Follow on a replaced, truncated or rewritten file
+	ScanBytes uint64 `json:"scan_bytes"` // bytes read only to count lines
 
-	OpenSegments int   `json:"open_segments"` // now; each has two files open, or one where it has no index
-	OpenFiles    int   `json:"open_files"`    // now
-	Mappings     int   `json:"mappings"`      // segments that are mapped now
-	MappedBytes  int64 `json:"mapped_bytes"`  // of their records and indexes
+	OpenSegments int   `json:"open_segments"` // segments currently open
+	OpenFiles    int   `json:"open_files"`    // their files: two each, or one without an index
+	Mappings     int   `json:"mappings"`      // segments currently mapped
+	MappedBytes  int64 `json:"mapped_bytes"`  // size of their mapped records and indexes
 
-	SegmentCount int `json:"segment_count"` // segments of the log, as it was last seen
+	SegmentCount int `json:"segment_count"` // last known number of segments
 
-	// Segments are those that something was read from, in order. What was
-	// read from segments that are gone is in the totals above.
+	// Segments lists the segments that have been read, in order. Trimmed segments appear
+	// only in the totals.
 	Segments []SegmentStats `json:"segments"`
 }
 
@@ -49,13 +48,13 @@ func (r *Reads) add(other Reads) {
 	r.Bytes += other.Bytes
 }
 
-// SegmentStats says what was read from one segment, and what it is.
+// SegmentStats holds the size and read counters of one segment.
 type SegmentStats struct {
 	Base        uint64 `json:"base"`
-	Records     uint64 `json:"records"`      // by the names, or by the index when it was last looked at
-	Bytes       int64  `json:"bytes"`        // size of the records file: now where it is open or the last one, else when it last was
-	Open        bool   `json:"open"`         // its files are, now
-	MappedBytes int64  `json:"mapped_bytes"` // of records and index, now
+	Records     uint64 `json:"records"`      // last known number of records
+	Bytes       int64  `json:"bytes"`        // last known size of the records file; current for an open or active segment
+	Open        bool   `json:"open"`         // the files are currently open
+	MappedBytes int64  `json:"mapped_bytes"` // size of the mapped records and index
 	Disk        Reads  `json:"disk"`
 	Mapping     Reads  `json:"mapping"`
 	Tail        Reads  `json:"tail"`
@@ -161,8 +160,8 @@ func (c *counters) retire(s *slot) {
 	}
 }
 
-// Stats returns what was counted so far. It asks the system for nothing but
-// the sizes of the files that are open, and of the last one.
+// Stats returns the current statistics. Its only I/O is to get the sizes of
+// segments.
 func (l *Log) Stats() Stats {
 	c := &l.stats
 	s := Stats{

@@ -2,15 +2,14 @@ package reader
 
 import "bytes"
 
-// countAhead is how much of a bare file is counted to know the offsets of its
+// countAhead is how much of a plain file is counted to know the offsets of its
 // last records. Beyond that, they are found from the end and their offsets are
 // unknown, so that the end of a file of 200 GB is there at once.
 const countAhead = 64 << 20
 
-// Tail returns a cursor at the n-th record from the end, or at the first where
-// there are fewer. The end is where the log ends when the cursor is first
-// used. In a bare file with more than 64 MiB that neither its index nor an
-// earlier reading covers, it is found by reading backwards, and records have
+// Tail returns a cursor at the n-th record from the end, or at the first record if
+// there are fewer. The end is determined when the cursor is first used. If
+// [Log.Uncounted] is true, the file is read backwards and the records have
 // [UnknownOffset].
 func (l *Log) Tail(n uint64) *Reader {
 	r := l.Reader(0)
@@ -86,7 +85,7 @@ func (r *Reader) placeBefore(before uint64) error {
 }
 
 // standAtEnd makes the end of a file of that size the place of the reader:
-// behind its last newline, or behind a last line that counts without one.
+// behind its last newline, or after a last line that counts without one.
 func (r *Reader) standAtEnd(size int64) error {
 	src := r.lease.src
 	last, err := r.log.lineStart(src, size, 0, 1)
@@ -125,7 +124,7 @@ func (r *Reader) backLines(n uint64) error {
 	return r.standAt(pos)
 }
 
-// lineStart returns the position behind the n-th newline before position end,
+// lineStart returns the position after the n-th newline before position end,
 // counted from there, or floor where there are fewer above it.
 func (l *Log) lineStart(src *source, end, floor int64, n uint64) (int64, error) {
 	buf := scanBuffers.Get().(*[blockBytes]byte)

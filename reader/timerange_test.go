@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/testplan"
 )
 
 // inTimes are the offsets of the records that are wanted, found by looking at
@@ -68,7 +69,7 @@ func TestBetween(t *testing.T) {
 			d.write(t, "app.jsonl", text(records...))
 			log := d.open(t, "app.jsonl", Options{})
 			second := func() time.Time { return epoch.Add(time.Duration(rng.IntN(c.n+200)-100) * time.Second) }
-			for range 5 {
+			for range testplan.Count(1, 5) {
 				for _, r := range []TimeRange{{Since: second()}, {Until: second()}, {Since: second(), Until: second()}, {}} {
 					r.Slack, r.SlackTime = c.slack, c.slackTime
 					if !r.Until.IsZero() && r.Until.Before(r.Since) {

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Place is where a cursor stands that has come to the end: at offset Next of
-// Log.
+// Place is the position of a reader at the end of Log. Next is the offset that it
+// waits for.
 type Place struct {
 	Log  *Log
 	Next uint64
@@ -120,7 +120,7 @@ func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
 		s, err = notifications.subscribe(t, w.changed)
 	}
 	if err != nil {
-		l.log.Debug("no file notification; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
+		l.log.Debug("file notifications are unavailable; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
 		w.retry = time.Now().Add(watchedPoll)
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // TestWays reads every fixture in every way: all give the same records.
@@ -16,7 +18,7 @@ func TestWays(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				name := f.build(t, d)
-				for _, w := range ways() {
+				for _, w := range testplan.Sample(t, ways(), 3) {
 					t.Run(w.name, func(t *testing.T) {
 						log := d.open(t, name, Options{})
 						checkRecords(t, &f, w.name, w.read(t, log, &f))

@@ -42,7 +42,7 @@ func (w *window) behind(src *source, k, n uint64) ([]int64, error) {
 	n = min(n, blockPosts)
 	err := w.read(src, k-n, n)
 	for ; err != nil && n > 1; err = w.read(src, k-n, n) {
-		n /= 2 // the records behind a bad entry come first
+		n /= 2 // the records after a bad entry come first
 	}
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (w *window) read(src *source, first, n uint64) error {
 	w.posts = grown(w.posts, want)
 	got, err := index.ReadEntries(src.Idx, first, w.posts, w.raw)
 	if err == nil && got < want {
-		err = mismatch("it has been cut short: it ends before entry %d", first+n)
+		err = mismatch("the index is truncated before entry %d", first+n)
 	}
 	w.posts, w.src, w.first = w.posts[:got], src, first
 	return err

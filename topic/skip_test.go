@@ -16,9 +16,8 @@ import (
 func TestReadOptionsSkip(t *testing.T) {
 	mem, opts := newTopic(t, 2)
 	put(t, opts, map[int][][]byte{0: {at(1, "a")}})
-	readOnly := *opts
-	readOnly.Partition.ReadOnly = true
-	top := mustOpen(t, &readOnly)
+	top, err := OpenReader("orders", opts)
+	require.NoError(t, err)
 	defer top.Close()
 	var skipped []ID
 	read := &ReadOptions{Skip: func(i int, d partition.Damage) error {
@@ -27,7 +26,8 @@ func TestReadOptionsSkip(t *testing.T) {
 	}}
 	// The clock is simulated, because a follower waits 3 seconds before it reports damage.
 	synctest.Test(t, func(t *testing.T) {
-		top := mustOpen(t, &readOnly)
+		top, err := OpenReader("orders", opts)
+		require.NoError(t, err)
 		defer top.Close()
 		for rec, err := range top.Follow(t.Context(), map[int]uint64{0: reader.Earliest}, read) {
 			require.NoError(t, err)
@@ -44,6 +44,6 @@ func TestReadOptionsSkip(t *testing.T) {
 	})
 	require.Equal(t, []string{"a=0@0", "c=1@1"}, names(t, top.Records(read)))
 	require.Equal(t, []ID{{Partition: 1}, {Partition: 1}}, skipped)
-	_, _, err := top.Tail(t.Context(), 5, nil)
+	_, _, err = top.Tail(t.Context(), 5, nil)
 	require.ErrorIs(t, err, partition.ErrIndexMismatch)
 }

@@ -27,9 +27,8 @@ func (m *Meta) Dropped(found []Files) (dropped []Files) {
 	return dropped
 }
 
-// Outside is segments in the directory of a log that are no part of it: they
-// lie below its start, and no trim left them there. Somebody took them away
-// and put them back when the log had gone past them.
+// Outside describes segments before the start of the log that no trim left there.
+// They were moved away and restored after the log had been trimmed past them.
 type Outside struct {
 	Segments int
 	Bytes    int64 // of their files
@@ -70,10 +69,10 @@ func (f *Files) names() (names []string) {
 
 // Text says so to a person. size writes a number of bytes.
 func (a Outside) Text(size func(int64) string) string {
-	lie := "lie"
+	verb := "are"
 	if a.Segments == 1 {
-		lie = "lies"
+		verb = "is"
 	}
-	return fmt.Sprintf("%s (%s) %s below the start of the log, offset %d: no part of it, and left alone; jlq cat reads them in a directory of their own",
-		Plural(uint64(a.Segments), "segment"), size(a.Bytes), lie, a.Start)
+	return fmt.Sprintf("%s (%s) %s before the start of the log (offset %d) and ignored; to read the records, move the files to a separate directory and run 'jlq cat' on it",
+		Plural(uint64(a.Segments), "segment"), size(a.Bytes), verb, a.Start)
 }

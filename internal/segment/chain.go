@@ -157,7 +157,7 @@ func (r *recovery) leadsTo(next Pair) error {
 // before it ends.
 func NotJoined(pair Pair, want uint64) error {
 	return &CorruptError{Path: pair.Records, Offset: min(pair.Base, want),
-		Err: fmt.Errorf("the segment begins with offset %d where %d should follow", pair.Base, want)}
+		Err: fmt.Errorf("the segment starts at offset %d, expected %d", pair.Base, want)}
 }
 
 // mend mends the segments in order, finishes a roll, and promises the last.

@@ -83,7 +83,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 	s.staged, s.from, s.unsynced = nil, s.to, !sync
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("cannot save checksums; jlq repair --add-checksums adds the missing ones: %w", err)
+			err = fmt.Errorf("cannot save checksums (run 'jlq repair --add-checksums' to add the missing ones): %w", err)
 		}
 	}()
 

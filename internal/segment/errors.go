@@ -12,18 +12,18 @@ var (
 	ErrIndexMismatch = errors.New("index does not match the records")
 
 	// ErrNewerFormat: the files were written by a later version of jlq.
-	ErrNewerFormat = errors.New("written in a newer format than this version of jlq knows")
+	ErrNewerFormat = errors.New("written in a newer format than this version of jlq supports")
 
 	// ErrNotLog: the path is neither a partition directory nor a file that
 	// could be read as lines.
 	ErrNotLog = errors.New("not a log")
 
 	// ErrTopic: the path is a topic directory where a partition was wanted.
-	ErrTopic = errors.New("a topic, not a partition; name one of its partition directories")
+	ErrTopic = errors.New("is a topic, not a partition; specify one of its partition directories")
 
 	// ErrTopicLost: what a topic leaves in its directory is there, but not
 	// topic.json, which says what its partitions are.
-	ErrTopicLost = errors.New("topic.json is missing: it was lost, or the topic was not made to the end (then make it again)")
+	ErrTopicLost = errors.New("topic.json is missing; restore it, or create the topic again if its creation was interrupted")
 
 	// ErrReplaced: the name of a file that is being written denotes another
 	// file now, because another program replaced, renamed or removed it.
@@ -37,8 +37,7 @@ var (
 // UnknownOffset stands for the offset of a record where it is not known.
 const UnknownOffset = math.MaxUint64
 
-// CorruptError says that bytes which the log vouched for are not what they
-// were, and where.
+// CorruptError reports damaged data and its location.
 type CorruptError struct {
 	Path     string // the file
 	Offset   uint64 // the first record concerned, or UnknownOffset
@@ -73,15 +72,15 @@ func (e *CorruptError) positions() string {
 // Unwrap returns what is wrong.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
-// RangeError says that an offset is not there, and what is.
+// RangeError reports an offset outside the log.
 type RangeError struct {
 	Offset uint64 // the one asked for
 	Start  uint64 // the first that is kept
 	Next   uint64 // the one that the next append gets
 }
 
-// Gone is how many records are gone from Offset on, because retention has
-// dropped them; 0 where the offset is not there yet.
+// Gone returns the number of trimmed records from Offset on, or 0 if Offset is past
+// the end.
 func (e *RangeError) Gone() uint64 {
 	if e.Offset >= e.Start {
 		return 0
@@ -93,18 +92,17 @@ func (e *RangeError) Gone() uint64 {
 func (e *RangeError) Error() string {
 	switch {
 	case e.Start == e.Next && e.Gone() > 0:
-		return fmt.Sprintf("offset %d is gone, %s dropped from there on: the log is empty, the next offset is %d", e.Offset, Plural(e.Gone(), "record"), e.Next)
+		return fmt.Sprintf("offset %d was trimmed (%s removed from that offset on): the log is empty and the next offset is %d", e.Offset, Plural(e.Gone(), "record"), e.Next)
 	case e.Start == e.Next:
-		return fmt.Sprintf("offset %d is not there: the log is empty, the next offset is %d", e.Offset, e.Next)
+		return fmt.Sprintf("offset %d does not exist: the log is empty and the next offset is %d", e.Offset, e.Next)
 	case e.Gone() > 0:
-		return fmt.Sprintf("offset %d is gone, %s dropped from there on: the log holds %d to %d", e.Offset, Plural(e.Gone(), "record"), e.Start, e.Next-1)
+		return fmt.Sprintf("offset %d was trimmed (%s removed from that offset on): the log holds %d to %d", e.Offset, Plural(e.Gone(), "record"), e.Start, e.Next-1)
 	default:
-		return fmt.Sprintf("offset %d is not there yet: the log holds %d to %d", e.Offset, e.Start, e.Next-1)
+		return fmt.Sprintf("offset %d does not exist yet: the log holds %d to %d", e.Offset, e.Start, e.Next-1)
 	}
 }
 
-// SegmentAwayError says that a segment which the log should hold is missing:
-// it was moved or lost, not dropped by retention.
+// SegmentAwayError reports a segment that was moved or lost rather than trimmed.
 type SegmentAwayError struct {
 	Path string // the records file that is missing
 	Base uint64 // its first offset
@@ -112,5 +110,5 @@ type SegmentAwayError struct {
 
 // Error implements error.
 func (e *SegmentAwayError) Error() string {
-	return fmt.Sprintf("%s: segment of offsets from %d is away (moved or lost); put its two files back", e.Path, e.Base)
+	return fmt.Sprintf("%s: segment %d is missing; restore its .jsonl and .index files", e.Path, e.Base)
 }

@@ -75,6 +75,6 @@ func (s *surveyor) prove(l *Line) error {
 	}
 	return &CorruptError{
 		Path: s.pair.Records, Offset: s.pair.Base + f.offset, Position: f.first.Start, End: f.first.End,
-		Err: fmt.Errorf("the index has %s up to position %d, the file has %s", Plural(s.proof.n, "record"), s.proof.pos, Plural(s.end.n, "line")),
+		Err: fmt.Errorf("the index has %s up to position %d, but the file has %s", Plural(s.proof.n, "record"), s.proof.pos, Plural(s.end.n, "line")),
 	}
 }

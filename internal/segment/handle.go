@@ -8,10 +8,8 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Handle is a segment opened for reading. It is immutable and safe for
-// concurrent use; reading after Close gives errors that match
-// [fs.ErrClosed], so a reader that finds its handle replaced may close it
-// while others still read and they take the new one.
+// Handle is a segment that is open for reading. It is immutable and safe for
+// concurrent use. Reads after Close fail with an error that matches [fs.ErrClosed].
 type Handle struct {
 	Pair
 	Rec     Blob

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"io/fs"
+	"regexp"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,7 +45,8 @@ func TestLiveTailFirst(t *testing.T) {
 		defer close(done)
 		l.Extend([]int64{8}, []byte("1234567\n"))
 	}()
-	time.Sleep(20 * time.Millisecond) // the append waits for the tail
+	stacks, blocked := make([]byte, 1<<20), regexp.MustCompile(`\[sync\.Mutex\.Lock.*\n(.+\n)*.*\(\*Live\)\.Extend`)
+	require.Eventually(t, func() bool { return blocked.Match(stacks[:runtime.Stack(stacks, true)]) }, time.Minute, time.Millisecond)
 	require.Zero(t, l.Next())
 	l.tail.mu.Unlock()
 	<-done

@@ -177,10 +177,10 @@ func CheckFormat(data []byte, known int) error {
 		return err
 	}
 	if version.Format > known {
-		return fmt.Errorf("%w: format %d, known are up to %d", ErrNewerFormat, version.Format, known)
+		return fmt.Errorf("%w: format %d (the newest supported format is %d); upgrade jlq", ErrNewerFormat, version.Format, known)
 	}
 	if version.Format < 1 {
-		return fmt.Errorf("format %d is none", version.Format)
+		return fmt.Errorf("invalid format version %d", version.Format)
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func parseMeta(data []byte) (Meta, error) {
 	}
 	// A mode that is not known would pass for one that promises less.
 	if !slices.Contains(SyncNames[:], m.Sync) || !slices.Contains(ValidateNames[:], m.Validate) {
-		return m, fmt.Errorf("sync %q, validate %q: not known", m.Sync, m.Validate)
+		return m, fmt.Errorf("unknown sync mode %q or validation mode %q", m.Sync, m.Validate)
 	}
 	if m.Batch == 0 {
 		// A bound of nothing would make every torn tail one of promised bytes.
@@ -205,10 +205,10 @@ func parseMeta(data []byte) (Meta, error) {
 		return m, errors.New("negative batch or position")
 	}
 	if m.Batch > MaxBatch {
-		return m, fmt.Errorf("batch %d: no writer has batches of more than %d bytes", m.Batch, int64(MaxBatch))
+		return m, fmt.Errorf("batch size %d exceeds the maximum of %d bytes", m.Batch, int64(MaxBatch))
 	}
 	if m.Start > MaxOffset || m.Synced.Base > MaxOffset {
-		return m, fmt.Errorf("start %d, base %d: beyond any offset", m.Start, m.Synced.Base)
+		return m, fmt.Errorf("start %d or base %d exceeds the maximum offset", m.Start, m.Synced.Base)
 	}
 	return m, nil
 }

@@ -33,7 +33,7 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 
 func locateFile(path string) error {
 	if filepath.Ext(path) == indexExt {
-		return &fs.PathError{Op: "open", Path: path, Err: fmt.Errorf("%w: it is an index; name the records file beside it", ErrNotLog)}
+		return &fs.PathError{Op: "open", Path: path, Err: fmt.Errorf("%w: it is an index; specify its records file instead", ErrNotLog)}
 	}
 	return nil
 }

@@ -2,8 +2,8 @@ package segment
 
 import "fmt"
 
-// Report says what opening a log for writing found and did. Its zero value
-// says that everything was in order.
+// Report describes what recovery found and did. The zero value means that nothing
+// was needed.
 type Report struct {
 	Created bool // the log did not exist
 
@@ -37,8 +37,8 @@ type Report struct {
 	IncompleteTail bool // and that line is not complete JSON
 }
 
-// Lines tells a person what happened, a sentence each. What is routine
-// (a new log, bytes written again) is left out.
+// Lines returns one sentence for each event, except routine ones (a new log,
+// rewritten bytes).
 func (r Report) Lines() []string {
 	var lines []string
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -46,34 +46,34 @@ func (r Report) Lines() []string {
 		say("the index was rebuilt from the records: %s", r.IndexReason)
 	}
 	if r.ZeroEntries > 0 {
-		say("the index ended in %d zero entries, left by a power loss; they were dropped", r.ZeroEntries)
+		say("removed %d zero entries that a power loss left at the end of the index", r.ZeroEntries)
 	}
 	if r.Adopted > 0 {
-		say("%s behind the index adopted as %s", Plural(r.Adopted, "whole line"), span(r.AdoptedFrom, r.AdoptedFrom+r.Adopted))
+		say("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), span(r.AdoptedFrom, r.AdoptedFrom+r.Adopted))
 	}
 	if r.TornBytes > 0 {
-		say("a torn tail of %d bytes (%s) was set aside in %s", r.TornBytes, r.TornWhy, r.TornPath)
+		say("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
 	}
 	if r.LostTo > r.LostFrom {
-		say("lost: %s, in the index but not in the records file", span(r.LostFrom, r.LostTo))
+		say("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
 	}
 	if r.Rolled {
-		say("a roll that was broken off was finished")
+		say("an interrupted roll was completed")
 	}
 	if r.Leftovers > 0 {
-		say("%s without records, left by a roll that was put off or broken off, removed", Plural(uint64(r.Leftovers), "segment"))
+		say("removed %s left empty by a deferred or interrupted roll", Plural(uint64(r.Leftovers), "segment"))
 	}
 	if r.Trimmed > 0 {
-		say("%s below the start of the log removed, which trimming had begun with", Plural(uint64(r.Trimmed), "segment"))
+		say("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
 	}
 	if r.WasChecked != "" {
-		say("the records so far were checked by %s only and stay as they are; those that follow are checked strictly", r.WasChecked)
+		say("existing records passed only %s validation and are unchanged; new records are validated strictly", r.WasChecked)
 	}
 	if r.NewlineAdded {
-		say("the last line had no newline and was given one")
+		say("added the missing newline to the last line")
 	}
 	if r.IncompleteTail {
-		say("that line is not complete JSON and stays as it is")
+		say("the last line is not complete JSON and was left unchanged")
 	}
 	return lines
 }

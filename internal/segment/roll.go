@@ -25,7 +25,7 @@ import (
 // is what lies between.
 
 // errTaken is about a name that a roll needs and another file has.
-var errTaken = errors.New("the name that the next segment needs is taken by a file that is not empty")
+var errTaken = errors.New("a non-empty file already has the name of the next segment")
 
 // Next makes the empty pair of the segment that begins at base, beside a and
 // with the permissions of its files, and opens it for appending. The records

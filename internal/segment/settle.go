@@ -20,7 +20,7 @@ import (
 // File systems that offer no way past their cache are believed.
 
 // errNotKept is returned where the disk holds something else than was written.
-var errNotKept = errors.New("the disk does not hold what was written and synced")
+var errNotKept = errors.New("data on disk differs from the data that was written and synced")
 
 // settle makes sure that the disk holds the bytes [from, to) of a records file
 // that ends at to as f reads them. They were synced just now.

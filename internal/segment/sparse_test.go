@@ -1,12 +1,12 @@
 package segment
 
 import (
-	"math/rand/v2"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -14,10 +14,11 @@ import (
 // TestSetAsideSparse: a copy of a torn tail is identical to it, and the NULs
 // in it, which may be many GB after a power loss, are holes.
 func TestSetAsideSparse(t *testing.T) {
+	rng := testplan.Rand(t)
 	random := func(n int) []byte {
 		b := make([]byte, n)
 		for i := range b {
-			b[i] = byte(rand.Uint32())
+			b[i] = byte(rng.Uint32())
 		}
 		return b
 	}

@@ -15,10 +15,10 @@ import (
 var (
 	errNoNewline = errors.New("no newline at the end")
 	errNUL       = errors.New("NUL bytes")
-	errTooLong   = errors.New("longer than the largest record")
-	errShort     = errors.New("the file is shorter than what was synced")
-	errNotLine   = errors.New("what was synced does not end in a newline")
-	errLost      = errors.New("acknowledged records are missing from the file; restore it from a copy, or accept the loss with jlq repair")
+	errTooLong   = errors.New("line exceeds the maximum record size")
+	errShort     = errors.New("the file is shorter than its synced size")
+	errNotLine   = errors.New("the synced data does not end in a newline")
+	errLost      = errors.New("acknowledged records are missing from the file; restore it from a copy, or run 'jlq repair' to accept the loss")
 )
 
 // survey is what was found in a pair.
@@ -264,7 +264,7 @@ func (s *surveyor) compare(entries *index.Cursor) error {
 		return err
 	}
 	if pos != uint64(s.end.pos) {
-		s.rebuild = fmt.Sprintf("its entry %d is %d, the line ends at %d", s.end.n, pos, s.end.pos)
+		s.rebuild = fmt.Sprintf("entry %d is %d, but the line ends at %d", s.end.n, pos, s.end.pos)
 		return nil
 	}
 	s.agreed = s.end
@@ -302,7 +302,7 @@ func (s *surveyor) checkClaims() error {
 	}
 	last, err := s.entry(s.claimed)
 	if err == nil && last <= uint64(s.end.pos) {
-		s.rebuild = fmt.Sprintf("its entry %d is %d, the line of entry %d ends at %d", s.claimed, last, s.end.n, s.end.pos)
+		s.rebuild = fmt.Sprintf("entry %d is %d, but the line of entry %d ends at %d", s.claimed, last, s.end.n, s.end.pos)
 	}
 	return err
 }

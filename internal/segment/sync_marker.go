@@ -8,13 +8,12 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// A bare file has no partition.json that says how far its records are synced,
-// and its index does not say it either: entries are published before a sync, and
-// the kernel may write them back and fail with their records. So the writer
-// leaves it on the index as a label ([vfs.Labeler]): the inode of the records, a
-// position, and the checksum of what lies before it. A label is set behind the
-// sync that it tells of, and what is lost or not believed of it costs time only:
-// then recovery looks at as much as a writer can have left unsynced.
+// A plain file has no partition.json to record how far it is synced. Its index does
+// not show that either, because entries are published before a sync and may reach
+// the disk without their records. So after each sync the writer sets a marker on the
+// index ([vfs.Labeler]): the inode of the records file, a position, and a checksum
+// of the bytes before it. A lost or invalid marker only costs time: recovery then
+// checks as much as a writer can have left unsynced.
 
 // vouchTail is how many bytes before the position the checksum covers. They tell
 // a file that was cut and has grown again from the one that was synced.
@@ -22,9 +21,9 @@ const vouchTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Vouch leaves on the index of a bare file that the records up to position are
-// on the disk, and their entries. It may run beside a Write. What prevents it is
-// not told: it costs the next opening a look at the disk.
+// Vouch marks the records of a plain file up to position, and their entries, as
+// synced. It may run concurrently with Write. A failure only slows the next
+// recovery, so it is ignored.
 func (a *Active) Vouch(position int64) {
 	labeler, ok := a.idx.(vfs.Labeler)
 	if !ok {
@@ -45,8 +44,8 @@ func vouchText(rec vfs.File, info vfs.Info, position int64) (string, error) {
 	return fmt.Sprintf("synced %d of %d, %08x", position, info.Ino, crc32.Checksum(tail, castagnoli)), nil
 }
 
-// vouched is up to where the writers of a bare file vouched for its records; 0
-// where they did not, or for another file.
+// vouched returns the position in a plain file's sync marker, or 0 if the marker is
+// missing or belongs to another file.
 func vouched(fsys vfs.FS, rec vfs.File, indexPath string) int64 {
 	idx, _, err := vfs.OpenRegular(fsys, indexPath)
 	if err != nil {
@@ -79,8 +78,9 @@ func vouchedBy(idx, rec vfs.File, info vfs.Info) int64 {
 	return position
 }
 
-// unvouched is from where on a bare file is looked at on the disk: at least the
-// page that the next record shares, at most what a writer leaves unsynced.
+// unvouched returns the position from which recovery checks a plain file on disk: at
+// least the page that the next record shares, at most what a writer can leave
+// unsynced.
 func unvouched(vouched, end int64, maxLine int) int64 {
 	return max(min(vouched, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
 }

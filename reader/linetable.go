@@ -27,7 +27,7 @@ type mark struct {
 	pos    int64
 }
 
-// lineTable is what is known about where the lines of a bare file begin, from
+// lineTable is what is known about where the lines of a plain file begin, from
 // having read past them. It makes it cheap to count and to get record n once
 // more.
 type lineTable struct {
@@ -44,7 +44,7 @@ func (t *lineTable) start(m mark) {
 	t.first, t.last, t.stride = m, m, markStride
 }
 
-// add notes that a line begins at m, behind the bytes before.
+// add notes that a line begins at m, after the bytes before.
 func (t *lineTable) add(m mark, before []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -80,7 +80,7 @@ func (t *lineTable) thin() {
 	t.marks = kept
 }
 
-// before returns the last line known that is not behind offset.
+// before returns the last line known that is not after offset.
 func (t *lineTable) before(offset uint64) mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -157,7 +157,7 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 	return found, err
 }
 
-// lineEnd returns the position behind the first newline from pos on, or io.EOF
+// lineEnd returns the position after the first newline from pos on, or io.EOF
 // where there is none before end.
 func (l *Log) lineEnd(ctx context.Context, src *source, pos, end int64) (int64, error) {
 	found := int64(-1)
@@ -198,7 +198,7 @@ func (l *Log) scan(ctx context.Context, src *source, pos, end int64, visit func(
 	return nil
 }
 
-// countTo returns the number of records of a bare file of that size.
+// countTo returns the number of records of a plain file of that size.
 func (l *Log) countTo(ctx context.Context, src *source, size int64, whole bool) (uint64, error) {
 	m, err := l.seekLine(ctx, src, UnknownOffset, size)
 	if err != nil || whole {

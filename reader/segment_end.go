@@ -35,11 +35,11 @@ func (r *Reader) checkJoint(src *source) error {
 		return err
 	}
 	if n > r.srcEnd-src.Base {
-		// A roll that was put off may have left its files behind.
+		// A roll that was deferred may have left its files behind.
 		if left, err := r.leaveMoved(src, src.Base); left || err != nil {
 			return err
 		}
-		err := mismatch("it describes %d records, but the next segment begins after %d", n, r.srcEnd-src.Base)
+		err := mismatch("the index has %d records, but the next segment starts after %d", n, r.srcEnd-src.Base)
 		r.bad = badRange{set: true, joint: true}
 		return r.indexError(src, r.next, err)
 	}
@@ -85,8 +85,8 @@ func (r *Reader) leaveMoved(src *source, offset uint64) (left bool, err error) {
 	return true, nil
 }
 
-// lost makes an error about an index that ends early one about all the records
-// that it should describe, so that reading can go on behind them.
+// lost extends an error about a short index to all the records it lacks, so that
+// they can be skipped.
 func (r *Reader) lost(err error, records uint64) error {
 	e, corrupt := errors.AsType[*segment.CorruptError](err)
 	if corrupt {
@@ -117,11 +117,11 @@ func (r *Reader) gapError(src *source, n, offset uint64) error {
 	}
 	switch {
 	case src.Idx == nil && r.srcEnd != math.MaxUint64:
-		return r.indexError(src, offset, mismatch("there is none; %d records should be in it, because the next segment begins with %d", r.srcEnd-src.Base, r.srcEnd))
+		return r.indexError(src, offset, mismatch("the index file is missing; expected %d records because the next segment starts at offset %d", r.srcEnd-src.Base, r.srcEnd))
 	case r.srcEnd != math.MaxUint64:
-		return r.indexError(src, offset, mismatch("it ends before the records do, after %d of %d, because the next segment begins with %d", n, r.srcEnd-src.Base, r.srcEnd))
+		return r.indexError(src, offset, mismatch("the index is truncated: it has %d of %d records; the next segment starts at offset %d", n, r.srcEnd-src.Base, r.srcEnd))
 	}
-	return r.indexError(src, offset, mismatch("it ends before the records do"))
+	return r.indexError(src, offset, mismatch("the index is truncated"))
 }
 
 // atLiveEnd tells the end of the log from an offset beyond it.
@@ -154,10 +154,9 @@ func (r *Reader) atEnd() error {
 	return err
 }
 
-// compareNames looks, once for each opening of a sealed segment, whether its
-// index describes as many records as the names of the segments say, and tells
-// where it does not: who reads one record does not come to the joint. What
-// proves itself is read all the same.
+// compareNames warns, once per open sealed segment, if its record count disagrees
+// with the base of the next segment. A point read would not notice that. Valid
+// records are still read.
 func (r *Reader) compareNames(src *source) error {
 	if r.srcEnd == math.MaxUint64 || src.compared.Load() {
 		return nil
@@ -168,7 +167,7 @@ func (r *Reader) compareNames(src *source) error {
 	}
 	want := r.srcEnd - src.Base
 	if n != want {
-		// A roll that was put off may have left its files behind.
+		// A roll that was deferred may have left its files behind.
 		if left, err := r.leaveMoved(src, src.Base); left || err != nil {
 			return err
 		}
@@ -177,9 +176,9 @@ func (r *Reader) compareNames(src *source) error {
 		return nil
 	}
 	if n < want && isAway(r.gapError(src, n, src.Base+n)) {
-		return nil // the index is whole, and a segment behind it is not there
+		return nil // the index is whole, and a segment after it is not there
 	}
-	r.log.log.Warn("index does not describe what the names of the segments say; reading what proves itself",
-		"path", src.Index, "reason", fmt.Sprintf("it has %s, and the next segment begins behind %s", segment.Plural(n, "record"), segment.Plural(want, "record")))
+	r.log.log.Warn("index record count does not match the segment file names; reading only records that pass validation",
+		"path", src.Index, "reason", fmt.Sprintf("the index has %s, but the next segment starts after %s", segment.Plural(n, "record"), segment.Plural(want, "record")))
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // ringLine is what a test knows of a line: its segment, its position there and
@@ -202,7 +204,7 @@ func TestRingFlush(t *testing.T) {
 // what came before is not.
 func TestRingKeeps(t *testing.T) {
 	const bound = 1 << 20
-	for _, size := range []int{2, 16, 100, 5000, 100_000} {
+	for _, size := range []int{100_000, 5000, 100, 16, 2}[:testplan.Count(4, 5)] {
 		m := newRingModel(bound)
 		for total := 0; total < 4*bound; total += size {
 			m.extend([]int{size}, true)

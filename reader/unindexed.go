@@ -7,20 +7,20 @@ import (
 	"example.com/jlq/index"
 )
 
-// BehindLimit is the most bytes that [Log.Behind] looks at.
+// BehindLimit is the maximum number of bytes that [Log.Behind] reads.
 const BehindLimit = 64 << 20
 
-// settle is how long lines must lie behind the index to count: several times
-// the two milliseconds for which a writer may put off publishing them.
+// settle is how long lines must lie after the index to count: several times
+// the two milliseconds for which a writer may defer publishing them.
 const settle = 20 * time.Millisecond
 
-// Behind returns how many whole lines lie behind the index of a partition's
-// last segment, and their bytes. A writer that died left them; they become
-// records when a writer opens the partition. Lines that a writer at work is
-// about to publish are not counted: what is behind must stay there for some
-// milliseconds. At most [BehindLimit] bytes are looked at, and where bytes is
-// that number there may be more. For bare files, whose lines are all records,
-// and in the process of the writer, both are 0.
+// Behind returns the number and total size of the complete lines after the end of
+// the index of a partition's last segment. A crashed writer leaves such lines. They
+// become records when the partition is next opened for writing.
+//
+// If it finds any, Behind waits 20 ms to exclude lines that a running writer is
+// about to publish. If size equals [BehindLimit], there may be more. Both results
+// are 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
 	if l.place.Bare || l.live != nil {
 		return 0, 0, nil
@@ -63,10 +63,10 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 	return lines, size, err
 }
 
-// Unindexed reports whether the index of a partition ends before what its
-// writer has synced: it was removed or cut by hand, or lost, and records that
-// were there are not shown until a writer opens the partition. For bare files,
-// and in the process of the writer, it is false.
+// Unindexed reports whether a partition's index ends before the data that its writer
+// synced, because the index was removed or truncated. The remaining records are
+// invisible until the partition is opened for writing. The result is false for a
+// plain file and in the writer's process.
 func (l *Log) Unindexed() (bool, error) {
 	if l.place.Bare || l.live != nil {
 		return false, nil

@@ -6,16 +6,13 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// In the process of the writer, the lines that were appended last are in
-// memory, with their fence posts. What comes from there needs no proof: the
-// writer checked the records, laid a newline behind each and accepted them, no
-// other program can reach that memory, and it does not change while it is
-// held.
+// In the writer's process, recent lines are read from its tail cache. They need no
+// validation: the writer checked them, and they cannot change while they are held.
 
 // hold keeps the lines in memory among which record offset is, where it may be
 // read from there: it is below the watermark and, by that layout, was not
 // dropped. What the layout says of the lines is then to be asked of the same
-// one: the next may begin behind them.
+// one: the next may begin after them.
 func (l *Log) hold(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false

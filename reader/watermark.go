@@ -65,7 +65,7 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	next = s.Base + n
 	if src.Idx == nil {
 		// It looks like one that holds nothing yet, also where it is sealed by
-		// now and its index is away.
+		// now and its index is missing.
 		pairs, err := l.store.Pairs()
 		if err != nil || len(pairs) > 0 && pairs[len(pairs)-1].Base > s.Base {
 			return next, err == nil, err
@@ -94,11 +94,10 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	return next, more, err
 }
 
-// continued reports whether a segment begins at next, behind s: the writer
-// publishes the last of a segment before it creates the next, whose name is
-// therefore known. That one may be away or dropped, and others behind it there:
-// partition.json tells of the last. It is read only where it is not the file
-// that told of none when it was last read.
+// continued reports whether a segment follows s. The writer publishes all of a
+// segment before it creates the next, so that one starts at next. It may be missing
+// or trimmed while later ones exist, so partition.json is read too, if it has
+// changed.
 func (l *Log) continued(s *slot, next uint64) (bool, error) {
 	_, err := l.store.Stat(l.store.Pair(next))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -145,14 +144,12 @@ func ignoreMissing(err error) error {
 }
 
 // indexed reports whether the log ends where its index says: always, but for
-// bare files that this process does not write.
+// plain files that this process does not write.
 func (l *Log) indexed() bool { return !l.place.Bare || l.live != nil }
 
-// Bounds returns the first offset that is kept and the one that the next
-// append gets. Entries at the end of the index that do not prove themselves do
-// not count; who reads up to them is told of them. A bare file is counted up to
-// its end where its index does not reach, at the speed of memory; ctx stops
-// that.
+// Bounds returns the first retained offset and the offset of the next append.
+// Invalid entries at the end of the index are not counted. In a plain file, Bounds
+// counts the lines that the index does not cover; ctx cancels that.
 func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 	if l.indexed() {
 		if start, next, err = l.watermark(); err == nil {
@@ -169,7 +166,7 @@ func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 	return 0, next, err
 }
 
-// bareEnd returns the source of a bare file, retained, and its size now.
+// bareEnd returns the source of a plain file, retained, and its size now.
 func (l *Log) bareEnd() (*source, int64, error) {
 	if !l.place.Bare {
 		return nil, 0, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.place.Path)
