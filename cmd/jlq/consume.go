@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,31 +13,31 @@ import (
 	"example.com/jlq/topic"
 )
 
-const consumeLong = `consume prints the records that a consumer group has not consumed yet, and remembers
-how far it came. Every record goes to one consumer of the group, at least once: a
-record counts as consumed when it was written to stdout, or when --exec's command
-took it. What was not is delivered again to the next consumer. How far a group is
-lies beside the log, in offsets.json (see jlq group).
+const consumeLong = `consume prints the records that a consumer group has not consumed, and commits the
+group's offsets to offsets.json (see 'jlq group'). Each record is delivered at least once,
+to one consumer of the group. A record is consumed once it is written to stdout or the
+--exec command succeeds. Unconsumed records are delivered again to the next consumer.
 
-A new group begins with the first record, or where -o says; one that is there goes on.
-Without -f it ends at the end that the log had when it came to it; with -f it waits for
-more, until a signal: then it finishes what is in hand, stores how far it came, and
-exits with 130 or 143.
+A new group starts at the first record, or at -o. An existing group resumes at its
+committed offsets. Without -f, consume stops at the end offset that each partition had
+when it was first read. With -f, it waits for new records. On a signal it finishes the
+records in flight, commits, and exits with code 130 or 143.
 
-Consumers of one group share the partitions of a topic between them. A partition is
-consumed by one of them at a time: where all are taken it waits; with --no-wait, or
-when nothing comes for as long as --timeout, it exits with 6 and says who has them.
+The consumers of a group share the partitions of a topic. Each partition has one consumer
+at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
+after --timeout, it names a holder and exits with code 6.
 
-With --exec a command is run for each record (sh -c; cmd /c on Windows), with the
-record and a newline on its stdin, and JLQ_LOG, JLQ_GROUP, JLQ_PARTITION, JLQ_OFFSET and
-JLQ_ATTEMPTS (1 the first time) in its environment. Exit code 0 takes the record. Any
-other is tried again, while the others go on, after --retry-delay and then after twice as
-long each time; after --max-attempts the record goes to the dead letters (jlq dead), with
-the last line that the command said on stderr. The codes 126 and 127 (the shell found
-no such command) end consume instead. One command runs at a time for each partition, in
-order; with --parallel N up to N at once, in any order. For a bound on its time, run
-"timeout 10 CMD"; a partition is given to a consumer that comes when its command has
-ended, at the latest after 30 s.
+--exec runs a command for each record (sh -c, or cmd /c on Windows). The command gets the
+record and a newline on stdin. Its environment has JLQ_LOG, JLQ_GROUP, JLQ_PARTITION,
+JLQ_OFFSET and JLQ_ATTEMPTS (starting at 1). Exit code 0 acknowledges the record. Codes
+126 and 127 (not executable, not found) stop consume. Any other code schedules a retry
+while later records continue. The delay starts at --retry-delay and doubles each time.
+After --max-attempts the record becomes a dead letter (see 'jlq dead'), which stores the
+last line of the command's stderr.
+
+Commands run one at a time, in offset order within each partition. --parallel N runs up
+to N at once, in any order. To limit a command's run time, use "timeout 10 CMD". During a
+rebalance, a partition is handed over when its command ends, or after 30 seconds.
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is
@@ -49,196 +47,174 @@ With --jq, a record on which the program fails becomes a dead letter at once, af
 output it produced. halt_error ends consume without consuming the record.
 
 Dead letters are reported on stderr. The exit code is 4 if --jq, --where or -F failed on
-a record; dead letters from --exec leave it 0. If retention dropped records before the
-group consumed them, consume reports them, continues, and exits with 2.`
+a record; dead letters from --exec leave it 0. If retention removed records before the
+group consumed them, consume reports them, continues, and exits with code 2.`
 
-// commandDrain is how long the command that runs may keep a partition that
-// another consumer is to have.
-const commandDrain = 30 * time.Second
+// execDrainTimeout is how long a running command may delay a rebalance.
+const execDrainTimeout = 30 * time.Second
 
 type consumeCommand struct {
 	*app
-	groupFlag
-	format   formatFlags
-	look     format.Options // the rest of how records are printed
-	jq       jqFlags
-	program  *program.Program // of jq; nil: the records themselves are printed
-	start    offsetsFlag
-	since    momentFlag // the same as start, for one that is a time
-	limit    countFlag
-	follow   bool
-	timeout  ageFlag
-	idleEnd  ageFlag
-	atEnd    bool
-	noWait   bool
-	noCommit bool
-	every    ageFlag
-	max      sizeFlag
-	filter   subscription
-	exec     execFlags
+	path, group          string
+	opts                 group.Options
+	read                 readFlags
+	format               formatFlags
+	jq                   jqFlags
+	where                whereFlag
+	start                offsetsFlag
+	since                momentFlag
+	limit                countFlag
+	timeout, idleTimeout ageFlag
+	follow, exitAtEnd    bool
+	exec                 string
+	parallel             int
 
-	buried  atomic.Uint64 // records that went to the dead letters
-	unasked atomic.Uint64 // and those that the filter could not be asked of
+	printer *printer         // nil with --exec
+	program *program.Program // nil without --jq
+	member  *group.Member
+	idle    *idleTimer // nil without a timeout
+	invalid uint64     // records on which --where, --jq or -F failed
+	code    int        // exit code of the partition errors reported so far
 }
 
 func (a *app) consumeCmd() *cobra.Command {
-	c := &consumeCommand{app: a, limit: -1}
+	c := &consumeCommand{app: a, limit: -1, opts: group.Options{TagField: "tag"}}
 	cmd := &cobra.Command{
 		Use:   "consume LOG -g GROUP",
-		Short: "print what a consumer group has not consumed yet",
+		Short: "read records as a member of a consumer group",
 		Long:  consumeLong,
 		Example: `  jlq consume -g billing orders
   jlq consume -f -g mailer --exec 'mail -s "an order" shop@example.com' orders
   jlq consume -f -g audit -o end --where '.level == "error"' app.jsonl`,
-		Args: c.wantLog,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if c.group != "" || len(args) == 0 || len(args) > 2 {
+				return wantArgs(1, 1, "one LOG")(cmd, args)
+			}
+			name := "GROUP"
+			if len(args) == 2 { // written like group show LOG GROUP
+				name = args[1]
+			}
+			return &usageError{err: errors.New("consume: -g GROUP is required"), hint: fmt.Sprintf("run 'jlq consume -g %s %s'; a new name creates a new group", name, args[0])}
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd, args[0])
+			c.path = args[0]
+			if err := c.configure(cmd); err != nil {
+				return err
+			}
+			return c.run(cmd.Context())
 		},
 	}
-	c.groupFlag.add(cmd, "the consumer `GROUP`: a-z, 0-9 and inside also . _ -")
+	f := cmd.Flags()
+	f.StringVarP(&c.group, "group", "g", "", "consumer `GROUP`: a-z, 0-9, and . _ - after the first character")
 	c.format.add(cmd)
 	c.jq.add(cmd)
-	c.start.add(cmd, "where a new group begins (default start): start end N -N @TIME")
+	c.start.add(cmd, "start offset of a new group: start, end, N, -N or @TIME (default start)")
 	addTimePlace(cmd)
-	f := cmd.Flags()
-	f.Var(&c.since, "since", "where a new group begins: the same as -o @TIME (jlq help time)")
+	f.Var(&c.since, "since", "start time of a new group; same as -o @TIME (see 'jlq help time')")
 	f.VarP(&c.limit, "number", "n", "consume at most N records (default all)")
-	f.BoolVarP(&c.follow, "follow", "f", false, "wait for more at the end")
-	f.Var(&c.timeout, "timeout", "exit with 6 when nothing comes for this long")
-	f.Var(&c.idleEnd, "idle-timeout", "end with 0 when nothing comes for this long")
-	f.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "end where the log ends, also with -f")
-	f.BoolVar(&c.noWait, "no-wait", false, "exit with 6 where other consumers of the group have every partition")
-	f.BoolVar(&c.noCommit, "no-commit", false, "store nothing and share with nobody: the next run gets the same records; for logs that may only be read")
-	f.Var(&c.every, "commit-every", "how often to store how far it came (default 1s); always at the end")
+	f.BoolVarP(&c.follow, "follow", "f", false, "wait for new records at the end of the log")
+	f.Var(&c.timeout, "timeout", "exit with code 6 if no record arrives for this long")
+	f.Var(&c.idleTimeout, "idle-timeout", "exit with code 0 if no record arrives for this long")
+	f.BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the end of the log, even with -f")
+	f.BoolVar(&c.opts.NoWait, "no-wait", false, "exit with code 6 if other consumers hold all partitions")
+	f.BoolVar(&c.opts.NoCommit, "no-commit", false, "neither commit nor claim partitions, so the next run gets the same records; works on read-only logs")
+	f.Var((*ageFlag)(&c.opts.CommitEvery), "commit-every", "interval between commits (default 1s); consume also commits on exit")
 	f.Lookup("commit-every").DefValue = ""
-	f.Var(&c.max, "max-record", "the largest record that is read; a longer one is an error (default 16M, or more where the log's writer was allowed more)")
-	f.Lookup("max-record").DefValue = ""
-	c.filter.add(cmd)
-	c.exec.add(cmd)
+	c.read.add(cmd)
+	c.where.add(cmd)
+	f.StringArrayVar(&c.opts.Tags, "tag", nil, "consume only records whose --tag-field is `VALUE`; repeat for several values")
+	(*fieldFlag)(&c.opts.TagField).add(cmd, "tag-field", "`FIELD` that --tag matches")
+	f.StringVar(&c.exec, "exec", "", "run `CMD` for each record instead of printing it; exit code 0 acknowledges the record")
+	f.IntVar(&c.parallel, "parallel", 1, "with --exec, run up to `N` commands at once, in any order")
+	f.IntVar(&c.opts.MaxAttempts, "max-attempts", 5, "dead-letter a record after `N` attempts; -1 means no limit")
+	f.Var((*ageFlag)(&c.opts.RetryDelay), "retry-delay", "with --exec, delay before the first retry; doubles with each attempt (default 200ms)")
+	f.Lookup("retry-delay").DefValue = ""
 	return cmd
 }
 
-// wantLog wants one LOG and a group; a second argument is the group of somebody
-// who left out -g, as group show LOG GROUP does.
-func (c *consumeCommand) wantLog(cmd *cobra.Command, args []string) error {
-	if c.name != "" || len(args) == 0 || len(args) > 2 {
-		return wantArgs(1, 1, "one LOG")(cmd, args)
+// checkFlags rejects invalid values and combinations.
+func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
+	switch changed := cmd.Flags().Changed; {
+	case c.since.text != "" && c.start.given:
+		return errors.New("-o cannot be combined with --since")
+	case c.timeout > 0 && c.idleTimeout > 0:
+		return errors.New("--timeout (exit code 6) cannot be combined with --idle-timeout (exit code 0)")
+	case c.exec == "" && changed("parallel"):
+		return errors.New("--parallel requires --exec")
+	case c.exec == "" && changed("retry-delay"):
+		return errors.New("--retry-delay requires --exec")
+	case c.exec == "":
+		return nil
+	case c.opts.NoCommit:
+		return errors.New("--exec cannot be combined with --no-commit, because acknowledgements would be lost")
+	case c.jq.text != "" || c.jq.plain:
+		return errors.New("--jq cannot be combined with --exec, which receives the stored bytes")
+	case changed("format"):
+		return errors.New("-F cannot be combined with --exec, which receives the stored bytes")
+	case c.parallel < 1:
+		return fmt.Errorf("--parallel %d: must be at least 1", c.parallel)
+	case c.opts.MaxAttempts == 0 || c.opts.MaxAttempts < -1:
+		return fmt.Errorf("--max-attempts %d: must be at least 1, or -1 for no limit", c.opts.MaxAttempts)
 	}
-	name := "GROUP"
-	if len(args) == 2 {
-		name = args[1]
-	}
-	return &usageError{err: errors.New("consume: want a GROUP: -g GROUP"), hint: fmt.Sprintf("jlq consume -g %s %s; a name that is new makes a new group", name, args[0])}
+	return nil
 }
 
-func (c *consumeCommand) run(cmd *cobra.Command, path string) error {
-	c.follow = c.follow && !c.atEnd
-	err := c.check(cmd)
+// configure builds the printer and the group options from the flags.
+func (c *consumeCommand) configure(cmd *cobra.Command) error {
+	err := c.checkFlags(cmd)
+	if err == nil && c.exec == "" {
+		c.printer, err = c.newPrinter(c.path, &c.format, format.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
+	}
 	if err == nil {
 		c.program, err = c.jq.compiled(&c.format)
 	}
 	if exitCode(err) == exitFilter {
 		return err
+	} else if err != nil {
+		return badUsage(cmd, "%w", err)
 	}
-	if err != nil {
-		return &usageError{err: fmt.Errorf("consume: %w", err), hint: seeHelp(cmd)}
-	}
-	if err := checkPlain(path); err != nil {
+	if err := checkPlain(c.path); err != nil {
 		return err
 	}
-	opts, err := c.options(cmd, path)
-	if err != nil {
-		return err
-	}
-	g, err := group.Open(path, c.name, opts)
-	if err != nil {
-		return noLog(path, err)
-	}
-	c.noteKnown(path)
-	return (&consumer{consumeCommand: c, path: path, g: g}).run(cmd.Context())
-}
 
-// check refuses what does not go together.
-func (c *consumeCommand) check(cmd *cobra.Command) error {
-	switch {
-	case c.since.text != "" && c.start.given:
-		return errors.New("-o and --since both say where a new group begins: want one of them")
-	case c.timeout > 0 && c.idleEnd > 0:
-		return errors.New("--timeout ends with 6 and --idle-timeout with 0: want one of them")
-	case c.exec.text == "":
-		c.look = format.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true}
-		if _, err := c.layout(&c.format, c.look); err != nil {
+	if c.start.in != nil {
+		if _, _, err := within(c.path, c.start.in); err != nil {
 			return err
 		}
-		return c.exec.unused(cmd)
-	case c.noCommit:
-		return errors.New("--exec with --no-commit could not store what is taken")
-	case c.jq.text != "" || c.jq.plain:
-		return errors.New("--jq makes what is printed of a record; --exec gets the stored bytes")
-	case cmd.Flags().Changed("format"):
-		return errors.New("-F says how records are printed; --exec gets the stored bytes")
-	}
-	return c.exec.check()
-}
-
-func (c *consumeCommand) options(cmd *cobra.Command, path string) (*group.Options, error) {
-	var start group.To
-	var err error
-	if c.start.in != nil {
-		if err := c.oneOfMany(path); err != nil {
-			return nil, err
+		if topic.IsTopic(c.path, nil) {
+			return &usageError{
+				err:  fmt.Errorf("consume: -o: %s is in one partition, but a new group starts in all partitions", c.start.text),
+				hint: fmt.Sprintf("run 'jlq group reset --create %s %s %s'", c.path, c.group, c.start.text),
+			}
 		}
 	}
 	if c.since.text != "" {
-		c.start.offsets = since(c.since)
-		c.start.given = true
+		c.start.offsets, c.start.given = since(c.since), true
 	}
 	if c.start.given {
-		start, err = placeOf(cmd, c.start.offsets)
+		if c.opts.Start, err = groupOffset(cmd, c.start.offsets); err != nil {
+			return badUsage(cmd, "-o: %w", err)
+		}
 	}
-	if err != nil {
-		return nil, &usageError{err: fmt.Errorf("consume: -o: %w", err), hint: seeHelp(cmd)}
+	if c.where != "" {
+		f, err := compileFilterAt(string(c.where), zoneOf(cmd).now())
+		if err != nil {
+			return err
+		}
+		c.opts.Where = func(data []byte) (bool, error) {
+			c.reading.add(len(data) + 1)
+			ok, err := f.Match(data)
+			if err != nil {
+				c.invalid++
+			}
+			return ok, err
+		}
 	}
-	opts := &group.Options{
-		Start:       start,
-		CommitEvery: time.Duration(c.every),
-		// What stdout did not take is not consumed: it is written before its
-		// offset is.
-		BeforeCommit: c.out.Flush,
-		NoCommit:     c.noCommit,
-		NoWait:       c.noWait,
-		MaxAttempts:  c.exec.attempts,
-		// The limit is that of reading; a dead letter has its own.
-		MaxRecordBytes: int(c.max),
-		RetryDelay:     time.Duration(c.exec.delay),
-		Logger:         c.warner(),
+	if c.exec != "" {
+		c.opts.DrainTimeout = execDrainTimeout
 	}
-	if c.exec.text != "" {
-		opts.DrainTimeout = commandDrain
-	}
-	c.filter.read = func(n int) { c.reading.add(n) }
-	return opts, c.filter.apply(cmd, opts, func() { c.unasked.Add(1) })
-}
-
-// oneOfMany refuses the id of a record, or takes it where what is consumed is its
-// partition: in the others of a topic it would be the place of another record.
-func (c *consumeCommand) oneOfMany(path string) error {
-	if _, _, err := within(path, c.start.in); err != nil || !topic.IsTopic(path, nil) {
-		return err
-	}
-	return &usageError{
-		err:  fmt.Errorf("consume: -o: %s is in one partition, and a new group begins in all of them", c.start.text),
-		hint: fmt.Sprintf("jlq group reset --create %s %s %s", path, c.name, c.start.text),
-	}
-}
-
-// noteKnown says that -o does nothing to a group that is there.
-func (c *consumeCommand) noteKnown(path string) {
-	if !c.start.given || c.noCommit {
-		return
-	}
-	names, err := c.groupNames(path)
-	if err == nil && slices.Contains(names, c.name) {
-		c.report("%s: group %s is there already and goes on where it was; -o is for a new one: jlq group reset %s %s %s", path, c.name, path, c.name, c.start.text)
-	}
+	c.follow = c.follow && !c.exitAtEnd
+	c.opts.MaxRecordBytes = int(c.read.max)
+	c.opts.BeforeCommit = c.out.Flush // a record must reach stdout before it is committed
+	return nil
 }

@@ -1,222 +1,194 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"example.com/jlq/group"
-	groups "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/inspect"
+	groupfiles "example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/shell"
 	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
 
-// consumer is one run of consume.
-type consumer struct {
-	*consumeCommand
-	path  string
-	g     *group.Group
-	m     *group.Member
-	idle  *time.Timer // of --timeout; nil without
-	quiet *idleTimer  // of --idle-timeout; nil without
-	code  int         // of what was told on the way
-
-	runner *program.Runner // of --jq
-}
-
-// idleError is why a run ends when nothing came for as long as --timeout.
-type idleError struct{ timeout time.Duration }
-
-func (e *idleError) Error() string { return fmt.Sprintf("nothing to consume for %v", e.timeout) }
-func (e *idleError) Unwrap() error { return os.ErrDeadlineExceeded }
-
-func (c *consumer) run(parent context.Context) error {
+// run joins the group, delivers its messages and reports the outcome.
+func (c *consumeCommand) run(parent context.Context) error {
+	g, err := c.openGroup(c.path, c.group, c.opts)
+	if err != nil {
+		return err
+	}
+	if c.start.given && !c.opts.NoCommit {
+		// If the groups cannot be listed, Join reports why.
+		if names, err := group.List(c.path, nil); err == nil && slices.Contains(names, c.group) {
+			c.report("%s: group %s already exists, so -o is ignored; run 'jlq group reset %[1]s %[2]s %[3]s' to move it", c.path, c.group, c.start.text)
+		}
+	}
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.out.Follow(cancel)
-	if c.timeout > 0 {
-		c.idle = time.AfterFunc(time.Duration(c.timeout), func() { cancel(&idleError{time.Duration(c.timeout)}) })
-		defer c.idle.Stop()
-	}
-	if c.filter.where != "" && !c.follow {
+	if c.where != "" && !c.follow {
 		defer c.showReading(c.path, &pickFlags{}, nil, false)()
 	}
-	var err error
-	if c.m, err = c.g.Join(ctx); err != nil {
-		return c.about(err)
+	if limit := max(c.timeout, c.idleTimeout); limit > 0 {
+		c.idle = newIdleTimer(time.Duration(limit), cancel)
+		defer c.idle.came()
 	}
-	if c.idleEnd > 0 {
-		c.quiet = newIdleTimer(time.Duration(c.idleEnd), cancel)
-		defer c.quiet.came()
-		c.quiet.wait()
+	if c.timeout > 0 {
+		c.idle.wait() // unlike --idle-timeout, it also limits the join
 	}
-	// Only now: what ends for this reason has something to commit.
-	c.out.OnHangup(cancel)
-	err = c.deliver(ctx, cancel)
-	if idle, ok := errors.AsType[*idleError](err); ok {
-		err = c.whyIdle(parent, idle)
+	if c.member, err = g.Join(ctx); err != nil {
+		return c.explain(err)
 	}
-	return c.finish(unlessIdle(err))
+	if c.idleTimeout > 0 {
+		c.idle.wait()
+	}
+	c.out.OnHangup(cancel) // after Join, so that a closed pipe still leads to a commit
+
+	var dead uint64
+	if c.exec != "" {
+		pool := shell.Pool{Runner: c.groupRunner(c.exec, c.path, c.group), Parallel: c.parallel, Limit: int64(c.limit)}
+		dead, err = pool.Consume(ctx, c.member, c.messages)
+	} else if c.limit != 0 {
+		err = c.print(ctx)
+	}
+	if errors.Is(err, errIdle) && c.idleTimeout > 0 {
+		err = nil
+	} else if errors.Is(err, errIdle) && len(c.member.Partitions()) == 0 {
+		lags, lagErr := g.Lag(parent)
+		err = cmp.Or(lagErr, err)
+		if i := slices.IndexFunc(lags, func(l group.PartitionLag) bool { return l.Member != nil }); i >= 0 {
+			err = &group.HeldError{Group: c.group, Partition: lags[i].Partition, Holder: *lags[i].Member}
+		}
+	}
+	return c.finish(dead+c.invalid, err)
 }
 
-// finish leaves the group and says what is to be said; err is how delivering ended.
-func (c *consumer) finish(err error) error {
-	if closed := c.m.Close(); closed != nil && !errors.Is(err, closed) {
-		c.complain(c.about(err))
-		err = closed // what could not be stored outranks the rest
+// finish leaves the group after delivery ended with err.
+func (c *consumeCommand) finish(dead uint64, err error) error {
+	if closeErr := c.member.Close(); closeErr != nil && !errors.Is(err, closeErr) {
+		c.complain(c.explain(err))
+		err = closeErr // a failed commit decides the exit code
 	}
-	c.tellBuried()
+	if dead > 0 && c.opts.NoCommit {
+		c.report("%s: skipped %s that could not be processed", c.path, ui.Records(dead))
+	} else if dead > 0 {
+		c.report("%s: %s dead-lettered; run 'jlq dead list -g %s %[1]s' for details", c.path, ui.Records(dead), c.group)
+	}
 	if err == nil && !c.follow && c.limit != 0 {
-		err = c.tellUnfinished()
+		// Other commands print this line, so it would otherwise seem lost.
+		var unterminated bool
+		if unterminated, err = inspect.Unterminated(c.path); unterminated {
+			c.report("%s: the last line will not be consumed until it ends with a newline", c.path)
+		}
 	}
-	if c.unasked.Load() > 0 {
+	if c.invalid > 0 {
 		c.code = max(c.code, exitInvalid)
 	}
 	if err == nil && c.code != exitOK {
 		return silent(c.code)
 	}
-	return c.about(err)
+	return c.explain(err)
 }
 
-// about names the log in an error of the group.
-func (c *consumer) about(err error) error {
-	if err == nil || quiet(err) {
-		return err
+// messages yields the member's messages. It reports the errors of single partitions
+// itself, because the other partitions continue.
+func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message, error] {
+	source := c.member.MessagesToEnd
+	if c.follow {
+		source = c.member.Messages
 	}
-	if _, failed := errors.AsType[*ui.OutputError](err); failed {
-		return err
+	return func(yield func(*group.Message, error) bool) {
+		source(ctx)(func(msg *group.Message, err error) bool {
+			if err == nil {
+				if c.idle != nil {
+					c.idle.wait()
+				}
+			} else if _, ok := errors.AsType[*group.PartitionError](err); ok {
+				c.report("%v", c.explain(err))
+				if code := exitCode(err); code != exitUsage || c.code == exitOK {
+					c.code = code
+				}
+				return true
+			}
+			return yield(msg, err)
+		})
 	}
-	if one, ok := errors.AsType[*group.PartitionError](err); ok && strings.HasPrefix(one.Err.Error(), c.path) {
-		err = one.Err // which says which partition it is
-	}
-	err = placesHint(c.path, namedFull(c.path, err))
-	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved {
-		err = &usageError{err: err, hint: "--no-commit reads without saving how far it came"}
-	}
-	return err
 }
 
-// deliver takes what the group gives, until the end, a limit, or ctx.
-func (c *consumer) deliver(ctx context.Context, cancel context.CancelCauseFunc) error {
-	if c.limit == 0 {
-		return nil
-	}
-	if c.exec.text != "" {
-		return c.newPool(cancel).deliver(ctx)
-	}
-	p, err := c.newPrinter(c.path, &c.format, c.look)
-	if err != nil {
-		return err
-	}
+// print prints and acks each message. It dead-letters a record on which --jq or
+// the format fails, because a retry would fail too.
+func (c *consumeCommand) print(ctx context.Context) error {
+	p := c.printer
 	defer p.unmet.tell(p)
-	place, err := groups.Locate(vfs.OS, c.path)
+	place, err := groupfiles.Locate(nil, c.path)
 	if err != nil {
 		return err
+	}
+	rec := topic.Record{ID: topic.ID{Topic: place.Topic}}
+	var jq *program.Runner
+	if c.program != nil {
+		jq = c.program.Runner()
+		jq.Raw = c.jq.plain
+		jq.Note = func(kind, text string) { c.report("%s: %s: %s: %s", c.path, recordText(rec), kind, text) }
 	}
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
-			if !c.goesOn(err) {
-				return err
-			}
-			continue
-		}
-		c.came()
-		if err := c.print(ctx, p, msg, place.Topic); err != nil {
 			return err
 		}
+		rec.Record, rec.ID.Partition, rec.ID.Offset = msg.Record, msg.Partition(), msg.Offset
+		var invalid error
+		if jq != nil {
+			err = c.printResults(ctx, jq, p, rec)
+			if halt, ok := errors.AsType[*program.Halt](err); ok {
+				if halt.Code == exitOK {
+					msg.Ack()
+				}
+				return c.halted(c.path, rec, halt)
+			}
+			if _, failed := errors.AsType[*program.Failure](err); failed || refused(err) {
+				invalid = err
+			}
+		} else if invalid = p.shape(rec); invalid == nil {
+			err = p.write()
+		}
+		switch {
+		case invalid != nil:
+			msg.Dead(invalid)
+			c.invalid++
+		case err != nil:
+			return err
+		default:
+			msg.Ack()
+		}
 		if c.limit--; c.limit == 0 {
-			return nil
+			break
 		}
 	}
 	return nil
 }
 
-// messages are those up to the end that each partition has now, or for ever.
-func (c *consumer) messages(ctx context.Context) iter.Seq2[*group.Message, error] {
-	if c.follow {
-		return c.m.Messages(ctx)
-	}
-	return c.m.MessagesToEnd(ctx)
-}
-
-// print prints a record, which is then taken: it is committed once it is
-// written. One that cannot be shown in the format is a dead letter.
-func (c *consumer) print(ctx context.Context, p *printer, msg *group.Message, name string) error {
-	rec := topic.Record{Record: msg.Record, ID: topic.ID{Topic: name, Partition: msg.Partition(), Offset: msg.Offset}}
-	if c.program != nil {
-		return c.printResults(ctx, p, msg, rec)
-	}
-	if err := p.shape(rec); err != nil {
-		c.bury(msg, err)
-		return nil
-	}
-	if err := p.write(); err != nil {
+// explain adds the log's path and a hint to an error.
+func (c *consumeCommand) explain(err error) error {
+	if _, stdout := errors.AsType[*ui.OutputError](err); stdout || err == nil || quiet(err) {
 		return err
 	}
-	msg.Ack()
-	return nil
-}
-
-// bury makes a dead letter of a record for a reason that no attempt changes.
-func (c *consumer) bury(msg *group.Message, reason error) {
-	c.code = max(c.code, exitInvalid)
-	msg.Dead(reason)
-	c.buried.Add(1)
-}
-
-// came puts off the end of --timeout and --idle-timeout.
-func (c *consumer) came() {
-	if c.idle != nil {
-		c.idle.Reset(time.Duration(c.timeout))
+	if errors.Is(err, errIdle) {
+		err = &codeError{exitLocked, fmt.Errorf("nothing to consume for %v", time.Duration(c.timeout))}
 	}
-	if c.quiet != nil {
-		c.quiet.wait()
+	if one, ok := errors.AsType[*group.PartitionError](err); ok && strings.HasPrefix(one.Err.Error(), c.path) {
+		err = one.Err // its path already names the partition
 	}
-}
-
-// goesOn tells an error of one partition, beside which the others go on.
-func (c *consumer) goesOn(err error) bool {
-	if _, one := errors.AsType[*group.PartitionError](err); !one {
-		return false
+	err = namedFull(c.path, err)
+	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved {
+		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
 	}
-	err = c.about(err)
-	c.report("%v", err)
-	if code := exitCode(err); code != exitUsage || c.code == exitOK {
-		c.code = code
-	}
-	return true
-}
-
-// whyIdle says why nothing came: somebody else has it, or there was nothing.
-func (c *consumer) whyIdle(ctx context.Context, idle *idleError) error {
-	if len(c.m.Partitions()) > 0 {
-		return idle
-	}
-	lags, err := c.g.Lag(ctx)
-	if err != nil {
-		return err
-	}
-	for _, l := range lags {
-		if l.Member != nil {
-			return &group.HeldError{Group: c.name, Partition: l.Partition, Holder: *l.Member}
-		}
-	}
-	return idle
-}
-
-// tellBuried says how many records went to the dead letters.
-func (c *consumer) tellBuried() {
-	n := c.buried.Load() + c.unasked.Load()
-	switch {
-	case n > 0 && c.noCommit:
-		c.report("%s: %s left out, not JSON", c.path, ui.Records(n))
-	case n > 0:
-		c.report("%s: %s went to the dead letters: jlq dead list -g %s %s", c.path, ui.Records(n), c.name, c.path)
-	}
+	return groupError(err, c.path)
 }

@@ -1,235 +1,200 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
+	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/topic"
-
-	consumed "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/topic"
 )
 
-const deadLong = `dead tells about the dead letters of the consumer groups of a log: the records that a
-group could not deal with, each with the reason and the number of attempts. They lie in
-a partition of their own, dead/GROUP/PARTITION (beside a bare file, FILE.dead/GROUP/0),
-which jlq cat reads; the records themselves stay where they are, too.`
-
-func (a *app) deadCmd() *cobra.Command {
-	return a.withCommands(&cobra.Command{
-		Use:   "dead COMMAND LOG",
-		Short: "list dead letters, deliver them again or skip them",
-		Long:  deadLong,
-		Example: `  jlq dead list orders
-  jlq dead redrive -g billing --all orders`,
-	}, a.deadListCmd(), a.deadRedriveCmd(), a.deadSkipCmd())
+// deadCommand holds the flags of one dead subcommand.
+type deadCommand struct {
+	*app
+	group     string
+	partition int
+	all, json bool
 }
 
-func (a *app) deadListCmd() *cobra.Command {
-	var name groupFlag
-	var asJSON bool
-	cmd := &cobra.Command{
+func (a *app) deadCmd() *cobra.Command {
+	c := &deadCommand{app: a}
+	list := &cobra.Command{
 		Use:   "list LOG",
-		Short: "list the dead letters that wait for somebody to decide",
-		Long: `list prints the dead letters of a group, or of all groups of a log, oldest first: which
-record it is, how often it was tried, when it was given up, the record and the last
-error. Those that were redriven with success, and those that were skipped, are not
-listed; they can be read with jlq cat in the partition of dead letters.`,
+		Short: "list pending dead letters",
+		Long: `list prints the pending dead letters of one group or all groups, oldest first. Each row
+shows the record's offset, the number of attempts, the time of the last failure, the
+record and the last error. Dead letters that were skipped or redriven successfully are
+omitted; run 'jlq cat' on the dead-letter partition to read those.`,
 		Example: `  jlq dead list -g billing orders
   jlq dead list --json orders | jq -c '[.offset, .error]'`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.listDead(cmd.Context(), args[0], name.name, asJSON)
-		},
+		RunE: c.list,
 	}
-	name.add(cmd, "only those of this `GROUP` (default all)")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object a line")
-	return cmd
+	list.Flags().StringVarP(&c.group, "group", "g", "", "list only the dead letters of `GROUP` (default all)")
+	list.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
+
+	redrive := &cobra.Command{
+		Use:   "redrive LOG -g GROUP {OFFSET… | --all}",
+		Short: "deliver dead letters to their group again",
+		Long: `redrive delivers dead letters again, to the group's current or next consumers. Each record
+keeps its original offset and gets as many attempts as a new record. If they fail, it
+becomes a dead letter again. OFFSET is the record's offset or its ID, such as orders-0@42.
+Nothing is appended to the log.`,
+		Example: `  jlq dead redrive -g billing --all orders
+  jlq dead redrive -g billing orders orders-0@42`,
+	}
+	skip := &cobra.Command{
+		Use:   "skip LOG -g GROUP {OFFSET… | --all}",
+		Short: "dismiss dead letters without delivering them",
+		Long: `skip dismisses dead letters, so that they are no longer listed or redriven. OFFSET is the
+record's offset or its ID, such as orders-0@42. Nothing is removed from the log or from the
+dead-letter partition.`,
+		Example: `  jlq dead skip -g billing orders 42
+  jlq dead skip -g billing --all orders`,
+	}
+	for _, cmd := range []*cobra.Command{redrive, skip} {
+		cmd.Args, cmd.RunE = wantArgs(1, -1, "a LOG, and OFFSETs or --all"), c.redriveOrSkip
+		cmd.Flags().StringVarP(&c.group, "group", "g", "", "consumer `GROUP` (required)")
+		cmd.Flags().BoolVar(&c.all, "all", false, "select all pending dead letters")
+		partitionFlag(cmd, &c.partition)
+	}
+	return a.withCommands(&cobra.Command{
+		Use:   "dead COMMAND LOG",
+		Short: "list, redrive or skip dead letters",
+		Long: `dead manages dead letters: copies of the records that a consumer group failed to process,
+with the error and the number of attempts. They are stored in a separate partition that
+'jlq cat' can read: LOG/dead/GROUP/PARTITION, or FILE.dead/GROUP/0 for a plain file. The
+original records stay in the log.`,
+		Example: `  jlq dead list orders
+  jlq dead redrive -g billing --all orders`,
+	}, list, redrive, skip)
 }
 
-func (a *app) listDead(ctx context.Context, path, name string, asJSON bool) error {
-	names := []string{name}
-	var err error
-	if name == "" {
-		names, err = deadGroups(path)
-	} else {
-		err = a.wantDeadGroup(path, name)
+// groups returns the group given with -g, or all groups with dead letters. It
+// rejects an unknown group, because an empty list would hide a misspelled name.
+func (c *deadCommand) groups(path string) ([]string, error) {
+	names, err := inspect.DeadLetterGroups(path)
+	if err != nil || c.group == "" {
+		return names, groupError(err, path)
 	}
+	if !slices.Contains(names, c.group) {
+		names, err = group.List(path, &group.Options{Logger: c.warner()})
+		if err == nil && !slices.Contains(names, c.group) {
+			err = group.ErrNotRegistered
+		}
+	}
+	return []string{c.group}, groupError(err, path, c.group)
+}
+
+func (c *deadCommand) list(cmd *cobra.Command, args []string) error {
+	names, err := c.groups(args[0])
 	if err != nil {
 		return err
 	}
-	var rows []group.DeadLetter
-	lines := json.NewEncoder(a.out)
-	lines.SetEscapeHTML(false) // records are shown as they are
+	t := ui.NewTable("lrrrllll")
+	t.Add("group", "partition", "offset", "attempts", "time", "record", "error")
+	lines := json.NewEncoder(c.out)
+	lines.SetEscapeHTML(false) // keep records as stored
 	for _, name := range names {
-		g, err := a.openGroup(path, name)
+		g, err := c.openGroup(args[0], name, group.Options{})
 		if err != nil {
 			return err
 		}
-		for l, err := range g.DeadLetters(ctx) {
-			if err == nil && asJSON {
-				err = lines.Encode(&l)
-			} else {
-				rows = append(rows, l)
-			}
+		for l, err := range g.DeadLetters(cmd.Context()) {
 			if err != nil {
+				return err
+			}
+			if !c.json {
+				t.Add(deadRow(l)...)
+			} else if err := lines.Encode(&l); err != nil {
 				return err
 			}
 		}
 	}
-	return printRows(a.out, false, rows, deadTable)
-}
-
-// deadGroups are the groups that have dead letters, also those that are not
-// registered any more.
-func deadGroups(path string) (names []string, err error) {
-	place, err := consumed.Locate(vfs.OS, path)
-	if err != nil {
-		return nil, noLog(path, err)
+	if t.Len() == 1 { // only the heading
+		return nil
 	}
-	entries, err := os.ReadDir(place.Dead)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+	return c.out.WriteText(t.Text(""))
+}
+
+func deadRow(l group.DeadLetter) []string {
+	shorten := func(text string) string {
+		const width = 60
+		if text = ui.Visible(text); utf8.RuneCountInString(text) > width {
+			return fmt.Sprintf("%.*s…", width-1, text)
+		}
+		return text
 	}
-	for _, e := range entries {
-		if consumed.CheckName(e.Name()) == nil {
-			names = append(names, e.Name())
-		}
+	record, state := shorten(string(l.Data())), ""
+	if l.Lost > 0 {
+		record = ui.Records(l.Lost) + " lost"
+	} else if l.Left {
+		record = "(too large to show)"
 	}
-	return names, nil
-}
-
-// wantDeadGroup refuses a group that is neither registered nor has dead letters:
-// its name is misspelled, and an empty list would look like good news.
-func (a *app) wantDeadGroup(path, name string) error {
-	names, err := deadGroups(path)
-	if err != nil || slices.Contains(names, name) {
-		return err
+	if l.Redriving {
+		state = "redriving"
 	}
-	names, err = a.groupNames(path)
-	if err != nil || slices.Contains(names, name) {
-		return err
-	}
-	return missing("%s: there is no group %s", path, name)
+	return []string{l.Group, ui.Int(l.From), ui.Int(l.Offset), ui.Int(l.Attempts), l.Time.Local().Format(time.RFC3339), record, shorten(l.Error), state}
 }
 
-// deadChoice says which dead letters are meant.
-type deadChoice struct {
-	*app
-	groupFlag
-	all       bool
-	partition int
-	found     map[string]bool // the records that were named, and whether they are there
-}
-
-func (a *app) deadRedriveCmd() *cobra.Command {
-	return a.deadChoiceCmd("will be delivered to group %s again", (*group.Group).Redrive, &cobra.Command{
-		Use:   "redrive LOG -g GROUP {OFFSET… | --all}",
-		Short: "have dead letters delivered to their group again",
-		Long: `redrive has dead letters delivered to the consumers of their group again, those that run
-now or the next ones, with the offset that the record has in its partition, and as many
-attempts as a new record. One that fails again is a dead letter again. OFFSET is that of
-the record, or its id such as orders-0@42. Nothing is appended to the log.`,
-		Example: `  jlq dead redrive -g billing --all orders
-  jlq dead redrive -g billing orders orders-0@42`,
-	})
-}
-
-func (a *app) deadSkipCmd() *cobra.Command {
-	return a.deadChoiceCmd("will not be listed for group %s any more", (*group.Group).DropDead, &cobra.Command{
-		Use:   "skip LOG -g GROUP {OFFSET… | --all}",
-		Short: "settle dead letters without delivering them",
-		Long: `skip settles dead letters that nobody will deal with any more: they are not listed and
-not redriven. OFFSET is that of the record, or its id such as orders-0@42. Their lines
-stay in the partition of dead letters, and the records in the log.`,
-		Example: `  jlq dead skip -g billing orders 42
-  jlq dead skip -g billing --all orders`,
-	})
-}
-
-// deadChoiceCmd makes a command that does something with the dead letters that
-// are named; done is what is said of them then.
-func (a *app) deadChoiceCmd(done string, do func(*group.Group, context.Context, func(group.DeadLetter) bool) (int, error), cmd *cobra.Command) *cobra.Command {
-	c := &deadChoice{app: a, found: map[string]bool{}}
-	cmd.Args = wantArgs(1, -1, "a LOG, and OFFSETs or --all")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := c.check(args); err != nil {
-			return &usageError{err: fmt.Errorf("dead %s: %w", cmd.Name(), err), hint: seeHelp(cmd)}
-		}
-		if err := c.wantDeadGroup(args[0], c.name); err != nil {
-			return err
-		}
-		g, err := c.openGroup(args[0], c.name)
-		if err != nil {
-			return err
-		}
-		n, err := do(g, cmd.Context(), c.chosen)
-		if n > 0 || err == nil {
-			c.report("%s: %s "+done, args[0], ui.Records(n), c.name)
-		}
-		if err != nil {
-			return namedFull(args[0], err)
-		}
-		return c.missing(args[0])
-	}
-	c.groupFlag.add(cmd, "the `GROUP` whose dead letters are meant")
-	cmd.Flags().BoolVar(&c.all, "all", false, "all that are listed")
-	cmd.Flags().IntVar(&c.partition, "partition", -1, "only those of partition `N`")
-	cmd.Flags().Lookup("partition").DefValue = "0" // none is shown
-	return cmd
-}
-
-func (c *deadChoice) check(args []string) error {
+func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
+	path, ids := args[0], args[1:]
 	switch {
-	case c.name == "":
-		return errors.New("want a GROUP: -g GROUP")
-	case c.all == (len(args) > 1):
-		return errors.New("want OFFSETs or --all, and not both")
+	case c.group == "":
+		return badUsage(cmd, "-g GROUP is required")
+	case c.all == (len(ids) > 0):
+		return badUsage(cmd, "specify either OFFSETs or --all")
 	}
-	for _, arg := range args[1:] {
-		_, err := strconv.ParseUint(arg, 10, 64)
-		if _, id := topic.ParseID(arg); err != nil && id != nil {
-			return fmt.Errorf("%q is not an offset or the id of a record", arg)
+	found := map[string]bool{}
+	for _, id := range ids {
+		_, notOffset := strconv.ParseUint(id, 10, 64)
+		if _, notID := topic.ParseID(id); notOffset != nil && notID != nil {
+			return badUsage(cmd, "%q is not an offset or a record ID", id)
 		}
-		c.found[arg] = false
+		found[id] = false
 	}
-	return nil
-}
-
-// chosen reports whether a letter is meant.
-func (c *deadChoice) chosen(l group.DeadLetter) bool {
-	if c.partition >= 0 && l.From != c.partition {
-		return false
+	if _, err := c.groups(path); err != nil {
+		return err
 	}
-	named := c.all
-	for _, name := range []string{ui.Int(l.Offset), l.Partition + "@" + ui.Int(l.Offset)} {
-		if _, ok := c.found[name]; ok {
-			c.found[name], named = true, true
+	g, err := c.openGroup(path, c.group, group.Options{})
+	if err != nil {
+		return err
+	}
+	apply, result := g.Redrive, "%s: %s will be delivered to group %s again"
+	if cmd.Name() == "skip" {
+		apply, result = g.DropDead, "%s: %s will no longer be listed for group %s"
+	}
+	n, err := apply(cmd.Context(), func(l group.DeadLetter) bool {
+		if c.partition >= 0 && l.From != c.partition {
+			return false
+		}
+		selected := c.all
+		for _, id := range []string{ui.Int(l.Offset), l.Partition + "@" + ui.Int(l.Offset)} {
+			if _, ok := found[id]; ok {
+				found[id], selected = true, true
+			}
+		}
+		return selected
+	})
+	if n > 0 || err == nil {
+		c.report(result, path, ui.Records(n), c.group)
+	}
+	if err != nil {
+		return namedFull(path, err)
+	}
+	for _, id := range ids {
+		if !found[id] {
+			c.report("%s: %s is not a dead letter of group %s", path, id, c.group)
+			err = silent(exitMissing)
 		}
 	}
-	return named
-}
-
-// missing says which of those that were named are not there.
-func (c *deadChoice) missing(path string) error {
-	code := exitOK
-	for name, found := range c.found {
-		if !found {
-			c.report("%s: %s is not a dead letter of group %s", path, name, c.name)
-			code = exitMissing
-		}
-	}
-	if code != exitOK {
-		return silent(code)
-	}
-	return nil
+	return err
 }

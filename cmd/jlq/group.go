@@ -4,160 +4,136 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/group"
+	"example.com/jlq/internal/inspect"
+	groupfiles "example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/ui"
 )
-
-const groupLong = `group tells about the consumer groups of a log, and moves or removes them. How far a
-group is lies in offsets.json in a topic or partition, in FILE.offsets.json beside a bare
-file: for each partition the next offset that the group reads. Retention drops nothing
-that a group has not consumed, so a group that nobody uses any more should be deleted.`
 
 func (a *app) groupCmd() *cobra.Command {
 	return a.withCommands(&cobra.Command{
 		Use:   "group COMMAND LOG",
-		Short: "tell about consumer groups, move and remove them",
-		Long:  groupLong,
+		Short: "show, reset and delete consumer groups",
+		Long: `group manages the consumer groups of a log. For each partition, a group has a committed
+offset: the next record that it will read. Offsets are stored in offsets.json inside a
+topic or partition, and in FILE.offsets.json next to a plain file.
+
+Retention keeps the records that a group has not consumed, so delete unused groups.`,
 		Example: `  jlq group show orders
   jlq group reset orders billing @-1h`,
 	}, a.groupListCmd(), a.groupShowCmd(), a.groupWatchCmd(), a.groupCommitCmd(), a.groupResetCmd(), a.groupDeleteCmd(), a.groupExportCmd())
 }
 
-func (a *app) groupListCmd() *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "list LOG",
-		Short: "list the groups of a log",
-		Long: `list prints the consumer groups of a log: how many partitions each reads, how many
-records it has not consumed yet, and how many consumers it has now.`,
-		Example: `  jlq group list orders
-  jlq group list --json app.jsonl | jq -r .group`,
-		Args: wantArgs(1, 1, "one LOG"),
+func (a *app) groupDeleteCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete LOG GROUP",
+		Short: "delete a consumer group",
+		Long: `delete removes a group's offsets and prints them. Retention no longer keeps records for
+the group, and a later consumer with the same name starts a new group. The group's dead
+letters are kept.
+
+If the group has an active consumer, delete changes nothing, names that process and exits
+with code 6.`,
+		Example: `  jlq group delete orders billing
+  jlq group export orders >offsets-before.json; jlq group delete orders billing`,
+		Args: wantArgs(2, 2, "a LOG and a GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			rows, err := a.lagOf(cmd.Context(), args)
+			path, name := args[0], args[1]
+			rows, err := a.lag(cmd.Context(), path, name)
 			if err != nil {
 				return err
 			}
-			return printRows(a.out, asJSON, summaries(rows), summaryTable)
+			g, err := a.openGroup(path, name, group.Options{})
+			if err != nil {
+				return err
+			}
+			if err := g.Unregister(cmd.Context()); err != nil {
+				return namedFull(path, groupError(err, path, name))
+			}
+			if err := printRows(a.out, false, rows, lagTable(rows)); err != nil {
+				return err
+			}
+			a.report("%s: deleted group %s", path, name)
+			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object a line")
-	return cmd
 }
 
-// groupSummary is one group over all its partitions.
-type groupSummary struct {
-	Group      string `json:"group"`
-	Partitions int    `json:"partitions"`
-	Lag        uint64 `json:"lag"`
-	Members    int    `json:"members"`
-}
-
-// summaries sums up rows, which are ordered by group.
-func summaries(rows []groupRow) (out []groupSummary) {
-	seen := map[int]bool{}
-	for _, r := range rows {
-		if len(out) == 0 || out[len(out)-1].Group != r.Group {
-			out = append(out, groupSummary{Group: r.Group})
-			clear(seen)
-		}
-		last := &out[len(out)-1]
-		last.Partitions++
-		last.Lag += r.Lag
-		if pid := r.pid(); pid > 0 && !seen[pid] {
-			seen[pid] = true
-			last.Members++
-		}
-	}
-	return out
-}
-
-func summaryTable(groups []groupSummary) string {
-	t := ui.NewTable("lrrr")
-	t.Add("group", "partitions", "lag", "members")
-	for _, g := range groups {
-		t.Add(g.Group, strconv.Itoa(g.Partitions), ui.Int(g.Lag), strconv.Itoa(g.Members))
-	}
-	return t.Text("")
-}
-
-type groupShowCommand struct {
-	*app
-	json  bool
-	watch time.Duration
-	count int
-}
-
-func (a *app) groupShowCmd() *cobra.Command {
-	c := &groupShowCommand{app: a}
-	cmd := &cobra.Command{
-		Use:   "show LOG [GROUP]",
-		Short: "show how far groups are, partition by partition",
-		Long: `show prints, for each partition of a group, the offset of the first unfinished record
-(committed), the next offset of the log, the number of unfinished records (lag), the age
-of the oldest one, and the consuming process. The age comes from the record's time field,
-or else from the last append to its segment. Without GROUP it shows all groups.
-
-With --watch it prints that again each interval, until it is interrupted or -n.`,
-		Example: `  jlq group show orders billing
-  jlq group show --watch 10s --json orders | jq -c '[.group, .partition, .lag]'`,
-		Args: wantArgs(1, 2, "a LOG and perhaps a GROUP"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd, args)
+func (a *app) groupExportCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "export LOG",
+		Short: "print the offsets of all groups in EQueue's format",
+		Long: `export prints the offsets of all groups as one JSON object, in the format of EQueue's
+offsets file. Each value is the last consumed offset of a partition, or -1 for none. That
+is one less than the committed offset in 'jlq group show'. A log outside a topic uses its
+own name as the topic name. 'jlq import' reads this format.`,
+		Example: `  jlq group export orders >offsets.json
+  jlq group export orders | jq .billing`,
+		Args: wantArgs(1, 1, "one LOG"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			data, err := inspect.ExportOffsets(args[0], a.warner())
+			if err != nil {
+				return groupError(err, args[0])
+			}
+			_, err = a.out.Write(data)
+			return err
 		},
 	}
-	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object a line")
-	cmd.Flags().DurationVar(&c.watch, "watch", 0, "print it again, each `INTERVAL` (such as 1s)")
-	cmd.Flags().Lookup("watch").DefValue = "0s" // none is shown
-	cmd.Flags().IntVarP(&c.count, "number", "n", 0, "with --watch: end after `N` times")
-	return cmd
 }
 
-func (c *groupShowCommand) run(cmd *cobra.Command, args []string) error {
-	watching, counted := cmd.Flags().Changed("watch"), cmd.Flags().Changed("number")
+func (a *app) openGroup(path, name string, opts group.Options) (*group.Group, error) {
+	opts.Logger = a.warner()
+	g, err := group.Open(path, name, &opts)
+	return g, groupError(err, path)
+}
+
+// lag returns the progress of the named group, or of all groups.
+func (a *app) lag(ctx context.Context, path string, name ...string) ([]inspect.GroupLag, error) {
+	rows, err := inspect.Lag(ctx, path, a.warner(), name...)
+	return rows, groupError(err, path, name...)
+}
+
+// groupError adds a hint and an exit code to an error about the groups of a log.
+// name is the group that the user asked for, if any.
+func groupError(err error, path string, name ...string) error {
 	switch {
-	case watching && c.watch < minWatch:
-		return &usageError{err: fmt.Errorf("group show: --watch %v: want at least %v", c.watch, minWatch), hint: seeHelp(cmd)}
-	case counted && (!watching || c.count < 1):
-		return &usageError{err: errors.New("group show: -n counts the times of --watch, and is at least 1"), hint: seeHelp(cmd)}
-	case !watching:
-		return c.show(cmd.Context(), args)
+	case err == nil:
+		return nil
+	case errors.Is(err, group.ErrNotRegistered) && len(name) > 0:
+		unknown := &usageError{err: fmt.Errorf("%s: %w: %s", path, group.ErrNotRegistered, name[0])}
+		names, _ := group.List(path, nil) // an error only loses the suggestion
+		if near := nearest(name[0], names); near != "" {
+			unknown.hint = "did you mean " + near + "?"
+		}
+		return &codeError{exitMissing, unknown}
+	case errors.Is(err, groupfiles.ErrDamaged):
+		// The error names the files to restore or remove.
+		return &usageError{err: err, hint: fmt.Sprintf("if you remove the files, recreate each group with 'jlq group reset --create %s GROUP OFFSET'", path)}
 	}
-	return c.every(cmd.Context(), c.watch, c.count, func(ctx context.Context) error { return c.show(ctx, args) })
+	return noLog(path, err)
 }
 
-func (c *groupShowCommand) show(ctx context.Context, args []string) error {
-	rows, err := c.lagOf(ctx, args)
-	if err != nil {
-		return err
-	}
-	return printRows(c.out, c.json, rows, groupTable)
-}
-
-// every calls look at once and then each interval, n times or for ever, until a
-// signal, or until nobody reads stdout any more.
-func (a *app) every(ctx context.Context, interval time.Duration, n int, look func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	a.out.Follow(cancel)
-	a.out.OnHangup(cancel)
-	ticks := time.NewTicker(interval)
-	defer ticks.Stop()
-	for i := 1; ; i++ {
-		if err := look(ctx); err != nil {
+// printRows prints rows as JSON lines, or their table if there are any.
+func printRows[R any](out *ui.Output, asJSON bool, rows []R, table *ui.Table) error {
+	if asJSON {
+		for i := range rows {
+			if err := out.WriteJSON(&rows[i]); err != nil {
+				return err
+			}
+		}
+	} else if len(rows) > 0 {
+		if err := out.WriteText(table.Text("")); err != nil {
 			return err
 		}
-		if i == n {
-			return nil
-		}
-		select {
-		case <-ticks.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
 	}
+	return out.Flush()
+}
+
+// partitionFlag adds --partition. The default, -1, selects all partitions.
+func partitionFlag(cmd *cobra.Command, partition *int) {
+	cmd.Flags().IntVar(partition, "partition", -1, "select only partition `N` (default all)")
+	cmd.Flags().Lookup("partition").DefValue = "0" // hides the default
 }

@@ -1,138 +1,113 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/shell"
 	"example.com/jlq/internal/ui"
 )
 
-const groupWatchLong = `watch looks each interval how far a group is behind, over all partitions, and prints a
-line when more than --max-lag records are not consumed, or the oldest of them is older
-than --max-age; and another when that is over, which is when both are down to --below
-percent of their limits, so that a group that hovers about a limit is told once.
+const groupWatchLong = `watch checks a group's lag over all partitions at a fixed interval. It prints a line when
+the alarm fires, which is when more than --max-lag records are unconsumed or the oldest is
+older than --max-age. It prints another line when the alarm clears, which is when both
+values have fallen to --below percent of their limits. A group that hovers around a limit
+is therefore reported once.
 
-With --exec a command is run each time (sh -c; cmd /c on Windows), with JLQ_STATE (over or
-ok), JLQ_LOG, JLQ_GROUP, JLQ_LAG and JLQ_AGE (in seconds) in its environment. The next look
-is when it has ended; where it fails, that is told and the watch goes on, as it does while
-the log cannot be read.
+--exec runs a command on each change (sh -c, or cmd /c on Windows). Its environment has
+JLQ_STATE (over or ok), JLQ_LOG, JLQ_GROUP, JLQ_LAG and JLQ_AGE (in seconds). The next
+check waits for the command. If the command fails or the log cannot be read, watch reports
+the error and continues.
 
-It ends when it is interrupted (exit code 130). With -n it looks N times; the exit code is
-then 1 where the last look was over: "-n 1" is a check for scripts.`
-
-type groupWatchCommand struct {
-	*app
-	alarm
-	maxLag   countFlag
-	maxAge   ageFlag
-	exec     string
-	interval ageFlag
-	count    int
-	failed   bool // the last look did, and that was told
-}
+watch runs until it is interrupted (exit code 130). With -n it stops after N checks, and
+exits with code 1 if the alarm is firing. Use -n 1 in scripts.`
 
 func (a *app) groupWatchCmd() *cobra.Command {
-	c := &groupWatchCommand{app: a, maxLag: -1, interval: ageFlag(5 * time.Second)}
-	c.below = 80
+	var (
+		alarm   inspect.Alarm
+		watch   = watchFlags{interval: 5 * time.Second}
+		maxLag  = countFlag(-1)
+		command string
+	)
 	cmd := &cobra.Command{
 		Use:   "watch LOG GROUP",
-		Short: "tell, or run a command, when a group is too far behind",
+		Short: "raise an alarm when a group falls behind",
 		Long:  groupWatchLong,
 		Example: `  jlq group watch --max-lag 10000 --max-age 5m --exec 'mail -s "billing: $JLQ_STATE" ops' orders billing
   jlq group watch -n 1 --max-lag 1000 orders billing || echo behind`,
 		Args: wantArgs(2, 2, "a LOG and a GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.check(cmd); err != nil {
-				return &usageError{err: fmt.Errorf("group watch: %w", err), hint: seeHelp(cmd)}
+			switch {
+			case maxLag < 0 && alarm.MaxAge == 0:
+				return badUsage(cmd, "--max-lag or --max-age is required")
+			case maxLag == 0:
+				return badUsage(cmd, "--max-lag 0: must be at least 1, because every new record is briefly unconsumed")
+			case alarm.ClearPercent > 100:
+				return badUsage(cmd, "--below %d: must be at most 100", alarm.ClearPercent)
 			}
-			return c.run(cmd.Context(), args)
+			if err := watch.check(cmd, "every"); err != nil {
+				return err
+			}
+			alarm.MaxLag = uint64(max(maxLag, 0))
+			return a.watchGroup(cmd.Context(), args[0], args[1], alarm, watch, command)
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&c.maxLag, "max-lag", "alarm when more than `N` records are not consumed")
-	f.Var(&c.maxAge, "max-age", "alarm when the oldest record that is not consumed is older than `AGE`")
-	f.Uint64Var(&c.below, "below", c.below, "it is over when lag and age are at most `PERCENT` of their limits")
-	f.StringVar(&c.exec, "exec", "", "run `CMD` when the alarm begins and when it is over")
-	f.Var(&c.interval, "every", "how often to look")
-	f.IntVarP(&c.count, "number", "n", 0, "look `N` times, then end; exit code 1 where the last look was over")
+	f.Var(&maxLag, "max-lag", "fire when more than `N` records are unconsumed")
+	f.Var((*ageFlag)(&alarm.MaxAge), "max-age", "fire when the oldest unconsumed record is older than `AGE`")
+	f.Uint64Var(&alarm.ClearPercent, "below", 80, "clear when lag and age are at most `PERCENT` of their limits")
+	f.StringVar(&command, "exec", "", "run `CMD` when the alarm fires or clears")
+	f.Var((*ageFlag)(&watch.interval), "every", "interval between checks")
+	f.IntVarP(&watch.count, "number", "n", 0, "stop after `N` checks; exit with code 1 if the alarm is firing")
 	return cmd
 }
 
-func (c *groupWatchCommand) check(cmd *cobra.Command) error {
-	switch {
-	case c.maxLag < 0 && c.maxAge == 0:
-		return errors.New("want --max-lag N or --max-age AGE")
-	case c.maxLag == 0:
-		return errors.New("--max-lag 0: want at least 1; a record takes a moment to be consumed")
-	case c.below > 100:
-		return fmt.Errorf("--below %d: want a percentage, at most 100", c.below)
-	case time.Duration(c.interval) < minWatch:
-		return fmt.Errorf("--every %v: want at least %v", time.Duration(c.interval), minWatch)
-	case cmd.Flags().Changed("number") && c.count < 1:
-		return fmt.Errorf("-n %d: want at least 1", c.count)
-	}
-	c.lag, c.age = uint64(max(c.maxLag, 0)), time.Duration(c.maxAge)
-	return nil
-}
-
-func (c *groupWatchCommand) run(ctx context.Context, args []string) error {
-	// What is not there is told before the watch begins.
-	if _, err := c.lagOf(ctx, args); err != nil {
-		return err
-	}
-	err := c.every(ctx, time.Duration(c.interval), c.count, func(ctx context.Context) error { return c.look(ctx, args) })
-	if err == nil && c.over {
+func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.Alarm, watch watchFlags, command string) error {
+	started, failing := false, false
+	err := watch.repeat(ctx, a.out, true, func(ctx context.Context) error {
+		rows, err := a.lag(ctx, path, name)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil && !started:
+			return err
+		case err != nil && !failing:
+			a.report("%v", err)
+		}
+		started, failing = true, err != nil
+		var g inspect.GroupSummary
+		if len(rows) > 0 { // all partitions may be hidden
+			g = inspect.Summarize(rows)[0]
+		}
+		if failing || !alarm.Update(g) {
+			return nil
+		}
+		state := "ok"
+		if alarm.Firing {
+			state = "over"
+		}
+		line := fmt.Sprintf("%s %s %s: %s: lag %d, oldest %s\n", time.Now().Format(time.RFC3339), path, name, state, g.Lag, durationText(g.Age))
+		if err := cmp.Or(a.out.WriteText(line), a.out.Flush()); err != nil || command == "" {
+			return err
+		}
+		err = a.groupRunner(command, path, name).Run(nil, "JLQ_STATE="+state, "JLQ_LAG="+ui.Int(g.Lag), "JLQ_AGE="+ui.Int(int64(g.Age/time.Second)))
+		if err != nil {
+			a.report("--exec: %v", err)
+		}
+		return nil
+	})
+	if err == nil && alarm.Firing {
 		return silent(exitMissing)
 	}
 	return err
 }
 
-// look looks once. Only what stdout says ends the watch.
-func (c *groupWatchCommand) look(ctx context.Context, args []string) error {
-	rows, err := c.lagOf(ctx, args)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if err != nil {
-		if !c.failed {
-			c.report("%v", err)
-		}
-		c.failed = true
-		return nil
-	}
-	c.failed = false
-	b := backlogOf(rows)
-	if !c.alarm.look(b) {
-		return nil
-	}
-	if err := c.print(args, b); err != nil {
-		return err
-	}
-	c.command(args, b)
-	return nil
-}
-
-func (c *groupWatchCommand) print(args []string, b backlog) error {
-	text := fmt.Sprintf("%s %s %s: %s: lag %d, oldest %s\n", time.Now().Format(time.RFC3339), args[0], args[1], c.state(), b.lag, durationText(b.age))
-	if err := c.out.WriteText(text); err != nil {
-		return err
-	}
-	return c.out.Flush()
-}
-
-func (c *groupWatchCommand) command(args []string, b backlog) {
-	if c.exec == "" {
-		return
-	}
-	err := c.newRunner(c.exec).run(nil,
-		"JLQ_STATE="+c.state(), "JLQ_LOG="+args[0], "JLQ_GROUP="+args[1],
-		"JLQ_LAG="+ui.Int(b.lag), "JLQ_AGE="+strconv.FormatInt(int64(b.age/time.Second), 10))
-	if err != nil {
-		c.report("--exec: %v", err)
-	}
+// groupRunner returns the runner for an --exec command.
+func (a *app) groupRunner(command, path, name string) *shell.Runner {
+	return &shell.Runner{Command: command, Env: []string{"JLQ_LOG=" + path, "JLQ_GROUP=" + name}, Stdout: a.out.Raw, Stderr: a.ui.Stderr}
 }

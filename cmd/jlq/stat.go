@@ -1,13 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
@@ -15,22 +14,22 @@ import (
 
 // logStat is what stat prints; its JSON names are those of --json.
 type logStat struct {
-	Log      string        `json:"log"`
-	Kind     string        `json:"kind"` // partition or file
-	Start    uint64        `json:"start"`
-	Next     uint64        `json:"next"`
-	Records  uint64        `json:"records"`
-	Bytes    int64         `json:"bytes"`
-	IdxBytes int64         `json:"index_bytes"`
-	BOM      bool          `json:"bom,omitempty"`
-	Sizes    *sizeStat     `json:"sizes,omitempty"`
-	Index    string        `json:"index"`            // of the last segment, or incomplete where it is that of another
-	Behind   uint64        `json:"behind,omitempty"` // whole lines that no index entry describes
-	Ahead    uint64        `json:"ahead,omitempty"`  // index entries at its end that fit no line
-	Promise  *segment.Meta `json:"promise,omitempty"`
-	Segments []segmentStat `json:"segments"`
-	Groups   []groupRow    `json:"groups,omitempty"`
-	Problems []string      `json:"problems,omitempty"` // what is wrong with it, as far as stat looks
+	Log      string             `json:"log"`
+	Kind     string             `json:"kind"` // partition or file
+	Start    uint64             `json:"start"`
+	Next     uint64             `json:"next"`
+	Records  uint64             `json:"records"`
+	Bytes    int64              `json:"bytes"`
+	IdxBytes int64              `json:"index_bytes"`
+	BOM      bool               `json:"bom,omitempty"`
+	Sizes    *sizeStat          `json:"sizes,omitempty"`
+	Index    string             `json:"index"`            // of the last segment, or incomplete where it is that of another
+	Behind   uint64             `json:"behind,omitempty"` // whole lines that no index entry describes
+	Ahead    uint64             `json:"ahead,omitempty"`  // index entries at its end that fit no line
+	Promise  *segment.Meta      `json:"promise,omitempty"`
+	Segments []segmentStat      `json:"segments"`
+	Groups   []inspect.GroupLag `json:"groups,omitempty"`
+	Problems []string           `json:"problems,omitempty"` // what is wrong with it, as far as stat looks
 
 	outside  segment.Outside
 	metaErr  error // why partition.json does not tell
@@ -49,53 +48,49 @@ type sizeStat struct {
 // shownProblems is how many problems are told one by one.
 const shownProblems = 20
 
-const statLong = `stat tells where a log stands: offsets, bytes, record sizes (in bytes, without the
-newline), the state of the index, what its last writer promised, and each segment with
-the time of its last append, which is when its file was last modified, and how far the
-consumer groups are (see jlq group show). A segment is
-active (the last one), sealed, or away (moved or lost); its index is ok, missing,
-behind (lines are not in it) or damaged. Sizes come from the index, of a sample where
-there are more than 16 million records; a file without an index is read through.
+const statLong = `stat shows the status of a log: its offsets, size, index state, durability settings,
+segments and consumer groups (see 'jlq group show'). For a topic it prints one row per
+partition, like 'jlq topic show'.
 
-Of a topic it prints a line for each partition (jlq topic show); with --watch, one for
-each partition that grew, and a total of all.
+Record sizes are in bytes and exclude the newline. They come from the index, and are
+sampled above 16 million records. A file without an index is scanned. A segment is active
+(the last one), sealed, or missing ("away" in JSON). Its index is ok, missing, behind (some
+lines are not indexed) or damaged. Its last append is the modification time of its file.
 
-With --fields it reads the records instead, or those of -o and --where, and tells of each
-field how many have it, the types of its values, how many different ones there are (from
-256 on about: 6 %), and its values where they are few, else the least and the largest:
-numbers exactly, strings by their beginning, times where all strings of the field are
-times. .a.b[] is each element of an array. Values count as they are spelt. Lines that are
-not JSON are left out, counted, and make the exit code 4. Memory is bounded: it shows the
-first 10,000 fields with paths of up to 1,024 bytes, and counts the values it skips.
+If the log is damaged, stat prints what it can, reports the problems and exits with code 4.
+Only 'jlq verify' checks every byte.
 
-Of a damaged log it prints what can be known, says what is wrong, and exits 4; verify
-is what looks at every byte.
+--fields reads all records, or those selected by -o and --where, and describes each field:
+how many records have it, its types, and its number of distinct values. From 256 values on,
+that number is an estimate with an error of about 6%. If there are few values they are
+listed; otherwise the minimum and maximum are shown. Numbers are compared exactly and
+strings by a prefix. If all strings of a field are timestamps, they are compared as times.
+Different spellings of a value count separately. The path .a.b[] stands for the elements
+of an array. Lines that are not JSON are skipped and counted, and the exit code is then 4.
+To bound memory, stat shows the first 10,000 fields with paths of up to 1,024 bytes, and
+counts the values that it skips.
 
-With --watch it prints, each interval, how fast each segment grew: records and bytes a
-second, the next offset, the size, and the time since the last append; the last segment
-also when none grew, and a total when several did. It looks at names, sizes and the last
-entry of an index that grew, so it costs the same for any log, and goes on when the log
-rolls, is trimmed or replaced. Records are counted by the size of the index; of a file
-without one that grows with it, only bytes are known (-). Units are for a terminal; a
-pipe gets plain numbers and no heading. Interrupt it to end it (exit code 130), or use
--n.`
+--watch prints a row for each segment that grew in the interval: records and bytes per
+second, next offset, size, and time since the last append. It shows the last segment if
+none grew, and adds a total if several did. For a topic it shows each partition that grew
+and a total. It reads only file metadata and the last index entry, so its cost does not
+depend on the size of the log. It continues when the log is rolled, trimmed or replaced.
+Record counts come from the index, and are shown as - if the index does not grow with the
+file. Units and headings appear only on a terminal. Stop it with -n or an interrupt (exit
+code 130).`
 
-// statCommand is one call of stat.
 type statCommand struct {
 	*app
 	pickFlags
-	fields   bool
-	json     bool
-	segments bool
-	watch    time.Duration
-	number   int
+	watch                  watchFlags
+	fields, json, segments bool
 }
 
 func (a *app) statCmd() *cobra.Command {
 	c := &statCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "stat LOG",
-		Short: "tell about a log, or watch it grow",
+		Short: "show a log's status, fields or append rate",
 		Long:  statLong,
 		Example: `  jlq stat orders
   jlq stat --json app.jsonl | jq .records
@@ -104,43 +99,38 @@ func (a *app) statCmd() *cobra.Command {
   jlq stat --watch 10s -n 6 --json orders | jq .bytes_per_second`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd, args[0])
+			if err := c.fieldsOnly(cmd); err != nil {
+				return err
+			}
+			if c.fields {
+				return c.showFields(cmd, args[0])
+			}
+			if err := cmp.Or(c.watch.check(cmd, "watch"), checkPlain(args[0])); err != nil {
+				return err
+			}
+			if c.watch.interval > 0 {
+				return c.showRates(cmd.Context(), args[0])
+			}
+			return c.showStatus(cmd.Context(), args[0])
 		},
 	}
-	c.pickFlags.add(cmd, "with --fields: only the records of this range: "+offsetsHelp)
+	c.pickFlags.add(cmd, "with --fields, read only this range: "+offsetsHelp)
 	c.expr.add(cmd)
-	cmd.Flags().BoolVar(&c.fields, "fields", false, "tell what fields the records have, which reads them all")
-	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object; with --watch, one a line")
-	cmd.Flags().BoolVar(&c.segments, "segments", false, "print every segment, also of many on a terminal")
-	cmd.Flags().DurationVar(&c.watch, "watch", 0, "print rates, each `INTERVAL` (such as 1s)")
-	cmd.Flags().Lookup("watch").DefValue = "0s" // none is shown
-	cmd.Flags().IntVarP(&c.number, "number", "n", 0, "with --watch: end after `N` intervals")
+	cmd.Flags().BoolVar(&c.fields, "fields", false, "read the records and describe their fields")
+	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object, or one per line with --watch")
+	cmd.Flags().BoolVar(&c.segments, "segments", false, "list all segments, even on a terminal")
+	c.watch.add(cmd, "print append rates")
 	return cmd
 }
 
-func (c *statCommand) run(cmd *cobra.Command, path string) error {
-	watching := cmd.Flags().Changed("watch")
-	if err := c.fieldsOnly(cmd); err != nil {
-		return err
-	}
-	switch {
-	case c.fields:
-		return c.showFields(cmd, path)
-	case watching && c.watch < minWatch:
-		return &usageError{err: fmt.Errorf("stat: --watch %v: want at least %v", c.watch, minWatch), hint: seeHelp(cmd)}
-	case !watching && cmd.Flags().Changed("number"):
-		return &usageError{err: errors.New("stat: -n counts the intervals of --watch"), hint: seeHelp(cmd)}
-	case cmd.Flags().Changed("number") && c.number < 1:
-		return &usageError{err: fmt.Errorf("stat: -n %d: want at least 1", c.number), hint: seeHelp(cmd)}
-	case watching:
-		return c.watchLog(cmd.Context(), path)
-	case topic.IsTopic(path, nil):
-		return c.topicShow(cmd.Context(), path, c.readFlags, c.json)
-	}
-	return c.stat(cmd.Context(), path)
+func (c *statCommand) inspectOptions() *inspect.Options {
+	return &inspect.Options{MaxRecordBytes: int(c.max), Logger: c.logger()}
 }
 
-func (c *statCommand) stat(ctx context.Context, path string) error {
+func (c *statCommand) showStatus(ctx context.Context, path string) error {
+	if topic.IsTopic(path, nil) {
+		return c.topicShow(ctx, path, c.readFlags, c.json)
+	}
 	p, err := c.openReadOnly(path, c.readFlags, nil)
 	if err != nil {
 		return err
@@ -150,7 +140,7 @@ func (c *statCommand) stat(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	s.Groups, err = c.lagOf(ctx, []string{path})
+	s.Groups, err = c.lag(ctx, path)
 	s.problem(err)
 	if err := c.print(s); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/ui"
 )
 
@@ -43,13 +44,13 @@ func (s *logStat) text(most int) string {
 
 // groupsText is what a log's groups are and how far they came; nothing where
 // there are none.
-func groupsText(rows []groupRow) string {
+func groupsText(rows []inspect.GroupLag) string {
 	if len(rows) == 0 {
 		return ""
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "%-9s %d\n", "groups", len(summaries(rows)))
-	for row := range strings.Lines(groupTable(rows)) {
+	fmt.Fprintf(&text, "%-9s %d\n", "groups", len(inspect.Summarize(rows)))
+	for row := range strings.Lines(lagTable(rows).Text("")) {
 		text.WriteString("  " + row)
 	}
 	return text.String()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
@@ -16,15 +17,15 @@ import (
 // topicStat is what stat and topic show print of a topic; its JSON names are
 // those of --json.
 type topicStat struct {
-	Log        string          `json:"log"`
-	Kind       string          `json:"kind"` // topic
-	Name       string          `json:"name"`
-	Records    uint64          `json:"records"`
-	Bytes      int64           `json:"bytes"`
-	IdxBytes   int64           `json:"index_bytes"`
-	Deleted    []int           `json:"deleted,omitempty"`
-	Partitions []partitionStat `json:"partitions"`
-	Groups     []groupRow      `json:"groups,omitempty"`
+	Log        string             `json:"log"`
+	Kind       string             `json:"kind"` // topic
+	Name       string             `json:"name"`
+	Records    uint64             `json:"records"`
+	Bytes      int64              `json:"bytes"`
+	IdxBytes   int64              `json:"index_bytes"`
+	Deleted    []int              `json:"deleted,omitempty"`
+	Partitions []partitionStat    `json:"partitions"`
+	Groups     []inspect.GroupLag `json:"groups,omitempty"`
 
 	failed   int
 	mendable bool // by repair, some partition
@@ -110,7 +111,7 @@ func (a *app) examineTopic(ctx context.Context, path string, flags readFlags) (*
 		}
 		s.add(one)
 	}
-	if s.Groups, err = a.lagOf(ctx, []string{path}); err != nil {
+	if s.Groups, err = a.lag(ctx, path); err != nil {
 		s.failed = max(s.failed, a.toldCode(err))
 	}
 	return s, nil

@@ -1,13 +1,10 @@
-package main
+package inspect
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"fmt"
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,24 +18,24 @@ import (
 	"example.com/jlq/partition"
 )
 
-// watch runs --watch 1s for that many intervals beside do, on a false clock,
-// and returns what it prints, and what it reports.
-func watch(t *testing.T, fsys vfs.FS, path string, intervals int, do func()) (lines []growth, reports string) {
+// watch samples once per second of fake time while do runs.
+func watch(t *testing.T, fsys vfs.FS, path string, intervals int, do func()) (lines []Growth, events []Event) {
 	t.Helper()
-	var stdout, stderr bytes.Buffer
-	c := &statCommand{app: newApp(nil, &stdout, &stderr), json: true, watch: time.Second, number: intervals}
-	ended := make(chan error, 1)
-	go func() { ended <- c.watchFiles(t.Context(), &watcher{fs: fsys, path: path}) }()
-	synctest.Wait()
+	w, err := Watch(path, &Options{fs: fsys}, func(_ string, e Event) { events = append(events, e) })
+	require.NoError(t, err)
+	var sampler sync.WaitGroup
+	sampler.Go(func() {
+		for i := 0; i < intervals && err == nil; i++ {
+			time.Sleep(time.Second)
+			var rows []Growth
+			rows, err = w.Sample()
+			lines = append(lines, rows...)
+		}
+	})
 	do()
-	require.NoError(t, <-ended)
-	require.NoError(t, c.out.Flush())
-	for line := range strings.Lines(stdout.String()) {
-		var g growth
-		require.NoError(t, json.Unmarshal([]byte(line), &g))
-		lines = append(lines, g)
-	}
-	return lines, stderr.String()
+	sampler.Wait()
+	require.NoError(t, err)
+	return lines, events
 }
 
 func appendRecords(t *testing.T, p *partition.Partition, n int) {
@@ -60,7 +57,7 @@ func openWatched(t *testing.T, fsys vfs.FS, limit uint64) *partition.Partition {
 // bytes, the next offset.
 type row struct{ segment, records, bytes, next int64 }
 
-func rows(lines []growth) (out []row) {
+func rows(lines []Growth) (out []row) {
 	for _, g := range lines {
 		r := row{-1, -1, g.Bytes, -1}
 		if g.Segment != nil {
@@ -82,7 +79,7 @@ func TestWatchRates(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 0)
 		appendRecords(t, p, 5)
-		lines, reports := watch(t, mem, "log", 4, func() {
+		lines, events := watch(t, mem, "log", 4, func() {
 			appendRecords(t, p, 10)
 			time.Sleep(time.Second + time.Millisecond)
 			time.Sleep(time.Second)
@@ -94,17 +91,15 @@ func TestWatchRates(t *testing.T) {
 		require.InDelta(t, 10, *lines[0].RecordsPerSecond, 0)
 		require.InDelta(t, 80, lines[0].BytesPerSecond, 0)
 		require.EqualValues(t, 120, lines[0].Size)
-		require.InDelta(t, 1, lines[0].Age, 0)
-		require.InDelta(t, 2, lines[1].Age, 0)
-		require.InDelta(t, 0.749, lines[2].Age, 1e-6)
-		require.Empty(t, reports)
+		require.InDelta(t, 1, lines[0].AgeSeconds, 0)
+		require.InDelta(t, 2, lines[1].AgeSeconds, 0)
+		require.InDelta(t, 0.749, lines[2].AgeSeconds, 1e-6)
+		require.Empty(t, events)
 		require.NoError(t, p.Close())
 	})
 }
 
-// TestWatchCountsWhatIsPublished: bytes whose records the index does not tell
-// of yet count when these do, so that an interval never has one without the
-// other.
+// Bytes are counted in the interval in which their records are indexed.
 func TestWatchCountsWhatIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
@@ -135,7 +130,7 @@ func TestWatchRolls(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 7)
-		lines, reports := watch(t, mem, "log", 3, func() {
+		lines, events := watch(t, mem, "log", 3, func() {
 			appendRecords(t, p, 20)
 			time.Sleep(1500 * time.Millisecond)
 			appendRecords(t, p, 3)
@@ -149,7 +144,7 @@ func TestWatchRolls(t *testing.T) {
 		}, rows(lines))
 		require.Equal(t, 3, lines[3].Segments)
 		require.InDelta(t, 20, *lines[3].RecordsPerSecond, 0)
-		require.Empty(t, reports)
+		require.Empty(t, events)
 		require.NoError(t, p.Close())
 	})
 }
@@ -160,7 +155,7 @@ func TestWatchRetention(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 35)
-		lines, reports := watch(t, mem, "log", 2, func() {
+		lines, events := watch(t, mem, "log", 2, func() {
 			for _, base := range []uint64{0, 10} {
 				pair := segment.PairAt("log", base)
 				require.NoError(t, mem.Remove(pair.Records))
@@ -169,26 +164,24 @@ func TestWatchRetention(t *testing.T) {
 			appendRecords(t, p, 1)
 		})
 		require.Equal(t, []row{{30, 1, 8, 36}, {30, 0, 0, 36}}, rows(lines))
-		require.Empty(t, reports)
+		require.Empty(t, events)
 		require.NoError(t, p.Close())
 	})
 }
 
-// TestWatchCostsStats: however many segments there are, an interval in which
-// the directory did not change looks at a handful of names.
+// While the directory is unchanged, a sample costs a few stat calls.
 func TestWatchCostsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counted := vfstest.NewFault(vfstest.NewMem(), nil)
 		p := openWatched(t, counted, 2)
 		appendRecords(t, p, 401)
 		time.Sleep(time.Minute)
-		w := &watcher{fs: counted, path: "log"}
-		_, err := w.look(time.Now())
+		w, err := Watch("log", &Options{fs: counted}, nil)
 		require.NoError(t, err)
 		before := len(counted.Ops())
 		for range 10 {
 			time.Sleep(time.Second)
-			_, err := w.look(time.Now())
+			_, err := w.Sample()
 			require.NoError(t, err)
 		}
 		ops := counted.Ops()[before:]
@@ -227,7 +220,7 @@ func TestWatchBareFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		writeBare(t, mem, "app.jsonl", 10, -1)
-		lines, reports := watch(t, mem, "app.jsonl", 4, func() {
+		lines, events := watch(t, mem, "app.jsonl", 4, func() {
 			writeBare(t, mem, "app.jsonl", 15, -1)
 			time.Sleep(1500 * time.Millisecond)
 			writeBare(t, mem, "app.jsonl", 15, 15)
@@ -237,7 +230,7 @@ func TestWatchBareFile(t *testing.T) {
 			writeBare(t, mem, "app.jsonl", 30, 20)
 		})
 		require.Equal(t, []row{{0, -1, 40, -1}, {0, 15, 0, 15}, {0, 5, 40, 20}, {0, -1, 80, -1}}, rows(lines))
-		require.Empty(t, reports)
+		require.Empty(t, events)
 	})
 }
 
@@ -246,7 +239,7 @@ func TestWatchReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		writeBare(t, mem, "app.jsonl", 10, -1)
-		lines, reports := watch(t, mem, "app.jsonl", 5, func() {
+		lines, events := watch(t, mem, "app.jsonl", 5, func() {
 			writeBare(t, mem, "new", 12, -1)
 			require.NoError(t, mem.Rename("new", "app.jsonl"))
 			time.Sleep(1500 * time.Millisecond)
@@ -258,23 +251,18 @@ func TestWatchReplaced(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 		require.Equal(t, []row{{0, -1, 96, -1}, {0, -1, 24, -1}, {0, -1, 16, -1}, {0, -1, 0, -1}}, rows(lines))
-		require.Equal(t, `jlq: app.jsonl: was replaced or cut; counting anew
-jlq: app.jsonl: was replaced or cut; counting anew
-jlq: app.jsonl: is gone; waiting for it
-jlq: app.jsonl: is back
-`, reports)
+		require.Equal(t, []Event{Replaced, Replaced, Removed, Restored}, events)
 	})
 }
 
-// TestWatchDirectoryReplaced: a partition that comes back, or is another one,
-// begins anew: what it held before is no growth.
+// The existing records of a restored or replaced partition are not growth.
 func TestWatchDirectoryReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 25)
 		require.NoError(t, p.Close())
-		lines, reports := watch(t, mem, "log", 4, func() {
+		lines, events := watch(t, mem, "log", 4, func() {
 			require.NoError(t, mem.Rename("log", "away"))
 			time.Sleep(1500 * time.Millisecond)
 			require.NoError(t, mem.Rename("away", "log"))
@@ -288,20 +276,19 @@ func TestWatchDirectoryReplaced(t *testing.T) {
 			appendRecords(t, p, 4)
 		})
 		require.Equal(t, []row{{20, 1, 8, 26}}, rows(lines))
-		require.Equal(t, "jlq: log: is gone; waiting for it\njlq: log: is back\njlq: log: was replaced or cut; counting anew\n", reports)
+		require.Equal(t, []Event{Removed, Restored, Replaced}, events)
 		require.NoError(t, p.Close())
 	})
 }
 
-// TestWatchMadeAnew: so does one whose segments were removed and made anew in
-// the same directory.
-func TestWatchMadeAnew(t *testing.T) {
+// Counting restarts if the log is recreated in the same directory.
+func TestWatchRecreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 10)
 		appendRecords(t, p, 25)
 		require.NoError(t, p.Close())
-		lines, reports := watch(t, mem, "log", 2, func() {
+		lines, events := watch(t, mem, "log", 2, func() {
 			names, err := mem.List("log")
 			require.NoError(t, err)
 			for _, name := range names {
@@ -311,7 +298,7 @@ func TestWatchMadeAnew(t *testing.T) {
 			appendRecords(t, p, 4)
 		})
 		require.Equal(t, []row{{0, 4, 32, 4}, {0, 0, 0, 4}}, rows(lines))
-		require.Contains(t, reports, "counting anew")
+		require.Contains(t, events, Replaced)
 		require.NoError(t, p.Close())
 	})
 }
@@ -321,6 +308,7 @@ func TestWatchFromNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("log", 0o700))
+		require.NoError(t, segment.WriteMeta(mem, "log", segment.Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 1 << 20}, 0o600))
 		lines, _ := watch(t, mem, "log", 1, func() {
 			p := openWatched(t, mem, 10)
 			appendRecords(t, p, 14)
@@ -330,49 +318,24 @@ func TestWatchFromNothing(t *testing.T) {
 	})
 }
 
-// TestWatchEnds: an error that will not pass ends it, and so does a context.
+// Errors other than a missing file are returned.
 func TestWatchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := openWatched(t, mem, 0)
 		appendRecords(t, p, 1)
 		require.NoError(t, p.Close())
+		denied := false
 		failing := vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, ".jsonl") && time.Now().Nanosecond() != 0 {
+			if op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, ".jsonl") && denied {
 				return fs.ErrPermission
 			}
 			return nil
 		})
-		c := &statCommand{app: newApp(nil, new(bytes.Buffer), new(bytes.Buffer)), watch: 1500 * time.Millisecond}
-		require.ErrorIs(t, c.watchFiles(t.Context(), &watcher{fs: failing, path: "log"}), fs.ErrPermission)
-
-		ctx, cancel := context.WithCancelCause(t.Context())
-		time.AfterFunc(10*time.Second, func() { cancel(signalError{2}) })
-		require.Equal(t, 130, exitCode(c.watchFiles(ctx, &watcher{fs: mem, path: "log"})))
+		w, err := Watch("log", &Options{fs: failing}, nil)
+		require.NoError(t, err)
+		denied = true
+		_, err = w.Sample()
+		require.ErrorIs(t, err, fs.ErrPermission)
 	})
-}
-
-// TestWatchText: units and headings are for a terminal, plain numbers for
-// pipes, in the same columns.
-func TestWatchText(t *testing.T) {
-	base, records, next, rate := uint64(184467), uint64(10), uint64(184477), 12345.678
-	g := growth{
-		Time: time.Date(2026, 3, 2, 8, 0, 1, 0, time.UTC), Segment: &base, Records: &records, Next: &next,
-		Bytes: 100, Size: 1234567, RecordsPerSecond: &rate, BytesPerSecond: 2345678.9, Age: 0.25,
-	}
-	require.Equal(t, "2026-03-02T08:00:01Z       184467      12345.7    2345678.9         184477      1234567      0.2", g.text(false))
-	require.Regexp(t, `^..:..:01       184467      12345\.7       2\.3 MB         184477       1\.2 MB     0\.2s$`, g.text(true))
-	require.Contains(t, (&growth{Age: 3661}).text(true), " 1h1m1s")
-	require.Contains(t, (&growth{}).text(false), "total            -")
-
-	var stdout bytes.Buffer
-	r := rates{statCommand: &statCommand{app: newApp(nil, &stdout, nil)}}
-	r.out.Terminal = true
-	for range headingEvery + 1 {
-		require.NoError(t, r.line(g))
-	}
-	require.NoError(t, r.out.Flush())
-	require.Equal(t, 2, strings.Count(stdout.String(), "records/s"))
-	require.Equal(t, headingEvery+3, strings.Count(stdout.String(), "\n"))
-	require.True(t, strings.HasPrefix(stdout.String(), fmt.Sprintf("%-8s", "time")))
 }

@@ -1,9 +1,6 @@
-package main
+package inspect
 
 import (
-	"bytes"
-	"encoding/json"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,27 +17,18 @@ import (
 // bytes and next offset.
 type partRow struct{ part, records, bytes, next int64 }
 
-// watchedTopic runs --watch 1s for so many intervals beside do.
-func watchedTopic(t *testing.T, fsys vfs.FS, intervals int, do func()) (rows []partRow, reports string) {
+// watchedTopic is watch for the topic "orders".
+func watchedTopic(t *testing.T, fsys vfs.FS, intervals int, do func()) (rows []partRow, events []Event) {
 	t.Helper()
-	var stdout, stderr bytes.Buffer
-	c := &statCommand{app: newApp(nil, &stdout, &stderr), json: true, watch: time.Second, number: intervals}
-	ended := make(chan error, 1)
-	go func() { ended <- c.watchTopic(t.Context(), &topicWatcher{fs: fsys, path: "orders"}) }()
-	synctest.Wait()
-	do()
-	require.NoError(t, <-ended)
-	require.NoError(t, c.out.Flush())
-	for line := range strings.Lines(stdout.String()) {
-		var g growth
-		require.NoError(t, json.Unmarshal([]byte(line), &g))
+	lines, events := watch(t, fsys, "orders", intervals, do)
+	for _, g := range lines {
 		r := partRow{part: -1, records: int64(*g.Records), bytes: g.Bytes, next: -1}
-		if g.Part != nil {
-			r.part, r.next = int64(*g.Part), int64(*g.Next)
+		if g.Partition != nil {
+			r.part, r.next = int64(*g.Partition), int64(*g.Next)
 		}
 		rows = append(rows, r)
 	}
-	return rows, stderr.String()
+	return rows, events
 }
 
 // TestWatchTopic: each partition that grew, and the total; also of partitions that
@@ -59,7 +47,7 @@ func TestWatchTopic(t *testing.T) {
 			require.NoError(t, tp.Close())
 		}
 		appendTo(0, 3)
-		rows, reports := watchedTopic(t, mem, 4, func() {
+		rows, events := watchedTopic(t, mem, 4, func() {
 			time.Sleep(500 * time.Millisecond)
 			appendTo(0, 6) // it rolls
 			time.Sleep(time.Second)
@@ -70,7 +58,7 @@ func TestWatchTopic(t *testing.T) {
 			time.Sleep(time.Second)
 			appendTo(2, 5)
 		})
-		require.Empty(t, reports)
+		require.Empty(t, events)
 		require.Equal(t, []partRow{
 			{0, 6, 48, 9}, {-1, 6, 48, -1},
 			{0, 1, 8, 10}, {1, 2, 16, 2}, {-1, 3, 24, -1},

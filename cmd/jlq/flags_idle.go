@@ -7,18 +7,17 @@ import (
 	"time"
 )
 
-// errIdle is why following ends when nothing came.
-var errIdle = errors.New("nothing came")
+// errIdle is the cancellation cause of an idle timeout.
+var errIdle = errors.New("idle timeout")
 
 const (
-	// idleChances is how often what follows is given the chance to take what is
-	// there before it is said to be idle: on a busy machine the time may pass
-	// before it has come to do so.
+	// idleChances is the number of grace periods after the timeout. On a busy
+	// machine the timeout can pass before the reader has been scheduled.
 	idleChances = 5
 	idleGrace   = 10 * time.Millisecond
 )
 
-// idleTimer cancels when nothing comes for too long.
+// idleTimer cancels a context if no record arrives within a limit.
 type idleTimer struct {
 	limit  time.Duration
 	cancel context.CancelCauseFunc
@@ -33,7 +32,7 @@ func newIdleTimer(limit time.Duration, cancel context.CancelCauseFunc) *idleTime
 	return &idleTimer{limit: limit, cancel: cancel}
 }
 
-// wait begins to count the time.
+// wait starts or restarts the timer.
 func (t *idleTimer) wait() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -45,7 +44,7 @@ func (t *idleTimer) wait() {
 	t.timer.Reset(t.limit)
 }
 
-// came ends to count it.
+// came stops the timer.
 func (t *idleTimer) came() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

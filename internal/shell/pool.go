@@ -1,0 +1,129 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/group"
+)
+
+// retryPause is the delay after a pass that made no progress, which happens while
+// a partition backs off after an error.
+const retryPause = 100 * time.Millisecond
+
+// Pool runs a command for each message of a group member. Exit status 0 acks the
+// message and any other nacks it. A Pool is for one call of Consume.
+type Pool struct {
+	Runner   *Runner
+	Parallel int   // maximum number of concurrent commands, at least 1
+	Limit    int64 // records to finish; negative means no limit
+
+	mu         sync.Mutex
+	exited     sync.Cond // signaled when a command exits
+	running    int
+	finished   int64 // acked or dead-lettered
+	dead       uint64
+	unfinished map[recordID]bool // running, or waiting for a retry
+}
+
+type recordID struct {
+	partition int
+	offset    uint64
+}
+
+// Consume processes the messages of m and returns the number of dead letters.
+// messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
+// the end of the messages, at Limit, when ctx is done, or at the first error. It
+// always waits for the running commands. After [ErrCannotRun], the record remains
+// unconsumed.
+func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (dead uint64, err error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	p.exited.L, p.unfinished = &p.mu, map[recordID]bool{}
+	for p.waitForSlot() {
+		before := p.finished
+		var commands sync.WaitGroup
+		for msg, err := range messages(ctx) {
+			if err != nil {
+				stop(err)
+				break
+			}
+			p.mu.Lock()
+			p.running++
+			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
+			p.mu.Unlock()
+			if p.Parallel == 1 {
+				p.process(msg, stop)
+			} else {
+				msg.Keep()
+				commands.Go(func() { p.process(msg, stop) })
+			}
+			// A message fetched before it can start would be withheld from other members.
+			if !p.waitForSlot() {
+				break
+			}
+		}
+		commands.Wait()
+
+		// A command that failed after the end was reached needs another pass,
+		// unless its partition has moved to another member.
+		held := m.Partitions()
+		maps.DeleteFunc(p.unfinished, func(id recordID, _ bool) bool { return !slices.Contains(held, id.partition) })
+		if ctx.Err() != nil || len(p.unfinished) == 0 {
+			break
+		}
+		if p.finished == before {
+			select {
+			case <-time.After(retryPause):
+			case <-ctx.Done():
+			}
+		}
+	}
+	return p.dead, context.Cause(ctx)
+}
+
+// process runs the command for msg and acks or nacks it.
+func (p *Pool) process(msg *group.Message, stop context.CancelCauseFunc) {
+	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
+	err := p.Runner.Run(append(msg.Data, '\n'),
+		fmt.Sprint("JLQ_PARTITION=", id.partition), fmt.Sprint("JLQ_OFFSET=", id.offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
+	dead := false
+	switch {
+	case err == nil:
+		msg.Ack()
+	case errors.Is(err, ErrCannotRun):
+		stop(err)
+	default:
+		msg.Nack(err)
+		dead = last
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.running--
+	if dead {
+		p.dead++
+	}
+	if dead || err == nil {
+		p.finished++
+		delete(p.unfinished, id)
+	}
+	p.exited.Signal()
+}
+
+// waitForSlot blocks until another command may start. It returns false once Limit
+// records are finished.
+func (p *Pool) waitForSlot() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.running == p.Parallel || p.running > 0 && p.finished+int64(p.running) == p.Limit {
+		p.exited.Wait()
+	}
+	return p.finished != p.Limit
+}
