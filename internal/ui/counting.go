@@ -2,33 +2,30 @@ package ui
 
 import "sync"
 
-// longCount is how many bytes of lines are counted before it is worth saying how that
-// is avoided.
+// longCount is the number of counted bytes from which an index is suggested.
 const longCount = int64(1) << 30
 
-// Counting shows how far the lines of a file without index are counted. It is safe for
-// concurrent use.
+// Counting shows the progress of counting the lines of an unindexed file. It is safe
+// for concurrent use.
 type Counting struct {
 	console *Console
 	path    string
 
 	mu    sync.Mutex
-	bar   *Progress // nil while nothing is counted, or another bar is there
+	bar   *Progress // nil while nothing is counted, or another bar is shown
 	last  int64
-	bytes int64 // that were counted
+	bytes int64 // counted in all passes
 }
 
 // Counting returns the progress display for the file at path.
 func (c *Console) Counting(path string) *Counting { return &Counting{console: c, path: path} }
 
-// Set takes how far it is; at last done is total.
+// Set reports progress in bytes. A pass ends when done equals total.
 func (c *Counting) Set(done, total int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if done == total {
-		if c.bar != nil {
-			c.bar.Finish()
-		}
+		c.bar.Finish()
 		c.bar, c.last = nil, 0
 		return
 	}
@@ -37,18 +34,16 @@ func (c *Counting) Set(done, total int64) {
 	}
 	if c.last > 0 {
 		c.bytes += done - c.last
-		if c.bar != nil {
-			c.bar.Set(done, total)
-		}
+		c.bar.Set(done, total)
 	}
 	c.last = done
 }
 
-// Hint says how the next time gets cheap, where this one was not.
+// Hint suggests building an index if much was counted.
 func (c *Counting) Hint() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes >= longCount {
-		c.console.Hint("offsets took counting " + Bytes(c.bytes) + " of lines: jlq index " + c.path + " makes an index, and the next time cheap")
+		c.console.Hint("finding offsets required scanning " + Bytes(c.bytes) + "; run 'jlq index " + c.path + "' to avoid this")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCountingHint: only who counted much is told how that is avoided.
+// TestCountingHint: an index is suggested only after a long count.
 func TestCountingHint(t *testing.T) {
 	for _, c := range []struct {
 		bytes int64
@@ -25,7 +25,7 @@ func TestCountingHint(t *testing.T) {
 			require.Empty(t, screen.String())
 			continue
 		}
-		require.Contains(t, screen.String(), "hint: offsets took counting 1.1 GB of lines: jlq index a.jsonl makes an index")
+		require.Contains(t, screen.String(), "hint: finding offsets required scanning 1.1 GB; run 'jlq index a.jsonl'")
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // excerptColumns is how much of a bad line is shown.
 const excerptColumns = 64
 
-// Spot is a place in text of one or more lines.
+// Spot is a position in text of one or more lines.
 type Spot struct {
 	Line   int // newlines before it
 	Column int // characters before it in its line, plus 1
@@ -19,6 +19,7 @@ type Spot struct {
 	at     int // byte within text, its line
 }
 
+// Locate returns the spot at byte pos of raw, clamped to its length. The spot refers to raw.
 func Locate(raw []byte, pos int) Spot {
 	pos = max(0, min(pos, len(raw)))
 	begin := bytes.LastIndexByte(raw[:pos], '\n') + 1
@@ -34,8 +35,8 @@ func Locate(raw []byte, pos int) Spot {
 	}
 }
 
-// Excerpt shows the line cut to excerptColumns around the spot, escaped, and
-// below it a caret under the spot.
+// Excerpt returns two indented lines: the escaped text around the spot, and a caret
+// under it.
 func (s Spot) Excerpt() string {
 	from, cut := s.window()
 	line, caret := make([]byte, 0, excerptColumns), -1
@@ -64,8 +65,8 @@ func (s Spot) Excerpt() string {
 	return "    " + string(line) + "\n    " + strings.Repeat(" ", caret) + "^"
 }
 
-// window chooses where the excerpt begins: at the beginning of the line, or
-// so that the spot is about in the middle.
+// window returns where the excerpt starts: at the start of the line, or so that the
+// spot is near the middle.
 func (s Spot) window() (from int, cut bool) {
 	const before = excerptColumns / 2
 	from = s.at

@@ -8,8 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchHangup calls gone when the reader of a pipe goes away, so that a
-// follower of a quiet log ends at once and not with the next record.
+// watchHangup implements [Output.OnHangup].
 func watchHangup(w io.Writer, gone func()) {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -19,9 +18,9 @@ func watchHangup(w io.Writer, gone func()) {
 	if err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) == 0 {
 		return
 	}
-	// No event is asked for: errors are reported all the same, and the write
-	// end of a pipe without reader is one. The descriptor is asked for here,
-	// because stdout may be closed before the goroutine gets to it.
+	// No events are requested: poll always reports POLLERR, which is set on a pipe
+	// without a reader. Fd is called here because stdout may be closed before the
+	// goroutine runs.
 	fds := []unix.PollFd{{Fd: int32(f.Fd())}}
 	go func() {
 		for {

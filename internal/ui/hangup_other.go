@@ -4,6 +4,5 @@ package ui
 
 import "io"
 
-// watchHangup does nothing here: a reader that went away is noticed when the
-// next record is printed.
+// watchHangup does nothing on this platform. The next write detects a closed pipe.
 func watchHangup(io.Writer, func()) {}

@@ -14,8 +14,7 @@ func (c *Console) Logger(level slog.Level) *slog.Logger {
 	return slog.New(&logHandler{console: c, least: level})
 }
 
-// logHandler prints log lines the way reports are printed: what they are about
-// stands first.
+// logHandler prints log records as console messages.
 type logHandler struct {
 	console *Console
 	least   slog.Level
@@ -54,7 +53,7 @@ func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements [slog.Handler]; the names are clear without groups.
 func (h *logHandler) WithGroup(string) slog.Handler { return h }
 
-// sentence says what was told of: where, what (the details): why.
+// sentence formats a log record as "path: message (details): reason".
 func sentence(message string, attrs []slog.Attr) string {
 	where, why, details := "", "", []string(nil)
 	for _, attr := range attrs {

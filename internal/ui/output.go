@@ -22,18 +22,17 @@ const (
 	flushDelay = 2 * time.Millisecond
 )
 
-// OutputError is a failure of stdout: fatal, and silent when its reader went
-// away.
+// OutputError is a failure to write to stdout.
 type OutputError struct{ err error }
 
 func (e *OutputError) Error() string { return e.err.Error() }
 func (e *OutputError) Unwrap() error { return e.err }
 
-// Output is stdout, buffered. Its first error is sticky. It is safe for
-// concurrent use, because the timer of a live output flushes too.
+// Output is buffered stdout. Its first error is sticky and is an [*OutputError]. It
+// is safe for concurrent use.
 type Output struct {
-	Raw      io.Writer
-	Terminal bool // a terminal: what is printed must not drive it
+	Raw      io.Writer // unbuffered, for child processes
+	Terminal bool      // Raw is a terminal
 
 	mu      sync.Mutex
 	buf     *bufio.Writer
@@ -42,8 +41,8 @@ type Output struct {
 	live    bool
 	timer   *time.Timer
 	failed  func(error)
-	first   func() // called before the first byte is written; nil
-	pager   *pager // what the buffer goes to on a terminal; nil without one
+	first   func() // see BeforeWrite
+	pager   *pager // between buf and Raw, or nil
 }
 
 func newOutput(w io.Writer) *Output {
@@ -73,7 +72,7 @@ func (o *Output) WriteLine(p []byte, end string) error {
 	return o.write(p, end)
 }
 
-// WriteJSON writes a value as JSON, on a line.
+// WriteJSON writes v as one line of JSON.
 func (o *Output) WriteJSON(v any) error {
 	line, err := json.Marshal(v)
 	if err != nil {
@@ -82,8 +81,7 @@ func (o *Output) WriteJSON(v any) error {
 	return o.WriteLine(line, "\n")
 }
 
-// WriteText writes lines of text in which names may be anything, as it may be
-// shown on a terminal.
+// WriteText writes lines of text, with control characters escaped even in a pipe.
 func (o *Output) WriteText(text string) error {
 	for line := range strings.Lines(text) {
 		if err := o.WriteLine(format.AppendVisible(nil, []byte(strings.TrimSuffix(line, "\n"))), "\n"); err != nil {
@@ -132,7 +130,7 @@ func (o *Output) flush() error {
 	return o.setErr(o.buf.Flush())
 }
 
-// setErr makes the first error sticky and tells whoever follows.
+// setErr records the first error and passes it to the callback of Follow.
 func (o *Output) setErr(err error) error {
 	if err != nil && o.err == nil {
 		o.err = &OutputError{err}
@@ -143,51 +141,41 @@ func (o *Output) setErr(err error) error {
 	return o.err
 }
 
-// Follow makes the output live: nothing stays in the buffer for longer than
-// flushDelay, and failed is told at once when stdout fails.
+// Follow makes the output flush within milliseconds of each write, and bypass a
+// pager that has not started. failed is called as soon as a write fails.
 func (o *Output) Follow(failed func(error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.live, o.failed = true, failed
 	if o.pager != nil && !o.pager.started() && o.flush() == nil {
-		_ = o.setErr(o.pager.release()) // who follows does not wait for a full screen
+		_ = o.setErr(o.pager.release()) // do not wait for a full screen
 	}
 	// Errors are sticky and reach failed.
 	o.timer = time.AfterFunc(flushDelay, func() { _ = o.Flush() })
 }
 
-// BeforeWrite lets do be called before the next byte is written.
+// BeforeWrite calls do once, before the next byte is written.
 func (o *Output) BeforeWrite(do func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.first = do
 }
 
-// Following reports whether the output follows a log.
+// Following reports whether Follow was called.
 func (o *Output) Following() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.live
 }
 
-// through lets what is written go through p, which stdout is behind.
-func (o *Output) through(p *pager) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.pager == nil && !o.live && o.flush() == nil {
-		o.pager = p
-		o.buf.Reset(p)
-	}
-}
-
-// Paged reports whether a pager has the terminal.
+// Paged reports whether a pager was started.
 func (o *Output) Paged() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.pager.started()
 }
 
-// Show is Flush, and shows what a pager would hold back.
+// Show is like Flush, but also writes output that is held for a possible pager.
 func (o *Output) Show() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -198,8 +186,8 @@ func (o *Output) Show() error {
 	return err
 }
 
-// Close flushes and closes stdout: some file systems tell only then that the
-// data could not be stored.
+// Close flushes, waits for the pager and closes stdout. Some file systems report
+// write errors only on close.
 func (o *Output) Close() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -220,7 +208,7 @@ func (o *Output) Close() error {
 	return err
 }
 
-// IsFile reports whether stdout is a file on disk.
+// IsFile reports whether stdout is a regular file.
 func (o *Output) IsFile() bool {
 	f, ok := o.Raw.(*os.File)
 	if !ok {
@@ -235,4 +223,14 @@ func (o *Output) IsFile() bool {
 // It works on Linux only; elsewhere the next write fails.
 func (o *Output) OnHangup(gone func(error)) {
 	watchHangup(o.Raw, func() { gone(&OutputError{syscall.EPIPE}) })
+}
+
+// Columns returns the width of a terminal, or 80 if it is unknown.
+func Columns(stream any) int {
+	if f, ok := stream.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width
+		}
+	}
+	return 80
 }

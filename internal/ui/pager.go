@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,51 +12,46 @@ import (
 	"golang.org/x/term"
 )
 
-// defaultPager shows what does not fit on the screen.
 const defaultPager = "less"
 
-// pagerCommand is the command line of the pager; "" for none.
-func pagerCommand(flag string, getenv func(string) string) string {
-	switch flag {
-	case "never", "cat":
-		return ""
-	case "auto", "":
+// pagerCommand returns the command line for a value of --pager, or "" for no pager.
+func pagerCommand(setting string, getenv func(string) string) string {
+	if setting == "auto" || setting == "" {
 		if term := getenv("TERM"); term == "dumb" || term == "" {
 			return ""
 		}
-		flag = getenv("PAGER")
+		setting = cmp.Or(getenv("PAGER"), defaultPager)
 	}
-	switch flag {
-	case "":
-		return defaultPager
-	case "cat":
+	if setting == "never" || setting == "cat" {
 		return ""
 	}
-	return flag
+	return setting
 }
 
-// Paginate lets a pager show what is printed from now on, if stdout is a terminal
-// on which that has no room.
-func (o *Output) Paginate(flag string) {
-	if !o.Terminal {
+// Paginate sends further output through a pager if stdout is a terminal and the
+// output does not fit on it. setting is "auto" (or empty), "never" or a shell command.
+func (o *Output) Paginate(setting string) {
+	terminal, isFile := o.Raw.(*os.File)
+	command := pagerCommand(setting, os.Getenv)
+	if !o.Terminal || !isFile || !runnable(command) {
 		return
 	}
-	terminal, ok := o.Raw.(*os.File)
-	if !ok {
-		return
-	}
-	command := pagerCommand(flag, os.Getenv)
 	columns, rows, err := term.GetSize(int(terminal.Fd()))
-	if command == "" || err != nil || rows < 2 || columns < 1 || !pagerThere(command) {
+	if err != nil || rows < 2 || columns < 1 {
 		return
 	}
-	o.through(&pager{terminal: terminal, command: command, columns: columns, room: rows - 1})
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pager == nil && !o.live && o.flush() == nil {
+		o.pager = &pager{terminal: terminal, command: command, columns: columns, room: rows - 1}
+		o.buf.Reset(o.pager)
+	}
 }
 
-// pagerThere reports whether a command can be run, as far as its name tells.
-func pagerThere(command string) bool {
+// runnable reports whether a shell command may name an existing program.
+func runnable(command string) bool {
 	if strings.ContainsAny(command, "|&;<>()$`\\\"'*?[#~=%") {
-		return true // it is for the shell to say
+		return true // only the shell can resolve it
 	}
 	words := strings.Fields(command)
 	if len(words) == 0 {
@@ -65,17 +61,16 @@ func pagerThere(command string) bool {
 	return err == nil
 }
 
-// pager holds back what is printed until that has no room on the screen, and
-// then starts a program that shows it. As with git, the keyboard belongs to
-// that program from then on: an interrupt does not end jlq, leaving it does.
+// pager holds output until it exceeds the screen, and then starts the pager program.
+// As in git, Ctrl-C then belongs to that program, and quitting it ends jlq.
 type pager struct {
 	terminal *os.File
 	command  string
 	columns  int
-	room     int // lines of the screen that are left
+	room     int // unused lines on the screen
 
 	held    []byte
-	direct  bool // it goes to the terminal: it has room, or waits for nobody
+	direct  bool // no pager will be started
 	process *exec.Cmd
 	in      *os.File
 }
@@ -93,16 +88,14 @@ func (p *pager) Write(data []byte) (int, error) {
 	if p.room >= 0 {
 		return len(data), nil
 	}
-	if err := p.start(); err != nil {
-		p.direct = true // as it was without one
-	}
+	_ = p.start() // on failure, release falls back to the terminal
 	if err := p.release(); err != nil {
 		return 0, err
 	}
 	return len(data), nil
 }
 
-// release writes what is held back, to the pager where there is one.
+// release writes the held output to the program if it runs, or else to the terminal.
 func (p *pager) release() error {
 	held, to := p.held, p.in
 	p.held = nil
@@ -123,7 +116,8 @@ func (p *pager) start() error {
 	}
 	p.process = exec.Command("sh", "-c", p.command)
 	p.process.Stdin, p.process.Stdout, p.process.Stderr = out, p.terminal, os.Stderr
-	p.process.Env = pagerEnv(os.Environ())
+	// By default, show colors and keep the text on the screen. Later entries take precedence.
+	p.process.Env = append([]string{"LESS=FRX", "LV=-c", "LESSCHARSET=utf-8"}, os.Environ()...)
 	err = errors.Join(p.process.Start(), out.Close())
 	if err != nil {
 		return errors.Join(err, in.Close())
@@ -133,34 +127,22 @@ func (p *pager) start() error {
 	return nil
 }
 
-// pagerEnv tells less, where the user did not, to show colours and to leave
-// short text on the screen.
-func pagerEnv(environ []string) []string {
-	for _, set := range []string{"LESS=FRX", "LV=-c", "LESSCHARSET=utf-8"} {
-		name, _, _ := strings.Cut(set, "=")
-		if _, there := os.LookupEnv(name); !there {
-			environ = append(environ, set)
-		}
-	}
-	return environ
-}
-
 // started reports whether the pager has the terminal.
 func (p *pager) started() bool { return p != nil && p.in != nil }
 
-// close writes what is held back, and waits until the pager is left.
+// close writes the held output and waits for the program to exit.
 func (p *pager) close() error {
 	if !p.started() {
 		return p.release()
 	}
 	err := p.in.Close()
-	// How the pager ended is between it and its user.
+	// The pager reports its own errors, and its exit code is not that of jlq.
 	_ = p.process.Wait()
 	return err
 }
 
-// screenLines is how many lines of the screen text takes, about: it wraps, and
-// control sequences of colours take no room.
+// screenLines estimates how many lines text fills on the screen. Long lines wrap, and
+// color sequences have no width.
 func screenLines(text []byte, columns int) (lines int) {
 	column, sequence := 0, false
 	for i := 0; i < len(text); {

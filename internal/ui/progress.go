@@ -6,76 +6,64 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/term"
 )
 
 const (
 	// progressDelay is how long work must take before a bar appears.
 	progressDelay = 500 * time.Millisecond
-	// progressPeriod is how often it is drawn again.
+	// progressPeriod is the minimum time between redraws.
 	progressPeriod = 100 * time.Millisecond
 	progressWidth  = 20
+	eraseLine      = "\x1b[K"
 )
 
-// Progress is a bar on stderr, if that is a terminal and the work is long.
-// A nil Progress shows nothing.
+// Progress is a progress bar on stderr that appears only if the work takes a while.
+// It is safe for concurrent use. A nil Progress shows nothing.
 //
-// It is written by hand because a library for it brings a web server along:
-// half of the program's size, and a sixth of the time that it takes to start.
+// A progress bar library would add net/http, which is half of the binary size and
+// a sixth of the start time.
 type Progress struct {
 	console *Console
-	what    string
+	label   string
 
-	mu         sync.Mutex
-	begun      time.Time
-	first      int64 // how far the work was at its first step
-	stepped    bool
-	drawn      time.Time
-	onScreen   bool
-	over       bool
-	width      func() int // columns of the terminal, which may change
-	terminator string     // takes the rest of a line away
+	mu       sync.Mutex
+	begun    time.Time
+	first    int64 // done at the first update
+	stepped  bool
+	drawn    time.Time
+	onScreen bool
+	finished bool
+	width    func() int // columns of the terminal, which may change
 }
 
-// Progress prepares a bar for work that begins now.
-func (a *Console) Progress(what string) *Progress {
-	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+// Progress starts a bar. It returns nil if stderr cannot show one.
+func (c *Console) Progress(label string) *Progress {
+	if !IsTerminal(c.Stderr) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
-	bar := newProgress(a, Visible(what))
-	a.bar.Store(bar)
+	bar := newProgress(c, Visible(label))
+	c.bar.Store(bar)
 	return bar
 }
 
-func newProgress(a *Console, what string) *Progress {
-	return &Progress{console: a, what: what, begun: time.Now(), width: func() int { return Columns(a.Stderr) }, terminator: "\x1b[K"}
+func newProgress(c *Console, label string) *Progress {
+	return &Progress{console: c, label: label, begun: time.Now(), width: func() int { return Columns(c.Stderr) }}
 }
 
-// Columns is the width of a terminal, or what most have.
-func Columns(stream any) int {
-	if f, ok := stream.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return width
-		}
-	}
-	return 80
-}
-
-// Set shows how far the work is, in bytes. Where total is -1, as it is of a
-// pipe, the bar shows the rate.
+// Set reports that done of total bytes are processed. If total is not positive,
+// the bar shows only the amount and the rate.
 func (p *Progress) Set(done, total int64) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.over {
+	if p.finished {
 		return
 	}
 	now := time.Now()
 	if !p.stepped {
-		// Work that goes on where it ended last time has a rate of what is new.
+		// The rate of resumed work counts only the new bytes.
 		p.first, p.stepped = done, true
 	}
 	if now.Sub(p.begun) < progressDelay || now.Sub(p.drawn) < progressPeriod {
@@ -84,16 +72,15 @@ func (p *Progress) Set(done, total int64) {
 	p.drawn, p.onScreen = now, true
 	text := p.text(done, total, now.Sub(p.begun))
 	// A bar that cannot be drawn does no harm.
-	_, _ = fmt.Fprintf(p.console.Stderr, "\r%s%s", TruncateLeft(text, p.width()-1), p.terminator)
+	_, _ = fmt.Fprintf(p.console.Stderr, "\r%s%s", TruncateLeft(text, p.width()-1), eraseLine)
 }
 
-// text is the bar: what is done, how much of it, how fast, and how long it
-// will take.
+// text renders the bar.
 func (p *Progress) text(done, total int64, took time.Duration) string {
 	rate := float64(done-p.first) / took.Seconds()
 	speed := Bytes(int64(rate)) + "/s"
 	if total <= 0 {
-		return fmt.Sprintf("%s  %s  %s", p.what, Bytes(done), speed)
+		return fmt.Sprintf("%s  %s  %s", p.label, Bytes(done), speed)
 	}
 	part := min(1, float64(done)/float64(total))
 	full := int(part * progressWidth)
@@ -101,11 +88,11 @@ func (p *Progress) text(done, total int64, took time.Duration) string {
 	if rate > 0 {
 		eta = etaText(time.Duration(float64(max(0, total-done)) / rate * float64(time.Second)))
 	}
-	return fmt.Sprintf("%s %3.0f%% [%s%s] %s of %s  %s  ETA %s", p.what, part*100,
+	return fmt.Sprintf("%s %3.0f%% [%s%s] %s of %s  %s  ETA %s", p.label, part*100,
 		strings.Repeat("=", full), strings.Repeat(" ", progressWidth-full), Bytes(done), Bytes(total), speed, eta)
 }
 
-// etaText is a length of time to the second: 7s, 1m20s, 2h05m.
+// etaText formats a duration as 7s, 1m20s or 2h05m.
 func etaText(d time.Duration) string {
 	switch s := int64(min(d, 1000*time.Hour).Seconds() + 0.5); {
 	case s < 60:
@@ -117,38 +104,25 @@ func etaText(d time.Duration) string {
 	}
 }
 
-// TruncateLeft cuts a line to what a terminal of so many columns has room for: in
-// front, because what changes is behind.
-func TruncateLeft(text string, most int) string {
-	letters := []rune(text)
-	if len(letters) <= most {
-		return text
-	}
-	if most < 2 {
-		return ""
-	}
-	return "…" + string(letters[len(letters)-most+1:])
-}
+// clear erases the bar until the next update.
+func (p *Progress) clear() { p.erase(false) }
 
-// clear makes room for a report; the bar is drawn again with the next step.
-func (p *Progress) clear() { p.clearAnd(false) }
-
-func (p *Progress) clearAnd(over bool) {
+func (p *Progress) erase(finished bool) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.over = p.over || over
+	p.finished = p.finished || finished
 	if p.onScreen {
-		_, _ = fmt.Fprint(p.console.Stderr, "\r"+p.terminator)
+		_, _ = fmt.Fprint(p.console.Stderr, "\r"+eraseLine)
 		p.onScreen = false
 	}
 }
 
-// Finish takes the bar away for good.
+// Finish erases the bar permanently. It may be called more than once.
 func (p *Progress) Finish() {
-	p.clearAnd(true)
+	p.erase(true)
 	if p != nil {
 		p.console.bar.CompareAndSwap(p, nil)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestProgressText(t *testing.T) {
-	p := &Progress{what: "index app.jsonl", first: 100e6}
+	p := &Progress{label: "index app.jsonl", first: 100e6}
 	require.Equal(t, "index app.jsonl  50% [==========          ] 500.0 MB of 1.0 GB  200.0 MB/s  ETA 3s", p.text(500e6, 1e9, 2*time.Second))
 	require.Equal(t, "index app.jsonl 100% [====================] 1.2 GB of 1.0 GB  550.0 MB/s  ETA 0s", p.text(1.2e9, 1e9, 2*time.Second))
 	require.Contains(t, p.text(100e6, 1e9, time.Second), "0 B/s  ETA --")
@@ -25,7 +25,7 @@ func TestEtaText(t *testing.T) {
 	}
 }
 
-func TestCutText(t *testing.T) {
+func TestTruncateLeft(t *testing.T) {
 	require.Equal(t, "abc", TruncateLeft("abc", 3))
 	require.Equal(t, "…ä", TruncateLeft("abä", 2))
 	require.Empty(t, TruncateLeft("abc", 1))

@@ -45,3 +45,16 @@ func Bytes(n int64) string {
 	}
 	return fmt.Sprintf("%.1f %cB", value, units[0])
 }
+
+// TruncateLeft shortens text to at most the given number of characters by replacing
+// its start with an ellipsis.
+func TruncateLeft(text string, most int) string {
+	letters := []rune(text)
+	if len(letters) <= most {
+		return text
+	}
+	if most < 2 {
+		return ""
+	}
+	return "…" + string(letters[len(letters)-most+1:])
+}
