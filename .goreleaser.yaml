@@ -55,7 +55,7 @@ nfpms:
     file_name_template: "{{ .ConventionalFileName }}"
     formats: [deb, rpm]
     maintainer: jlq maintainers <jlq@example.com>
-    description: A log whose files people can read, and the command that reads it.
+    description: Store, query and follow JSON-lines logs.
     license: Apache-2.0
     section: utils
     mtime: "{{ .CommitDate }}"

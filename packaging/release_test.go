@@ -1,4 +1,4 @@
-// Package packaging has what a release is made of, and the tests of it.
+// Package packaging tests the release configuration.
 package packaging
 
 import (
@@ -33,7 +33,7 @@ func run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// TestGoreleaser: what the release is made for is there, and what it packs.
+// TestGoreleaser: the release's targets and files exist.
 func TestGoreleaser(t *testing.T) {
 	text := read(t, ".goreleaser.yaml")
 	known := run(t, "go", "tool", "dist", "list")
@@ -139,7 +139,7 @@ func TestFormulaCommands(t *testing.T) {
 		t.Skip("builds the program and needs sh")
 	}
 	dir := t.TempDir()
-	run(t, "go", "build", "-o", dir, "./cmd/jlq")
+	run(t, "go", "build", "-ldflags=-s -w", "-o", dir, "./cmd/jlq")
 	_, block, found := strings.Cut(read(t, "packaging/homebrew/jlq.rb"), "  test do\n")
 	require.True(t, found)
 	block, _, _ = strings.Cut(block, "  end\n")

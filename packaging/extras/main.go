@@ -1,5 +1,5 @@
-// Extras writes what goes into a release beside the program: completion scripts
-// and manual pages, made by the program itself.
+// Extras builds jlq and uses it to generate the completion scripts and manual pages
+// of a release.
 //
 //	go run ./packaging/extras DIR
 //
@@ -32,7 +32,7 @@ func write(dir string) error {
 		return err
 	}
 	defer os.Remove(program)
-	if _, err := output("go", "build", "-o", program, "./cmd/jlq"); err != nil {
+	if _, err := output("go", "build", "-ldflags=-s -w", "-o", program, "./cmd/jlq"); err != nil {
 		return err
 	}
 	for shell, name := range map[string]string{"bash": "jlq.bash", "zsh": "_jlq", "fish": "jlq.fish", "powershell": "jlq.ps1"} {

@@ -1,7 +1,7 @@
-# The formula of a release: VERSION and SHA256 are those of its source archive,
-# HOMEPAGE is where the module lives.
+# Formula template. Replace VERSION and SHA256 with those of the source archive,
+# and HOMEPAGE with the repository's address.
 class Jlq < Formula
-  desc "Log whose files people can read, and the command that reads it"
+  desc "Store, query and follow JSON-lines logs"
   homepage "https://HOMEPAGE"
   url "https://HOMEPAGE/archive/refs/tags/vVERSION.tar.gz"
   sha256 "SHA256"
