@@ -15,6 +15,7 @@ import (
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record
 // and the names of the files create the file M if a shell evaluates them.
 func TestCompletionRunsNothing(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("short: starts four shells")
 	}
@@ -26,6 +27,7 @@ func TestCompletionRunsNothing(t *testing.T) {
 		"fish":            {"fish", "--no-config", "jlq completion fish | source"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			if _, err := exec.LookPath(shell.program); err != nil {
 				t.Skip(err)
 			}

@@ -13,29 +13,37 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
-// sampleData is where real files of other people lie, beside a checkout.
+// sampleData is an optional directory of real-world files next to the checkout.
 const sampleData = "../../../shared/data"
 
-// TestSampleData takes every real file there is through append, cat, get,
-// count and verify, and through index, get and tail: what is valid comes back
-// byte for byte, what is not is refused and set aside.
+// samplePaths returns the files in sampleData, or skips the test if it is absent.
+func samplePaths(t *testing.T) (paths []string) {
+	t.Helper()
+	if _, err := os.Stat(sampleData); err != nil {
+		t.Skip("no sample data next to this checkout")
+	}
+	require.NoError(t, filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && d.Name() != "SOURCE.txt" {
+			paths = append(paths, path)
+		}
+		return err
+	}))
+	require.Greater(t, len(paths), 400)
+	return paths
+}
+
+// TestSampleData appends, indexes and reads real files. Valid lines must come back
+// byte for byte, and invalid ones must be rejected.
 func TestSampleData(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: one process after another")
+		t.Skip("short: nothing runs concurrently")
 	}
-	if _, err := os.Stat(sampleData); err != nil {
-		t.Skip("no sample data beside this checkout")
-	}
-	files := 0
-	err := filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == "SOURCE.txt" {
-			return err
-		}
-		files++
-		name, err := filepath.Rel(sampleData, path)
-		t.Run(filepath.ToSlash(name), func(t *testing.T) {
+	for _, path := range testplan.Sample(t, samplePaths(t), 25) {
+		t.Run(filepath.ToSlash(path[len(sampleData)+1:]), func(t *testing.T) {
 			content, err := os.ReadFile(path)
 			require.NoError(t, err)
 			t.Chdir(t.TempDir())
@@ -43,10 +51,7 @@ func TestSampleData(t *testing.T) {
 			appendSample(t, content)
 			indexSample(t, content)
 		})
-		return err
-	})
-	require.NoError(t, err)
-	require.Greater(t, files, 400)
+	}
 }
 
 // linesOf splits as an editor does: what follows the last newline is a line
@@ -111,10 +116,10 @@ func appendSample(t *testing.T, content []byte) {
 	}
 
 	if firstBad > 0 {
-		_, stderr := jlq(t, exitInvalid, "append", "refused", "in")
+		_, stderr := jlq(t, exitInvalid, "append", "--sync=os", "refused", "in")
 		require.Contains(t, stderr, fmt.Sprintf("in:%d: ", firstBad), "file, line and reason")
 	}
-	jlq(t, 0, "append", "--on-bad", "bad", "log", "in")
+	jlq(t, 0, "append", "--sync=os", "--on-bad", "bad", "log", "in")
 	if firstBad > 0 {
 		aside, err := os.ReadFile("bad")
 		require.NoError(t, err)

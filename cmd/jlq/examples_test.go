@@ -21,8 +21,9 @@ import (
 // exampleWorld makes what the examples talk about, in one of three shapes: orders
 // is a partition, a topic of four partitions, or not there yet. $1 says which.
 const exampleWorld = `set -e
+now=$(date -u +%Y-%m-%dT%H:%M:%SZ)
 n=0; while [ $n -lt 120 ]; do
-	echo '{"ts":"'$(date -u +%Y-%m-%dT%H:%M:%SZ)'","level":"error","n":'$n',"user":{"id":'$n'},"customer":"c'$((n % 7))'","total":1000,"event":{"created":"2026-01-02"},"msg":"time out"}'
+	echo '{"ts":"'$now'","level":"error","n":'$n',"user":{"id":'$n'},"customer":"c'$((n % 7))'","total":1000,"event":{"created":"2026-01-02"},"msg":"time out"}'
 	n=$((n + 1))
 done > app.jsonl
 cp app.jsonl more.jsonl; cp app.jsonl train.jsonl; cp app.jsonl input.jsonl; cp app.jsonl queue.records
@@ -48,6 +49,7 @@ var exampleTools = map[string]string{
 // TestExamples runs each example of each command: it does something, or says that
 // what it looks for is not there; one that follows is ended.
 func TestExamples(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("processes: nothing for the race detector")
 	}
@@ -59,7 +61,7 @@ func TestExamples(t *testing.T) {
 	worlds := map[string]string{}
 	for _, kind := range []string{"partition", "topic", "nothing"} {
 		worlds[kind] = t.TempDir()
-		out, code := runExample(bash, bin, worlds[kind], exampleWorld, kind)
+		out, code := runExample(bash, t.TempDir(), worlds[kind], exampleWorld, kind)
 		require.Zero(t, code, "%s: %s", kind, out)
 	}
 	for _, cmd := range help.Commands(newApp(nil, nil, nil).root()) {
@@ -74,6 +76,7 @@ func TestExamples(t *testing.T) {
 
 // TestFirstSteps: the five things of the bare command, in this order.
 func TestFirstSteps(t *testing.T) {
+	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("no bash")
@@ -94,8 +97,11 @@ func exampleBin(t *testing.T) string {
 	tool := func(name, text string) {
 		require.NoError(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700))
 	}
-	// Those that follow get as long as it takes to find out that they are wrong.
-	tool("jlq", fmt.Sprintf("exec timeout -s INT 1 '%s' \"$@\"", jlq))
+	// Commands that would run for long are interrupted; the others run to completion.
+	tool("jlq", fmt.Sprintf(`case " $* " in
+*" -f"*|*" --follow "*|*watch*|*" --wait"*|" consume "*|" bench "*) exec timeout -s INT 1 '%s' "$@" ;;
+esac
+exec '%[1]s' "$@"`, jlq))
 	for name, text := range exampleTools {
 		tool(name, text)
 	}

@@ -2,15 +2,15 @@ package main
 
 import (
 	"bytes"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // greps are searches that mean the same to grep -E, but for -n and -o, which have
@@ -25,32 +25,24 @@ var greps = [][]string{
 // TestGrepSampleData: of real files, what is printed and the exit code are those of
 // GNU grep.
 func TestGrepSampleData(t *testing.T) {
-	if _, err := os.Stat(sampleData); err != nil {
-		t.Skip("no sample data beside this checkout")
-	}
 	if out, err := exec.Command("grep", "--version").Output(); err != nil || !bytes.Contains(out, []byte("GNU")) {
 		t.Skip("needs GNU grep")
 	}
 	compared := 0
-	err := filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
+	paths := slices.DeleteFunc(samplePaths(t), func(path string) bool {
 		content, err := os.ReadFile(path)
 		require.NoError(t, err)
-		if len(content) < 2000 || len(content) > 100_000 || !sameLines(content) {
-			return nil
-		}
-		for range 4 { // so that each search has its turn several times
+		return len(content) < 2000 || len(content) > 100_000 || !sameLines(content)
+	})
+	for _, path := range testplan.Sample(t, paths, 16) {
+		for range 4 { // so that each search runs on several files
 			args := greps[compared%len(greps)]
 			compared++
 			want, code := gnuGrep(t, append(slices.Clone(args), path))
 			got, stderr := jlq(t, code, append(append([]string{"grep"}, args...), path)...)
 			require.Equal(t, want, got, "%q %s: %s", args, path, stderr)
 		}
-		return nil
-	})
-	require.NoError(t, err)
+	}
 	require.Greater(t, compared, 3*len(greps))
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -15,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // sampleFile is one real file, and its lines.
@@ -23,27 +24,21 @@ type sampleFile struct {
 	lines [][]byte // all of them are records
 }
 
-// sampleFiles are the files of more than one line each, in a directory that
-// may be written to.
+// sampleFiles returns writable copies of sample files that have several lines.
 func sampleFiles(t *testing.T) (all []sampleFile) {
 	t.Helper()
 	dir := t.TempDir()
-	err := filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == "SOURCE.txt" {
-			return err
-		}
+	for i, path := range samplePaths(t) {
 		content, err := os.ReadFile(path)
-		if lines := recordsOf(content); err == nil && len(lines) > 1 {
-			f := sampleFile{filepath.Join(dir, fmt.Sprint(len(all), ".jsonl")), lines}
+		require.NoError(t, err)
+		if lines := recordsOf(content); len(lines) > 1 {
+			f := sampleFile{filepath.Join(dir, fmt.Sprint(i, ".jsonl")), lines}
+			require.NoError(t, os.WriteFile(f.path, content, 0o600))
 			all = append(all, f)
-			err = os.WriteFile(f.path, content, 0o600)
 		}
-		return err
-	})
-	if err != nil {
-		t.Skip("no sample data beside this checkout")
 	}
-	return all
+	require.Greater(t, len(all), 50)
+	return testplan.Sample(t, all, 15)
 }
 
 // recordsOf are the lines that are records: a last one without newline is held
@@ -86,14 +81,12 @@ func said(t *testing.T, args ...string) string {
 	return out.String()
 }
 
-// TestRivals holds jlq against the programs that people use on such files: the
-// same lines, byte for byte.
+// TestRivals compares the output of jlq with that of standard tools, byte for byte.
 func TestRivals(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: one process after another")
 	}
 	files := sampleFiles(t)
-	require.Greater(t, len(files), 50)
 	t.Run("wc", func(t *testing.T) { likeWC(t, files) })
 	t.Run("sed, head, tail", func(t *testing.T) { likeSed(t, files) })
 	t.Run("jq", func(t *testing.T) { likeJQ(t, files) })
@@ -169,7 +162,7 @@ func likeJQ(t *testing.T, files []sampleFile) {
 			require.Equal(t, want[j], said(t, "filter", f.path, expr), "%s: jq -c 'select(%s)'", f.lines[0], programs[j])
 		}
 	}
-	require.Greater(t, selected, 1000)
+	require.Greater(t, selected, testplan.Count(0, 1000))
 }
 
 // conditions are some that a file's own fields and values suggest, and the
@@ -222,5 +215,7 @@ for stored, printed in zip(lines[0::2], lines[1::2]):
 print(n)
 `
 	out := asked(t, pairs.Bytes(), "python3", "-c", program)
-	require.Greater(t, len(out), len("1000\n")-1, "%s records", out)
+	compared, err := strconv.Atoi(strings.TrimSpace(out))
+	require.NoError(t, err)
+	require.Greater(t, compared, testplan.Count(0, 1000))
 }

@@ -3,11 +3,13 @@ package main
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +27,10 @@ func TestMain(m *testing.M) {
 	// With the race detector each of the hundreds of processes would sleep a
 	// second before it ends.
 	os.Setenv("GORACE", strings.TrimSpace("atexit_sleep_ms=0 "+os.Getenv("GORACE")))
+	// Scripts spend much of their time waiting. -parallel still overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	completeTime = time.Minute
 	testscript.Main(m, map[string]func(){"jlq": main})
 }
@@ -44,6 +50,7 @@ func TestMain(m *testing.M) {
 // in a full run (see testplan). With -short, as under the race detector, only the
 // scripts that start background processes run.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Files:               scripts(t),
 		RequireExplicitExec: true,

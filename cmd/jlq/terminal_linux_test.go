@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -82,22 +81,15 @@ func TestTerminalColour(t *testing.T) {
 	require.Equal(t, "{\n  \"a\": [\n    1,\n    \"x\"\n  ]\n}\n", plain)
 }
 
-// TestTerminalProgress: long work on a terminal shows how far it is; it leaves
-// nothing behind but its report.
+// TestTerminalProgress feeds append until a progress bar appears. The bar must be
+// erased before the summary.
 func TestTerminalProgress(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "big.jsonl")
-	f, err := os.Create(path)
-	require.NoError(t, err)
-	// A hole is read at the speed of memory and costs no disk.
-	require.NoError(t, f.Truncate(1<<30))
-	require.NoError(t, f.Close())
-	began := time.Now()
-	shown := onTerminal(t, []string{"TERM=xterm"}, "index", path)
-	require.Contains(t, shown, "0 records")
-	if time.Since(began) < time.Second {
-		t.Skip("a machine on which that is not long work")
-	}
-	require.Contains(t, shown, "%")
+	t.Parallel()
+	r := newTerminal(t, t.TempDir())
+	r.typed("until [ -e stop ]; do echo {}; sleep 0.05; done | jlq append --sync os log & read key; touch stop; wait")
+	r.await(`B/s`)
+	r.press("C-d")
+	require.NotContains(t, r.ended(0, `^jlq: log: (.|\n)*`), "B/s")
 }
 
 // TestStatOnTerminal: rates have a heading there, and units; of many segments

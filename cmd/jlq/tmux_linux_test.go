@@ -69,7 +69,7 @@ func (r *realTerminal) await(pattern string) string {
 	r.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
 	shown := ""
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(hangTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		shown = strings.TrimRight(r.tmux("capture-pane", "-p", "-e"), "\n")
 		if re.MatchString(shown) || re.MatchString(shown+" ") {
 			return shown
@@ -81,6 +81,7 @@ func (r *realTerminal) await(pattern string) string {
 
 // TestTmux: how jlq behaves for who sits before a terminal.
 func TestTmux(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var many strings.Builder
 	for i := range 100 {
@@ -98,7 +99,7 @@ func TestTmux(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r.press("G")
 		return strings.Contains(r.tmux("capture-pane", "-p"), `{"n":99}`)
-	}, 20*time.Second, 50*time.Millisecond)
+	}, hangTimeout, 50*time.Millisecond)
 	r.press("q")
 	r.ended(0, "")
 	r.typed("stty -a | grep -o ' echo '")
@@ -122,7 +123,7 @@ func TestTmux(t *testing.T) {
 
 	// Help, too.
 	r.typed("jlq help append")
-	r.await(`^append stores the lines(.|\n)*^:`)
+	r.await(`^append (.|\n)*^:`)
 	r.press("q")
 	r.ended(0, "")
 

@@ -12,6 +12,7 @@ import (
 )
 
 func TestViewOnATerminal(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
 		t.Skip("no vim")
 	}
@@ -44,7 +45,7 @@ func TestViewOnATerminal(t *testing.T) {
 			require.Eventually(t, func() bool {
 				r.press(key) // less discards keys until it has handled the signal
 				return strings.Contains(r.tmux("capture-pane", "-p"), shows)
-			}, 20*time.Second, 50*time.Millisecond)
+			}, hangTimeout, 50*time.Millisecond)
 		}
 		r.press("q")
 		r.ended(0, "")
