@@ -15,7 +15,7 @@ func (r *run) render(w io.Writer) error {
 	for _, row := range r.rows() {
 		fmt.Fprintf(&b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\n| process | memory of its own: least | greatest | last | growth | with mapped files: greatest | descriptors: greatest | last |\n")
+	b.WriteString("\n| process | private memory: min | max | last | growth | with mapped files: max | descriptors: max | last |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, p := range []*proc{r.writer, r.others[0], r.others[1]} {
 		b.WriteString(p.row())
@@ -26,9 +26,9 @@ func (r *run) render(w io.Writer) error {
 
 func (r *run) summary() string {
 	return fmt.Sprintf("`go run ./bench/soak`: %s records of about 60 bytes under `--sync %s`, segments of %s, %s kept, "+
-		"the writer killed %d times, two followers in its process, one follower and one random reader in processes of their own. "+
-		"Every record that was acknowledged was there after each kill and came to each follower once and in order, unless retention had dropped it before; "+
-		"none was lost, doubled or altered.",
+		"the writer killed %d times, two followers in its process, one follower and one random reader in separate processes. "+
+		"Every acknowledged record survived each kill and reached each follower once and in order, unless retention removed it first; "+
+		"none was lost, duplicated or altered.",
 		thousands(r.ledger.end), r.Sync, size(r.SegmentBytes), size(r.KeepBytes), r.tally.kills)
 }
 
@@ -37,22 +37,22 @@ func (r *run) rows() [][2]string {
 	made, dropped := t.segments()
 	busy := t.busy + t.life
 	rows := [][2]string{
-		{"time", fmt.Sprintf("%s, until all had read everything %s", seconds(t.took), seconds(t.read))},
-		{"records per second", fmt.Sprintf("%s over all, %s while an append was under way", rate(r.ledger.end, t.read), rate(r.ledger.end, busy))},
+		{"time", fmt.Sprintf("%s to write, %s until all readers finished", seconds(t.took), seconds(t.read))},
+		{"records per second", fmt.Sprintf("%s overall, %s while appending", rate(r.ledger.end, t.read), rate(r.ledger.end, busy))},
 		{"seed", fmt.Sprint(r.Seed)},
 		{"segments", fmt.Sprintf("%d, %d of them dropped; the log begins at %s", made, dropped, thousands(t.start))},
-		{"disk, greatest", size(t.maxDisk)},
-		{"opening after a kill", fmt.Sprintf("%s, %d of %d had something to mend; the first, which creates, %s", spread(t.opens), t.recovered, t.kills, milliseconds(t.create))},
+		{"peak disk usage", size(t.maxDisk)},
+		{"opening after a kill", fmt.Sprintf("%s, %d of %d needed recovery; creating the log took %s", spread(t.opens), t.recovered, t.kills, milliseconds(t.create))},
 	}
 	for k, at := range r.ledger.at {
 		where := "in the writer's process"
 		if k == followers-1 {
-			where = "in its own"
+			where = "in a separate process"
 		}
 		rows = append(rows, [2]string{fmt.Sprintf("follower %d, %s", k+1, where),
-			fmt.Sprintf("%s read, %s overtaken in %d times", thousands(at.Next-at.Overtaken), thousands(at.Overtaken), at.Jumps)})
+			fmt.Sprintf("%s read, %s trimmed before being read, in %d gaps", thousands(at.Next-at.Overtaken), thousands(at.Overtaken), at.Jumps)})
 	}
-	return append(rows, [2]string{"random reader", fmt.Sprintf("%s reads, %s of them of a record dropped just before", thousands(t.reads), thousands(t.gone))})
+	return append(rows, [2]string{"random reader", fmt.Sprintf("%s reads, %s of them for a record that was just trimmed", thousands(t.reads), thousands(t.gone))})
 }
 
 // row is the line of a process.
