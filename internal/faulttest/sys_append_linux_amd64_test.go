@@ -3,6 +3,8 @@ package faulttest
 import (
 	"testing"
 	"time"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // nothingThere prepares a log that does not exist.
@@ -19,6 +21,9 @@ func appendWorkloads() []*workload {
 			}
 			all = append(all, w)
 		}
+	}
+	if !testplan.Full() {
+		return all
 	}
 	// Long enough for a background sync.
 	return append(all, &workload{

@@ -81,7 +81,7 @@ func TestHandEditsBeside(t *testing.T) {
 				require.Contains(t, stderr, filepath.Base(pairOf(path).Records))
 				require.Contains(t, stderr, "3 records stored")
 				// The outcome of the last record is unknown, and said to be.
-				require.Contains(t, stderr, "open the log again")
+				require.Contains(t, stderr, partition.ErrPoisoned.Error())
 				want := withHand(a.s)
 				if c.said == partition.ErrForeignWrite {
 					want = append(want, a.s.record(3)) // whole lines are adopted

@@ -25,7 +25,7 @@ func TestPower(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			needVolumes(t, k.kind)
 			rnd, tally := testplan.Rand(t), &tally{}
-			for n := 0; n < trials(5) && !t.Failed(); n++ {
+			for n := 0; n < trials(8) && !t.Failed(); n++ {
 				t.Run(fmt.Sprint("volume ", n), func(t *testing.T) {
 					v := mountImage(t, k.kind, k.options, newImage(t, k.kind, k.mkfs))
 					newPlug(v, rnd, tally).pull(t, 5)

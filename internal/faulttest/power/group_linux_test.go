@@ -72,7 +72,7 @@ func TestPowerOfConsumers(t *testing.T) {
 			c := &consumed{volume: mountImage(t, k.kind, k.options, newImage(t, k.kind, k.mkfs)), done: map[uint64]bool{}}
 			c.path = filepath.Join(c.dir, "log")
 			c.fill(t, 5000)
-			for range 3 * trials(7) {
+			for range 3 * trials(10) {
 				c.round(t, rnd)
 			}
 			t.Logf("%d cuts, %d committed, %d finished, %d dead letters", c.cuts, c.committed, len(c.done), c.letters)
