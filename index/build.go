@@ -13,25 +13,20 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// ErrLocked is matched by the error of BuildFile while another process, or
-// another part of this one, writes to the same log.
+// ErrLocked reports that a writer, in this or another process, has locked the records
+// file or its index. Test for it with [errors.Is].
 var ErrLocked = vfs.ErrLocked
 
-// BuildFile makes the index of the JSON-lines file records at indexPath, or
-// extends the one that is there by the lines that are new. It reads no further
-// than the records file reached when it began, and only to a newline.
+// BuildFile creates or updates the index at indexPath for the JSON-lines file records.
+// It indexes the lines that are complete when it starts.
 //
-// An index that is [Trusted] is extended in place. One that is missing,
-// foreign, damaged or longer than the records is built anew beside it and
-// renamed over it, so that readers see the old one or the whole new one; one
-// with several names (hard links) is too, and a symbolic link is refused. An
-// error while building leaves the old index as it was. When the context ends,
-// an extension keeps the entries that it has written and goes on from there
-// next time.
+// An index that passes [Trusted] is extended in place. Any other index, or one with
+// several hard links, is rebuilt and replaced atomically. BuildFile does not write
+// through a symbolic link. An error leaves the old index unchanged, except that an
+// extension canceled through ctx keeps its entries, and the next call continues there.
 //
-// It fails with [ErrLocked] while a writer has the records file or the index
-// open, because that writer keeps the index itself, or while another BuildFile
-// is at work.
+// BuildFile returns [ErrLocked] if a writer has either file open, because that writer
+// maintains the index, or if another BuildFile is running.
 func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (Report, error) {
 	o := opts.withDefaults()
 	lock, err := o.lock(records)
@@ -61,17 +56,34 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 	return r, nil
 }
 
-// lock takes the lock of the records file where the caller does not hold it.
-func (o *Options) lock(records string) (vfs.Lock, error) {
+// RemoveFile removes the index at indexPath, which must be a regular file. Like
+// [BuildFile], it returns [ErrLocked] if a writer has the index or the records file open.
+// If either file is missing, the error matches [fs.ErrNotExist].
+func RemoveFile(records, indexPath string, opts *Options) error {
+	o := opts.withDefaults()
+	lock, err := o.lock(records)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if info, err := o.FS.Lstat(indexPath); err != nil {
+		return err
+	} else if !info.Mode.IsRegular() {
+		return &fs.PathError{Op: "remove", Path: indexPath, Err: vfs.ErrNotRegular}
+	}
+	shared, err := o.lock(indexPath)
+	if err != nil {
+		return err
+	}
+	return errors.Join(o.FS.Remove(indexPath), shared.Close())
+}
+
+// lock locks a file, unless the caller holds the locks. It rejects a directory, in
+// which Windows would leave a lock file.
+func (o *Options) lock(name string) (vfs.Lock, error) {
 	if o.Locked {
 		return noLock{}, nil
 	}
-	return o.lockRegular(records)
-}
-
-// lockRegular does not lock a directory, in which Windows would leave a file
-// for it.
-func (o *Options) lockRegular(name string) (vfs.Lock, error) {
 	info, err := o.FS.Stat(name)
 	if err == nil && !info.Mode.IsRegular() {
 		err = &fs.PathError{Op: "lock", Path: name, Err: vfs.ErrNotRegular}
@@ -95,7 +107,7 @@ func (o *Options) lockIndex(indexPath string, records vfs.Info) (vfs.Lock, error
 	if err != nil || info.Same(records) { // the latter is refused, with its own words
 		return noLock{}, err
 	}
-	return o.lockRegular(indexPath)
+	return o.lock(indexPath)
 }
 
 // noLock stands for a lock that is held elsewhere.
@@ -134,7 +146,7 @@ func (p *pair) unfit(unproven int64) (string, error) {
 	}
 	end, err := p.end()
 	if err == nil && p.idxInfo.Links > 1 && end < size {
-		return "the index has other names, which would change with it", nil
+		return "the index has other hard links, which must not change", nil
 	}
 	return "", err
 }
@@ -179,7 +191,7 @@ func (p *pair) refuseLink() error {
 	return err
 }
 
-var errSymlink = errors.New("is a symbolic link, which is not written through")
+var errSymlink = errors.New("is a symbolic link; remove it, or use the path of its target")
 
 // scan gives b the records from position from up to the size the file had when
 // it was opened, and writes all entries.

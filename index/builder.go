@@ -18,10 +18,9 @@ const (
 	bufferSize = 256 << 10
 )
 
-// Builder turns a stream of record bytes into index entries: one for each
-// newline, the position after it. What it writes are whole entries in large
-// blocks; its memory does not grow with the stream. It is for one goroutine,
-// and nothing needs to be closed, but Flush must be called at the end.
+// Builder converts a stream of records into index entries, one for each newline. It
+// writes complete entries in large blocks and uses constant memory. Call Flush at the
+// end. A Builder is not safe for concurrent use.
 type Builder struct {
 	dst      io.Writer
 	buf      []byte // entries not yet written
@@ -32,13 +31,13 @@ type Builder struct {
 	err      error
 }
 
-// NewBuilder returns a Builder that writes to dst the entries of a stream
-// whose first byte lies at position. withFirst writes the entry for position
-// itself first, as the index of a new segment or file needs it.
+// NewBuilder returns a Builder that writes entries to dst for a stream that starts at
+// position. If withFirst is set, it first writes an entry for position itself, which a
+// new index needs.
 func NewBuilder(dst io.Writer, position int64, withFirst bool) *Builder {
 	b := &Builder{dst: dst, position: position, end: position}
 	if position < 0 {
-		b.err = fmt.Errorf("index from position %d: it is negative", position)
+		b.err = fmt.Errorf("index: starting position %d is negative", position)
 	}
 	if withFirst {
 		b.buf = AppendEntry(b.buf, position)
@@ -46,8 +45,8 @@ func NewBuilder(dst io.Writer, position int64, withFirst bool) *Builder {
 	return b
 }
 
-// Write takes the next bytes of the stream, which it does not keep. After an
-// error, which is that of dst, every later call returns it too.
+// Write indexes the next bytes of the stream. It does not retain p. After an error, all
+// later calls return the same error.
 func (b *Builder) Write(p []byte) (int, error) {
 	done := 0
 	for b.err == nil && done < len(p) {
@@ -60,7 +59,7 @@ func (b *Builder) Write(p []byte) (int, error) {
 	return done, b.err
 }
 
-// Flush writes the entries that have collected.
+// Flush writes the buffered entries.
 func (b *Builder) Flush() error {
 	if b.err != nil || len(b.buf) == 0 {
 		return b.err
@@ -76,8 +75,8 @@ func (b *Builder) Flush() error {
 // Records returns the number of lines seen.
 func (b *Builder) Records() uint64 { return b.records }
 
-// End returns the position after the last newline seen, or the first position
-// where none was.
+// End returns the position after the last newline, or the starting position if there
+// has been none.
 func (b *Builder) End() int64 { return b.end }
 
 // makeRoom prepares for n bytes that may all be newlines.

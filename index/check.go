@@ -10,11 +10,10 @@ import (
 // checkEntries is how many entries Check reads at once.
 const checkEntries = 8 << 10
 
-// Check compares an index of n records with the records, the first size bytes
-// of recs, completely and in one pass with bounded memory. It yields each
-// problem, at most one a record; an index without problems is byte for byte
-// the one that would be built. A failure to read is the last pair. Lines
-// behind the last entry are no problem. The sequence may be ranged again.
+// Check compares every entry of an index of n records with the first size bytes of
+// recs, in one pass with bounded memory. It yields at most one problem per record, and a
+// read error last. If it yields nothing, the entries equal those of a rebuilt index.
+// Lines after the last entry are not a problem. The sequence can be iterated again.
 func Check(ctx context.Context, idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
 		w := newWindow(recs, max(size, 0), blockSize)

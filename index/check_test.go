@@ -43,32 +43,32 @@ func TestCheckProblems(t *testing.T) {
 		{"first", entries(3, 8), records, []Problem{
 			{FirstEntry, 0, 0, "entry 0 is 3, not 0"}}},
 		{"past the end", entries(0, 8, 16, 24, 33), records, []Problem{
-			{PastEnd, 3, 24, "entry 4 (33) lies past the end of the records (32)"}}},
+			{PastEnd, 3, 24, "entry 4 (33) is past the end of the records (32)"}}},
 		{"huge", append(entries(0, 8), append(huge, entries(24, 32)...)...), records, []Problem{
-			{PastEnd, 1, 8, "entry 2 (18446744073709551615) lies past the end of the records (32)"},
-			{NotIncreasing, 2, 32, "entry 3 (24) is not above entry 2 (18446744073709551615)"}}},
+			{PastEnd, 1, 8, "entry 2 (18446744073709551615) is past the end of the records (32)"},
+			{NotIncreasing, 2, 32, "entry 3 (24) is not greater than entry 2 (18446744073709551615)"}}},
 		{"zero in the middle", entries(0, 8, 0, 24, 32), records, []Problem{
-			{NotIncreasing, 1, 8, "entry 2 (0) is not above entry 1 (8)"},
-			{InnerNewline, 2, 7, "record 2 (0 to 24) holds a newline at 7"}}},
+			{NotIncreasing, 1, 8, "entry 2 (0) is not greater than entry 1 (8)"},
+			{InnerNewline, 2, 7, "record 2 (0 to 24) contains a newline at 7"}}},
 		{"not behind a newline", entries(0, 8, 17, 24, 32), records, []Problem{
-			{InnerNewline, 1, 15, "record 1 (8 to 17) holds a newline at 15"}}},
+			{InnerNewline, 1, 15, "record 1 (8 to 17) contains a newline at 15"}}},
 		{"inside a line", entries(0, 8, 15, 24, 32), records, []Problem{
-			{NoNewline, 1, 8, "entry 2 (15) is not behind a newline"},
-			{InnerNewline, 2, 15, "record 2 (15 to 24) holds a newline at 15"}}},
+			{NoNewline, 1, 8, "entry 2 (15) does not follow a newline"},
+			{InnerNewline, 2, 15, "record 2 (15 to 24) contains a newline at 15"}}},
 		{"left out", entries(0, 8, 24, 32), records, []Problem{
-			{InnerNewline, 1, 15, "record 1 (8 to 24) holds a newline at 15"}}},
+			{InnerNewline, 1, 15, "record 1 (8 to 24) contains a newline at 15"}}},
 		{"twice", entries(0, 8, 8, 16, 24, 32), records, []Problem{
-			{NotIncreasing, 1, 8, "entry 2 (8) is not above entry 1 (8)"}}},
+			{NotIncreasing, 1, 8, "entry 2 (8) is not greater than entry 1 (8)"}}},
 		{"swapped", entries(0, 8, 24, 16, 32), records, []Problem{
-			{InnerNewline, 1, 15, "record 1 (8 to 24) holds a newline at 15"},
-			{NotIncreasing, 2, 24, "entry 3 (16) is not above entry 2 (24)"},
-			{InnerNewline, 3, 23, "record 3 (16 to 32) holds a newline at 23"}}},
+			{InnerNewline, 1, 15, "record 1 (8 to 24) contains a newline at 15"},
+			{NotIncreasing, 2, 24, "entry 3 (16) is not greater than entry 2 (24)"},
+			{InnerNewline, 3, 23, "record 3 (16 to 32) contains a newline at 23"}}},
 		{"records are gone", entries(0, 8), "", []Problem{
-			{PastEnd, 0, 0, "entry 1 (8) lies past the end of the records (0)"}}},
+			{PastEnd, 0, 0, "entry 1 (8) is past the end of the records (0)"}}},
 		{"inside a hole", entries(0, 100, int64(len(hole))+1), hole + "\n", []Problem{
-			{NoNewline, 0, 0, "entry 1 (100) is not behind a newline"}}},
+			{NoNewline, 0, 0, "entry 1 (100) does not follow a newline"}}},
 		{"behind a hole", entries(0, int64(len(hole))+2), hole + "\n\n", []Problem{
-			{InnerNewline, 0, int64(len(hole)), "record 0 (0 to 786434) holds a newline at 786432"}}},
+			{InnerNewline, 0, int64(len(hole)), "record 0 (0 to 786434) contains a newline at 786432"}}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := check(t, test.idx, test.recs)
@@ -164,9 +164,9 @@ func TestCheckFile(t *testing.T) {
 		{"empty", nil, Report{Size: 27, Behind: 3, Tail: 3}, nil},
 		{"partial", append(entries(0, 8), 1, 2, 3), Report{Records: 1, End: 8, Size: 27, Behind: 2, Tail: 3}, []Problem{partial}},
 		{"wrong", entries(0, 9), Report{Records: 1, End: 9, Size: 27}, []Problem{
-			{InnerNewline, 0, 7, "record 0 (0 to 9) holds a newline at 7"}}},
+			{InnerNewline, 0, 7, "record 0 (0 to 9) contains a newline at 7"}}},
 		{"huge", append(entries(0), huge...), Report{Records: 1, Size: 27}, []Problem{
-			{PastEnd, 0, 0, "entry 1 (18446744073709551615) lies past the end of the records (27)"}}},
+			{PastEnd, 0, 0, "entry 1 (18446744073709551615) is past the end of the records (27)"}}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			l := newLog(t, records)

@@ -5,10 +5,9 @@ import (
 	"fmt"
 )
 
-// CheckFile compares the index at indexPath with the records file completely,
-// as [Check] does, and changes nothing. The report says what the index holds
-// and what lies behind it; Options.MaxProblems bounds the list of problems.
-// That the index is missing is an error that matches [fs.ErrNotExist].
+// CheckFile runs [Check] on the index at indexPath and the file records, and changes
+// neither. It returns at most [Options.MaxProblems] problems. If the index is missing,
+// the error matches [io/fs.ErrNotExist].
 func CheckFile(ctx context.Context, records, indexPath string, opts *Options) (Report, []Problem, error) {
 	o := opts.withDefaults()
 	p, err := openPair(o.FS, records, indexPath)

@@ -22,8 +22,8 @@ func AppendEntry(dst []byte, position int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(position))
 }
 
-// Entry returns the i-th entry of an index. Where the index ends before it,
-// the error wraps [io.EOF] or [io.ErrUnexpectedEOF].
+// Entry returns entry i of an index. If the index is too short, the error wraps [io.EOF]
+// or [io.ErrUnexpectedEOF].
 func Entry(r io.ReaderAt, i uint64) (int64, error) {
 	b := spans.Get().(*[2 * EntrySize]byte)
 	defer spans.Put(b)
@@ -33,10 +33,10 @@ func Entry(r io.ReaderAt, i uint64) (int64, error) {
 	return decode(b[:EntrySize], i)
 }
 
-// Span returns where record i starts and where the next one does: the record
-// is the bytes [start, end−1) and its newline is at end−1. It reads 16 bytes at
-// once, and end > start. Where the index ends before it, the error wraps
-// [io.EOF] or [io.ErrUnexpectedEOF].
+// Span returns the start of record i and of the next record, with one 16-byte read. The
+// record is the bytes [start, end-1), and its newline is at end-1. Span fails unless
+// end > start. If the index is too short, the error wraps [io.EOF] or
+// [io.ErrUnexpectedEOF].
 func Span(r io.ReaderAt, i uint64) (start, end int64, err error) {
 	b := spans.Get().(*[2 * EntrySize]byte)
 	defer spans.Put(b)
@@ -50,15 +50,15 @@ func Span(r io.ReaderAt, i uint64) (start, end int64, err error) {
 		return 0, 0, err
 	}
 	if end <= start {
-		return 0, 0, fmt.Errorf("index entry %d (%d) is not above entry %d (%d)", i+1, end, i, start)
+		return 0, 0, fmt.Errorf("index entry %d (%d) is not greater than entry %d (%d)", i+1, end, i, start)
 	}
 	return start, end, nil
 }
 
-// ReadEntries reads entries from number first on into dst and returns how many
-// it read; fewer than len(dst) without an error means that the index ends
-// there. It does not compare them with each other. scratch is where the bytes
-// are read to; one shorter than EntrySize·len(dst) costs an allocation.
+// ReadEntries fills dst with entries, starting at entry first, and returns their number.
+// A short count without an error means that the index ends there. It does not check that
+// the entries increase. It reads into scratch, or allocates if scratch is shorter than
+// EntrySize*len(dst).
 func ReadEntries(r io.ReaderAt, first uint64, dst []int64, scratch []byte) (n int, err error) {
 	if first >= maxEntries || len(dst) == 0 {
 		return 0, nil
@@ -97,9 +97,9 @@ func decodeAll(dst []int64, b []byte) (ok bool) {
 	return all <= math.MaxInt64
 }
 
-// Search returns the smallest i whose entry is at or above position, among the
-// n+1 entries of an index of n records, and whether the entry is position
-// itself. Where no entry is, i is n+1. The entries must increase.
+// Search returns the smallest i whose entry is at least position, in an index of n
+// records, and whether that entry equals position. It returns n+1 if there is none. The
+// entries must be increasing.
 func Search(r io.ReaderAt, n uint64, position int64) (i uint64, found bool, err error) {
 	low, high := uint64(0), min(n, maxEntries)+1 // entries below low are < position, those from high on are not
 	for low < high {
@@ -146,7 +146,7 @@ func readError(i uint64, err error) error {
 func decode(b []byte, i uint64) (int64, error) {
 	v := raw(b, 0)
 	if v > math.MaxInt64 {
-		return 0, fmt.Errorf("index entry %d is %d, beyond any position", i, v)
+		return 0, fmt.Errorf("index entry %d is %d, which is too large for a position", i, v)
 	}
 	return int64(v), nil
 }

@@ -114,7 +114,7 @@ func TestEntry(t *testing.T) {
 
 func TestEntryErrors(t *testing.T) {
 	_, err := Entry(reader(huge), 0)
-	require.EqualError(t, err, "index entry 0 is 18446744073709551615, beyond any position")
+	require.EqualError(t, err, "index entry 0 is 18446744073709551615, which is too large for a position")
 	require.False(t, isEnd(err))
 
 	_, err = Entry(failing{iotest.ErrTimeout}, 7)
@@ -144,10 +144,10 @@ func TestSpan(t *testing.T) {
 		{"beyond any file", entries(0, 8, 9), math.MaxUint64, 0, 0, "read index entry 18446744073709551615: EOF"},
 		{"partial", entries(0, 8, 9)[:23], 1, 0, 0, "read index entry 1: unexpected EOF"},
 		{"empty index", nil, 0, 0, 0, "read index entry 0: EOF"},
-		{"no width", entries(0, 8, 8), 1, 0, 0, "index entry 2 (8) is not above entry 1 (8)"},
-		{"backwards", entries(0, 8, 3), 1, 0, 0, "index entry 2 (3) is not above entry 1 (8)"},
-		{"huge start", append(huge, entries(9)...), 0, 0, 0, "index entry 0 is 18446744073709551615, beyond any position"},
-		{"huge end", append(entries(0), huge...), 0, 0, 0, "index entry 1 is 18446744073709551615, beyond any position"},
+		{"no width", entries(0, 8, 8), 1, 0, 0, "index entry 2 (8) is not greater than entry 1 (8)"},
+		{"backwards", entries(0, 8, 3), 1, 0, 0, "index entry 2 (3) is not greater than entry 1 (8)"},
+		{"huge start", append(huge, entries(9)...), 0, 0, 0, "index entry 0 is 18446744073709551615, which is too large for a position"},
+		{"huge end", append(entries(0), huge...), 0, 0, 0, "index entry 1 is 18446744073709551615, which is too large for a position"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			start, end, err := Span(reader(test.idx), test.i)
@@ -195,7 +195,7 @@ func TestReadEntriesErrors(t *testing.T) {
 	dst := make([]int64, 4)
 	n, err := ReadEntries(reader(append(entries(0, 8), huge...)), 0, dst, nil)
 	require.Equal(t, 2, n)
-	require.EqualError(t, err, "index entry 2 is 18446744073709551615, beyond any position")
+	require.EqualError(t, err, "index entry 2 is 18446744073709551615, which is too large for a position")
 
 	n, err = ReadEntries(failing{iotest.ErrTimeout}, 5, dst, nil)
 	require.Equal(t, 0, n)

@@ -24,7 +24,7 @@ func tempLog(records string) (name string, remove func()) {
 	return name, func() { os.RemoveAll(dir) }
 }
 
-// Index a file, then read one of its lines without those before it.
+// Index a file, then read one of its lines directly.
 func Example() {
 	name, remove := tempLog("{\"n\":0}\n{\"n\":1}\n{\"n\":22}\n")
 	defer remove()
@@ -113,10 +113,10 @@ func ExampleTrusted() {
 	}
 	fmt.Println(ok, why)
 	// Output:
-	// false entry 1 (8) is not behind a newline
+	// false entry 1 (8) does not follow a newline
 }
 
-// An index that was made before the file was edited.
+// Check an index that was built before the file was edited.
 func ExampleCheckFile() {
 	name, remove := tempLog("{\"n\":0}\n{\"n\":1,\"edited\":true}\n{\"n\":2}\n")
 	defer remove()
@@ -137,8 +137,8 @@ func ExampleCheckFile() {
 	}
 	// Output:
 	// 3 records
-	// entry 2 (16) is not behind a newline
-	// entry 3 (24) is not behind a newline
+	// entry 2 (16) does not follow a newline
+	// entry 3 (24) does not follow a newline
 }
 
 func ExampleCheck() {
@@ -152,5 +152,5 @@ func ExampleCheck() {
 		fmt.Println(problem.Offset, problem)
 	}
 	// Output:
-	// 0 record 0 (0 to 16) holds a newline at 7
+	// 0 record 0 (0 to 16) contains a newline at 7
 }

@@ -1,8 +1,9 @@
-// Package index reads, builds and checks .index files: the positions of the
-// lines of a JSON-lines file, so that record number i is one look-up away.
+// Package index reads, builds and checks .index files. An index holds the position
+// of every line of a JSON-lines file, so any record can be found with one read.
 //
-// [BuildFile] makes or extends the index of any JSON-lines file in one pass,
-// [Span] finds a record through it, [Trusted] and [CheckFile] compare the two:
+// [BuildFile] creates or extends the index of a file in one pass. [Span] locates one
+// record, and a [Cursor] reads many entries. [Trusted] and [CheckFile] compare an index
+// with its file.
 //
 //	if _, err := index.BuildFile(ctx, "app.jsonl", index.Path("app.jsonl"), nil); err != nil {
 //		return err
@@ -15,7 +16,7 @@
 // no checksum. An entry is an unsigned 64-bit position in big-endian byte
 // order. An index of n records has n+1 entries: entry 0 is 0, entry i is the
 // position of record i, and the last entry is the position just after the
-// newline of the last published line.
+// newline of the last indexed line.
 //
 //	records  {"n":0}⏎{"n":1}⏎{"n":22}⏎          25 bytes
 //	         ^0      ^8      ^16      ^25
@@ -24,32 +25,29 @@
 //	         00 00 00 00 00 00 00 10             entry 2 = 16
 //	         00 00 00 00 00 00 00 19             entry 3 = 25, the end
 //
-// So 16 bytes at 8·i give the start and the end of record i, newline included;
-// size/8 − 1 is the number of records; and the last entry says where the
-// published lines end. Lines behind it are not in the index yet. A file
-// shorter than 8 bytes is an empty index, and bytes after the last whole entry
-// are a partial entry, which every reader ignores.
+// The 16 bytes at position 8*i therefore give the start and end of record i, including
+// its newline, and an index of size bytes describes size/8 - 1 records. Lines after the
+// last entry are not indexed yet. A file shorter than 8 bytes is an empty index. Readers
+// ignore a partial entry at the end.
 //
-// Every newline ends a record: blank lines count, a CR before the newline and
-// a byte order mark belong to the record, and bytes after the last newline are
-// no record yet.
+// Every newline ends a record, so blank lines count. A carriage return or a byte order
+// mark is part of its record. Bytes after the last newline are not yet a record.
 //
-// On Linux a writer of a bare file also leaves an extended attribute on its
-// index, "user.jlq", which says up to where it synced the records. It saves the
-// next one work, and nothing is lost with it.
+// On Linux, the writer of a plain file also sets the extended attribute "user.jlq" on the
+// index. It records how far the file was synced, which saves the next writer work. It is
+// safe to lose the attribute.
 //
 // # Concurrency and crashes
 //
-// The functions on [io.ReaderAt] keep no state and may be used concurrently
-// as far as their arguments may. An index only grows at its end, by whole
-// entries, so it can be read while it is written: a reader that takes the size
-// of the index before that of the records sees entries whose lines are there.
+// Functions that take an [io.ReaderAt] keep no state, and are safe for concurrent use if
+// their arguments are. An index grows only by appending entries, so it can be read while
+// it is written. Get the size of the index before the size of the records: every entry
+// then refers to a line within that size.
 //
-// The index is derived data: whatever a crash leaves of it can be made again
-// from the records. A new index is written to a temporary file, synced and
-// renamed over the old one, so that a crash leaves the old one or the new one;
-// an index that is extended keeps its inode, and what a crash leaves of the
-// added entries is found by [Trusted] and cut or built again.
+// An index can always be rebuilt from its records. A new index is written to a temporary
+// file, synced and renamed, so a crash leaves either the old index or the new one. An
+// existing index is extended in place. [Trusted] detects entries that a crash damaged,
+// and BuildFile then rebuilds the index.
 package index
 
 import (
@@ -57,15 +55,15 @@ import (
 	"strings"
 )
 
-// EntrySize is the number of bytes of one entry. It is part of the format.
+// EntrySize is the size of one entry in bytes. It is part of the file format.
 const EntrySize = 8
 
 // baseDigits is the number of digits of a segment's name.
 const baseDigits = 20
 
-// Path returns the name of the index of a records file: "app.jsonl.index" for
-// "app.jsonl", and the extension replaced for "x.records" and for the segment
-// of a partition, "00000000000000000000.jsonl".
+// Path returns the path of the index for a records file. It normally appends ".index",
+// as in "app.jsonl.index". It replaces the extension of "x.records" and of a segment
+// file such as "00000000000000000000.jsonl".
 func Path(records string) string {
 	name := filepath.Base(records)
 	if stem, ok := strings.CutSuffix(name, ".records"); ok && stem != "" {

@@ -10,34 +10,32 @@ import (
 // defaultProblems is how many problems CheckFile lists unless told otherwise.
 const defaultProblems = 100
 
-// Options are the choices of BuildFile and CheckFile. nil is &Options{}.
+// Options configure [BuildFile], [CheckFile] and [RemoveFile]. A nil *Options selects
+// the defaults.
 type Options struct {
-	// FS is where the files are. nil is the operating system's, and all that
-	// can be had outside of this module.
+	// FS replaces the operating system's file system.
+	// It is not for use outside this module.
 	FS vfs.FS
 
-	// Progress is called before each block is read and at the end, with the
-	// position reached in the records file and the position to reach.
+	// Progress is called before each block is read and once at the end, with the current
+	// position in the records file and its size.
 	Progress func(done, total int64)
 
-	// Perm is the mode of a new index. 0 keeps the mode of the index that it
-	// replaces, and is that of the records where there is none: who may read
-	// these may know where they begin.
+	// Perm is the mode of a new index. 0 means the mode of the index that it replaces,
+	// or else the mode of the records file.
 	Perm fs.FileMode
 
-	// Locked says that the caller holds the locks of the records file and of
-	// the index. Without it BuildFile takes them while it works, so that no
-	// writer appends to the same index.
+	// Locked indicates that the caller already holds the locks on both files. Otherwise
+	// BuildFile and RemoveFile take them, to exclude writers.
 	Locked bool
 
-	// Unproven is how many bytes at the end of the records may have entries that
-	// were never synced, of which a power loss can have made anything. BuildFile
-	// compares them all with each other, and those that [Trusted] does in any
-	// case.
+	// Unproven is the number of bytes at the end of the records whose entries may not have
+	// been synced before a power loss. BuildFile checks that all those entries increase,
+	// in addition to the checks of [Trusted].
 	Unproven int64
 
-	// MaxProblems is how many problems CheckFile lists before it stops: 0
-	// means 100, a negative number all of them.
+	// MaxProblems is the number of problems after which CheckFile stops. 0 means 100, and
+	// a negative number means no limit.
 	MaxProblems int
 }
 
@@ -68,23 +66,22 @@ func (o *Options) stepper(ctx context.Context, size int64) func(int64) error {
 	}
 }
 
-// Report says what BuildFile made, or CheckFile found.
+// Report is the result of [BuildFile] or [CheckFile].
 type Report struct {
 	Records uint64 // records in the index
-	End     int64  // its last entry: the position after the last line in it
-	Size    int64  // bytes of the records file
+	End     int64  // position after the last indexed line
+	Size    int64  // size of the records file
 	Tail    int64  // bytes after the last newline of the records file
 
-	// Behind is the number of whole lines after End: 0 from BuildFile.
-	// CheckFile leaves Behind and Tail 0 where it found a problem, because
-	// then End says nothing.
+	// Behind is the number of complete lines after End. It is always 0 after BuildFile.
+	// CheckFile leaves Behind and Tail at 0 if an entry is wrong.
 	Behind uint64
 
 	Added    uint64 // records whose entries were written
-	Rebuilt  bool   // a new index was made
-	Extended bool   // entries were appended to the index that was there
-	Reason   string // why it was rebuilt
+	Rebuilt  bool   // a new index was written
+	Extended bool   // entries were appended to the existing index
+	Reason   string // why the index was rebuilt
 
-	// Stopped says that CheckFile came to MaxProblems before the end.
+	// Stopped reports that CheckFile reached MaxProblems before the end of the index.
 	Stopped bool
 }

@@ -5,26 +5,26 @@ import (
 	"io"
 )
 
-// Kind says what is wrong with an index.
+// Kind classifies a [Problem].
 type Kind int
 
-// The kinds of problems. Any but Partial means that the index is not that of
-// the records, or was damaged, and must be built again.
+// Kinds of problems. All except Partial mean that the index is damaged or belongs to
+// other records, and must be rebuilt.
 const (
-	Partial       Kind = iota + 1 // bytes after the last whole entry
+	Partial       Kind = iota + 1 // bytes after the last complete entry
 	FirstEntry                    // entry 0 is not 0
 	PastEnd                       // an entry past the end of the records
-	NotIncreasing                 // an entry not above the one before
-	NoNewline                     // an entry that is not behind a newline
-	InnerNewline                  // a newline inside what the index calls one record
+	NotIncreasing                 // an entry that does not exceed the previous one
+	NoNewline                     // an entry that does not follow a newline
+	InnerNewline                  // a newline inside an indexed record
 )
 
-// Problem is one place where an index does not fit its records.
+// Problem is one mismatch between an index and its records.
 type Problem struct {
 	Kind     Kind
-	Offset   uint64 // the record it was found at; for Partial, the number of whole entries
-	Position int64  // where in the records file that record starts, or its inner newline lies
-	Text     string // one line for people, with the numbers in it
+	Offset   uint64 // the affected record; for Partial, the number of complete entries
+	Position int64  // position of the record, or of its inner newline
+	Text     string // a one-line description
 }
 
 // String returns the Problem's text.
@@ -51,21 +51,21 @@ func (w *window) proveLine(i uint64, start, end, limit int64) (*Problem, error) 
 		return nil, err
 	}
 	if at >= 0 {
-		text := fmt.Sprintf("record %d (%d to %d) holds a newline at %d", i, start, end, at)
+		text := fmt.Sprintf("record %d (%d to %d) contains a newline at %d", i, start, end, at)
 		return &Problem{InnerNewline, i, at, text}, nil
 	}
 	ok, err := w.newline(end - 1)
 	if ok || err != nil {
 		return nil, err
 	}
-	return &Problem{NoNewline, i, start, fmt.Sprintf("entry %d (%d) is not behind a newline", i+1, end)}, nil
+	return &Problem{NoNewline, i, start, fmt.Sprintf("entry %d (%d) does not follow a newline", i+1, end)}, nil
 }
 
 // proveStart returns what is wrong with the start of record i > 0 by itself,
 // or nil, where the record before is not proved.
 func (w *window) proveStart(i, start uint64) (*Problem, error) {
 	if start == 0 {
-		return &Problem{NotIncreasing, i - 1, 0, fmt.Sprintf("entry %d is 0, which only entry 0 can be", i)}, nil
+		return &Problem{NotIncreasing, i - 1, 0, fmt.Sprintf("entry %d is 0, which is valid only for entry 0", i)}, nil
 	}
 	if start > uint64(w.size) {
 		return w.pastEnd(i-1, uint64(w.size), start), nil
@@ -74,12 +74,12 @@ func (w *window) proveStart(i, start uint64) (*Problem, error) {
 }
 
 func (w *window) pastEnd(i, start, end uint64) *Problem {
-	text := fmt.Sprintf("entry %d (%d) lies past the end of the records (%d)", i+1, end, w.size)
+	text := fmt.Sprintf("entry %d (%d) is past the end of the records (%d)", i+1, end, w.size)
 	return &Problem{PastEnd, i, int64(min(start, uint64(w.size))), text}
 }
 
 func (w *window) notIncreasing(i, start, end uint64) *Problem {
-	text := fmt.Sprintf("entry %d (%d) is not above entry %d (%d)", i+1, end, i, start)
+	text := fmt.Sprintf("entry %d (%d) is not greater than entry %d (%d)", i+1, end, i, start)
 	return &Problem{NotIncreasing, i, int64(min(start, uint64(w.size))), text}
 }
 

@@ -24,16 +24,16 @@ const (
 	trustBlock = 64 << 10
 )
 
-// Trusted reports whether an index of n records fits the records, which are
-// the first size bytes of recs, as far as a sample shows; where it does not,
-// the string says why. Entry 0 must be 0, entries must increase and lie within
-// the records, each behind a newline, and no record may hold an inner newline
-// (looked for in its first 4 KiB). The sample is everything up to 4,096
-// records, otherwise 64 spread evenly and the last 1,024, and the last 524,288
-// entries must increase: an index of another file, of this file before it was
-// rewritten, or with holes that a power loss left does not pass; one altered in
-// a few places can, and [Check] finds those. Errors are those of reading and
-// say nothing about trust.
+// Trusted reports whether a sample of an index of n records matches the first size bytes
+// of recs. If not, the string gives the reason. An error means only that a read failed.
+//
+// Entry 0 must be 0. Other entries must increase, and each must follow a newline. The
+// first 4 KiB of a record must not contain a newline.
+//
+// An index of up to 4,096 records is checked in full. Of a larger one, Trusted checks 64
+// evenly spaced records and the last 1,024, and that the last 524,288 entries increase.
+// This rejects the index of another file or of a rewritten file, and holes left by a
+// power loss. It can miss a few altered entries; use [Check] to find those.
 func Trusted(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (bool, string, error) {
 	p, err := sample(idx, n, recs, max(size, 0))
 	if err != nil {

@@ -112,7 +112,7 @@ func TestUnproven(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.rebuilt, report.Rebuilt, "%d", c.unproven)
 		if c.rebuilt {
-			require.Contains(t, report.Reason, "is not above entry")
+			require.Contains(t, report.Reason, "is not greater than entry")
 			l.requireFits()
 		}
 	}
@@ -145,7 +145,7 @@ func TestTrustedSpread(t *testing.T) {
 	records += strings.Repeat("{}\n", n)[len(records):]
 	ok, why := trusted(t, foreign, records)
 	require.False(t, ok)
-	require.Contains(t, why, "is not behind a newline")
+	require.Contains(t, why, "does not follow a newline")
 }
 
 func TestTrustedReasons(t *testing.T) {
@@ -158,13 +158,13 @@ func TestTrustedReasons(t *testing.T) {
 		why  string
 	}{
 		{entries(1, 3), "{}\n", "entry 0 is 1, not 0"},
-		{entries(0, 3, 3), "{}\n{}\n", "entry 2 (3) is not above entry 1 (3)"},
-		{entries(0, 4), "{}\n", "entry 1 (4) lies past the end of the records (3)"},
-		{entries(0, 2), "{}\n", "entry 1 (2) is not behind a newline"},
-		{entries(0, 6), "{}\n{}\n", "record 0 (0 to 6) holds a newline at 2"},
-		{spoil(fits, i, 0), large, "entry 781 is 0, which only entry 0 can be"},
-		{spoil(fits, i, 1<<60), large, "entry 781 (1152921504606846976) lies past the end of the records (199997)"},
-		{spoil(fits, i+9, 5), large, "entry 790 (5) is not above entry 789 (3151)"},
+		{entries(0, 3, 3), "{}\n{}\n", "entry 2 (3) is not greater than entry 1 (3)"},
+		{entries(0, 4), "{}\n", "entry 1 (4) is past the end of the records (3)"},
+		{entries(0, 2), "{}\n", "entry 1 (2) does not follow a newline"},
+		{entries(0, 6), "{}\n{}\n", "record 0 (0 to 6) contains a newline at 2"},
+		{spoil(fits, i, 0), large, "entry 781 is 0, which is valid only for entry 0"},
+		{spoil(fits, i, 1<<60), large, "entry 781 (1152921504606846976) is past the end of the records (199997)"},
+		{spoil(fits, i+9, 5), large, "entry 790 (5) is not greater than entry 789 (3151)"},
 	} {
 		_, why := trusted(t, test.idx, test.recs)
 		require.Equal(t, test.why, why)

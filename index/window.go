@@ -12,7 +12,7 @@ import (
 const blockSize = 256 << 10
 
 // errCut is the error for records that are no longer there.
-var errCut = fmt.Errorf("the file was cut short while it was read: %w", io.ErrUnexpectedEOF)
+var errCut = fmt.Errorf("the file was truncated while it was being read: %w", io.ErrUnexpectedEOF)
 
 // window looks at the bytes [0, size) of a records file through one buffer,
 // which it refills where needed; going forwards reads each byte once.

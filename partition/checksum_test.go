@@ -67,7 +67,7 @@ func requireClean(t *testing.T, fsys vfs.FS, path string) int64 {
 	t.Helper()
 	p, err := OpenReader(path, &Options{FS: fsys})
 	require.NoError(t, err)
-	found, n, err := verifyAs(t, p, how{})
+	found, n, err := verifyIdle(p)
 	require.NoError(t, err)
 	require.Empty(t, found)
 	require.NoError(t, p.Close())

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"strings"
 
 	"example.com/jlq/internal/jsonl"
@@ -164,9 +163,6 @@ func (p *Partition) recoverOptions(meta *segment.Meta, mode segment.Meta) segmen
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 	}
 }
-
-// metaPath names partition.json in messages.
-func (p *Partition) metaPath() string { return filepath.Join(p.place.Path, segment.MetaName) }
 
 // syncName makes the log's directory entry durable before any record is
 // acknowledged. Existing files prove nothing: a user, a copy or a killed writer

@@ -61,8 +61,8 @@ func ExampleRepair() {
 	rec, err := p.Get(2)
 	fmt.Println(string(rec), err)
 	// Output:
-	// false /00000000000000000000.jsonl: record 1, 8 bytes from position 8: NUL bytes: save them in 00000000000000000000.torn-8 and leave 1 blank line in their place
-	// true /00000000000000000000.jsonl: record 1, 8 bytes from position 8: NUL bytes: saved in 00000000000000000000.torn-8 and left 1 blank line in their place
+	// false /00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; save the bytes in 00000000000000000000.torn-8 and write 1 blank line
+	// true /00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; saved the bytes in 00000000000000000000.torn-8 and wrote 1 blank line
 	// {"n":2} <nil>
 }
 

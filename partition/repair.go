@@ -2,19 +2,21 @@ package partition
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"path/filepath"
 
+	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/segment"
 )
 
-// RepairOptions say what [Repair] may do.
+// RepairOptions control [Repair]. The zero value is a dry run.
 type RepairOptions struct {
-	// Execute does what is otherwise only planned.
+	// Execute applies the repair. Without it, Repair only reports the plan.
 	Execute bool
 
-	// Renumber lets records behind damage get other offsets than they had,
-	// where nothing proves how many were lost before them. Without it such a
-	// log is left as it is.
+	// Renumber allows a repair that may change the offsets of records. That happens if
+	// lines were inserted or deleted, or if the number of lost records is unknown.
+	// Without Renumber, such a log is left unchanged.
 	Renumber bool
 
 	// AddChecksums computes checksums for the records of a partition that have
@@ -22,129 +24,107 @@ type RepairOptions struct {
 	AddChecksums bool
 }
 
-// RepairReport says what [Repair] found to do.
+// RepairReport is the plan or the result of [Repair].
 type RepairReport struct {
-	Actions []RepairAction // in the order in which they are done
-	Shifts  []string       // records that may change their offsets, and why
-	Left    []string       // what cannot be repaired
-	Begun   bool           // something has been changed
-	Done    bool           // the actions have been done
+	Actions []RepairAction // in the order of execution
+	Shifts  []string       // which offsets may change, and why; see RepairOptions.Renumber
+	Left    []string       // damage that cannot be repaired
+	Begun   bool           // Repair started to change files
+	Done    bool           // all actions were applied
 }
 
-// Repair plans how a damaged log is put right and, with Execute, does it. It
-// takes the writer's lock ([ErrLocked] when another has it) and needs nothing
-// of the log but its files.
+// Repair plans the repair of a damaged log, and applies it if how.Execute is set. It
+// works on logs that [Open] rejects. It takes the writer's lock, and returns [ErrLocked]
+// if that is held. It is safe to interrupt Repair and to run it again.
 //
-// Damaged bytes are never deleted: they are first saved in a file beside the
-// records, <base>.torn-<position>. A record that is lost in the middle leaves
-// a blank line, of the same length where it is known, so that all records
-// behind it keep their positions and, as far as the index or the next segment
-// proves how many were lost, their offsets. Damage that reaches the end of the
-// last segment is cut off. An index that is not that of the records is derived
-// again. Valid records that do not match their checksums are accepted and get new
-// ones. It is safe to be interrupted, and to be run again.
+// Repair first copies all damaged bytes to files named <base>.torn-<position>. It then
+// replaces each lost record with a blank line, so later records keep their positions.
+// They also keep their offsets if the index or the next segment shows how many records
+// were lost. Damage at the end of the last segment is truncated. An index that does not
+// match the records is rebuilt. Valid records that do not match their checksums are
+// accepted and get new checksums.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
-	r := repairer{ctx: ctx, p: &Partition{opts: opts.withDefaults()}, how: how}
-	err = r.run(path)
-	return r.report, errors.Join(err, r.p.locks.Release())
-}
-
-// repairer is one run of Repair.
-type repairer struct {
-	ctx    context.Context
-	p      *Partition
-	how    RepairOptions
-	report RepairReport
-
-	found   []segment.Files
-	bases   []uint64      // of all segments, those that are away too
-	meta    *segment.Meta // nil where there is none, or none that can be read
-	badMeta error         // why it cannot be read
-	keptAs  string        // the name that it gets, or has got
-	away    []string      // what is said of the segments that are away
-	plans   []*segment.PairRepair
-	torn    segment.Torn
-
-	done, total int64 // bytes, for the progress
-}
-
-func (r *repairer) run(path string) error {
-	if err := r.locate(path); err != nil {
-		return err
-	}
-	if err := r.plan(); err != nil {
-		return err
-	}
-	r.tell()
-	if !r.how.Execute || len(r.report.Shifts) > 0 && !r.how.Renumber {
-		return nil
-	}
-	if err := r.execute(); err != nil {
-		return err
-	}
-	r.report.Done = true
-	r.tell() // where the bytes are is known only now
-	return nil
-}
-
-// locate finds the log, locks it and reads its promise.
-func (r *repairer) locate(path string) (err error) {
-	p := r.p
+	p := &Partition{opts: opts.withDefaults()}
 	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {
-		return err
+		return report, err
 	}
 	if err := p.refuseSegment(); err != nil {
-		return err
+		return report, err
 	}
 	if err := p.refuseNetwork(); err != nil {
-		return err
+		return report, err
 	}
-	if p.place.Bare {
-		return r.lockBare()
+	r, err := p.checker().Repair(ctx, check.RepairOptions(how))
+	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Begun: r.Begun, Done: r.Done}
+	for _, a := range r.Actions {
+		report.Actions = append(report.Actions, RepairAction(a))
 	}
-	if err := p.locks.Take(p.opts.FS, path); err != nil {
-		return err
-	}
-	r.meta, err = p.readMeta()
-	if corrupt, ok := errors.AsType[*CorruptError](err); ok {
-		r.badMeta, r.keptAs, err = corrupt.Err, p.metaPath()+badSuffix, nil
-	}
-	return err
+	return report, err
 }
 
-func (r *repairer) lockBare() error {
-	pair := segment.BarePair(r.p.place.Path)
-	if err := r.p.locks.Take(r.p.opts.FS, pair.Records); err != nil {
-		return err
-	}
-	return ignoreMissing(r.p.locks.Take(r.p.opts.FS, pair.Index))
+// RepairAction is one planned or completed step of [Repair].
+type RepairAction struct {
+	Action   string `json:"action"`          // one of the Action constants
+	Path     string `json:"path"`            // the file to change
+	Offset   uint64 `json:"offset"`          // first affected offset
+	Records  uint64 `json:"records"`         // number of affected offsets
+	Kept     uint64 `json:"kept"`            // how many of them keep their record
+	Lost     uint64 `json:"lost"`            // number of records known to be lost
+	Position int64  `json:"position"`        // byte position in the records file
+	Length   int64  `json:"length"`          // number of affected bytes
+	Reason   string `json:"reason"`          // the diagnosis; the wording may change
+	Saved    string `json:"saved,omitempty"` // the copy of the damaged bytes; the name is final once Done is set
+	Done     bool   `json:"done"`            // the action was applied
 }
 
-// execute does what was planned, the promise last.
-func (r *repairer) execute() error {
-	for i, plan := range r.plans {
-		promised := r.badMeta != nil && i == len(r.plans)-1
-		if plan.Left != "" || !plan.Needed() && !promised {
-			continue
-		}
-		if err := context.Cause(r.ctx); err != nil {
-			return err
-		}
-		if err := r.lockRecords(plan); err != nil {
-			return err
-		}
-		r.done, r.total, r.report.Begun = 0, plan.Size(), true
-		if err := plan.Apply(); err != nil {
-			return err
-		}
-	}
-	return r.promise()
-}
+// Values of [RepairAction.Action].
+const (
+	ActionFill     = "fill"     // replace lost records with blank lines
+	ActionCut      = "cut"      // truncate damage at the end of the log
+	ActionLost     = "lost"     // give up indexed records that are missing from the end of the log
+	ActionNewline  = "newline"  // add the missing newline to the last record
+	ActionIndex    = "index"    // rebuild the index from the records
+	ActionPromise  = "promise"  // correct the start offset or synced position in partition.json
+	ActionMeta     = "meta"     // replace a damaged partition.json
+	ActionChecksum = "checksum" // compute checksums from the current records
+)
 
-// lockRecords excludes a writer that came to the file under another name.
-func (r *repairer) lockRecords(plan *segment.PairRepair) error {
-	if r.p.place.Bare {
-		return nil
+// String describes the action in one line, in the past tense if it is done.
+func (a RepairAction) String() string {
+	tense := func(planned, done string) string {
+		if a.Done {
+			return done
+		}
+		return planned
 	}
-	return r.p.locks.Take(r.p.opts.FS, plan.Records)
+	records, write := check.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
+	save := fmt.Sprintf("%s from position %d: %s; %s the bytes in %s and ",
+		segment.Plural(uint64(a.Length), "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
+	lost := fmt.Sprintf("; %s lost, and the next append reuses offset %d", segment.Plural(a.Lost, "record"), a.Offset)
+	var text string
+	switch a.Action {
+	case ActionFill:
+		if text = records + ", " + save + write; a.Kept == a.Records {
+			text += " the missing newlines; no record is lost"
+		} else if text += " " + segment.Plural(a.Records-a.Kept, "blank line"); a.Kept > 0 {
+			text += "; " + segment.Plural(a.Kept, "record") + " kept"
+		}
+	case ActionCut:
+		if text = save + tense("truncate", "truncated") + " the file"; a.Lost > 0 {
+			text += lost
+		}
+	case ActionLost:
+		text = a.Reason + lost
+	case ActionNewline:
+		text = fmt.Sprintf("record %d, position %d: %s the missing newline", a.Offset, a.Position, write)
+	case ActionIndex:
+		text = fmt.Sprintf("%s; %s the index from %s", a.Reason, tense("rebuild", "rebuilt"), segment.Plural(a.Records, "record"))
+	case ActionChecksum:
+		text = fmt.Sprintf("%s: %s: %s the current content", records, a.Reason, tense("accept", "accepted"))
+	case ActionMeta:
+		text = fmt.Sprintf("%s; %s the file to %s and %s a new one", a.Reason, tense("rename", "renamed"), filepath.Base(a.Saved), write)
+	default:
+		text = fmt.Sprintf("%s; set the start offset to %d and the synced position to %d", a.Reason, a.Offset, a.Position)
+	}
+	return a.Path + ": " + text
 }

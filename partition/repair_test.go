@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
@@ -296,7 +297,7 @@ func TestRepairShift(t *testing.T) {
 	r := repair(t, fsys, execute)
 	require.False(t, r.Done)
 	require.Len(t, r.Shifts, 1)
-	require.Contains(t, r.Shifts[0], "from offset 4 on")
+	require.Contains(t, r.Shifts[0], "offsets from 4 on")
 	require.Equal(t, edited, slurp(t, fsys, logPair.Records))
 
 	r = repair(t, fsys, partition.RepairOptions{Execute: true, Renumber: true})
@@ -398,14 +399,14 @@ func TestOpenSegments(t *testing.T) {
 	t.Run("the records of one are away that begins within another", func(t *testing.T) {
 		fsys := vfstest.NewMem()
 		writeLog(t, fsys, partition.Options{}, numbered(4)...)
-		widow := segment.PairAt("log", 2)
+		orphan := segment.PairAt("log", 2)
 		entries := index.AppendEntry(index.AppendEntry(nil, 0), 8)
-		require.NoError(t, vfs.ReplaceFile(fsys, widow.Index, entries, 0o600))
+		require.NoError(t, vfs.ReplaceFile(fsys, orphan.Index, entries, 0o600))
 		_, err := partition.Open("log", &partition.Options{FS: fsys})
 		away, ok := errors.AsType[*partition.SegmentAwayError](err)
 		require.True(t, ok, "%v", err)
 		require.Equal(t, uint64(2), away.Base)
-		require.Equal(t, entries, slurp(t, fsys, widow.Index))
+		require.Equal(t, entries, slurp(t, fsys, orphan.Index))
 	})
 }
 
@@ -416,11 +417,11 @@ func TestOpenSharedIndex(t *testing.T) {
 	writeLog(t, fsys, partition.Options{}, numbered(4)...)
 	want := slurp(t, fsys, logPair.Index)
 	_, err := partition.Open("log/00000000000000000000.records", &partition.Options{FS: fsys})
-	require.ErrorContains(t, err, "name the directory it lies in")
+	require.ErrorContains(t, err, "use the partition directory instead")
 	for _, name := range []string{"log/00000000000000000000.records", "log/00000000000000000000"} {
 		require.NoError(t, vfs.ReplaceFile(fsys, name, []byte("1\n"), 0o600))
 		_, err := partition.Open(name, &partition.Options{FS: fsys})
-		require.ErrorContains(t, err, "name the directory it lies in", name)
+		require.ErrorContains(t, err, "use the partition directory instead", name)
 	}
 	require.Equal(t, want, slurp(t, fsys, logPair.Index))
 }
@@ -452,7 +453,8 @@ func TestRepairHole(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 100 MB")
 	}
-	const before, lost, behind, size = 1000, 800_000, 1000, 125
+	const before, behind, size = 1000, 1000, 125
+	lost := testplan.Count(80_000, 800_000)
 	dir := filepath.Join(t.TempDir(), "log")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	pair := segment.PairAt(dir, 0)
@@ -487,7 +489,7 @@ func TestRepairHole(t *testing.T) {
 	p, err := partition.Open(dir, nil)
 	require.NoError(t, err)
 	defer p.Close()
-	rec, err := p.Get(before + lost + 7)
+	rec, err := p.Get(uint64(before + lost + 7))
 	require.NoError(t, err)
 	require.Equal(t, line(before+lost+7), string(rec)+"\n")
 	require.Empty(t, p.Recovery().Lines())
@@ -570,7 +572,7 @@ func TestRepairBeyondTheEnd(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, r.Actions)
 	require.Len(t, r.Left, 1)
-	require.Contains(t, r.Left[0], "the next segment begins at offset 7 where 4 would follow")
+	require.Contains(t, r.Left[0], "the next segment starts at offset 7 instead of 4")
 }
 
 // TestRepairSealedIndex: the index of a sealed segment that is gone, or behind,

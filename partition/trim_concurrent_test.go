@@ -51,7 +51,7 @@ func TestVerifyBesideTrim(t *testing.T) {
 		for problem, err := range p.VerifyCount(context.Background(), &n) {
 			require.NoError(t, err)
 			require.True(t, problem.Note, "%+v", problem)
-			require.Contains(t, problem.Reason, "dropped while the log was verified")
+			require.Contains(t, problem.Reason, "trimmed before they could be verified")
 			notes++
 		}
 		require.NoError(t, p.Close())

@@ -44,7 +44,7 @@ func TestVerifyGap(t *testing.T) {
 				got := fs.verify(t, log)
 				require.Equal(t, c.want, briefs(got))
 				for _, p := range got {
-					require.Equal(t, p.Kind == KindGap, strings.Contains(p.Reason, "what was there is in "+stem+"torn-"), p.Reason)
+					require.Equal(t, p.Kind == KindGap, strings.Contains(p.Reason, "the damaged bytes are in "+stem+"torn-"), p.Reason)
 				}
 			}
 		})
@@ -59,7 +59,7 @@ func TestVerifyGapFramed(t *testing.T) {
 		"partition.json": `{"format":1,"sync":"os","validate":"frame","synced":{"base":0,"position":24}}`}
 	got := fs.verify(t, "d")
 	require.Equal(t, []brief{{KindGap, 2, 1, 12, 6, true}}, briefs(got))
-	require.Equal(t, "record 2 was lost and holds its place as a blank line; what was there is in 00000000000000000000.torn-12", got[0].Reason)
+	require.Equal(t, "repair replaced lost record 2 with 1 blank line; the damaged bytes are in 00000000000000000000.torn-12", got[0].Reason)
 }
 
 func indexOf(recs string) string {

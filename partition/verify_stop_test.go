@@ -9,12 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -69,7 +70,7 @@ func TestVerifyStops(t *testing.T) {
 // TestVerifyStopsInALine: a line that is as long as the file does not keep
 // its reader either.
 func TestVerifyStopsInALine(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each lane has a block in hand
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has a block in hand
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", make([]byte, 64<<20), 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -204,68 +205,46 @@ func TestVerifyProgress(t *testing.T) {
 	require.Equal(t, int64(1_200_000), seen[len(seen)-1])
 }
 
-// TestVerifyBesideWriter: a log is verified again and again while it grows,
-// and nothing about it is a problem.
+// TestVerifyBesideWriter: appends in progress are not problems.
 func TestVerifyBesideWriter(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncOS, SyncBuffered} {
-		t.Run(mode.String(), func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "log")
-			w := mustOpen(t, dir, &Options{Sync: mode})
-			done := make(chan error, 1)
-			stop := make(chan struct{})
-			go func() { done <- keepAppending(w, stop) }()
-			r, err := OpenReader(dir, nil)
-			require.NoError(t, err)
-			for begun := time.Now(); time.Since(begun) < 300*time.Millisecond; {
-				for problem, err := range r.Verify(t.Context()) {
-					require.NoError(t, err)
-					require.True(t, problem.Note, "%+v", problem)
-				}
-			}
-			close(stop)
-			require.NoError(t, <-done)
-			require.NoError(t, w.Close())
-			require.Empty(t, problems(t, dir))
-			require.NoError(t, r.Close())
-		})
+		t.Run(mode.String(), func(t *testing.T) { verifyBesideWriter(t, &Options{Sync: mode}, testplan.Count(10, 60)) })
 	}
 }
 
-// TestVerifyBesideSlowDisk: lines that a writer has to wait for the disk with
-// are no problem either.
+// TestVerifyBesideSlowDisk: neither are lines that wait for a slow sync.
 func TestVerifyBesideSlowDisk(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "log")
-	records := segment.PairAt(dir, 0).Records
-	w := mustOpen(t, dir, &Options{FS: vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpSync && op.Path == records {
-			time.Sleep(4 * patience)
+	verifyBesideWriter(t, &Options{FS: vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && filepath.Base(op.Path) == recordsName {
+			time.Sleep(4 * writerGrace)
 		}
 		return nil
-	})})
-	done := make(chan error, 1)
-	stop := make(chan struct{})
-	go func() { done <- keepAppending(w, stop) }()
-	for range 3 {
-		require.Empty(t, problems(t, dir))
-	}
-	close(stop)
-	require.NoError(t, <-done)
-	require.NoError(t, w.Close())
+	})}, 3)
 }
 
-// keepAppending appends batches of large records until stop is closed.
-func keepAppending(w *Partition, stop chan struct{}) error {
+// verifyBesideWriter verifies a log repeatedly while batches are appended. The fake
+// clock keeps the grace period independent of the machine's load.
+func verifyBesideWriter(t *testing.T, opts *Options, batches int) {
+	dir := filepath.Join(t.TempDir(), "log")
 	batch := [][]byte{[]byte(`"` + strings.Repeat("x", 100_000) + `"`), []byte("{}"), []byte(`[1]`)}
-	for {
-		select {
-		case <-stop:
-			return nil
-		default:
-			if _, err := w.AppendBatch(batch); err != nil {
-				return err
+	synctest.Test(t, func(t *testing.T) {
+		w := mustOpen(t, dir, opts)
+		done := make(chan error, 1)
+		go func() {
+			var err error
+			for i := 0; i < batches && err == nil; i++ {
+				time.Sleep(2 * time.Millisecond)
+				_, err = w.AppendBatch(batch)
 			}
+			done <- err
+		}()
+		for len(done) == 0 {
+			time.Sleep(2 * time.Millisecond)
+			require.Empty(t, problems(t, dir))
 		}
-	}
+		require.NoError(t, errors.Join(<-done, w.Close()))
+		require.Empty(t, problems(t, dir))
+	})
 }
 
 // TestVerifyWaitsForTheRest: a batch that is only half written when its end is
@@ -275,9 +254,8 @@ func TestVerifyWaitsForTheRest(t *testing.T) {
 	tenRecords(t, dir)
 	recs := filepath.Join(dir, recordsName)
 	appendTo(t, recs, `{"n":`)
-	timer := time.AfterFunc(patience/5, func() { appendTo(t, recs, "1}\n") })
-	defer timer.Stop()
-	for _, p := range problems(t, dir) {
-		require.NotEqual(t, KindTail, p.Kind)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		time.AfterFunc(writerGrace/5, func() { appendTo(t, recs, "1}\n") })
+		require.Empty(t, problems(t, dir))
+	})
 }

@@ -1,30 +1,33 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
 
-const repairLong = `repair prints what it would do to a damaged log, and does it with --execute. It
-takes the writer's lock. The exit code is 4 when there is something to do and it
-was not done.
+const repairLong = `repair prints a plan for a damaged log, and applies it with --execute. It takes the
+writer's lock. The exit code is 4 if damage remains. For a topic it repairs each partition.
 
-No damaged byte is deleted: all are first saved beside the records, in
-BASE.torn-POSITION. A record that is lost in the middle becomes a blank line, so that
-all behind it keep their positions, and their offsets as far as the index proves how
-many records were lost. Where nothing proves that, or a line was added or removed by
-hand, records change their offsets: repair says which and asks for --renumber.
-Damage at the end is cut off. An index that is wrong or missing is derived from the
-records. In a file that is no partition every line stays, whatever it says; only NUL
-bytes and an unfinished last line are damage there.
+A writer recovers from a crash automatically when it opens the log. Use repair for other
+damage, such as a failing disk, a manual edit or an incomplete copy.
+
+repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
+with a blank line, so later records keep their positions and offsets. It truncates damage
+at the end of the log, and rebuilds a wrong or missing index. In a plain file, only NUL
+bytes and an incomplete last line count as damage.
+
+Offsets can change if lines were inserted or deleted, or if the index does not show how
+many records were lost. repair then names the affected offsets and requires --renumber.
 
 Records that are valid but do not match their checksum were changed after they were
-written. repair cannot bring back the original: it accepts the current content and
+written. repair cannot restore the original: it accepts the current content and
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
 
@@ -39,14 +42,9 @@ its later records are at the end of "edited": add these lines to BASE.jsonl too.
 verify and repair. To keep the edit instead, repair the log and append only the missing
 records from BASE.unsaved-N.
 
-Of a topic it repairs each partition by itself.
-
-To bring a record back by hand, stop the writer and write its line over the blank one,
-filled up with spaces to the same length (dd conv=notrunc seek=POSITION). The .torn
-files are for that; without them verify takes the blank lines for damage.
-
-Opening a log for appending recovers by itself what a crash can leave. repair is for
-the rest: a failing disk, an edit by hand, a copy that was cut short.`
+To restore a lost record, stop the writer and overwrite the blank line with the record,
+padded with spaces to the same length (dd conv=notrunc seek=POSITION). Keep the .torn
+files: without them, verify reports the blank lines as damage.`
 
 type repairCommand struct {
 	*app
@@ -59,7 +57,7 @@ func (a *app) repairCmd() *cobra.Command {
 	c := &repairCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "repair LOG",
-		Short: "put a damaged log right: show how, then do it",
+		Short: "repair a damaged log (dry run unless --execute is given)",
 		Long:  repairLong,
 		Example: `  jlq repair orders
   jlq repair --execute orders && jlq verify orders`,
@@ -68,16 +66,14 @@ func (a *app) repairCmd() *cobra.Command {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
-			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error {
-				return c.run(cmd.Context(), path)
-			})
+			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 		},
 	}
 	c.readFlags.add(cmd)
-	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "do it; without it nothing is changed")
-	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "let records behind damage change their offsets where they cannot be proved")
+	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "apply the repair instead of only printing it")
+	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "allow a repair that may change the offsets of records")
 	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
-	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object a line")
+	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	return cmd
 }
 
@@ -91,7 +87,7 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	}, c.how)
 	bar.Finish()
 	if err != nil && report.Begun {
-		c.report("%s: broken off half-way; no record is lost by that, and repair goes on where it is called again", path)
+		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
 	}
 	if err != nil {
 		return err
@@ -99,55 +95,45 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	if err := c.show(report); err != nil {
 		return err
 	}
-	return c.verdict(path, report)
+	return c.summarize(path, report)
 }
 
-// show prints what is done, or to be done, on stdout; with --json also what
-// keeps it from being done.
-func (c *repairCommand) show(r partition.RepairReport) error {
-	for _, action := range r.Actions {
-		if err := c.line(action, action.String()); err != nil {
+// show prints the actions. With --json it also prints what prevents the repair.
+func (c *repairCommand) show(r partition.RepairReport) (err error) {
+	for _, a := range r.Actions {
+		if c.json {
+			err = c.out.WriteJSON(a)
+		} else {
+			err = c.out.WriteLine(format.AppendVisible(nil, []byte(a.String())), "\n")
+		}
+		if err != nil {
 			return err
 		}
 	}
 	if c.json {
-		for _, text := range r.Shifts {
-			if err := c.line(repairObstacle{"renumber", text}, ""); err != nil {
-				return err
-			}
+		for _, reason := range r.Shifts {
+			err = cmp.Or(err, c.out.WriteJSON(map[string]string{"action": "renumber", "reason": reason}))
 		}
-		for _, text := range r.Left {
-			if err := c.line(repairObstacle{"left", text}, ""); err != nil {
-				return err
-			}
+		for _, reason := range r.Left {
+			err = cmp.Or(err, c.out.WriteJSON(map[string]string{"action": "left", "reason": reason}))
 		}
 	}
-	return c.out.Flush()
+	return cmp.Or(err, c.out.Flush())
 }
 
-// repairObstacle is the JSON of what is not repaired, or not without
-// --renumber.
-type repairObstacle struct {
-	Action string `json:"action"`
-	Reason string `json:"reason"`
-}
-
-func (c *repairCommand) line(v any, text string) error {
-	if !c.json {
-		return c.out.WriteLine(format.AppendVisible(nil, []byte(text)), "\n")
-	}
-	return c.out.WriteJSON(v)
-}
-
-// verdict says on stderr what was done, or what it takes.
-func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
-	n := uint64(len(r.Actions))
-	lost := uint64(0)
-	for _, action := range r.Actions {
-		lost += action.Lost
+// summarize prints the outcome and the next step to stderr.
+func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
+	n, lost, editorHint, flags := len(r.Actions), uint64(0), "", "--execute"
+	for _, a := range r.Actions {
+		lost += a.Lost
+		// An editor's change can be undone only before the repair.
+		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
+			editorHint = check.EditorHint(path, a.Offset)
+		}
 	}
 	for _, text := range r.Shifts {
 		c.report("%s", text)
+		flags = "--renumber --execute"
 	}
 	for _, text := range r.Left {
 		c.report("cannot be repaired: %s", text)
@@ -155,9 +141,11 @@ func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
 	if len(r.Left) > 0 {
 		c.hint(withoutAway(path))
 	}
-	c.hintEdited(path, r)
+	c.hint(editorHint)
 	if n > 0 {
-		c.hintUnsaved(path)
+		for _, hint := range check.UnsavedHints(path) {
+			c.hint(hint)
+		}
 	}
 	switch {
 	case n == 0 && len(r.Left) == 0 && len(r.Shifts) == 0:
@@ -166,29 +154,12 @@ func (c *repairCommand) verdict(path string, r partition.RepairReport) error {
 	case r.Done && n > 0:
 		c.report("%s: %s done, %s lost", path, ui.Count(n, "repair"), ui.Records(lost))
 	case len(r.Shifts) > 0 && !c.how.Renumber:
-		c.report("%s: nothing was changed; jlq repair --renumber --execute %s accepts other offsets", path, path)
+		c.report("%s: nothing was changed; run 'jlq repair %s %s' to accept the new offsets", path, flags, path)
 	case n > 0:
-		renumber := ""
-		if len(r.Shifts) > 0 {
-			renumber = "--renumber "
-		}
-		c.report("%s: %s to make, %s lost; nothing was changed yet: jlq repair %s--execute %s", path, ui.Count(n, "repair"), ui.Records(lost), renumber, path)
+		c.report("%s: %s planned, %s lost; nothing was changed; run 'jlq repair %s %s' to apply the plan", path, ui.Count(n, "repair"), ui.Records(lost), flags, path)
 	}
 	if r.Done && len(r.Left) == 0 {
 		return nil
 	}
 	return silent(exitInvalid)
-}
-
-// hintEdited tells of what an editor did, as long as it can be undone.
-func (c *repairCommand) hintEdited(path string, r partition.RepairReport) {
-	for _, a := range r.Actions {
-		if a.Done || a.Action != partition.ActionFill && a.Action != partition.ActionIndex || a.Position != 0 {
-			continue
-		}
-		if hint := editorHint(path, a.Offset); hint != "" {
-			c.hint(hint)
-			return
-		}
-	}
 }

@@ -29,6 +29,13 @@ type Checker struct {
 	shift   int64  // how far the last matching block has moved
 	search  bool   // the previous block did not match
 	buf     []byte
+	resized []resize
+}
+
+// resize is a range of changed blocks that moved the matching blocks after it.
+type resize struct {
+	Block
+	from, to int64 // the shift before and after it
 }
 
 // OpenChecker opens the checksum file at path for a records file of the given size.
@@ -63,16 +70,63 @@ func (c *Checker) Advance(position int64) (err error) {
 			return nil
 		}
 		b := c.queue[0]
+		shift := c.shift
 		found, err := c.find(b)
 		if err != nil {
 			return err
 		}
 		if !found {
 			c.Changed = append(c.Changed, b)
+		} else if c.search && c.shift != shift {
+			c.resized = append(c.resized, resize{c.changedRange(len(c.Changed) - 1), shift, c.shift})
 		}
 		c.queue, c.end, c.search = c.queue[1:], b.End, !found
 		c.covered += b.Len()
 	}
+}
+
+// Resized returns the range that contains the edits which changed the displacement of
+// the records from one number of bytes to another. It reports false unless the blocks
+// checked so far show such edits before position. A nil Checker shows none.
+func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
+	if c == nil || from == to {
+		return span, false
+	}
+	for _, r := range slices.Backward(c.resized) {
+		if r.End > position {
+			continue
+		}
+		if r.to != to {
+			break
+		}
+		span = Block{First: r.First, Start: r.Start, Next: max(span.Next, r.Next), End: max(span.End, r.End)}
+		if to = r.from; to == from {
+			return span, true
+		}
+	}
+	return Block{}, false
+}
+
+// ChangedFrom returns the first record of the changed range that contains record n. It
+// returns 0 if there is no such range or c is nil.
+func (c *Checker) ChangedFrom(n uint64) uint64 {
+	if c != nil {
+		for i, b := range slices.Backward(c.Changed) {
+			if b.First <= n && n < b.Next {
+				return c.changedRange(i).First
+			}
+		}
+	}
+	return 0
+}
+
+// changedRange joins Changed[i] with the adjacent changed blocks before it.
+func (c *Checker) changedRange(i int) Block {
+	b := c.Changed[i]
+	for ; i > 0 && c.Changed[i-1].Next == b.First; i-- {
+		b.First, b.Start = c.Changed[i-1].First, c.Changed[i-1].Start
+	}
+	return b
 }
 
 // find reports whether the records file contains the block. A block that followed

@@ -3,148 +3,144 @@ package segment
 import (
 	"bytes"
 	"io"
+	"slices"
 )
 
-// scanBlock is how much of a file is read at a time when it is scanned.
-const scanBlock = 256 << 10
+const (
+	// scanBlock is the size of a read when a file is scanned.
+	scanBlock = 256 << 10
 
-// Line is one line of a records file, as a [Scanner] found it.
+	// overhang is read past the end of a range, because its last line usually ends there.
+	overhang = 4 << 10
+
+	// cacheLine is read before a range. One byte would do, but some processors copy
+	// several times as fast if file position and buffer have the same alignment.
+	cacheLine = 64
+)
+
+// Line is one line of a records file.
 type Line struct {
-	Data  []byte // without its newline, valid until the next line; nil where it is longer than the limit
+	Data  []byte // without the newline; valid until the next line; nil if longer than the limit
 	Start int64
-	End   int64 // behind its newline, or the end of the file
-	Whole bool  // it has a newline
+	End   int64 // position after the newline, or the end of the file
+	Whole bool  // the line has a newline
 
-	// NULStart to NULEnd (half-open) are the positions of its first run of
-	// NUL bytes, and equal where there is none.
-	NULStart, NULEnd int64
+	// After NUL has returned true, [NULStart, NULEnd) is the first run of NUL bytes, and
+	// AfterNUL is the position after the last NUL byte.
+	NULStart, NULEnd, AfterNUL int64
 }
 
-// NUL reports whether the line holds a NUL byte.
-func (l *Line) NUL() bool { return l.NULEnd > l.NULStart }
+// NUL reports whether the line contains a NUL byte. Data must still be valid.
+func (l *Line) NUL() bool {
+	l.noteNUL(l.Data, l.Start)
+	return l.AfterNUL > 0
+}
 
-// Scanner walks the lines of a file by their newlines alone, from a position
-// to size. Its memory is bounded by limit, however long a line is.
+// noteNUL records the NUL bytes in data, the part of the line at position.
+func (l *Line) noteNUL(data []byte, position int64) {
+	i := bytes.IndexByte(data, 0)
+	if i < 0 {
+		return
+	}
+	if l.AfterNUL == 0 {
+		l.NULStart, l.NULEnd = position+int64(i), position+int64(i)
+	}
+	if l.NULEnd == position+int64(i) {
+		l.NULEnd += int64(leadingNULs(data[i:]))
+	}
+	l.AfterNUL = position + int64(bytes.LastIndexByte(data, 0)) + 1
+}
+
+// Scanner splits a records file into lines, without using the index. Its memory is
+// bounded by its limit, however long a line is.
 type Scanner struct {
 	r     io.ReaderAt
-	pos   int64 // of buf[lo]
-	next  int64 // where to read on
 	size  int64
+	stop  int64 // lines that start here or later are not returned
 	limit int
 	buf   []byte
-	lo    int
+	lo    int   // start of the unconsumed bytes in buf
+	pos   int64 // position of buf[lo]
 }
 
-// NewScanner begins at position, which must be the beginning of a line. Lines
-// longer than limit are passed over without keeping them.
+// NewScanner returns a Scanner for the bytes [position, size). A line must start at
+// position. The data of lines longer than limit is skipped.
 func NewScanner(r io.ReaderAt, position, size int64, limit int) *Scanner {
-	return &Scanner{r: r, pos: position, next: position, size: size, limit: limit}
+	return &Scanner{r: r, pos: position, stop: size, size: size, limit: limit}
 }
 
-// Next returns the next line; [io.EOF] behind the last. A file that has become
-// shorter than size is [io.ErrUnexpectedEOF].
-func (s *Scanner) Next() (Line, error) {
-	l := Line{Start: s.pos}
-	searched := 0
-	for {
-		if i := bytes.IndexByte(s.buf[s.lo+searched:], '\n'); i >= 0 {
-			s.take(&l, searched+i, true)
-			return l, nil
-		}
-		searched = len(s.buf) - s.lo
-		if searched > s.limit {
-			return s.skip(l)
-		}
-		more, err := s.fill()
-		if err != nil {
-			return Line{}, err
-		}
-		if !more {
-			return s.rest(l)
-		}
+// Reset reads the range [from, stop) of a file of the given size, and makes s return the
+// lines that start in it. Adjacent ranges can therefore be scanned independently.
+func (s *Scanner) Reset(r io.ReaderAt, from, stop, size int64, limit int) error {
+	lead := min(from, cacheLine)
+	*s = Scanner{r: r, pos: from - lead, stop: stop, size: size, limit: limit, buf: s.buf[:0]}
+	if err := s.read(stop + overhang - s.pos); err != nil || from == 0 {
+		return err
 	}
+	s.lo = int(stop - s.pos)
+	if i := bytes.IndexByte(s.buf[lead-1:s.lo], '\n'); i >= 0 {
+		s.lo = int(lead) + i
+	}
+	s.pos += int64(s.lo)
+	return nil
 }
 
-// take cuts n more bytes of the line off the buffer, and its newline.
-func (s *Scanner) take(l *Line, n int, whole bool) {
-	data := s.buf[s.lo : s.lo+n : s.lo+n]
-	l.NoteNUL(data, s.pos)
-	if s.pos == l.Start && n <= s.limit {
-		l.Data = data
-	}
-	s.lo, s.pos = s.lo+n, s.pos+int64(n)
-	if whole {
-		s.lo, s.pos = s.lo+1, s.pos+1
-	}
-	l.End, l.Whole = s.pos, whole
+// Next returns the next line, or [io.EOF] after the last one. If the file has become
+// shorter than its given size, the error is [io.ErrUnexpectedEOF].
+func (s *Scanner) Next() (l Line, err error) {
+	err = s.Scan(&l)
+	return l, err
 }
 
-// rest returns what follows the last newline.
-func (s *Scanner) rest(l Line) (Line, error) {
-	s.take(&l, len(s.buf)-s.lo, false)
-	if l.End == l.Start {
-		return Line{}, io.EOF
+// Scan is like Next, but stores the line in l, which saves a copy.
+func (s *Scanner) Scan(l *Line) error {
+	if s.pos >= s.stop {
+		return io.EOF
 	}
-	return l, nil
-}
-
-// skip passes over a line that is longer than the limit.
-func (s *Scanner) skip(l Line) (Line, error) {
-	for {
-		s.take(&l, len(s.buf)-s.lo, false)
-		l.Data = nil
-		more, err := s.fill()
-		if err != nil {
-			return Line{}, err
+	*l = Line{Start: s.pos}
+	for searched := 0; ; {
+		data := s.buf[s.lo:]
+		n := len(data) // bytes to consume
+		if i := bytes.IndexByte(data[searched:], '\n'); i >= 0 {
+			data, n, l.Whole = data[:searched+i], searched+i+1, true
 		}
-		if !more {
-			return l, nil
+		l.End = s.pos + int64(n)
+		done := l.Whole || l.End == s.size
+		switch {
+		case s.pos > l.Start || len(data) > s.limit:
+			l.noteNUL(data, s.pos)
+			s.lo, s.pos, searched = s.lo+n, l.End, 0
+		case done:
+			l.Data, s.lo, s.pos = slices.Clip(data), s.lo+n, l.End
+		default:
+			searched = n
 		}
-		if i := bytes.IndexByte(s.buf[s.lo:], '\n'); i >= 0 {
-			s.take(&l, i, true)
-			return l, nil
+		if done {
+			return nil
+		}
+		// Past the range only the rest of this line is needed, so reads start small.
+		if err := s.read(min(scanBlock, max(s.stop-l.End, l.End-l.Start, overhang))); err != nil {
+			return err
 		}
 	}
 }
 
-// NoteNUL extends or begins the first run of NUL bytes with those of data,
-// which begins at position.
-func (l *Line) NoteNUL(data []byte, position int64) {
-	i := 0
-	if l.NUL() {
-		if l.NULEnd != position {
-			return
-		}
-	} else if i = bytes.IndexByte(data, 0); i < 0 {
-		return
-	} else {
-		l.NULStart = position + int64(i)
+// read appends up to n bytes to the unconsumed ones.
+func (s *Scanner) read(n int64) error {
+	kept := s.buf[s.lo:]
+	position := s.pos + int64(len(kept))
+	size := len(kept) + int(min(n, s.size-position))
+	if cap(s.buf) < size {
+		s.buf = make([]byte, size+max(len(kept), overhang))
 	}
-	l.NULEnd = position + int64(i+leadingNULs(data[i:]))
-}
-
-// fill reads another block behind what is left in the buffer.
-func (s *Scanner) fill() (more bool, err error) {
-	n := int(min(scanBlock, s.size-s.next))
-	if n <= 0 {
-		return false, nil
+	s.buf, s.lo = s.buf[:size], 0
+	copy(s.buf, kept)
+	got, err := s.r.ReadAt(s.buf[len(kept):], position)
+	if len(kept)+got == size {
+		return nil
 	}
-	kept := len(s.buf) - s.lo
-	if cap(s.buf)-kept < n {
-		grown := make([]byte, kept, max(2*cap(s.buf), kept+n))
-		copy(grown, s.buf[s.lo:])
-		s.buf = grown
-	} else {
-		copy(s.buf[:kept], s.buf[s.lo:])
-	}
-	s.lo, s.buf = 0, s.buf[:kept+n]
-	got, err := s.r.ReadAt(s.buf[kept:], s.next)
-	s.next += int64(got)
-	if got == n {
-		return true, nil
-	}
-	if err == io.EOF {
+	if err == nil || err == io.EOF {
 		err = io.ErrUnexpectedEOF
 	}
-	return false, err
+	return err
 }

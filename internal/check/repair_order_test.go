@@ -1,6 +1,9 @@
-package segment
+package check
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,19 +11,28 @@ import (
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
+// steps lists the changes to the segment's files, without repetitions.
+func steps(ops []vfstest.Op) (out []string) {
+	names := map[string]string{firstPair.Records: "records", firstPair.Index: "index", firstPair.QuarantinePath(24): "copy"}
+	for _, op := range ops {
+		if name := names[cmp.Or(op.To, op.Path)]; name != "" && op.Kind.Changes() && op.Kind != vfstest.OpOpen {
+			out = append(out, fmt.Sprintf("%v %s", op.Kind, name))
+		}
+	}
+	return slices.Compact(out)
+}
+
 // TestRepairOrder: damaged bytes are saved when they are overwritten, records
 // are on the disk when the index describes them, and what nobody has promised
 // is written a second time.
 func TestRepairOrder(t *testing.T) {
 	mem := vfstest.NewMem()
-	state{recs: three + "\x00\x00\x00\x00\x00\x00\x00\n" + three, idx: []uint64{0, 8, 16, 24, 32, 40, 48}, meta: weak(8)}.put(t, mem)
+	state{recs: three + "\x00\x00\x00\x00\x00\x00\x00\n" + three, idx: []uint64{0, 8, 16, 24, 32, 40, 48}}.put(t, mem)
 	fault := vfstest.NewFault(mem, nil)
-	opts := repairOptions()
-	opts.Synced = 8
-	p, err := PlanRepair(fault, PairAt("p", 0), opts)
+	p, err := setting{synced: 8}.plan(fault)
 	require.NoError(t, err)
 	require.Empty(t, steps(fault.Ops()))
-	require.NoError(t, p.Apply())
+	require.NoError(t, p.apply())
 	require.Equal(t, []string{
 		"writeat copy", "truncate copy", "sync copy",
 		"writeat records", "sync records",
@@ -30,7 +42,7 @@ func TestRepairOrder(t *testing.T) {
 	}, steps(fault.Ops()))
 	var again int64
 	for _, op := range fault.Ops() {
-		if op.Kind == vfstest.OpWriteAt && op.Path == PairAt("p", 0).Records && op.Off == 8 {
+		if op.Kind == vfstest.OpWriteAt && op.Path == firstPair.Records && op.Off == 8 {
 			again += int64(op.Size)
 		}
 	}

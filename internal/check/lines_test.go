@@ -1,11 +1,10 @@
-package partition
+package check
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -20,145 +19,93 @@ import (
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
-// inOrder examines the lines one after the other, by the scanner that
-// recovery uses: what examiners on several goroutines must come to.
-func inOrder(w *walk) error {
-	lines := segment.NewScanner(w.h.Rec, 0, w.size, w.v.limit)
-	for {
-		l, err := lines.Next()
-		if err == io.EOF {
-			w.v.advance(w.size)
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		f, err := judgeAlone(w, &l)
-		if err == nil {
-			err = w.take(f)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// judgeAlone says of a line what an examiner should say.
-func judgeAlone(w *walk, l *segment.Line) (*findings, error) {
-	f := &findings{}
-	find := func(p Problem) { f.problems = append(f.problems, numbered{p, 0}) }
-	p := Problem{Records: 1, Position: l.Start, Length: l.End - l.Start}
-	data := l.Data
-	if w.v.p.place.Bare && l.Start == 0 && bytes.HasPrefix(data, byteOrderMark) {
-		find(Problem{Kind: KindBOM, Records: 1, Length: 3, Note: true, Reason: "the file begins with a byte order mark"})
-		data = data[3:]
-	}
-	if l.Whole {
-		f.ends = []int64{l.End}
-	} else {
-		p.Kind, f.tailStart, f.complete = KindTail, l.Start, !l.NUL() && l.Data != nil && jsonl.Complete(l.Data)
-	}
-	asides, err := w.asides()
-	if err != nil {
-		return nil, err
-	}
-	saved := ""
-	if l.Whole && data != nil && len(strings.Trim(string(data), " ")) == 0 {
-		saved = asides.Gap(l.Data, l.Start, l.End-1)
-	}
-	switch {
-	case saved != "":
-		p.Kind, p.Note, p.Saved = KindGap, true, saved
-	case l.NUL():
-		p.Kind, p.Position, p.Length = KindNUL, l.NULStart, l.NULEnd-l.NULStart
-		p.Reason = fmt.Sprintf("%d NUL bytes", p.Length)
-	case !l.Whole:
-	case data == nil:
-		p.Kind, p.Reason = KindRecord, fmt.Sprintf("the line is longer than %d bytes and was not looked into", w.v.limit)
-	default:
-		if err := w.v.checkAt(w.h.Base)(l.Start).Check(data, w.v.limit); err != nil {
-			p.Kind, p.Reason = KindRecord, err.Error()
-		}
-	}
-	if p.Kind != "" {
-		find(p)
-	}
-	return f, nil
-}
-
-// how a log is verified in a test.
-type how struct {
-	block   int64
-	limit   int // 0: that of the log
-	examine func(*walk) error
-}
-
-func verifyAs(t require.TestingT, p *Partition, h how) (out []Problem, n Verified, err error) {
-	v := p.newVerifier(context.Background(), &n, func(problem Problem, failure error) bool {
-		require.NoError(t, err, "an error is the last pair")
-		if failure != nil {
-			err = failure
-			return true
-		}
-		out = append(out, problem)
-		return true
-	})
-	v.patience = 0
-	if h.block > 0 {
-		v.block = h.block
-	}
-	if h.examine != nil {
-		v.examine = h.examine
-	}
-	if h.limit > 0 {
-		examine := v.examine
-		v.examine = func(w *walk) error {
-			w.v.limit = h.limit
-			return examine(w)
-		}
-	}
-	v.verify()
-	return out, n, err
-}
-
-// files are the files of a log, by their names.
-type files map[string]string
-
-// openFiles opens a log that consists of these files, in memory.
-func (fs files) open(t require.TestingT, log string) *Partition {
-	p, err := fs.tryOpen(t, log)
-	require.NoError(t, err)
-	return p
-}
-
-func (fs files) tryOpen(t require.TestingT, log string) (*Partition, error) {
-	mem := vfstest.NewMem()
-	require.NoError(t, mem.Mkdir("d", 0o700))
-	for name, data := range fs {
-		require.NoError(t, vfs.ReplaceFile(mem, "d/"+name, []byte(data), 0o600))
-	}
-	return OpenReader(log, &Options{FS: mem})
-}
-
 const (
 	recordsName = "00000000000000000000.jsonl"
 	entriesName = "00000000000000000000.index"
 )
 
-// requireLikeOracle verifies a log in several ways, which must come to the
-// same.
-func requireLikeOracle(t require.TestingT, p *Partition, limit int, blocks ...int64) []Problem {
-	want, read, err := verifyAs(t, p, how{limit: limit, examine: inOrder})
-	require.NoError(t, err)
-	for _, block := range blocks {
-		got, n, err := verifyAs(t, p, how{limit: limit, block: block})
-		require.NoError(t, err)
-		if !slices.Equal(want, got) {
-			require.Equal(t, want, got, "block %d", block)
-		}
-		require.Equal(t, read, n, "block %d", block)
+// files is the content of the directory d, by file name.
+type files map[string]string
+
+// open returns the log at path. A limit of 0 is the default one.
+func (fs files) open(t require.TestingT, path string, limit int) *Log {
+	mem := vfstest.NewMem()
+	require.NoError(t, mem.Mkdir("d", 0o700))
+	for name, data := range fs {
+		require.NoError(t, vfs.ReplaceFile(mem, "d/"+name, []byte(data), 0o600))
 	}
-	return want
+	return newLog(mem, path, path != "d", cmp.Or(limit, jsonl.DefaultMaxBytes))
+}
+
+func verify(log *Log, block int64) (out []Problem, n Totals, err error) {
+	log.block = block
+	err = log.Verify(context.Background(), &n, func(p Problem) bool {
+		out = append(out, p)
+		return true
+	})
+	return out, n, err
+}
+
+// verdict is the classification of one line. Only end is set for a valid line.
+type verdict struct {
+	end, position, length, intact int64
+	kind                          string
+}
+
+// naiveVerdicts classifies the lines of recs in memory, without a Scanner.
+func naiveVerdicts(t require.TestingT, c *classifier, recs string) (out []verdict) {
+	saved, err := c.quarantined()
+	require.NoError(t, err)
+	start := int64(0)
+	for line := range strings.Lines(recs) {
+		raw, whole := strings.CutSuffix(line, "\n")
+		data := raw
+		if start == 0 && c.Place.Bare {
+			data = strings.TrimPrefix(raw, jsonl.BOM)
+		}
+		v := verdict{start + int64(len(line)), start, int64(len(line)), start, kindRecord}
+		switch i := strings.IndexByte(raw, 0); {
+		case i >= 0:
+			v.kind, v.position, v.length = kindNUL, start+int64(i), int64(len(raw[i:])-len(strings.TrimLeft(raw[i:], "\x00")))
+			v.intact += int64(strings.LastIndexByte(raw, 0)) + 1
+		case !whole:
+			v.kind = kindTail
+		case len(raw) > c.limit:
+		case saved.Gap([]byte(raw), start, v.end-1) != "", c.validate(start, []byte(data)) == nil:
+			v = verdict{end: v.end}
+		}
+		out, start = append(out, v), v.end
+	}
+	return out
+}
+
+// requireLikeOracle checks that the lines are classified as by naiveVerdicts, and that
+// the result of Verify does not depend on the block size.
+func requireLikeOracle(t require.TestingT, log *Log, block int64) ([]Problem, Totals) {
+	want, totals, err := verify(log, blockBytes)
+	require.NoError(t, err)
+	got, n, err := verify(log, block)
+	require.NoError(t, err)
+	if !slices.Equal(want, got) {
+		require.Equal(t, want, got)
+	}
+	require.Equal(t, totals, n)
+
+	ly, err := log.readLayout()
+	require.NoError(t, err)
+	h, err := log.Open(log.Pair(0))
+	require.NoError(t, err)
+	defer h.Close()
+	var verdicts []verdict
+	c := ly.newClassifier(context.Background(), h, true)
+	c.onFinding = func(finding) error { return nil }
+	c.onLine = func(_, end int64, bad *flaggedLine) {
+		bad = cmp.Or(bad, new(flaggedLine))
+		verdicts = append(verdicts, verdict{end, bad.Position, bad.Length, bad.intact, bad.Kind})
+	}
+	require.NoError(t, c.run())
+	require.Equal(t, naiveVerdicts(t, c, read(t, log.FS, h.Records)), verdicts)
+	return got, n
 }
 
 // TestVerifyLikeOracle damages logs in every way and compares.
@@ -192,9 +139,7 @@ func TestVerifyLikeOracle(t *testing.T) {
 		limit := rapid.SampledFrom([]int{0, 1, 9, 30}).Draw(t, "limit")
 		block := rapid.Int64Range(1, 70).Draw(t, "block")
 		for _, log := range []string{"d", "d/f.jsonl"} {
-			p := fs.open(t, log)
-			requireLikeOracle(t, p, limit, block, examineBlock)
-			require.NoError(t, p.Close())
+			requireLikeOracle(t, fs.open(t, log, limit), block)
 		}
 	})
 }
@@ -210,8 +155,8 @@ func lineEnds(text string) (ends []int64) {
 }
 
 // TestVerifyLargeLikeOracle: many blocks, lines longer than a block and than
-// what may be read, and so many problems that they do not fit into what an
-// examiner hands over at a time.
+// what may be read, and so many problems that they do not fit into one
+// batch.
 func TestVerifyLargeLikeOracle(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
@@ -232,11 +177,9 @@ func TestVerifyLargeLikeOracle(t *testing.T) {
 			for _, end := range append([]int64{0}, lineEnds(recs)...) {
 				idx = index.AppendEntry(idx, end)
 			}
-			p := files{recordsName: recs, entriesName: string(idx)}.open(t, "d")
 			for _, limit := range []int{0, 1000} {
-				requireLikeOracle(t, p, limit, 4<<10, examineBlock)
+				requireLikeOracle(t, files{recordsName: recs, entriesName: string(idx)}.open(t, "d", limit), 4<<10)
 			}
-			require.NoError(t, p.Close())
 		})
 	}
 }
@@ -258,17 +201,12 @@ func FuzzVerify(f *testing.F) {
 			fs["partition.json"] = meta
 		}
 		for _, log := range []string{"d", "d/f.jsonl"} {
-			p, err := fs.tryOpen(t, log)
-			if err != nil {
-				require.ErrorIs(t, err, ErrNewerFormat)
+			l := fs.open(t, log, 0)
+			if _, err := l.readLayout(); err != nil {
+				require.ErrorIs(t, err, segment.ErrNewerFormat)
 				continue
 			}
-			defer func() { require.NoError(t, p.Close()) }()
-			want, _, err := verifyAs(t, p, how{examine: inOrder})
-			require.NoError(t, err)
-			got, n, err := verifyAs(t, p, how{block: int64(block) + 1})
-			require.NoError(t, err)
-			require.Equal(t, want, got)
+			got, n := requireLikeOracle(t, l, int64(block)+1)
 			require.Equal(t, int64(len(recs)), n.Bytes)
 			requireSound(t, got, recs, idx)
 		}
@@ -285,7 +223,7 @@ func requireSound(t require.TestingT, got []Problem, recs, idx string) {
 		require.NotEmpty(t, p.Reason)
 		require.GreaterOrEqual(t, p.Position, int64(0))
 		require.GreaterOrEqual(t, p.Length, int64(0))
-		if p.Kind != KindMeta && p.Kind != KindSegment {
+		if p.Kind != kindMeta && p.Kind != kindSegment {
 			require.LessOrEqual(t, p.Position+p.Length, int64(len(recs)), "%+v", p)
 		}
 		if !p.Note {

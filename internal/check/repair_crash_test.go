@@ -1,4 +1,4 @@
-package segment
+package check
 
 import (
 	"errors"
@@ -10,12 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
-// damaged are states that take every step of a repair.
-func damaged() map[string]struct {
+// damagedStates are states that take every step of a repair.
+func damagedStates() map[string]struct {
 	state
 	want string
 } {
@@ -39,24 +40,18 @@ func damaged() map[string]struct {
 	}
 }
 
-func plan(fsys vfs.FS) (*PairRepair, error) {
-	opts := repairOptions()
-	opts.Synced = 900
-	return PlanRepair(fsys, PairAt("p", 0), opts)
-}
-
 func planAndApply(fsys vfs.FS) error {
-	p, err := plan(fsys)
+	p, err := setting{synced: 900}.plan(fsys)
 	if err != nil {
 		return err
 	}
-	return p.Apply()
+	return p.apply()
 }
 
 // TestRepairCrash: a repair that loses power at any of its steps is done again
 // and ends the same way, and every damaged byte is in a file of its own.
 func TestRepairCrash(t *testing.T) {
-	for name, c := range damaged() {
+	for name, c := range damagedStates() {
 		t.Run(name, func(t *testing.T) {
 			put := func() *vfstest.Mem {
 				mem := vfstest.NewMem()
@@ -87,17 +82,17 @@ func TestRepairCrash(t *testing.T) {
 // requireRepairable repairs what a crash left and compares.
 func requireRepairable(t *testing.T, fsys vfs.FS, before, want, what string) {
 	require.NoError(t, planAndApply(fsys), what)
-	after := read(t, fsys, PairAt("p", 0).Records)
+	after := read(t, fsys, firstPair.Records)
 	require.Equal(t, want, after, what)
-	p, err := plan(fsys)
+	p, err := setting{synced: 900}.plan(fsys)
 	require.NoError(t, err, what)
-	require.False(t, p.Needed(), what)
+	require.False(t, p.needed(), what)
 	requireKept(t, fsys, before, after, what)
 }
 
 // requireKept: each byte that is not what it was is in a file beside it.
 func requireKept(t *testing.T, fsys vfs.FS, before, after, what string) {
-	asides, err := FindAsides(fsys, PairAt("p", 0))
+	asides, err := segment.FindAsides(fsys, firstPair)
 	require.NoError(t, err, what)
 	kept := []byte(after + strings.Repeat("\x01", max(0, len(before)-len(after))))[:len(before)]
 	for _, a := range asides {
@@ -114,7 +109,7 @@ func requireKept(t *testing.T, fsys vfs.FS, before, after, what string) {
 // TestRepairIOError: an error at any step is returned as it is, and a repair
 // without one ends as if nothing had been.
 func TestRepairIOError(t *testing.T) {
-	for name, c := range damaged() {
+	for name, c := range damagedStates() {
 		t.Run(name, func(t *testing.T) {
 			for n := 1; ; n++ {
 				mem := vfstest.NewMem()
@@ -134,7 +129,7 @@ func TestRepairIOError(t *testing.T) {
 				}
 				if hit {
 					require.ErrorIs(t, err, syscall.EIO, "operation %d: %v", n, fault.Ops()[n-1])
-					_, corrupt := errors.AsType[*CorruptError](err)
+					_, corrupt := errors.AsType[*segment.CorruptError](err)
 					require.False(t, corrupt)
 				}
 				requireRepairable(t, mem, c.recs, c.want, fmt.Sprintf("error at %d", n))
@@ -147,28 +142,28 @@ func TestRepairIOError(t *testing.T) {
 // touched.
 func TestRepairMeanwhile(t *testing.T) {
 	fsys := vfstest.NewMem()
-	c := damaged()["hole"]
+	c := damagedStates()["hole"]
 	c.put(t, fsys)
-	p, err := plan(fsys)
+	p, err := setting{synced: 900}.plan(fsys)
 	require.NoError(t, err)
 	require.NoError(t, vfs.ReplaceFile(fsys, p.Records, []byte("x"), 0o600))
-	require.ErrorIs(t, p.Apply(), ErrReplaced)
+	require.ErrorIs(t, p.apply(), segment.ErrReplaced)
 	require.Equal(t, "x", read(t, fsys, p.Records))
 }
 
 // TestRepairGrown: nor is one that was written to.
 func TestRepairGrown(t *testing.T) {
 	fsys := vfstest.NewMem()
-	c := damaged()["torn"]
+	c := damagedStates()["torn"]
 	c.put(t, fsys)
-	p, err := plan(fsys)
+	p, err := setting{synced: 900}.plan(fsys)
 	require.NoError(t, err)
 	f, err := fsys.Open(p.Records, os.O_RDWR|os.O_APPEND, 0)
 	require.NoError(t, err)
 	_, err = f.Write([]byte("more\n"))
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
-	require.ErrorIs(t, p.Apply(), ErrForeignWrite)
+	require.ErrorIs(t, p.apply(), segment.ErrForeignWrite)
 	require.Equal(t, c.recs+"more\n", read(t, fsys, p.Records))
 }
 
@@ -176,6 +171,6 @@ func TestRepairGrown(t *testing.T) {
 func TestRepairTooDamaged(t *testing.T) {
 	fsys := vfstest.NewMem()
 	state{recs: strings.Repeat("x\n1\n", maxDamages+1)}.put(t, fsys)
-	_, err := plan(fsys)
-	require.ErrorIs(t, err, ErrTooDamaged)
+	_, err := setting{synced: 900}.plan(fsys)
+	require.ErrorIs(t, err, errTooDamaged)
 }

@@ -1,52 +1,42 @@
-package partition
+package check
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
-
-	"example.com/jlq/index"
 )
 
 // alignment is what an aligner says of line ends and entries.
 type alignment struct {
-	drifts []drift
-	behind int
-	ahead  uint64
+	mismatches []mismatch
+	behind     int
+	ahead      uint64
 }
 
 // align runs an aligner. Both lists begin with 0, as an index does.
-func align(t require.TestingT, ends []int64, entries []uint64) (got alignment) {
-	var idx []byte
-	for _, e := range entries {
-		idx = index.AppendEntry(idx, int64(e))
-	}
-	a, err := newAligner(bytes.NewReader(idx), uint64(len(entries)-1), ends[len(ends)-1])
-	require.NoError(t, err)
+func align(ends []int64, entries []uint64) (got alignment) {
+	entry := func(i uint64) uint64 { return entries[i] }
+	a := &aligner{newCursor: func() entryFunc { return entry }, entry: entry, count: uint64(len(entries)), size: ends[len(ends)-1]}
 	start := int64(0)
 	for n, end := range ends {
-		d, behind, err := a.line(uint64(n), start, end)
-		require.NoError(t, err)
+		d, behind := a.line(uint64(n), start, end)
 		start = end
 		if behind {
 			got.behind++
 		}
 		if d != nil {
-			got.drifts = append(got.drifts, *d)
-			got.behind += int(d.behind)
+			got.mismatches = append(got.mismatches, *d)
+			got.behind += int(d.unindexed)
 		}
 	}
 	if d := a.finish(); d != nil {
-		got.drifts = append(got.drifts, *d)
-		got.behind += int(d.behind)
+		got.mismatches = append(got.mismatches, *d)
+		got.behind += int(d.unindexed)
 	}
-	if a.inStep() && a.at.more() {
-		got.ahead = a.at.last - a.at.number + 1
-	}
+	got.ahead = a.remaining()
 	return got
 }
 
@@ -68,7 +58,7 @@ func asEntries(ends []int64) []uint64 {
 }
 
 // TestAlignOneEdit makes one edit to a log whose lines have lengths by which
-// they can be told apart, and wants one drift that says what it was.
+// they can be told apart, and wants one mismatch that says what it was.
 func TestAlignOneEdit(t *testing.T) {
 	src := rand.New(rand.NewPCG(3, 14))
 	for range 50 {
@@ -100,10 +90,10 @@ func TestAlignOneEdit(t *testing.T) {
 			"shorter":  {slices.Concat(lengths[:at], []int64{1}, rest), 0, 1 - line},
 			"replaced": {slices.Concat(lengths[:at], inserted, rest), int64(some) - 1, more - line},
 		} {
-			got := align(t, sums(c.lengths), entries)
-			require.Len(t, got.drifts, 1, name)
-			d := got.drifts[0]
-			require.True(t, d.fits, name)
+			got := align(sums(c.lengths), entries)
+			require.Len(t, got.mismatches, 1, name)
+			d := got.mismatches[0]
+			require.True(t, d.explained, name)
 			require.Equal(t, []int64{c.lines, c.bytes}, []int64{d.lines, d.bytes}, name)
 			require.Equal(t, uint64(at+1), d.line, name)
 			require.Zero(t, got.behind, name)
@@ -121,11 +111,11 @@ func TestAlignTwoEdits(t *testing.T) {
 		lengths[i] = 1 + src.Int64N(100_000)
 	}
 	edited := slices.Concat(lengths[:100], []int64{77}, lengths[100:300], lengths[301:])
-	got := align(t, sums(edited), asEntries(sums(lengths)))
-	require.Len(t, got.drifts, 2)
-	require.Equal(t, []int64{1, 77}, []int64{got.drifts[0].lines, got.drifts[0].bytes})
-	require.Equal(t, []int64{-1, -lengths[300]}, []int64{got.drifts[1].lines, got.drifts[1].bytes})
-	require.Equal(t, uint64(302), got.drifts[1].line)
+	got := align(sums(edited), asEntries(sums(lengths)))
+	require.Len(t, got.mismatches, 2)
+	require.Equal(t, []int64{1, 77}, []int64{got.mismatches[0].lines, got.mismatches[0].bytes})
+	require.Equal(t, []int64{-1, -lengths[300]}, []int64{got.mismatches[1].lines, got.mismatches[1].bytes})
+	require.Equal(t, uint64(302), got.mismatches[1].line)
 }
 
 // TestAlignWrongEntries breaks entries, which the lines behind them prove to
@@ -143,24 +133,21 @@ func TestAlignWrongEntries(t *testing.T) {
 				for i := range some {
 					entries[200+i] = value(200 + i)
 				}
-				got := align(t, ends, entries)
-				require.Len(t, got.drifts, 1, name)
-				d := got.drifts[0]
-				require.Equal(t, drift{
-					line: 200, start: length * 199, end: length * 200, entry: 200, value: entries[200], zeros: name == "zero",
-					fits: true, toLine: uint64(200 + some), toEntry: uint64(200 + some), toStart: length * int64(199+some), toEnd: length * int64(200+some),
+				got := align(ends, entries)
+				require.Len(t, got.mismatches, 1, name)
+				d := got.mismatches[0]
+				require.Equal(t, mismatch{
+					point: point{200, 200, length * 199, length * 200}, value: entries[200], zeros: name == "zero",
+					explained: true, to: point{uint64(200 + some), uint64(200 + some), length * int64(199+some), length * int64(200+some)},
 				}, d, name)
 			}
 		}
 	}
 }
 
-// TestAlignForeign: an index of another file is one drift that nothing
+// TestAlignForeign: an index of another file is one mismatch that nothing
 // explains, or as good as one.
 func TestAlignForeign(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
 	src := rand.New(rand.NewPCG(2, 65))
 	random := func(n int) []int64 {
 		lengths := make([]int64, n)
@@ -172,9 +159,9 @@ func TestAlignForeign(t *testing.T) {
 	for range 20 {
 		ends := random(20_000)
 		for _, entries := range [][]uint64{asEntries(random(20_000)), asEntries(random(10)), asEntries(random(50_000))} {
-			got := align(t, ends, entries)
-			require.Len(t, got.drifts, 1)
-			require.False(t, got.drifts[0].fits)
+			got := align(ends, entries)
+			require.Len(t, got.mismatches, 1)
+			require.False(t, got.mismatches[0].explained)
 		}
 	}
 }
@@ -188,20 +175,20 @@ func TestAlignProperties(t *testing.T) {
 		if rapid.Bool().Draw(t, "own") {
 			entries = damaged(t, asEntries(ends))
 		}
-		got := align(t, ends, entries)
+		got := align(ends, entries)
 
 		same := slices.Equal(asEntries(ends), entries)
-		require.Equal(t, same, len(got.drifts) == 0 && got.behind == 0 && got.ahead == 0)
+		require.Equal(t, same, len(got.mismatches) == 0 && got.behind == 0 && got.ahead == 0)
 		line, shift, lines := uint64(0), int64(0), int64(0)
-		for _, d := range got.drifts {
+		for _, d := range got.mismatches {
 			requireInStep(t, ends, entries, line, d.line, lines, shift)
 			require.NotEqual(t, uint64(ends[d.line]-shift), d.value)
-			if !d.fits {
+			if !d.explained {
 				return
 			}
 			shift, lines = shift+d.bytes, lines+d.lines
-			require.Equal(t, lines, int64(d.toLine-d.toEntry))
-			line = d.toLine
+			require.Equal(t, lines, int64(d.to.line-d.to.entry))
+			line = d.to.line
 		}
 		requireInStep(t, ends, entries, line, uint64(len(ends)-got.behind), lines, shift)
 	})

@@ -1,4 +1,4 @@
-package segment
+package check
 
 import (
 	"fmt"
@@ -8,18 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 )
-
-const repairLimit = 64
-
-func repairOptions() RepairOptions {
-	return RepairOptions{
-		Check:    func(_ int64, rec []byte) error { return jsonl.CheckStrict(rec, repairLimit) },
-		Complete: jsonl.Complete, MaxLine: repairLimit, Synced: -1, Perm: 0o600,
-	}
-}
 
 // blank is the line that repair leaves in the place of a lost one of n bytes.
 func blank(n int) string { return strings.Repeat(" ", n-1) + "\n" }
@@ -43,20 +35,14 @@ func TestRepair(t *testing.T) {
 	nul := func(n int) string { return strings.Repeat("\x00", n) }
 	six := three + strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(three, "2", "5"), "1", "4"), "0", "3")
 	seven := []uint64{0, 8, 16, 24, 32, 40, 48}
-	next := func(n uint64) func(*RepairOptions) { return func(o *RepairOptions) { o.Next = &n } }
-	frame := func(o *RepairOptions) {
-		o.Check = func(_ int64, rec []byte) error { return jsonl.CheckFrame(rec, repairLimit) }
-	}
+	next := func(n uint64) setting { return setting{next: n} }
+	frame, bare := setting{frame: true}, setting{bare: true}
 	get := `GET /0 {"a":0}` + "\n" + `GET /1 {"a":1}` + "\n" + `GET /2 {"a":2}` + "\n" // lines of 15 bytes
 	mixed := `{"n":0}` + "\n" + `{}` + "\n" + `{"n":1}` + "\n" + `[1,2]` + "\n" + `{"n":2}` + "\n"
 	mixedIdx := []uint64{0, 8, 11, 19, 25, 33}
-	bare := func(o *RepairOptions) {
-		o.AnyLine, o.Bare = true, true
-		o.Check = func(int64, []byte) error { return nil }
-	}
 	for name, c := range map[string]struct {
 		state
-		opts func(*RepairOptions)
+		opts setting
 		repaired
 	}{
 		"nothing wrong": {state: state{recs: six, idx: seven}, repaired: repaired{recs: six}},
@@ -171,7 +157,7 @@ func TestRepair(t *testing.T) {
 			state: state{recs: six[:8] + "garbage\n" + six[16:]}, opts: next(6),
 			repaired: repaired{recs: six[:8] + blank(8) + six[16:], plan: "8-16 1 1 1 1", asides: map[int64]string{8: "garbage\n"}, index: true}},
 		"sealed: a segment behind it is away": {
-			state: state{recs: six, idx: seven}, opts: next(12), repaired: repaired{recs: six, left: "a segment between them is away"}},
+			state: state{recs: six, idx: seven}, opts: next(12), repaired: repaired{recs: six, left: "a segment is missing"}},
 		"sealed: two holes without an index": {
 			state: state{recs: nul(8) + six[8:24] + nul(16) + six[40:]}, opts: next(6),
 			repaired: repaired{recs: blank(8) + six[8:24] + blank(8) + blank(8) + six[40:], plan: "0-8 0 1 1 1, 24-40 3 2 2 1",
@@ -181,7 +167,7 @@ func TestRepair(t *testing.T) {
 		"sealed: the next name is a slip": {
 			state: state{recs: six, idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six, left: "holds 6 records"}},
 		"sealed: and the end is cut": {
-			state: state{recs: six[:44], idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six[:44], left: "holds 5 records, then damage from 40 to 44"}},
+			state: state{recs: six[:44], idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six[:44], left: "holds 5 records, then damage from position 40 to 44"}},
 		"sealed: too much damage for what is missing": {
 			state: state{recs: six[:8] + nul(160) + six[8:], idx: seven[:1]}, opts: next(8), repaired: repaired{recs: six, left: "holds 9 records"}},
 		"sealed: lines are missing that the index has not": {
@@ -202,57 +188,52 @@ func TestRepair(t *testing.T) {
 			repaired: repaired{recs: "a\n" + blank(6) + "c\nd\n", plan: "2-8 1 1 1 2", asides: map[int64]string{2: nul(4) + "b\n"}, shift: 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opts := repairOptions()
-			if c.opts != nil {
-				c.opts(&opts)
-			}
 			fsys := vfstest.NewMem()
 			c.state.put(t, fsys)
-			pair := PairAt("p", 0)
-			plan, err := PlanRepair(fsys, pair, opts)
+			plan, err := c.opts.plan(fsys)
 			require.NoError(t, err)
 			c.requirePlan(t, plan, c.state)
 			if c.left != "" {
 				return
 			}
-			require.NoError(t, plan.Apply())
+			require.NoError(t, plan.apply())
 			c.requireFiles(t, fsys, c.state)
 
-			again, err := PlanRepair(fsys, pair, opts)
+			again, err := c.opts.plan(fsys)
 			require.NoError(t, err)
-			require.False(t, again.Needed(), "%+v", again)
-			require.Empty(t, again.Left)
-			require.Equal(t, plan.NewRecords, again.NewRecords)
+			require.False(t, again.needed(), "%+v", again)
+			require.Empty(t, again.unrepairable)
+			require.Equal(t, plan.records, again.records)
 		})
 	}
 }
 
-func (r repaired) requirePlan(t *testing.T, plan *PairRepair, s state) {
+func (r repaired) requirePlan(t *testing.T, plan runnablePlan, s state) {
 	if r.left != "" {
-		require.Contains(t, plan.Left, r.left)
+		require.Contains(t, plan.unrepairable, r.left)
 		return
 	}
-	require.Empty(t, plan.Left)
+	require.Empty(t, plan.unrepairable)
 	var damages []string
-	for _, d := range plan.Damages {
-		damages = append(damages, fmt.Sprintf("%d-%d %d %d %d %d", d.Start, d.End, d.First, d.Slots, d.Lost, d.Proof))
+	for _, d := range plan.damages {
+		damages = append(damages, fmt.Sprintf("%d-%d %d %d %d %d", d.start, d.end, d.first, d.slots, d.lost, d.evidence))
 	}
 	require.Equal(t, r.plan, strings.Join(damages, ", "))
-	require.Equal(t, r.index, plan.IndexWhy != "", plan.IndexWhy)
-	require.Equal(t, r.lost, plan.LostTail)
-	require.Equal(t, r.shift, plan.ShiftFrom, plan.Shift)
-	require.Equal(t, r.shift > 0, plan.Shift != "")
-	require.Equal(t, r.recs != s.recs || r.index, plan.Needed())
-	require.Equal(t, int64(len(r.recs)), plan.NewEnd)
+	require.Equal(t, r.index, plan.indexReason != "", plan.indexReason)
+	require.Equal(t, r.lost, plan.lostTail)
+	require.Equal(t, r.shift, plan.renumberFrom, plan.renumber)
+	require.Equal(t, r.shift > 0, plan.renumber != "")
+	require.Equal(t, r.recs != s.recs || r.index, plan.needed())
+	require.Equal(t, int64(len(r.recs)), plan.end)
 	tail := ""
-	if plan.Tail != nil {
-		tail = s.recs[plan.Tail.Start:plan.Tail.End]
+	if plan.tail != nil {
+		tail = s.recs[plan.tail.start:plan.tail.end]
 	}
 	require.Equal(t, r.tail, tail)
 }
 
 func (r repaired) requireFiles(t *testing.T, fsys vfs.FS, s state) {
-	pair := PairAt("p", 0)
+	pair := firstPair
 	require.Equal(t, r.recs, read(t, fsys, pair.Records))
 	if s.idx != nil || r.index {
 		want := []uint64{0}
@@ -265,7 +246,7 @@ func (r repaired) requireFiles(t *testing.T, fsys vfs.FS, s state) {
 			require.Equal(t, string(entriesOf(want...)), read(t, fsys, pair.Index))
 		}
 	}
-	asides, err := FindAsides(fsys, pair)
+	asides, err := segment.FindAsides(fsys, pair)
 	require.NoError(t, err)
 	require.Len(t, asides, len(r.asides))
 	for _, a := range asides {

@@ -1,4 +1,4 @@
-package segment
+package check
 
 import (
 	"bytes"
@@ -25,35 +25,31 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte("text\n\x00\x00\x00{}\n"), []byte{}, uint64(4), true)
 	f.Add([]byte(three[:8]+"{}\n"+three[8:]), entries, uint64(0), true)
 	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, bare bool) {
-		opts := repairOptions()
-		opts.AnyLine, opts.Bare = bare, bare
-		if bare {
-			opts.Check = func(int64, []byte) error { return nil }
-		}
+		opts := setting{bare: bare}
 		if next > 0 && next < 1<<10 && !bare {
-			opts.Next = &next
+			opts.next = next
 		}
 		fsys := vfstest.NewMem()
 		state{idx: []uint64{}, tail: string(idx)}.put(t, fsys)
-		require.NoError(t, vfs.ReplaceFile(fsys, PairAt("p", 0).Records, recs, 0o600))
-		p, err := PlanRepair(fsys, PairAt("p", 0), opts)
+		require.NoError(t, vfs.ReplaceFile(fsys, firstPair.Records, recs, 0o600))
+		p, err := opts.plan(fsys)
 		require.NoError(t, err)
-		if p.Left != "" {
+		if p.unrepairable != "" {
 			return
 		}
-		require.NoError(t, p.Apply())
+		require.NoError(t, p.apply())
 		after := read(t, fsys, p.Records)
 		requireLinesKept(t, recs, []byte(after), p)
 		requireKept(t, fsys, string(recs), after, "")
 		requireIndexOf(t, fsys, after, bare)
-		again, err := PlanRepair(fsys, PairAt("p", 0), opts)
+		again, err := opts.plan(fsys)
 		require.NoError(t, err)
-		require.False(t, again.Needed(), "%+v", again)
+		require.False(t, again.needed(), "%+v", again)
 	})
 }
 
 // requireLinesKept: a whole line that is a record is still there.
-func requireLinesKept(t *testing.T, before, after []byte, p *PairRepair) {
+func requireLinesKept(t *testing.T, before, after []byte, p runnablePlan) {
 	at := 0
 	for line := range bytes.Lines(before) {
 		rec, whole := bytes.CutSuffix(line, []byte{'\n'})
@@ -68,7 +64,7 @@ func requireLinesKept(t *testing.T, before, after []byte, p *PairRepair) {
 
 // requireIndexOf: the index is exactly that of the lines, where there is one.
 func requireIndexOf(t *testing.T, fsys vfs.FS, recs string, bare bool) {
-	got := read(t, fsys, PairAt("p", 0).Index)
+	got := read(t, fsys, firstPair.Index)
 	if got == "" && !strings.Contains(recs, "\n") {
 		return // an empty index describes no lines
 	}

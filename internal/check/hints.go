@@ -1,0 +1,63 @@
+package check
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// PartitionOf returns the partition directory that path is or belongs to, which is what
+// verify and repair take. It returns "" for a plain file.
+func PartitionOf(path string) (string, error) {
+	switch place, err := segment.Locate(vfs.OS, path); {
+	case err != nil:
+		return "", err
+	case !place.Bare:
+		return path, nil
+	case segment.InPartition(filepath.Base(path)):
+		return filepath.Dir(path), nil
+	}
+	return "", nil
+}
+
+// The hints below accompany damage that has been reported already, so a file that cannot be
+// read just yields no hint.
+
+// EditorHint says how to remove a byte order mark or carriage returns that an editor
+// added to a segment of the partition in dir. It returns "" if the first line has neither.
+func EditorHint(dir string, base uint64) string {
+	h, err := segment.Store{FS: vfs.OS}.Open(segment.PairAt(dir, base))
+	if err != nil {
+		return ""
+	}
+	defer h.Close() // it was only read
+	line, err := bufio.NewReaderSize(io.NewSectionReader(h.Rec, 0, h.RecInfo.Size), 64<<10).ReadSlice('\n')
+	if bytes.HasPrefix(line, []byte(jsonl.BOM)) {
+		return fmt.Sprintf(`an editor added a byte order mark, and repair would discard the first record; remove the mark with: sed -i '1s/^\xef\xbb\xbf//' %s`, h.Records)
+	}
+	if err == nil && h.Idx != nil && bytes.HasSuffix(line, []byte("\r\n")) {
+		if end, err := index.Entry(h.Idx, 1); err == nil && end == int64(len(line)-1) {
+			return fmt.Sprintf(`an editor added a carriage return to each line; remove them with: sed -i 's/\r$//' %s`, h.Records)
+		}
+	}
+	return ""
+}
+
+// UnsavedHints names the files in dir in which a writer kept records from before an edit.
+func UnsavedHints(dir string) (hints []string) {
+	names, _ := vfs.OS.List(dir) // fails for a plain file
+	for _, name := range names {
+		if strings.Contains(name, segment.UnsavedInfix) {
+			hints = append(hints, filepath.Join(dir, name)+" holds original records from before an edit; 'jlq help repair' shows how to restore them")
+		}
+	}
+	return hints
+}

@@ -1,0 +1,85 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// Report is documented as partition.RepairReport.
+type Report struct {
+	Actions      []Action
+	Shifts, Left []string
+	Begun, Done  bool
+}
+
+// Action is documented as partition.RepairAction, to which it converts.
+type Action struct {
+	Action, Path                string
+	Offset, Records, Kept, Lost uint64
+	Position, Length            int64
+	Reason, Saved               string
+	Done                        bool
+}
+
+// report describes the plans, before or after they are applied.
+func (r *repairer) report(done bool) Report {
+	report, change := Report{Done: done}, "change"
+	if done {
+		change = "have changed"
+	}
+	add := func(a Action) {
+		a.Done = done
+		report.Actions = append(report.Actions, a)
+	}
+	for _, base := range r.missing {
+		report.Left = append(report.Left, r.missingError(base).Error())
+	}
+	for _, p := range r.plans {
+		if p.unrepairable != "" {
+			report.Left = append(report.Left, p.Records+": "+p.unrepairable)
+			continue
+		}
+		p.actions(add)
+		if p.renumber != "" {
+			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
+		}
+	}
+	if r.badMeta != nil {
+		add(Action{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()})
+	} else if r.meta != nil {
+		if m, reason := r.newMeta(); reason != "" {
+			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
+				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
+		}
+	}
+	return report
+}
+
+func (p *plan) actions(add func(Action)) {
+	for _, d := range p.damages {
+		add(Action{Action: "fill", Path: p.Records, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
+			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
+	}
+	if p.newline {
+		add(Action{Action: "newline", Path: p.Records, Offset: p.Base + p.records - 1, Position: p.end - 1})
+	}
+	end := Action{Path: p.Records, Offset: p.Base + p.records, Records: p.lostTail, Lost: p.lostTail, Position: p.end}
+	if d := p.tail; d != nil {
+		end.Action, end.Length, end.Reason, end.Saved = "cut", d.end-d.start, d.reason, d.saved
+		add(end)
+	} else if p.lostTail > 0 {
+		end.Action, end.Reason = "lost", cmp.Or(p.endReason, p.indexReason)
+		add(end)
+	}
+	if p.indexReason != "" {
+		add(Action{Action: "index", Path: p.Index, Offset: p.Base, Records: p.records, Reason: p.indexReason})
+	}
+	for _, b := range p.changed {
+		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
+			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
+	}
+	if p.unchecksummed > 0 {
+		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
+			Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum"})
+	}
+}
