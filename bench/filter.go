@@ -3,43 +3,15 @@ package bench
 import (
 	"context"
 	"encoding/json"
-	"iter"
 
-	"example.com/jlq/internal/filter"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
-// sift returns how many records of the log the filter is true of, found on all
-// processors.
-func sift(log *reader.Log, f *filter.Filter) (matched int, err error) {
-	s := &filter.Sieve{Filter: f}
-	for c := range s.Sift(context.Background(), blocksOf(log)) {
-		matched += c.Matched
-		for _, bad := range c.Bad {
-			return matched, bad.Err
-		}
-		if c.Err != nil {
-			return matched, c.Err
-		}
-	}
-	return matched, nil
-}
-
-func blocksOf(log *reader.Log) iter.Seq[iter.Seq2[filter.Block, error]] {
-	return func(yield func(iter.Seq2[filter.Block, error]) bool) {
-		for piece := range log.Pieces(context.Background(), 0, reader.UnknownOffset) {
-			blocks := func(yield func(filter.Block, error) bool) {
-				for lines, err := range piece {
-					if !yield(filter.Block{First: lines.First, Data: lines.Data, Valid: lines.Valid}, err) {
-						return
-					}
-				}
-			}
-			if !yield(blocks) {
-				return
-			}
-		}
-	}
+// countMatches counts the records that match a filter, as a Go program would.
+func countMatches(log *reader.Log, f *query.Filter) (int, error) {
+	n, err := query.FromLog(log).Count(context.Background(), &query.Query{Filter: f, OnBad: query.Fail})
+	return int(n), err
 }
 
 // wanted is what a program that knows its records makes of one.

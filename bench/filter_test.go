@@ -4,10 +4,11 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/filter"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
@@ -27,21 +28,21 @@ func BenchmarkFilter(b *testing.B) {
 	set := JSON(ManyRecords)
 	dir := fixture(b, set)
 	for _, f := range filters {
-		compiled, err := filter.Compile(f.expr)
+		compiled, err := query.CompileFilter(f.expr, time.Now())
 		require.NoError(b, err)
 		want, err := NaiveFilter(dir, f.keep)
 		require.NoError(b, err)
 		log, bare := openLog(b, dir), openLog(b, RecordsPath(dir))
 		b.Run(f.name+"/read", func(b *testing.B) { runReads(b, set, dir) })
 		b.Run(f.name+"/jlq", func(b *testing.B) {
-			runFilter(b, set, want, func() (int, error) { return sift(log, compiled) })
+			runFilter(b, set, want, func() (int, error) { return countMatches(log, compiled) })
 		})
 		b.Run(f.name+"/jlq-one", func(b *testing.B) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-			runFilter(b, set, want, func() (int, error) { return sift(log, compiled) })
+			runFilter(b, set, want, func() (int, error) { return countMatches(log, compiled) })
 		})
 		b.Run(f.name+"/jlq-bare", func(b *testing.B) {
-			runFilter(b, set, want, func() (int, error) { return sift(bare, compiled) })
+			runFilter(b, set, want, func() (int, error) { return countMatches(bare, compiled) })
 		})
 		b.Run(f.name+"/duckdb", func(b *testing.B) { runDuckDB(b, set, dir, "given", f.sql, want) })
 		b.Run(f.name+"/duckdb-inferred", func(b *testing.B) { runDuckDB(b, set, dir, "inferred", f.sql, want) })
@@ -81,12 +82,12 @@ func TestFiltersAgree(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, Fixture(dir, set))
 		log, bare := openLog(t, dir), openLog(t, RecordsPath(dir))
-		compiled, err := filter.Compile(f.expr)
+		compiled, err := query.CompileFilter(f.expr, time.Now())
 		require.NoError(t, err)
 		counts := map[string]func() (int, error){
 			"naive": func() (int, error) { return NaiveFilter(dir, f.keep) },
-			"jlq":   func() (int, error) { return sift(log, compiled) },
-			"bare":  func() (int, error) { return sift(bare, compiled) },
+			"jlq":   func() (int, error) { return countMatches(log, compiled) },
+			"bare":  func() (int, error) { return countMatches(bare, compiled) },
 		}
 		want, err := counts["naive"]()
 		require.NoError(t, err)

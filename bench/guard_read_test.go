@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
@@ -157,10 +157,10 @@ func filtering(records int) func(*testing.T, string, *countingFS) func() error {
 		log, err := reader.Open(dir, &reader.Options{FS: fs, Checksums: true})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, log.Close()) })
-		f, err := filter.Compile(`.level == "error" && .amount >= 0`)
+		f, err := query.CompileFilter(`.level == "error" && .amount >= 0`, time.Now())
 		require.NoError(t, err)
 		return func() error {
-			n, err := sift(log, f)
+			n, err := countMatches(log, f)
 			return firstError(err, mustBe(n, want))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/internal/workload"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 const benchLong = `bench measures how fast a log is read. It never writes to LOG or locks it.
@@ -44,7 +45,7 @@ const maxBenchReaders = 128
 
 type benchCommand struct {
 	*app
-	pickFlags
+	selectFlags
 	bench   workload.Bench
 	readers int
 	json    bool
@@ -96,27 +97,24 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 
 // benchLog measures reads of the records that path holds when it is opened.
 func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
-	return c.pick(cmd, &c.pickFlags, path, func(string) {}, func(t *topicView) error {
-		spans, err := t.spans(c.offsets.offsets)
-		if err != nil {
-			return err
+	s, err := c.open(path, c.offsets.Partition, c.readFlags)
+	if err != nil {
+		return err
+	}
+	if s.Topic() != nil && c.offsets.HasOffset() {
+		return s.finish(ambiguousOffset(path, c.offsets.text))
+	}
+	var ranges []workload.Range
+	for _, in := range s.inputs {
+		span, err := c.offsets.Resolve(cmd.Context(), in.Log, c.times())
+		if s.Topic() != nil && errors.Is(err, reader.ErrNoTime) {
+			c.complain(err)
+		} else if err != nil {
+			return s.finish(err)
 		}
-		var ranges []workload.Range
-		for _, i := range t.meta.Consumed() {
-			log, err := t.log(i)
-			if err != nil {
-				return err
-			}
-			ranges = append(ranges, workload.Range{Log: log, From: spans[i].From, To: spans[i].To})
-		}
-		return c.measure(cmd.Context(), path, ranges)
-	}, func(r *resolver) error {
-		spans, err := r.clamped(c.offsets.offsets)
-		if err != nil {
-			return err
-		}
-		return c.measure(cmd.Context(), path, []workload.Range{{Log: r.log, From: spans[0].from, To: spans[0].to}})
-	})
+		ranges = append(ranges, workload.Range{Log: in.Log, From: span.From, To: span.To})
+	}
+	return s.finish(c.measure(cmd.Context(), path, ranges))
 }
 
 func (c *benchCommand) measure(ctx context.Context, path string, ranges []workload.Range) (err error) {

@@ -9,7 +9,10 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
 
@@ -61,7 +64,7 @@ type consumeCommand struct {
 	format               formatFlags
 	jq                   jqFlags
 	where                whereFlag
-	start                offsetsFlag
+	start                rangeFlag
 	since                momentFlag
 	limit                countFlag
 	timeout, idleTimeout ageFlag
@@ -69,12 +72,13 @@ type consumeCommand struct {
 	exec                 string
 	parallel             int
 
-	printer *printer         // nil with --exec
-	program *program.Program // nil without --jq
+	printer *render.Printer // nil with --exec
+	events  *render.Events  // shows the progress of --where; nil with -f
+	runner  *program.Runner // nil without --jq
 	member  *group.Member
-	idle    *idleTimer // nil without a timeout
-	invalid uint64     // records on which --where, --jq or -F failed
-	code    int        // exit code of the partition errors reported so far
+	idle    *idle.Timer // nil without a timeout
+	invalid uint64      // records on which --where, --jq or -F failed
+	code    int         // exit code of the partition errors reported so far
 }
 
 func (a *app) consumeCmd() *cobra.Command {
@@ -109,7 +113,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	c.format.add(cmd)
 	c.jq.add(cmd)
 	c.start.add(cmd, "start offset of a new group: start, end, N, -N or @TIME (default start)")
-	addTimePlace(cmd)
+	addTimeFlags(cmd)
 	f.Var(&c.since, "since", "start time of a new group; same as -o @TIME (see 'jlq help time')")
 	f.VarP(&c.limit, "number", "n", "consume at most N records (default all)")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for new records at the end of the log")
@@ -147,7 +151,7 @@ func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
 		return nil
 	case c.opts.NoCommit:
 		return errors.New("--exec cannot be combined with --no-commit, because acknowledgements would be lost")
-	case c.jq.text != "" || c.jq.plain:
+	case c.jq.text != "" || c.jq.raw:
 		return errors.New("--jq cannot be combined with --exec, which receives the stored bytes")
 	case changed("format"):
 		return errors.New("-F cannot be combined with --exec, which receives the stored bytes")
@@ -162,23 +166,21 @@ func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
 // configure builds the printer and the group options from the flags.
 func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	err := c.checkFlags(cmd)
-	if err == nil && c.exec == "" {
+	if err != nil {
+		return badUsage(cmd, "%w", err)
+	}
+	if c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format); err == nil && c.exec == "" {
 		c.printer, err = c.newPrinter(c.path, &c.format, format.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
 	}
-	if err == nil {
-		c.program, err = c.jq.compiled(&c.format)
-	}
-	if exitCode(err) == exitFilter {
+	if err != nil {
 		return err
-	} else if err != nil {
-		return badUsage(cmd, "%w", err)
 	}
 	if err := checkPlain(c.path); err != nil {
 		return err
 	}
 
-	if c.start.in != nil {
-		if _, _, err := within(c.path, c.start.in); err != nil {
+	if c.start.Partition != nil {
+		if _, _, err := within(c.path, c.start.Partition); err != nil {
 			return err
 		}
 		if topic.IsTopic(c.path, nil) {
@@ -189,20 +191,22 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		}
 	}
 	if c.since.text != "" {
-		c.start.offsets, c.start.given = since(c.since), true
+		c.start = rangeFlag{query.Range{From: query.Bound{Kind: query.AtTime, Time: c.since.time}, Single: true}, "@" + stamp(c.since.time), true}
 	}
 	if c.start.given {
-		if c.opts.Start, err = groupOffset(cmd, c.start.offsets); err != nil {
+		if c.opts.Start, err = groupOffset(cmd, c.start.Range, c.start.text); err != nil {
 			return badUsage(cmd, "-o: %w", err)
 		}
 	}
 	if c.where != "" {
-		f, err := compileFilterAt(string(c.where), zoneOf(cmd).now())
+		f, err := c.where.compile(cmd)
 		if err != nil {
 			return err
 		}
 		c.opts.Where = func(data []byte) (bool, error) {
-			c.reading.add(len(data) + 1)
+			if c.events != nil {
+				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(len(data)) + 1})
+			}
 			ok, err := f.Match(data)
 			if err != nil {
 				c.invalid++

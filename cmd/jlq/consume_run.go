@@ -11,11 +11,14 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/inspect"
 	groupfiles "example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/shell"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
 
@@ -35,20 +38,21 @@ func (c *consumeCommand) run(parent context.Context) error {
 	defer cancel(nil)
 	c.out.Follow(cancel)
 	if c.where != "" && !c.follow {
-		defer c.showReading(c.path, &pickFlags{}, nil, false)()
+		c.events = render.NewEvents(c.ui, c.path, func() int64 { return -1 }, true)
+		defer c.events.Finish()
 	}
 	if limit := max(c.timeout, c.idleTimeout); limit > 0 {
-		c.idle = newIdleTimer(time.Duration(limit), cancel)
-		defer c.idle.came()
+		c.idle = idle.NewTimer(time.Duration(limit), cancel)
+		defer c.idle.Stop()
 	}
 	if c.timeout > 0 {
-		c.idle.wait() // unlike --idle-timeout, it also limits the join
+		c.idle.Start() // unlike --idle-timeout, it also limits the join
 	}
 	if c.member, err = g.Join(ctx); err != nil {
 		return c.explain(err)
 	}
 	if c.idleTimeout > 0 {
-		c.idle.wait()
+		c.idle.Start()
 	}
 	c.out.OnHangup(cancel) // after Join, so that a closed pipe still leads to a commit
 
@@ -59,9 +63,9 @@ func (c *consumeCommand) run(parent context.Context) error {
 	} else if c.limit != 0 {
 		err = c.print(ctx)
 	}
-	if errors.Is(err, errIdle) && c.idleTimeout > 0 {
+	if errors.Is(err, idle.ErrTimeout) && c.idleTimeout > 0 {
 		err = nil
-	} else if errors.Is(err, errIdle) && len(c.member.Partitions()) == 0 {
+	} else if errors.Is(err, idle.ErrTimeout) && len(c.member.Partitions()) == 0 {
 		lags, lagErr := g.Lag(parent)
 		err = cmp.Or(lagErr, err)
 		if i := slices.IndexFunc(lags, func(l group.PartitionLag) bool { return l.Member != nil }); i >= 0 {
@@ -109,7 +113,7 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 		source(ctx)(func(msg *group.Message, err error) bool {
 			if err == nil {
 				if c.idle != nil {
-					c.idle.wait()
+					c.idle.Start()
 				}
 			} else if _, ok := errors.AsType[*group.PartitionError](err); ok {
 				c.report("%v", c.explain(err))
@@ -126,45 +130,25 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 // print prints and acks each message. It dead-letters a record on which --jq or
 // the format fails, because a retry would fail too.
 func (c *consumeCommand) print(ctx context.Context) error {
-	p := c.printer
-	defer p.unmet.tell(p)
+	defer c.printer.ReportMissingFields()
 	place, err := groupfiles.Locate(nil, c.path)
 	if err != nil {
 		return err
-	}
-	rec := topic.Record{ID: topic.ID{Topic: place.Topic}}
-	var jq *program.Runner
-	if c.program != nil {
-		jq = c.program.Runner()
-		jq.Raw = c.jq.plain
-		jq.Note = func(kind, text string) { c.report("%s: %s: %s: %s", c.path, recordText(rec), kind, text) }
 	}
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
 			return err
 		}
-		rec.Record, rec.ID.Partition, rec.ID.Offset = msg.Record, msg.Partition(), msg.Offset
-		var invalid error
-		if jq != nil {
-			err = c.printResults(ctx, jq, p, rec)
-			if halt, ok := errors.AsType[*program.Halt](err); ok {
-				if halt.Code == exitOK {
-					msg.Ack()
-				}
-				return c.halted(c.path, rec, halt)
-			}
-			if _, failed := errors.AsType[*program.Failure](err); failed || refused(err) {
-				invalid = err
-			}
-		} else if invalid = p.shape(rec); invalid == nil {
-			err = p.write()
-		}
-		switch {
-		case invalid != nil:
-			msg.Dead(invalid)
+		rec := query.Record{Data: msg.Data, Position: msg.Position, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
+		switch err = c.printer.PrintJQ(ctx, c.runner, &rec); {
+		case recordFailed(err):
+			msg.Dead(err)
 			c.invalid++
 		case err != nil:
-			return err
+			if halt, ok := errors.AsType[*program.Halt](err); ok && halt.Code == exitOK {
+				msg.Ack()
+			}
+			return cmp.Or(jqError(c.path, rec.ID, err), err)
 		default:
 			msg.Ack()
 		}
@@ -180,13 +164,13 @@ func (c *consumeCommand) explain(err error) error {
 	if _, stdout := errors.AsType[*ui.OutputError](err); stdout || err == nil || quiet(err) {
 		return err
 	}
-	if errors.Is(err, errIdle) {
+	if errors.Is(err, idle.ErrTimeout) {
 		err = &codeError{exitLocked, fmt.Errorf("nothing to consume for %v", time.Duration(c.timeout))}
 	}
 	if one, ok := errors.AsType[*group.PartitionError](err); ok && strings.HasPrefix(one.Err.Error(), c.path) {
 		err = one.Err // its path already names the partition
 	}
-	err = namedFull(c.path, err)
+	err = withPath(c.path, err)
 	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved {
 		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
 	}

@@ -1,17 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
 type countCommand struct {
 	*app
-	pickFlags
+	selectFlags
 	next bool
 }
 
@@ -20,116 +23,72 @@ func (a *app) countCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "count LOG",
 		Short: "print the number of records",
-		Long: `count prints how many records a log, or a range of it, holds. With an index that
-takes no time; a file without one is read through.
+		Long: `count prints the number of records in a log or in a range. With an index it reads no
+records. For a topic it counts all partitions that are visible to consumers.
 
-Every line of a bare file is a record, blank ones included; a last line without
-newline is one when it is a complete JSON object or array.
+A file without an index is read completely. Every line of a plain file is a record, even a
+blank one. A last line without a newline counts if it is a complete JSON object or array.
 
-Of a topic it counts those of all partitions that consumers see.
+--where reads the range and counts the matches (see 'jlq help filter').
 
---where counts the records that a filter is true of, which reads all of them;
-jlq help filter tells about the expression, and about lines that are not JSON.
-
---next prints the offset that the next record gets instead. Once records were dropped
-(jlq trim) it is larger than their number. Of a topic it prints an id for each
-partition, also for those that are hidden: orders-0@42.`,
+--next prints the offset of the next append instead. After a trim, this is larger than the
+count. For a topic it prints a record ID for each partition, including hidden ones.`,
 		Example: `  jlq count orders
   jlq count -o @2026-01-02:2026-01-03 app.jsonl
   jlq count --where '.level == "error"' app.jsonl
   jlq append --expect-offset $(jlq count --next orders) orders more.jsonl`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd, args[0])
-		},
+		RunE: c.run,
 	}
-	c.add(cmd, "count only this range: "+offsetsHelp)
-	c.expr.add(cmd)
-	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset that the next append gets")
+	c.add(cmd, "the range to count")
+	c.where.add(cmd)
+	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset of the next append")
 	return cmd
 }
 
-func (c *countCommand) run(cmd *cobra.Command, path string) error {
-	if c.next && (c.offsets.given || c.times.given()) {
-		return usagef("count: --next is about the whole log; it takes no -o, --since or --until")
+func (c *countCommand) run(cmd *cobra.Command, args []string) error {
+	switch {
+	case c.next && (c.ranged() || c.where != ""):
+		return usagef("count: --next cannot be combined with -o, --since, --until or --where")
+	case c.where == "" && cmd.Flags().Changed("on-bad"):
+		return usagef("count: --on-bad requires --where")
 	}
-	if c.expr == "" && cmd.Flags().Changed("on-bad") || c.next && c.expr != "" {
-		return usagef("count: --on-bad belongs to --where, which does not go with --next")
-	}
-	w, err := c.newWhere(cmd, path, string(c.expr))
+	q, err := c.query(cmd)
 	if err != nil {
 		return err
 	}
-	c.lenient = w
-	return c.pick(cmd, &c.pickFlags, path, func(string) {}, func(v *topicView) error {
+	return c.runQuery(args[0], &c.selectFlags, q, false, func(s *source) error {
 		if c.next {
-			return v.printNext()
+			return c.printNext(cmd.Context(), s)
 		}
-		end := c.showReading(path, &c.pickFlags, v.size, true)
-		n, err := v.count(w, c.offsets.offsets)
-		end()
-		return c.print(w)(n, err)
-	}, func(r *resolver) error {
-		if c.next {
-			_, end, err := r.bounds()
-			return c.print(nil)(end, err)
+		n, err := s.Count(cmd.Context(), q)
+		if err != nil && err != query.ErrSkipped {
+			return err
 		}
-		end := c.showReading(path, &c.pickFlags, r.size, true)
-		n, err := r.count(w, c.offsets.offsets)
-		end()
-		return c.print(w)(n, err)
+		return cmp.Or(c.out.WriteText(ui.Int(n)), err)
 	})
 }
 
-// count is how many records of a range w chooses; nil chooses all.
-func (r *resolver) count(w *where, o offsets) (uint64, error) {
-	if w != nil {
-		return w.count(r, o)
+func (c *countCommand) printNext(ctx context.Context, s *source) error {
+	printEnd := func(prefix string, log *reader.Log) error {
+		_, next, err := log.Bounds(ctx)
+		if err != nil {
+			return err
+		}
+		return c.out.WriteText(prefix + ui.Int(next))
 	}
-	if parts, placed, err := r.placed(o); placed || err != nil {
-		return r.countAt(parts, err)
+	if s.Topic() == nil {
+		return printEnd("", s.inputs[0].Log)
 	}
-	spans, err := r.clamped(o)
-	return heldBy(spans), err
-}
-
-// countAt counts the lines in parts of a file of which none were counted before.
-func (r *resolver) countAt(parts []reader.Stretch, err error) (n uint64, _ error) {
-	if err != nil {
-		return 0, err
-	}
-	for lines, err := range joined(parts, r.log.BlocksAt) {
+	meta := s.Topic().Meta()
+	for _, i := range meta.All() {
+		p, err := s.Topic().Partition(i)
 		if err == nil {
-			err = context.Cause(r.ctx)
+			err = printEnd(fmt.Sprintf("%s-%d@", meta.Name, i), p.Log())
 		}
 		if err != nil {
-			return n, err
+			return err
 		}
-		n += uint64(lines.Count)
 	}
-	return n, nil
-}
-
-// print prints a number.
-func (c *countCommand) print(w *where) func(uint64, error) error {
-	return func(n uint64, err error) error {
-		if w != nil {
-			return c.countChosen(w, n, err)
-		}
-		if err == nil {
-			_, err = fmt.Fprintln(c.out, n)
-		}
-		return err
-	}
-}
-
-// countChosen prints how many records are chosen; none is a number too.
-func (a *app) countChosen(w *where, n uint64, err error) error {
-	if err == nil {
-		_, err = fmt.Fprintln(a.out, n)
-	}
-	if err = w.outcome(err); n == 0 && exitCode(err) == exitMissing && quiet(err) {
-		return nil
-	}
-	return err
+	return nil
 }

@@ -188,7 +188,7 @@ func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
 		c.report(result, path, ui.Records(n), c.group)
 	}
 	if err != nil {
-		return namedFull(path, err)
+		return withPath(path, err)
 	}
 	for _, id := range ids {
 		if !found[id] {

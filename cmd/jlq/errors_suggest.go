@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/help"
+	"example.com/jlq/query"
 )
 
 // throughPipe is the hint for an attempt to read a pipe as a log.
@@ -76,7 +77,7 @@ func argsHint(cmd *cobra.Command, args []string) string {
 	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
 		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], args[1])
 	}
-	if _, err := parseOffsets(args[1], time.Now()); err == nil && exists(args[0]) {
+	if _, err := query.ParseRange(args[1], time.Now()); err == nil && exists(args[0]) {
 		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), args[1], args[0])
 	}
 	return seeHelp(cmd)
@@ -99,11 +100,5 @@ func exists(path string) bool {
 }
 
 func takes(cmd *cobra.Command, flag string) bool { return cmd.Flags().Lookup(flag) != nil }
-
-// boundWords maps the offset keywords of other tools to those of jlq.
-var boundWords = map[string]string{
-	"beginning": "start", "earliest": "start", "oldest": "start", "first": "start",
-	"latest": "end", "newest": "end", "last": "end",
-}
 
 var nearest, meant, nearLog, logIn = help.Nearest, help.DidYouMean, help.NearestLog, help.LogIn

@@ -15,31 +15,6 @@ import (
 	"example.com/jlq/internal/help"
 )
 
-// offsetsFlag is a RANGE given as a flag.
-type offsetsFlag struct {
-	offsets
-	given bool
-}
-
-func (f *offsetsFlag) String() string { return f.text }
-func (f *offsetsFlag) Type() string   { return "RANGE" }
-
-func (f *offsetsFlag) Set(text string) (err error) {
-	f.offsets, err = parseLocation(text, time.Now().UTC())
-	f.given = true
-	return err
-}
-
-func (f *offsetsFlag) inZone(now time.Time) (err error) {
-	f.offsets, err = parseLocation(f.text, now)
-	return err
-}
-
-func (f *offsetsFlag) add(cmd *cobra.Command, usage string) {
-	f.offsets = everything()
-	cmd.Flags().VarP(f, "offset", "o", usage)
-}
-
 // sizeFlag is a number of bytes, with or without a unit.
 type sizeFlag int
 
@@ -222,4 +197,20 @@ func parseMode(command, text string) (fs.FileMode, error) {
 		return 0, usagef("%s: --mode %q: want an octal mode that lets the owner read and write, such as 0640", command, text)
 	}
 	return fs.FileMode(mode), nil
+}
+
+// parsedFlag is a flag without a default whose value is stored by a function.
+type parsedFlag struct {
+	typ, text string
+	set       func(string) error
+}
+
+func parsed(typ string, set func(string) error) *parsedFlag { return &parsedFlag{typ: typ, set: set} }
+
+func (f *parsedFlag) String() string { return f.text }
+func (f *parsedFlag) Type() string   { return f.typ }
+
+func (f *parsedFlag) Set(text string) error {
+	f.text = text
+	return f.set(text)
 }

@@ -1,58 +1,55 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
-	"iter"
+	"fmt"
+	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/program"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
-const getLong = `get prints the records at the given offsets, one a line, in the order asked for.
+const getLong = `get prints the records at the given offsets, one per line, in the order given.
 
-OFFSET is N, -N (the N-th from the end), start, @TIME (the first record at or
-after it) or a range. One that is not there is named on stderr and makes the exit
-code 1; the others are printed all the same. Ranges clamp to what is there.
+OFFSET is N, -N (the N-th record from the end), start, @TIME (the first record at or after
+TIME) or a range. If an offset does not exist, get reports it, prints the other records and
+exits with code 1. Ranges are clamped to the log.
 
-A record's id, such as orders-0@42, says the partition, too: of a topic, get takes
-ids only. Behind the @ may stand any OFFSET.
+For a topic, each OFFSET needs a partition, as in the record ID orders-0@42.
 
-With - it reads offsets from stdin, one a line, and prints each record as soon as its
-line is there; what stands behind a tab is not looked at, so that what --offsets and
---ids print can come back in.
-
--A, -B and -C print the records around each one that is asked for.`
+With -, get reads one offset per line from stdin and answers each immediately. It ignores
+text after a tab, so it accepts the output of --offsets and --ids.`
 
 type getCommand struct {
 	*app
 	readFlags
-	format  formatFlags
-	context contextFlags
-	pager   pagerFlag
-	jq      jqFlags
-	bare    bool
+	format    formatFlags
+	context   contextFlags
+	pager     pagerFlag
+	jq        jqFlags
+	noNewline bool
 
-	places  *places
-	printer *printer
-	field   string   // with the time of a record
-	code    int      // of what was told so far
-	id      topic.ID // of the partition that is read
-	begun   bool     // something was asked for before
+	times   reader.TimeRange
+	printer *render.Printer
+	runner  *program.Runner // nil without --jq
 	buf     []byte
-	runner  *program.Runner // of --jq; nil: the records themselves are printed
-	halts   bool            // the program ended everything
+	code    int  // the exit code so far
+	halted  bool // the jq program ended the command
 }
 
 func (a *app) getCmd() *cobra.Command {
-	g := &getCommand{app: a}
+	c := &getCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "get LOG OFFSET…|-",
-		Short: "print exactly those records",
+		Short: "print the records at the given offsets",
 		Long:  getLong,
 		Example: `  jlq get orders 184467
   jlq get orders orders-0@42 orders-3@-1
@@ -61,219 +58,174 @@ func (a *app) getCmd() *cobra.Command {
   jlq get app.jsonl -1 --no-newline | wc -c
   shuf -i 0-999999 -n 100 | jlq get app.jsonl -`,
 		Args: wantArgs(2, -1, "a LOG and at least one OFFSET"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := turned(cmd, "OFFSET", args[0], args[1:]); err != nil {
-				return err
-			}
-			return g.run(cmd, args[0], args[1:])
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1:]) },
 	}
-	g.readFlags.add(cmd)
-	g.format.add(cmd)
-	g.jq.add(cmd)
-	g.context.add(cmd, "record")
-	g.pager.add(cmd)
-	addTimePlace(cmd)
-	cmd.Flags().BoolVar(&g.bare, "no-newline", false, "print each record without a newline behind it")
+	c.readFlags.add(cmd)
+	c.format.add(cmd)
+	c.jq.add(cmd)
+	c.context.add(cmd, "record")
+	c.pager.add(cmd)
+	addTimeFlags(cmd)
+	cmd.Flags().BoolVar(&c.noNewline, "no-newline", false, "do not print a newline after each record")
 	return cmd
 }
 
-func (g *getCommand) run(cmd *cobra.Command, path string, args []string) (err error) {
+func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err error) {
+	if err := turned(cmd, "OFFSET", path, args); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
-	g.field = timeFieldOf(cmd)
-	if g.runner, err = g.jq.runner(cmd, &g.format); err != nil {
+	zone := zoneOf(cmd)
+	c.times.Field = timeFieldOf(cmd)
+	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
 		return err
 	}
-	g.printer, err = g.newPrinter(path, &g.format, format.Options{NoNewline: g.bare, TimeField: g.field, Zone: zoneOf(cmd).Location})
-	if err != nil {
+	if c.printer, err = c.newPrinter(path, &c.format, format.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location}); err != nil {
 		return err
 	}
-	g.out.Paginate(string(g.pager))
+	c.out.Paginate(string(c.pager))
+	requests := make(chan getRequest, max(len(args), 1024))
 	if len(args) == 1 && args[0] == "-" {
-		g.places = placesFrom(ctx, g.stdin, zoneOf(cmd).now)
-		g.out.Follow(cancel)
-	} else if g.places, err = placesOf(args, zoneOf(cmd).now()); err != nil {
+		c.out.Follow(cancel)
+		go readRequests(ctx, c.stdin, zone, requests)
+	} else {
+		for _, text := range args {
+			r, err := query.ParseRange(text, zone.now())
+			if err != nil {
+				return &usageError{err: err}
+			}
+			requests <- getRequest{Range: r, text: text}
+		}
+		close(requests)
+	}
+
+	// Consecutive requests for the same partition share one open log.
+	for req := nextRequest(ctx, requests); req.err != io.EOF; {
+		if req.err != nil {
+			return req.err
+		}
+		id := req.Partition
+		s, err := c.open(path, id, c.readFlags)
+		if err == nil && s.Topic() != nil {
+			return s.finish(ambiguousOffset(path, req.text))
+		}
+		if err = c.tolerate(err); err != nil {
+			return err
+		}
+		for err == nil && req.err == nil && (req.Partition == id || req.Partition != nil && id != nil && *req.Partition == *id) {
+			if s != nil {
+				err = c.tolerate(s.explain(c.get(ctx, s, req.Range)))
+			}
+			if err == nil {
+				if req = nextRequest(ctx, requests); req.err == nil && c.context.largest() > 0 {
+					err = c.printer.Separate()
+				}
+			}
+		}
+		if s != nil {
+			err = cmp.Or(err, c.tolerate(s.finish(nil)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := c.printer.Finish(); err == query.ErrSkipped {
+		c.code = max(c.code, exitInvalid)
+	} else if err != nil {
 		return err
 	}
-	if err := g.logs(ctx, path); err != nil || g.halts {
+	return silent(c.code)
+}
+
+// tolerate reports an error that affects only one request. It returns other errors.
+func (c *getCommand) tolerate(err error) error {
+	code := exitCode(err)
+	if c.halted || code != exitMissing && code != exitInvalid && code != exitIndex {
 		return err
 	}
-	if err := g.printer.done(); !g.goesOn(err) {
-		return err
-	} else if g.code = max(g.code, exitCode(err)); g.code != exitOK {
-		return silent(g.code)
+	c.complain(err)
+	c.code = max(c.code, code)
+	return nil
+}
+
+// get prints the records of one request.
+func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
+	c.printer.Path = s.path
+	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || c.context.largest() <= 0}
+	if r.Single {
+		rec, err := s.Get(ctx, &q, c.buf[:0])
+		if c.buf = rec.Data; err != nil {
+			return err
+		}
+		if c.context.largest() <= 0 {
+			return c.print(ctx, &rec)
+		}
+		size, at := c.context.size(), rec.ID.Offset
+		q.Range.From = query.Bound{Kind: query.AtOffset, N: at - min(at, size.Before)}
+		q.Range.To = query.Bound{Kind: query.AtOffset, N: at + 1 + size.After}
+	}
+	var trimmed error // the whole range lies before the first retained record
+	q.Notify = func(e query.Event) { trimmed = cmp.Or(trimmed, e.Err) }
+	_, err := s.Run(ctx, &q, func(rec *query.Record) error { return c.print(ctx, rec) })
+	return cmp.Or(err, trimmed)
+}
+
+func (c *getCommand) print(ctx context.Context, rec *query.Record) error {
+	switch err := c.printer.PrintJQ(ctx, c.runner, rec); {
+	case recordFailed(err) && c.runner == nil:
+		c.printer.Reject(rec, err)
+	case recordFailed(err):
+		return c.tolerate(&codeError{exitInvalid, fmt.Errorf("%s: %s: jq: %w", c.printer.Path, render.RecordName(rec.ID), err)})
+	case err != nil:
+		c.halted = true
+		return cmp.Or(jqError(c.printer.Path, rec.ID, err), err)
 	}
 	return nil
 }
 
-// logs prints what the places name, one log after the other.
-func (g *getCommand) logs(ctx context.Context, path string) error {
-	for {
-		o, more, err := g.places.peek(ctx)
-		if err != nil || !more {
-			return err
+// getRequest is one OFFSET, or the error that ends the requests.
+type getRequest struct {
+	query.Range
+	text string
+	err  error
+}
+
+func nextRequest(ctx context.Context, requests <-chan getRequest) getRequest {
+	select {
+	case req, ok := <-requests:
+		if !ok {
+			req.err = cmp.Or(context.Cause(ctx), io.EOF)
 		}
-		if err = g.log(ctx, path, o); !g.goesOn(err) {
-			return err
-		}
-		g.complain(err)
-		g.code = max(g.code, exitCode(err))
+		return req
+	case <-ctx.Done():
+		return getRequest{err: context.Cause(ctx)}
 	}
 }
 
-// goesOn reports whether what is wrong with one place is no reason to leave out
-// the others.
-func (g *getCommand) goesOn(err error) bool {
-	if g.halts {
-		return false
-	}
-	switch exitCode(err) {
-	case exitOK, exitMissing, exitInvalid, exitIndex:
-		return true
-	}
-	return false
-}
-
-// log prints the records of the next places that lie in one log, of which o is
-// the first.
-func (g *getCommand) log(ctx context.Context, path string, o offsets) error {
-	log, whole, err := within(path, o.in)
-	if err == nil && whole {
-		err = topicPlace(path, o)
-	}
-	if err == nil {
-		return g.withLog(ctx, log, g.readFlags, func(l *reader.Log) error {
-			g.printer.name = log
-			g.id = partitionOf(l)
-			return g.print(&resolver{ctx: ctx, log: l, times: reader.TimeRange{Field: g.field}}, o)
-		})
-	}
-	for next, more := o, true; err != nil && more && next.sameLog(o); {
-		g.places.take()
-		var failed error
-		if next, more, failed = g.places.peek(ctx); failed != nil {
-			return failed
-		}
-	}
-	return err
-}
-
-// topicPlace refuses a place in a topic that is not an id.
-func topicPlace(path string, o offsets) error {
-	if err := topicOffset(path, o); err != nil {
-		return err
-	}
-	return noTopic(path, "get "+o.text)
-}
-
-// print prints what is there, as long as it lies in the log of first, and goes on
-// behind what is not.
-func (g *getCommand) print(r *resolver, first offsets) error {
-	p := g.printer
-	for {
-		o, more, err := g.places.peek(r.ctx)
-		if err != nil || !more || !o.sameLog(first) {
-			return err
-		}
-		g.places.take()
-		if g.context.given() && g.begun {
-			p.separate()
-		}
-		g.begun = true
-		if err = g.one(r, p, o); err == nil {
+// readRequests parses stdin. It runs on its own goroutine, because a read cannot be
+// interrupted.
+func readRequests(ctx context.Context, stdin io.Reader, zone *zoneFlag, requests chan<- getRequest) {
+	defer close(requests)
+	lines := bufio.NewScanner(stdin)
+	var req getRequest
+	for n := 1; req.err == nil && (lines.Scan() || lines.Err() != nil); n++ {
+		req.text, _, _ = strings.Cut(lines.Text(), "\t")
+		switch req.text, req.err = strings.TrimSpace(req.text), lines.Err(); {
+		case req.err == bufio.ErrTooLong:
+			req.err = fmt.Errorf("not an offset: the line is longer than %d bytes", bufio.MaxScanTokenSize)
+		case req.err == nil && req.text == "":
 			continue
+		case req.err == nil:
+			req.Range, req.err = query.ParseRange(req.text, zone.now())
 		}
-		if !g.goesOn(err) {
-			return err
+		if req.err != nil {
+			req.err = usagef("stdin:%d: %w", n, req.err)
 		}
-		g.code = max(g.code, exitCode(err))
-		g.complain(g.advise(r.log, named(p.name, err)))
-	}
-}
-
-// several prints the records of a range.
-func (g *getCommand) several(r *resolver, p *printer, records iter.Seq2[reader.Record, error]) error {
-	for rec, err := range rowsOf(g.id, records) {
-		if err == nil && r.ctx.Err() != nil {
-			err = context.Cause(r.ctx)
-		}
-		if err == nil {
-			err = g.show(r.ctx, p, rec)
-		}
-		if err != nil {
-			return err
+		select {
+		case requests <- req:
+		case <-ctx.Done():
+			return
 		}
 	}
-	return nil
-}
-
-// around prints the record at offset, and those around it.
-func (g *getCommand) around(r *resolver, p *printer, offset uint64) (err error) {
-	if g.buf, err = r.log.GetInto(g.buf[:0], offset); err != nil {
-		return err
-	}
-	size := g.context.size()
-	s, err := r.clamp(span{offset - min(offset, size.before), offset + 1 + min(size.after, unbounded-1-offset)})
-	if err != nil {
-		return err
-	}
-	return g.several(r, p, left(r.log, s))
-}
-
-func (g *getCommand) one(r *resolver, p *printer, o offsets) error {
-	if !o.single {
-		if err := r.dropped(o); err != nil {
-			return err
-		}
-		records, err := r.records(o)
-		if err != nil {
-			return err
-		}
-		return g.several(r, p, records)
-	}
-	if o.from.kind == atLast && o.from.n > 0 && !g.context.given() && !r.known && r.log.Place().Bare && !r.log.Info().HasIndex {
-		return g.fromEnd(r, p, o.from.n)
-	}
-	offset, err := r.exactly(o)
-	if err != nil {
-		return err
-	}
-	if g.context.given() {
-		return g.around(r, p, offset)
-	}
-	if g.buf, err = r.log.GetInto(g.buf[:0], offset); err != nil {
-		return err
-	}
-	return g.printOne(r, p, reader.Record{Offset: offset, Position: -1, Data: g.buf})
-}
-
-// fromEnd prints the n-th record from the end of a file without an index,
-// reading only that much of it.
-func (g *getCommand) fromEnd(r *resolver, p *printer, n uint64) error {
-	var first reader.Record
-	found := uint64(0)
-	for rec, err := range r.log.Tail(n).Records() {
-		if err != nil {
-			return err
-		}
-		if found++; found == 1 {
-			first = rec.Clone()
-		}
-	}
-	if found < n {
-		return missing("%s: offset -%d is not there: the file holds %s", p.name, n, ui.Records(found))
-	}
-	return g.printOne(r, p, first)
-}
-
-func (g *getCommand) printOne(r *resolver, p *printer, rec reader.Record) (err error) {
-	if rec.Position < 0 && p.layout.Positions() {
-		if _, rec.Position, _, err = r.log.Locate(rec.Offset); err != nil {
-			return err
-		}
-	}
-	id := g.id
-	id.Offset = rec.Offset
-	return g.show(r.ctx, p, topic.Record{Record: rec, ID: id})
 }

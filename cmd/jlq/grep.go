@@ -1,46 +1,33 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
+	"io/fs"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/grep"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
 )
 
-// grepCommand prints the records that patterns match.
-type grepCommand struct {
-	*app
-	viewFlags
-	grepFlags
-	matcher *grep.Matcher
-	colors  grepColors // of what is printed as it is stored
-	visible bool       // as a terminal may have it
-	any     bool       // something was selected
-}
-
-func (a *app) grepCmd() *cobra.Command {
-	g := &grepCommand{app: a, viewFlags: viewFlags{limit: -1}}
-	cmd := &cobra.Command{
-		Use:        "grep PATTERN LOG…",
-		SuggestFor: []string{"search", "find", "rg", "egrep", "fgrep"},
-		Short:      "print the records whose line a pattern matches",
-		Long: `grep prints the records that PATTERN matches, as they are stored and in their order; on
-all cores. PATTERN is a regular expression of RE2 (Perl's, without look-around and
-back-references), or with -F a text. It sees the line as it is stored: ^ and $ are its
-ends, a carriage return at the end belongs to it, and "é" does not match "\u00e9". The
-value of a field is asked for better with --where, which goes with it.
+const grepLong = `grep prints the records that match PATTERN, unchanged and in order. It uses all cores.
+PATTERN is an RE2 regular expression (Perl syntax without look-around and back-references),
+or a literal string with -F. It is matched against the stored line: a trailing carriage
+return is part of the line, and "é" does not match "\u00e9". To test the value of a field,
+add --where.
 
 The flags are those of grep, except -o, which takes a RANGE (use --only-matching), and -r,
-which reads backwards. Unlike in other commands, -f reads patterns from a file, -F selects
+which reads backward. Unlike in other commands, -f reads patterns from a file, -F selects
 fixed strings (use --format), and -n prints line numbers (use -m N to stop after N).
 
-With --offsets or --ids each line begins with the offset of its record, which counts from
-0, or its id, as always in a topic, and ":", or "-" where it is context. Of several LOGs
-each line begins with the path. --order, --where, --jq and ranges are as in jlq cat.
+--offsets and --ids start each line with the offset or record ID, followed by ":" for a
+match or "-" for context. A topic always uses IDs. With several LOGs, each line starts with
+the path. --order, --where, --jq and ranges work as in 'jlq cat'.
 
 -n prints the line of each record in its file, counted from 1. For a partition or topic it
 also prints the segment file, unless -h is given. Line numbers are derived from offsets, so
@@ -53,122 +40,130 @@ they are too high after damage that destroyed newlines in the same segment.
 Each record is listed once. COLUMN is the byte at which its first match starts, counted
 from 1; with -v or --jq it is 1. --only-matching lists every match.
 
-Exit code 0 says that something was selected, 1 that nothing was, 2 that PATTERN was
-wrong or a LOG could not be read, even if there were matches; others as in jlq help.`,
+The exit code is 0 if a record was selected and 1 if none was. It is 2 if PATTERN is invalid
+or a LOG cannot be read, even if there were matches. See 'jlq help exit-codes' for others.`
+
+func (a *app) grepCmd() *cobra.Command {
+	c := &grepCommand{app: a, printFlags: printFlags{limit: -1}}
+	cmd := &cobra.Command{
+		Use:        "grep PATTERN LOG…",
+		SuggestFor: []string{"search", "find", "rg", "egrep", "fgrep"},
+		Short:      "print records that match a text pattern",
+		Long:       grepLong,
 		Example: `  jlq grep timeout app.jsonl
   jlq grep -i -C 2 --offsets 'conn(ection)? refused' orders
   jlq grep -c -F '"level":"error"' -o @-3h: orders
   jlq grep --vimgrep --fields ts,msg timeout orders
   jlq grep -l -e panic -e fatal *.jsonl`,
-		RunE: g.run,
+		RunE: c.run,
 	}
-	g.add(cmd)
-	cmd.SetFlagErrorFunc(g.flagError)
+	c.addFlags(cmd)
 	return cmd
 }
 
-// patternHint is what to do about a pattern that is refused.
-func (g *grepCommand) patternHint() string {
-	if g.Fixed {
-		return "LC_ALL=C grep -a PATTERN FILE looks for other bytes"
-	}
-	return "-F takes it as a text; patterns are RE2: https://github.com/google/re2/wiki/Syntax"
-}
-
-func (g *grepCommand) run(cmd *cobra.Command, logs []string) error {
-	if err := g.refused(cmd); err != nil {
+func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
+	if err := rejectGrepFlags(cmd); err != nil {
 		return err
 	}
-	patterns, logs, err := g.split(cmd, logs)
-	if err == nil {
-		g.matcher, err = grep.Compile(patterns, &g.Options)
+	positional := !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file") && len(logs) > 0
+	if positional {
+		c.patterns, logs = logs[:1], logs[1:]
 	}
-	if wrong, ok := errors.AsType[*grep.Error](err); ok {
-		return &usageError{errors.New(wrong.String()), g.patternHint()}
+	if len(logs) == 0 {
+		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
-	if err != nil {
+	patterns, err := query.CompileGrep(c.patterns, &c.options)
+	if e, ok := errors.AsType[*grep.Error](err); ok && c.options.Fixed {
+		return &usageError{errors.New(e.String()), "use 'LC_ALL=C grep -a PATTERN FILE' to search for arbitrary bytes"}
+	} else if ok {
+		return &usageError{errors.New(e.String()), "use -F for a literal string; patterns are RE2: https://github.com/google/re2/wiki/Syntax"}
+	} else if err != nil {
 		return err
 	}
-	if g.begin(len(logs) > 1); g.before > mostBefore {
-		return &usageError{fmt.Errorf("grep: -B %d: these records are held in memory; want at most %d", g.before, mostBefore), "jlq cat -o RANGE prints any range"}
+	c.names = (c.names || len(logs) > 1) && !c.noNames
+	if (c.quiet || c.with || c.without) && c.limit != 0 {
+		c.limit = 1
 	}
-	if g.location.vimgrep && (g.before >= 0 || g.after >= 0) {
-		return errVimgrepContext
-	}
-	if len(logs) == 1 {
-		return g.outcome(g.advise(patterns, logs[0], g.one(cmd, logs[0])))
-	}
-	return g.several(cmd, logs)
-}
 
-// split tells patterns and logs apart.
-func (g *grepCommand) split(cmd *cobra.Command, args []string) (patterns, logs []string, err error) {
-	patterns = g.patterns.texts
-	if !g.patterns.given {
-		if len(args) > 0 {
-			patterns, args = args[:1], args[1:]
-		}
-	}
-	if len(args) == 0 {
-		return nil, nil, &usageError{errors.New("grep: want a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
-	}
-	return patterns, args, nil
-}
-
-// several searches one log after the other. What is wrong with one does not keep
-// it from the next.
-func (g *grepCommand) several(cmd *cobra.Command, logs []string) error {
-	worst := exitOK
+	worst, found := exitOK, false
 	for _, path := range logs {
-		err := g.one(cmd, path)
-		code := exitCode(err)
-		if cmd.Context().Err() != nil || code >= exitSignal {
+		matches, err := c.search(cmd, path, patterns)
+		switch found = found || matches > 0; {
+		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.patterns[0]) && strings.Trim(c.patterns[0], ".") != "":
+			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", path, c.patterns[0])}
+		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:
 			return err
 		}
-		g.complain(err)
-		worst = max(worst, code)
-		if g.quiet && g.any {
-			break
+		if c.complain(err); c.quiet && found {
+			return nil
+		}
+		worst = max(worst, exitCode(err))
+	}
+	if !found {
+		worst = max(worst, exitMissing)
+	}
+	return silent(worst)
+}
+
+// search searches one log and returns the number of matches.
+func (c *grepCommand) search(cmd *cobra.Command, path string, patterns *query.Grep) (matches uint64, err error) {
+	ctx, lineNumbers := cmd.Context(), c.lineNumber || c.vimgrep
+	q, p, err := c.printQuery(cmd, path, &c.printFlags, lineNumbers)
+	if err != nil {
+		return 0, err
+	}
+	if q.Grep = patterns; c.context.largest() >= 0 && !c.only {
+		q.Context = c.context.size()
+		if err := c.checkContext(q.Context.Before); err != nil {
+			return 0, err
 		}
 	}
-	if worst != exitOK && !(g.quiet && g.any) {
-		return silent(worst)
+	style := &render.Grep{
+		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, Path: path, ShowPath: c.names, Column: c.vimgrep,
+		Color: c.useColor(c.format.color.value), Escape: c.out.Terminal || c.format.color.value == "always",
 	}
-	return g.outcome(nil)
-}
-
-// one searches one log.
-func (g *grepCommand) one(cmd *cobra.Command, path string) error {
-	r := &grepRun{grepCommand: g, name: path}
-	err := g.show(cmd, &g.viewFlags, path, r)
-	g.any = g.any || r.selected > 0
-	if err != nil && !quiet(err) || exitCode(err) >= exitSignal {
+	summary := c.count || c.quiet || c.with || c.without
+	err = c.runQuery(path, &c.selectFlags, q, !summary, func(s *source) (err error) {
+		if summary {
+			if matches, err = s.Count(ctx, q); err == nil || err == query.ErrSkipped {
+				err = cmp.Or(c.printSummary(style, matches), err)
+			}
+			return err
+		}
+		if lineNumbers {
+			plainFile := s.Topic() == nil && s.inputs[0].Log.Place().Bare
+			style.Lines, style.ShowPath = render.LineFinders(ctx, s.inputs), c.names || c.vimgrep || !plainFile && !c.noNames
+			p.Prefix = style.Prefix
+		}
+		var stats query.Stats
+		switch {
+		case q.JQ != nil:
+			style.Patterns = nil // they do not apply to the program's results
+			fallthrough
+		case cmp.Or(c.format.format, "raw") != "raw" || c.format.fields != "":
+			stats, err = s.print(ctx, q, p)
+		default:
+			style.Offsets, style.ID = c.format.offsets, c.format.ids || c.format.offsets && s.Topic() != nil
+			if !style.Plain() || q.Context != nil {
+				q.Format = style.Append
+			}
+			stats, err = s.Copy(ctx, q, c.out)
+		}
+		matches = stats.Matched
 		return err
-	}
-	if told := r.summary(); told != nil {
-		return told
-	}
-	if exitCode(err) == exitMissing {
-		return nil // whether that is the outcome depends on the other logs
-	}
-	return err
+	})
+	return matches, err
 }
 
-// outcome is the exit code, unless something went wrong.
-func (g *grepCommand) outcome(err error) error {
-	if err == nil && !g.any {
-		return silent(exitMissing)
+// printSummary prints the output of -l, -L or -c for one log.
+func (c *grepCommand) printSummary(style *render.Grep, matches uint64) error {
+	switch list := c.with || c.without; {
+	case c.quiet, list && c.with != (matches > 0):
+		return nil
+	case list:
+		return c.out.WriteLine(style.AppendPath(nil, ""), "\n")
+	case c.names:
+		return c.out.WriteLine(style.AppendPath(nil, ":"), ui.Int(matches)+"\n")
 	}
-	return err
-}
-
-// advise adds to the error that there is no such log that it may be the pattern.
-func (g *grepCommand) advise(patterns []string, path string, err error) error {
-	if !errors.Is(err, os.ErrNotExist) || g.patterns.given {
-		return err
-	}
-	if _, wrong := os.Lstat(patterns[0]); wrong == nil && strings.Trim(patterns[0], ".") != "" {
-		return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", path, patterns[0])}
-	}
-	return err
+	return c.out.WriteText(ui.Int(matches))
 }

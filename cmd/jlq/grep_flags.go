@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,167 +11,110 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/grep"
+	"example.com/jlq/query"
 )
 
-// grepFlags are those that grep has besides the ones of all commands that print
-// records.
-type grepFlags struct {
-	grep.Options
-	patterns              patternsFlag
-	count, quiet          bool
-	with, without         bool // -l and -L: paths of the logs that have matches, and of those that have none
-	only                  bool
-	names, noNames        bool
-	reverse               bool
-	most                  countFlag
-	before, after, around countFlag
-	ignored               bool
+type grepCommand struct {
+	*app
+	printFlags
+	options                          query.GrepOptions
+	patterns                         []string
+	count, quiet, with, without      bool // -c, -q, -l, -L
+	only, names, noNames, lineNumber bool
 }
 
-func (g *grepCommand) add(cmd *cobra.Command) {
+// otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
+// rejected, and the others have no effect.
+var otherGrepFlags = []struct{ short, long, hint string }{
+	{"E", "extended-regexp", ""},
+	{"a", "text", ""},
+	{"P", "perl-regexp", "patterns are RE2, which is Perl syntax without look-around and back-references"},
+	{"G", "basic-regexp", "patterns are RE2, in which ( ) { } | + ? need no backslash"},
+	{"z", "null-data", "records end with a newline and never contain \\x00"},
+	{"Z", "null", "paths end with a newline"},
+	{"R", "dereference-recursive", "a topic is searched as a whole; name several LOGs to search them all"},
+	{"b", "byte-offset", "use --offsets to print record offsets for 'jlq get'"},
+	{"U", "multiline", "a record is one line"},
+	{"", "json", "use --format json to print compact records"},
+}
+
+func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.Bool("help", false, "tell about grep") // without -h, which is grep's own
-	flags.VarP(&g.patterns, "regexp", "e", "a `PATTERN`; of several, any may match, and all arguments are LOGs")
-	flags.VarP(patternsFile{&g.patterns, g.app}, "file", "f", "read patterns from `FILE`, one a line; - is stdin")
-	flags.BoolVarP(&g.Fixed, "fixed-strings", "F", false, "patterns are texts, not regular expressions")
-	flags.BoolVarP(&g.IgnoreCase, "ignore-case", "i", false, "match letters in any case")
-	flags.BoolVarP(&g.SmartCase, "smart-case", "S", false, "the same unless a pattern has a letter in upper case")
-	flags.BoolVarP(&g.Word, "word-regexp", "w", false, "match whole words only")
-	flags.BoolVarP(&g.Line, "line-regexp", "x", false, "match whole lines only")
-	flags.BoolVarP(&g.Invert, "invert-match", "v", false, "select the records that do not match")
-	flags.BoolVarP(&g.count, "count", "c", false, "print how many records are selected")
-	flags.BoolVarP(&g.with, "files-with-matches", "l", false, "print the paths of the LOGs in which something is selected")
-	flags.BoolVarP(&g.without, "files-without-match", "L", false, "print the paths of the others")
-	flags.BoolVarP(&g.quiet, "quiet", "q", false, "print nothing and end with the first match; the exit code tells")
-	flags.BoolVar(&g.only, "only-matching", false, "print what matches, each match on a line of its own")
-	flags.BoolVarP(&g.names, "with-filename", "H", false, "begin each line with the path of its LOG, as of several")
-	flags.BoolVarP(&g.noNames, "no-filename", "h", false, "begin no line with a path")
-	flags.BoolVarP(&g.reverse, "reverse", "r", false, "print backwards, the last record first")
-	g.most, g.before, g.after, g.around = -1, -1, -1, -1
-	flags.VarP(&g.most, "max-count", "m", "stop after N selected records of each LOG")
-	flags.VarP(&g.after, "after-context", "A", "print N records behind each selected one")
-	flags.VarP(&g.before, "before-context", "B", "print N records before each selected one")
-	flags.VarP(&g.around, "context", "C", "print N records before and behind")
-	flags.BoolVarP(&g.location.lineNumber, "line-number", "n", false, "print the line number of each record in its file or segment")
-	g.location.add(cmd)
-	g.addShared(cmd)
-	g.addForeign(flags)
-}
+	flags.Bool("help", false, "help for grep") // -h is --no-filename
+	flags.VarP(parsed("PATTERN", func(text string) error {
+		c.patterns = append(c.patterns, text)
+		return nil
+	}), "regexp", "e", "search for `PATTERN`; all arguments are then LOGs (repeatable)")
+	flags.VarP(parsed("FILE", c.readPatterns), "file", "f", "read patterns from `FILE`, one per line; - is stdin")
+	flags.BoolVarP(&c.options.Fixed, "fixed-strings", "F", false, "treat patterns as literal strings")
+	flags.BoolVarP(&c.options.IgnoreCase, "ignore-case", "i", false, "ignore case")
+	flags.BoolVarP(&c.options.SmartCase, "smart-case", "S", false, "ignore case unless a pattern has an uppercase letter")
+	flags.BoolVarP(&c.options.Word, "word-regexp", "w", false, "match whole words only")
+	flags.BoolVarP(&c.options.Line, "line-regexp", "x", false, "match whole lines only")
+	flags.BoolVarP(&c.options.Invert, "invert-match", "v", false, "select the records that do not match")
+	flags.BoolVarP(&c.count, "count", "c", false, "print the number of selected records")
+	flags.BoolVarP(&c.with, "files-with-matches", "l", false, "print the paths of the LOGs that have a match")
+	flags.BoolVarP(&c.without, "files-without-match", "L", false, "print the paths of the LOGs that have no match")
+	flags.BoolVarP(&c.quiet, "quiet", "q", false, "print nothing and exit at the first match")
+	flags.BoolVar(&c.only, "only-matching", false, "print only the matching text, one match per line")
+	flags.BoolVarP(&c.names, "with-filename", "H", false, "start each line with the path of its LOG")
+	flags.BoolVarP(&c.noNames, "no-filename", "h", false, "do not start lines with a path")
+	flags.BoolVarP(&c.reverse, "reverse", "r", false, reverseUsage)
+	flags.VarP(&c.limit, "max-count", "m", "stop after N selected records in each LOG")
+	flags.BoolVarP(&c.lineNumber, "line-number", "n", false, "print the line number of each record in its file or segment")
+	flags.BoolVar(&c.vimgrep, "vimgrep", false, vimgrepUsage)
+	c.context.add(cmd, "match")
+	c.where.add(cmd)
 
-// addShared adds the flags of all commands that print records, but for letters
-// that mean something else to who knows grep.
-func (g *grepCommand) addShared(cmd *cobra.Command) {
-	all := &cobra.Command{Use: "grep"}
-	g.viewFlags.add(all, "the records to look at: "+offsetsHelp, "")
-	g.expr.add(all)
-	all.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "number" || cmd.Flags().Lookup(f.Name) != nil {
-			return
-		}
-		if f.Shorthand != "" && cmd.Flags().ShorthandLookup(f.Shorthand) != nil {
+	// The common flags lose the short forms that mean something else in grep.
+	common := &cobra.Command{Use: "grep"}
+	c.add(common, "the range to search", "")
+	common.Flags().VisitAll(func(f *pflag.Flag) {
+		if flags.ShorthandLookup(f.Shorthand) != nil {
 			f.Shorthand = ""
 		}
-		cmd.Flags().AddFlag(f)
+		if f.Name != "number" {
+			flags.AddFlag(f)
+		}
+	})
+	for _, f := range otherGrepFlags {
+		flags.BoolP(f.long, f.short, false, f.hint)
+		flags.Lookup(f.long).Hidden = true
+	}
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && invalid.GetFlag().Shorthand == "o" {
+			return &usageError{fmt.Errorf("grep: %w", err), "-o takes a RANGE; use --only-matching to print the matching text"}
+		}
+		return flagError(cmd, err)
 	})
 }
 
-// foreignFlags are what grep has and jlq has not, and what there is instead. An
-// empty hint says that it makes no difference.
-var foreignFlags = []struct{ short, long, hint string }{
-	{"E", "extended-regexp", ""},
-	{"a", "text", ""},
-	{"P", "perl-regexp", "patterns are RE2: all of Perl's but look-around and back-references"},
-	{"G", "basic-regexp", "patterns are RE2, in which ( ) { } | + ? need no backslash"},
-	{"z", "null-data", "a record ends with a newline; \\x00 is in none"},
-	{"Z", "null", "paths end with a newline"},
-	{"R", "dereference-recursive", "a topic is searched as a whole; name several LOGs to search them all"},
-	{"b", "byte-offset", "--offsets prints offsets, which jlq get takes"},
-	{"U", "multiline", "a record is one line"},
-	{"", "json", "jlq has records, not events; --format json prints them compactly"},
-}
-
-// addForeign adds flags that are understood but not shown.
-func (g *grepCommand) addForeign(flags *pflag.FlagSet) {
-	for _, f := range foreignFlags {
-		flags.BoolVarP(&g.ignored, f.long, f.short, false, f.hint)
-		flags.Lookup(f.long).Hidden = true
-	}
-}
-
-// refused tells of a flag of grep that jlq has not.
-func (g *grepCommand) refused(cmd *cobra.Command) error {
-	for _, f := range foreignFlags {
-		if f.hint == "" || !cmd.Flags().Changed(f.long) {
-			continue
+func rejectGrepFlags(cmd *cobra.Command) error {
+	for _, f := range otherGrepFlags {
+		if f.hint != "" && cmd.Flags().Changed(f.long) {
+			return &usageError{fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), f.hint}
 		}
-		name := "-" + f.short
-		if f.short == "" {
-			name = "--" + f.long
-		}
-		return &usageError{fmt.Errorf("grep: there is no %s", name), f.hint}
 	}
 	return nil
 }
 
-// flagError says of -o, which takes a pattern's place in grep, what it is here.
-func (g *grepCommand) flagError(cmd *cobra.Command, err error) error {
-	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && invalid.GetFlag().Shorthand == "o" {
-		return &usageError{fmt.Errorf("grep: %w", err), "--only-matching prints what matches; -o takes a RANGE"}
-	}
-	return flagError(cmd, err)
-}
-
-// patternsFlag is -e.
-type patternsFlag struct {
-	texts []string
-	given bool
-}
-
-func (f *patternsFlag) String() string { return strings.Join(f.texts, "\n") }
-func (f *patternsFlag) Type() string   { return "PATTERN" }
-
-func (f *patternsFlag) Set(text string) error {
-	f.texts, f.given = append(f.texts, text), true
-	return nil
-}
-
-// patternsFile is -f.
-type patternsFile struct {
-	*patternsFlag
-	app *app
-}
-
-// mostPatterns bounds the size of a file of patterns.
-const mostPatterns = 4 << 20
-
-// Type implements [pflag.Value].
-func (f patternsFile) Type() string { return "FILE" }
-
-// String implements [pflag.Value]: there is no default.
-func (f patternsFile) String() string { return "" }
-
-// Set implements [pflag.Value].
-func (f patternsFile) Set(path string) error {
-	in := f.app.stdin
+func (c *grepCommand) readPatterns(path string) error {
+	const maxBytes = 4 << 20
+	in := c.stdin
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {
 			return err
 		}
-		defer file.Close()
+		defer file.Close() // read-only
 		in = file
 	}
-	data, err := io.ReadAll(io.LimitReader(in, mostPatterns+1))
-	if err != nil {
-		return err
+	data, err := io.ReadAll(io.LimitReader(in, maxBytes+1))
+	if len(data) > maxBytes {
+		return fmt.Errorf("%s: more than %s of patterns", path, sizeText(maxBytes))
 	}
-	if len(data) > mostPatterns {
-		return fmt.Errorf("%s: more than %s of patterns", path, sizeText(mostPatterns))
+	if text := strings.TrimSuffix(string(data), "\n"); text != "" {
+		c.patterns = append(c.patterns, strings.Split(text, "\n")...)
 	}
-	f.given = true
-	if data = bytes.TrimSuffix(data, []byte("\n")); len(data) > 0 {
-		f.texts = append(f.texts, strings.Split(string(data), "\n")...)
-	}
-	return nil
+	return err
 }

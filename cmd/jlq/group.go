@@ -51,7 +51,7 @@ with code 6.`,
 				return err
 			}
 			if err := g.Unregister(cmd.Context()); err != nil {
-				return namedFull(path, groupError(err, path, name))
+				return withPath(path, groupError(err, path, name))
 			}
 			if err := printRows(a.out, false, rows, lagTable(rows)); err != nil {
 				return err

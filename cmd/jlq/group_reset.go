@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
 )
 
 const groupResetLong = `reset sets a group's committed offsets. OFFSET is start, end, N, -N (the last N records)
@@ -76,7 +77,7 @@ func (a *app) groupCommitCmd() *cobra.Command {
 func (c *groupMoveCommand) bind(cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = c.run
 	partitionFlag(cmd, &c.partition)
-	addTimePlace(cmd)
+	addTimeFlags(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	return cmd
 }
@@ -106,7 +107,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
 		}
-		return namedFull(path, err)
+		return withPath(path, err)
 	}
 
 	type row struct {
@@ -145,36 +146,36 @@ func (c *groupMoveCommand) target(cmd *cobra.Command, args []string) (to group.T
 	} else if by {
 		return group.ToBy(c.by), nil
 	}
-	o, err := parseLocation(args[2], zoneOf(cmd).now())
+	o, err := query.ParseRange(args[2], zoneOf(cmd).now())
 	if err != nil {
 		return to, err
 	}
-	if o.in != nil {
-		if _, _, err := within(args[0], o.in); err != nil {
+	if o.Partition != nil {
+		if _, _, err := within(args[0], o.Partition); err != nil {
 			return to, err
 		}
-		if c.partition >= 0 && c.partition != o.in.Partition {
-			return to, fmt.Errorf("--partition %d conflicts with a record ID in partition %d", c.partition, o.in.Partition)
+		if c.partition >= 0 && c.partition != o.Partition.Partition {
+			return to, fmt.Errorf("--partition %d conflicts with a record ID in partition %d", c.partition, o.Partition.Partition)
 		}
-		c.partition = o.in.Partition
+		c.partition = o.Partition.Partition
 	}
-	return groupOffset(cmd, o)
+	return groupOffset(cmd, o, args[2])
 }
 
 // groupOffset converts a parsed offset for package group.
-func groupOffset(cmd *cobra.Command, o offsets) (group.To, error) {
-	if !o.single {
-		return group.To{}, fmt.Errorf("%s is a range; specify a single offset", o.text)
+func groupOffset(cmd *cobra.Command, o query.Range, text string) (group.To, error) {
+	if !o.Single {
+		return group.To{}, fmt.Errorf("%s is a range; specify a single offset", text)
 	}
-	switch o.from.kind {
-	case atEnd:
+	switch o.From.Kind {
+	case query.AtEnd:
 		return group.ToEnd(), nil
-	case atOffset:
-		return group.ToOffset(o.from.n), nil
-	case atLast:
-		return group.ToLast(o.from.n), nil
-	case atTime:
-		return group.ToTime(o.from.time, timeFieldOf(cmd)), nil
+	case query.AtOffset:
+		return group.ToOffset(o.From.N), nil
+	case query.BeforeEnd:
+		return group.ToLast(o.From.N), nil
+	case query.AtTime:
+		return group.ToTime(o.From.Time, timeFieldOf(cmd)), nil
 	}
 	return group.ToStart(), nil
 }

@@ -65,12 +65,10 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 // app is one run of the program.
 type app struct {
-	stdin   io.Reader
-	out     *ui.Output  // stdout, buffered
-	ui      *ui.Console // stderr: messages and progress bars
-	reading *reading    // how far a log is read, where that is shown
-	told    error       // the last error reported
-	skip    *skipper    // of --on-bad skip; nil without
+	stdin io.Reader
+	out   *ui.Output  // stdout, buffered
+	ui    *ui.Console // stderr: messages and progress bars
+	told  error       // the last error reported
 
 	fromEnv []string // the environment variables that set flags
 }

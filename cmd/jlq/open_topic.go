@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	groups "example.com/jlq/internal/offsets"
 	"example.com/jlq/partition"
@@ -70,22 +71,17 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 	return silent(worst)
 }
 
-// topicOffset rejects absolute offsets, which are ambiguous in a topic.
-func topicOffset(path string, o offsets) error {
-	for _, b := range []bound{o.from, o.to} {
-		if b.kind != atOffset {
-			continue
-		}
-		name := "TOPIC"
-		if m, err := topic.ReadMeta(nil, path); err == nil {
-			name = m.Name
-		}
-		return &usageError{
-			err:  fmt.Errorf("%s: offset %d is ambiguous in a topic, because each partition has its own offsets", path, b.n),
-			hint: fmt.Sprintf("specify the partition, as in %s-0@%s", name, o.text),
-		}
+// ambiguousOffset rejects an offset that names no partition of the topic at path.
+func ambiguousOffset(path, text string) error {
+	m, err := topic.ReadMeta(nil, path)
+	if err != nil {
+		return err
 	}
-	return nil
+	hint := fmt.Sprintf("specify the partition, as in %s-0@%s", m.Name, text)
+	if strings.HasPrefix(text, "-") {
+		hint += "; 'jlq tail -n N' prints the last N records of a topic"
+	}
+	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", path, text), hint}
 }
 
 // noTopic returns an error if path is a topic.

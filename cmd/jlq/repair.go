@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
@@ -139,7 +140,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		c.report("cannot be repaired: %s", text)
 	}
 	if len(r.Left) > 0 {
-		c.hint(withoutAway(path))
+		c.hint(render.FirstMissingSegmentHint(path))
 	}
 	c.hint(editorHint)
 	if n > 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,32 +11,28 @@ import (
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
+
+const seekLong = `seek prints the offset of the first record at or after TIME. For a topic it prints a record
+ID for each partition. For @T1:T2 it prints a range that -o accepts. If all records are
+earlier, it prints the offset of the next append and exits with code 1. The @ is optional;
+see 'jlq help time' for the syntax.
+
+seek uses binary search. -o @TIME selects everything from the offset that seek prints,
+whereas --since and --until select each record by its own timestamp. Both are exact if no
+record is further out of order than --slack. By default, a record may come up to 2048
+records after the first one with a later timestamp.
+
+--check reads the whole log and reports how far its records are out of order. It exits with
+code 4 if --slack is too small.`
 
 type seekCommand struct {
 	*app
-	readFlags
-	times          timeFlags // slack and zone
-	field          fieldFlag
+	selectFlags
 	check, verbose bool
-	found          int // places that are not behind the last record
 }
-
-const seekLong = `seek prints the offset of the first record whose time is TIME or later; of a topic, an
-id for each partition. For @T1:T2 it prints a range, which -o takes. Where all records
-are earlier it prints the offset that the next one gets, and exits with 1. Few records
-are read: the place is found by halving, and by looking at those that may be late.
-
-TIME may stand there with or without the @; jlq help time tells how it is written. The
-time of a record is that of --time-field.
-
--o @TIME begins at the offset that seek prints, and takes all that lie behind it. --since
-and --until choose by the time of each record, also where some are late; those without
-a time go with the one before. Both are exact as long as no record is later than --slack:
-as a rule, 2048 places behind the first one that has a later time. --check reads the log
-and says how late they are; its exit code is 4 where some are later than --slack.`
 
 func (a *app) seekCmd() *cobra.Command {
 	c := &seekCommand{app: a}
@@ -47,179 +44,86 @@ func (a *app) seekCmd() *cobra.Command {
 		Example: `  jlq seek orders @-3h
   jlq cat -o $(jlq seek --zone Europe/Berlin app.jsonl "@2026-01-02 09:00:17:00") app.jsonl
   jlq seek --check --time-field event.created app.jsonl`,
-		Args: c.wantTimes,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if c.check {
+				return wantArgs(1, 1, "one LOG and no TIME with --check")(cmd, args)
+			}
+			return wantArgs(2, -1, "a LOG and at least one @TIME")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.check {
-				return c.order(cmd, args[0])
+				return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.checkOrder(cmd.Context(), path) })
 			}
 			return c.run(cmd, args[0], args[1:])
 		},
 	}
-	c.readFlags.add(cmd)
-	c.field.add(cmd, "time-field", timeFieldHelp)
-	c.times.addSlack(cmd)
-	c.times.zone.add(cmd)
-	cmd.Flags().BoolVar(&c.check, "check", false, "read all records and say how far their times ascend")
-	cmd.Flags().BoolVarP(&c.verbose, "verbose", "v", false, "say on stderr what TIME was read as, and the time of the record")
+	c.addTimeSearch(cmd)
+	cmd.Flags().BoolVar(&c.check, "check", false, "read all records and report those that are out of time order")
+	cmd.Flags().BoolVarP(&c.verbose, "verbose", "v", false, "print the parsed TIME and the timestamp of the record to stderr")
 	return cmd
 }
 
-// wantTimes wants a TIME, or none where the order is checked.
-func (c *seekCommand) wantTimes(cmd *cobra.Command, args []string) error {
-	if c.check {
-		return wantArgs(1, 1, "one LOG and no TIME with --check")(cmd, args)
-	}
-	if err := wantArgs(2, -1, "a LOG and at least one @TIME")(cmd, args); err != nil {
+func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err error) {
+	if err := turned(cmd, "@TIME", path, args); err != nil {
 		return err
 	}
-	return turned(cmd, "@TIME", args[0], args[1:])
-}
-
-func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) error {
-	places := make([]offsets, len(args))
+	now := zoneOf(cmd).now()
+	ranges := make([]query.Range, len(args))
 	for i, arg := range args {
-		var err error
-		if places[i], err = c.parse(arg); err != nil {
-			return &usageError{err: fmt.Errorf("seek: %w", err), hint: seeHelp(cmd)}
+		if ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now); err != nil {
+			return &usageError{fmt.Errorf("seek: %w", errors.Unwrap(err)), seeHelp(cmd)}
 		}
 	}
-	pick := &pickFlags{readFlags: c.readFlags, times: c.times}
-	pick.order.field = c.field
-	err := c.pick(cmd, pick, path, func(string) {}, func(v *topicView) error {
-		return c.each(places, func(o offsets) error { return c.inTopic(v, o) })
-	}, func(r *resolver) error {
-		return c.each(places, func(o offsets) error { return c.in(r, o, nil) })
-	})
-	if err == nil && c.found == 0 {
-		return silent(exitMissing)
-	}
-	return err
-}
-
-func (c *seekCommand) each(places []offsets, do func(offsets) error) error {
-	for _, o := range places {
-		if err := do(o); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// parse reads a TIME, or two, with or without the @ in front.
-func (c *seekCommand) parse(text string) (offsets, error) {
-	now := c.times.zone.now()
-	o, err := parseOffsets("@"+strings.TrimPrefix(text, "@"), now)
-	if err != nil && !strings.HasPrefix(text, "@") {
-		_, err = jsonl.ParseMoment(text, now) // which does not tell of an @
-	}
-	return o, err
-}
-
-func (c *seekCommand) inTopic(v *topicView, o offsets) error {
-	for _, i := range v.meta.Consumed() {
-		log, err := v.log(i)
-		if err == nil {
-			err = c.in(v.resolver(log), o, &topic.ID{Topic: v.meta.Name, Partition: i})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// in prints where a place is in one log; id is that of its partition, where it is
-// one of several.
-func (c *seekCommand) in(r *resolver, o offsets, id *topic.ID) error {
-	s, err := r.span(o)
+	s, err := c.open(path, nil, c.readFlags)
 	if err != nil {
 		return err
 	}
-	_, next, err := r.bounds()
-	if err != nil {
-		return err
+	result := silent(exitMissing)
+	for i, r := range ranges {
+		for _, in := range s.inputs {
+			span, err := r.Resolve(cmd.Context(), in.Log, c.times())
+			_, next, boundsErr := in.Log.Bounds(cmd.Context())
+			if err = cmp.Or(err, boundsErr); err != nil {
+				return s.finish(err)
+			}
+			if span.From >= next {
+				c.report("%s: no record at or after %s", in.Log.Path(), stamp(r.From.Time))
+			} else if result = nil; c.verbose {
+				c.report("%s: %s is %s; offset %d has %s", in.Log.Path(), args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(in.Log, span.From))
+			}
+			if c.verbose && r.To.Kind == query.AtTime {
+				c.report("%s: up to %s, offset %d", in.Log.Path(), stampIn(r.To.Time, now.Location()), span.To)
+			}
+			text := ui.Int(span.From)
+			if in.ID.Offset = span.From; s.Topic() != nil {
+				text = in.ID.String()
+			}
+			if !r.Single {
+				text += ":" + ui.Int(span.To)
+			}
+			if err := c.out.WriteText(text); err != nil {
+				return s.finish(err)
+			}
+		}
 	}
-	text := ui.Int(s.from)
-	if id != nil {
-		id.Offset = s.from
-		text = string(id.Append(nil))
-	}
-	if !o.single {
-		text += ":" + ui.Int(min(s.to, next))
-	}
-	if s.from < next {
-		c.found++
-	}
-	c.explain(r, o, s, next)
-	return c.out.WriteLine([]byte(text), "\n")
+	return s.finish(result)
 }
 
-// explain says what a time was read as and what is there.
-func (c *seekCommand) explain(r *resolver, o offsets, s span, next uint64) {
-	path := r.log.Place().Path
-	switch {
-	case s.from >= next:
-		c.report("%s: no record at or after %s", path, stamp(o.from.time))
-	case c.verbose:
-		c.report("%s: %s is %s; offset %d has %s", path, o.text, c.inZone(o.from.time), s.from, c.timeOf(r, s.from))
-	}
-	if c.verbose && !o.single && o.to.kind == atTime {
-		c.report("%s: up to %s, offset %d", path, c.inZone(o.to.time), s.to)
-	}
-}
-
-// inZone is a time in UTC and, where that is another, in --zone.
-func (c *seekCommand) inZone(t time.Time) string {
-	zone := c.times.zone.Location
-	if zone == nil || t.In(zone).Format(time.RFC3339) == t.UTC().Format(time.RFC3339) {
-		return stamp(t)
-	}
-	return fmt.Sprintf("%s (%s in %s)", stamp(t), t.In(zone).Format(time.RFC3339Nano), zone)
-}
-
-func (c *seekCommand) timeOf(r *resolver, offset uint64) string {
-	data, err := r.log.Get(offset)
-	if err != nil {
-		return "no time that can be read: " + err.Error()
-	}
-	t, ok := jsonl.Time(data, string(c.field))
-	if !ok {
-		return "no time"
+// stampIn formats a time in UTC and, if that differs, in zone.
+func stampIn(t time.Time, zone *time.Location) string {
+	if local := t.In(zone).Format(time.RFC3339Nano); local != stamp(t) {
+		return fmt.Sprintf("%s (%s in %s)", stamp(t), local, zone)
 	}
 	return stamp(t)
 }
 
-// hintTime adds a hint to an error that says that there are no times.
-func hintTime(err error, hint func() string) error {
-	if errors.Is(err, reader.ErrNoTime) {
-		return &usageError{err: err, hint: hint()}
+func (c *seekCommand) timestampAt(log *reader.Log, offset uint64) string {
+	data, err := log.Get(offset)
+	if err != nil {
+		return "no readable timestamp: " + err.Error()
 	}
-	return err
-}
-
-// timeHint names the flag that says which field has the time, and the fields of
-// the first record that look like it.
-func timeHint(log *reader.Log) string {
-	const hint = "--time-field FIELD names the field that has it"
-	for rec, err := range log.Records(log.Info().Start) {
-		if err != nil {
-			break
-		}
-		names := jsonl.LikelyTimes(rec.Data)
-		if len(names) == 0 {
-			break
-		}
-		return "--time-field " + strings.Join(names, " or --time-field ")
+	if t, ok := jsonl.Time(data, string(c.field)); ok {
+		return stamp(t)
 	}
-	return hint
-}
-
-// timeHint is that of the first partition.
-func (v *topicView) timeHint() string {
-	for _, i := range v.meta.Consumed() {
-		if log, err := v.log(i); err == nil {
-			return timeHint(log)
-		}
-	}
-	return ""
+	return "no timestamp"
 }

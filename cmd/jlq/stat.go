@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/topic"
@@ -81,7 +82,7 @@ code 130).`
 
 type statCommand struct {
 	*app
-	pickFlags
+	selectFlags
 	watch                  watchFlags
 	fields, json, segments bool
 }
@@ -114,8 +115,8 @@ func (a *app) statCmd() *cobra.Command {
 			return c.showStatus(cmd.Context(), args[0])
 		},
 	}
-	c.pickFlags.add(cmd, "with --fields, read only this range: "+offsetsHelp)
-	c.expr.add(cmd)
+	c.selectFlags.add(cmd, "with --fields, read only this range: "+offsetsHelp)
+	c.where.add(cmd)
 	cmd.Flags().BoolVar(&c.fields, "fields", false, "read the records and describe their fields")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object, or one per line with --watch")
 	cmd.Flags().BoolVar(&c.segments, "segments", false, "list all segments, even on a terminal")
@@ -163,7 +164,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 	if s.failed == exitInvalid {
 		for _, seg := range s.Segments {
 			if seg.State == stateAway {
-				c.hint(awayHint(path, seg.Base))
+				c.hint(render.MissingSegmentHint(path, seg.Base))
 				break
 			}
 		}

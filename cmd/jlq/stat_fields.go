@@ -1,199 +1,61 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/inorder"
+	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/profile"
-	"example.com/jlq/internal/ui"
-	"example.com/jlq/reader"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/query"
 )
 
-// fieldsCommand is stat --fields.
-type fieldsCommand struct {
-	*statCommand
-	where   *where
-	profile *profile.Profile
-	bar     *ui.Progress
-	bytes   int64 // of the log, or -1
-	done    int64 // of them
-	invalid uint64
-}
-
-// everyRecord is the filter that is true of each.
-const everyRecord = "true"
-
-// fieldsOnly refuses the flags that belong to --fields.
+// fieldsOnly rejects flags that conflict with --fields or require it.
 func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
-	if c.fields {
-		if cmd.Flags().Changed("watch") || c.segments {
-			return usagef("stat: --fields goes with neither --watch nor --segments")
-		}
-		return nil
+	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
+		return usagef("stat: --fields cannot be combined with --watch or --segments")
 	}
-	return c.refuseFields(cmd)
-}
-
-// refuseFields refuses the flags that choose records: only --fields reads any.
-func (c *statCommand) refuseFields(cmd *cobra.Command) (err error) {
-	chooses := cobra.Command{}
-	new(pickFlags).add(&chooses, "")
-	new(whereFlag).add(&chooses)
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		variable := envPrefix + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		general := slices.Contains(c.fromEnv, variable) // it is for other commands
-		if err == nil && !general && f.Name != "max-record" && chooses.Flags().Lookup(f.Name) != nil {
-			err = &usageError{err: fmt.Errorf("stat: --%s belongs to --fields", f.Name), hint: "jlq count tells how many records a range holds"}
-		}
-	})
-	return err
-}
-
-// showFields tells what fields the records have.
-func (c *statCommand) showFields(cmd *cobra.Command, path string) (err error) {
-	f := &fieldsCommand{statCommand: c, profile: profile.New(profile.MaxPaths)}
-	if f.where, err = c.newWhere(cmd, path, cmp.Or(string(c.expr), everyRecord)); err != nil {
-		return err
-	}
-	c.lenient = f.where
-	f.bar = c.ui.Progress(path)
-	defer f.bar.Finish()
-	name := path
-	err = c.pick(cmd, &c.pickFlags, path, func(path string) { name = path }, f.readTopic, f.readLog)
-	f.bar.Finish()
-	if code := exitCode(err); err != nil && code != exitInvalid {
-		return err
-	}
-	// What was read is worth telling, also where something was wrong.
-	report := newFieldsReport(name, f.profile)
-	report.Invalid = f.invalid
-	if printed := c.printFields(report); printed != nil {
-		return printed
-	}
-	outcome := f.where.outcome(err)
-	if c.expr == "" && quiet(outcome) && exitCode(outcome) == exitMissing {
-		return nil // an empty log is no failure
-	}
-	return outcome
-}
-
-func (f *fieldsCommand) readLog(r *resolver) error {
-	f.bytes = -1
-	if !f.offsets.given && r.want == nil {
-		f.bytes = sizeOf(r.log)
-	}
-	spans, err := r.spans(f.offsets.offsets)
-	if err != nil {
-		return err
-	}
-	return f.read(r.ctx, r.log, spans)
-}
-
-func (f *fieldsCommand) readTopic(t *topicView) error {
-	spans, err := t.spans(f.offsets.offsets)
-	if err != nil {
-		return err
-	}
-	lots, err := t.lots(spans)
-	if err != nil {
-		return err
-	}
-	f.bytes = -1
-	if !f.offsets.given && t.parts == nil {
-		f.bytes = t.size()
-	}
-	for i := range lots {
-		if lots[i].skip != nil {
-			f.skip = lots[i].skip
-		}
-		if err := f.read(t.ctx, lots[i].log, []span{lots[i].span}); err != nil {
-			return err
+	for _, name := range []string{"offset", "on-bad", "since", "slack", "time-field", "until", "where", "zone"} {
+		// A value from the environment is meant for other commands.
+		global := slices.Contains(c.fromEnv, envPrefix+strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+		if !c.fields && cmd.Flags().Changed(name) && !global {
+			return &usageError{fmt.Errorf("stat: --%s requires --fields", name), "use 'jlq count' to count the records of a range"}
 		}
 	}
 	return nil
 }
 
-// sizeOf is how many bytes the records of a log take.
-func sizeOf(log *reader.Log) (sum int64) {
-	for _, s := range log.Info().Segments {
-		sum += s.Bytes
+// showFields implements stat --fields.
+func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
+	filtered := c.where != ""
+	c.where = cmp.Or(c.where, "true") // a filter validates the records, which a profile requires
+	q, err := c.query(cmd)
+	if err != nil {
+		return err
 	}
-	return sum
-}
-
-// fieldsPart is what came of one piece of the log.
-type fieldsPart struct {
-	profile *profile.Profile
-	lines   []byte
-	bad     []filter.Bad
-	matched int
-	bytes   int64
-	err     error
-}
-
-// read adds the records of spans to the profile, on all cores.
-func (f *fieldsCommand) read(ctx context.Context, log *reader.Log, spans []span) error {
-	for p := range inorder.Each(ctx, filtered(piecesOf(ctx, log, spans)), f.work) {
-		f.profile.Merge(p.profile)
-		f.where.matched += uint64(p.matched)
-		for _, bad := range p.bad {
-			if err := f.where.refuse(reader.Record{Offset: bad.Offset, Data: bad.Data}, int64(bad.Size), bad.Err); err != nil {
-				return err
-			}
-			f.invalid++
-		}
-		if p.err != nil {
-			return p.err
-		}
-		f.done += p.bytes
-		f.bar.Set(f.done, f.bytes)
-	}
-	return context.Cause(ctx)
-}
-
-// work makes a profile of one piece.
-func (f *fieldsCommand) work(ctx context.Context, piece iter.Seq2[filter.Block, error], p *fieldsPart) {
-	if p.profile == nil {
-		p.profile = profile.New(profile.MaxPaths)
-	}
-	p.profile.Reset()
-	p.bad, p.matched, p.bytes, p.err = p.bad[:0], 0, 0, nil
-	for block, err := range piece {
-		if err != nil {
-			p.err = err
-			return
-		}
-		f.block(p, block)
-		if ctx.Err() != nil {
-			return
+	var invalid uint64
+	q.Notify = func(e query.Event) {
+		if e.Kind == query.Invalid || e.Kind == query.Blank || errors.Is(e.Err, jsonl.ErrNUL) || e.Kind == query.TooLarge && q.OnBad != query.Skip {
+			invalid++
 		}
 	}
-}
-
-func (f *fieldsCommand) block(p *fieldsPart, block filter.Block) {
-	if block.Bad != nil {
-		p.bad = append(p.bad, *block.Bad)
-		return
-	}
-	var matched int
-	known := len(p.bad)
-	p.lines, matched, p.bad = f.where.filter.Select(p.lines[:0], p.bad, block.Data, block.Valid)
-	p.matched += matched
-	p.bytes += int64(len(block.Data))
-	for i := known; i < len(p.bad); i++ {
-		p.bad[i].Keep(block.First)
-	}
-	for line := range bytes.Lines(p.lines) {
-		p.profile.Add(line[:len(line)-1])
-	}
+	return c.runQuery(path, &c.selectFlags, q, false, func(s *source) error {
+		fields, stats, err := query.Aggregate(cmd.Context(), s.Source, q, func() *profile.Profile { return profile.New(profile.MaxPaths) })
+		if err == nil && filtered && stats.Matched == 0 {
+			err = silent(exitMissing)
+		} else if err != nil && exitCode(s.explain(err)) != exitInvalid {
+			return err
+		}
+		// The records before an invalid one are still worth reporting.
+		report := render.NewFieldsReport(s.path, fields)
+		if report.Invalid = invalid; c.json {
+			return cmp.Or(c.out.WriteJSON(report), err)
+		}
+		return cmp.Or(c.out.WriteText(report.Text()), err)
+	})
 }

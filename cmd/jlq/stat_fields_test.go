@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/render"
 )
 
 // fieldsOracle counts, for each path of the files that it is given, the records
@@ -71,7 +73,7 @@ func TestFieldsOfSampleData(t *testing.T) {
 		t.Skip("no python3")
 	}
 	var files []string
-	var found []*fieldsReport
+	var found []*render.FieldsReport
 	err = filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".jsonl" {
 			return err
@@ -80,7 +82,7 @@ func TestFieldsOfSampleData(t *testing.T) {
 		if run([]string{"stat", "--fields", "--json", path}, nil, &stdout, new(bytes.Buffer)) != exitOK {
 			return nil // not all of it is JSON
 		}
-		report := new(fieldsReport)
+		report := new(render.FieldsReport)
 		require.NoError(t, json.Unmarshal(stdout.Bytes(), report), path)
 		files, found = append(files, path), append(found, report)
 		return nil

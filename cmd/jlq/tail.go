@@ -3,169 +3,107 @@ package main
 import (
 	"context"
 	"errors"
-	"iter"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/reader"
+	"example.com/jlq/query"
 )
 
 type tailCommand struct {
 	*app
-	viewFlags
-	end    endFlags
-	follow bool
+	printFlags
+	idle                 ageFlag
+	follow, atEnd, retry bool
 }
 
 func (a *app) tailCmd() *cobra.Command {
-	t := &tailCommand{app: a, viewFlags: viewFlags{limit: -1}}
+	c := &tailCommand{app: a, printFlags: printFlags{limit: -1}}
 	cmd := &cobra.Command{
 		Use:   "tail LOG",
-		Short: "print the last records, and follow",
-		Long: `tail prints the last 10 records of a log, or of a range of it. With -f it then
-waits for more and prints each record once its line is whole. It goes on when the
-log rolls, and when a bare file is replaced or truncated: then it says so and begins
-at the start of what is there now. Where records are dropped before it has read them
-it says which, and goes on behind them.
+		Short: "print the last records and optionally follow the log",
+		Long: `tail prints the last 10 records of a log or of a range. With --where it searches backward
+for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest records
+(see --order).
 
-With --where they are the last 10 records that the filter is true of, wherever they
-are; -f looks for them before it waits, unless -n 0 says that none are wanted.
+With -f, tail then prints each new record as soon as its line is complete. It follows new
+segments and new partitions. If a plain file is replaced or truncated, tail reports it and
+starts again at the beginning. If retention removes unread records, tail reports their
+offsets and continues. With -o or --since, -f prints everything from that position.
 
-Of a topic they are the last by time (--order). -f then prints the records of all
-partitions as they come, also of those that are added.
-
--o with -f prints everything from there on instead of the last records.
-Interrupt it to end it: the exit code is then 130. With --idle-timeout it ends by
-itself when the log got no record for that long, and with -e where the log ended when it
-began; the exit code is then 0, and 1 where --where chose nothing. With --retry it
-waits for a log that is not there yet.`,
+An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit code 0, or
+1 if --where matched nothing.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
   jlq tail -f --retry --idle-timeout 1m --where '.level == "error"' -B 5 app.jsonl
   jlq tail -f -o 184467 orders | consumer`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.run(cmd, args[0])
-		},
+		RunE: c.run,
 	}
-	t.add(cmd, "the last records of this range; with -f, all from its start on: "+offsetsHelp, "print N records (default 10)")
-	t.expr.add(cmd)
-	t.context.add(cmd, "record that --where chooses")
-	t.end.add(cmd)
-	cmd.Flags().BoolVarP(&t.follow, "follow", "f", false, "wait for more at the end")
+	c.add(cmd, "the range to read; with -f, the position to start at", "print N records (default 10)")
+	c.where.add(cmd)
+	c.context.add(cmd, "match")
+	flags := cmd.Flags()
+	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
+	flags.Var(&c.idle, "idle-timeout", "with -f: exit when no record arrives for this long")
+	flags.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "with -f: exit at the current end of the log")
+	flags.BoolVar(&c.retry, "retry", false, "with -f: wait for the log to be created")
 	return cmd
 }
 
-func (t *tailCommand) run(cmd *cobra.Command, path string) error {
-	if t.follow && (t.ranged() && t.limit >= 0 || t.offsets.to.kind != atEnd || t.times.until.text != "") {
-		return &usageError{
-			err:  errors.New("tail: -f takes -n, or --since, or -o with a range that has no end"),
-			hint: seeHelp(cmd),
-		}
+func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
+	switch {
+	case c.follow && (c.ranged() && c.limit >= 0 || c.offsets.To.Kind != query.AtEnd || c.until.text != ""):
+		return &usageError{errors.New("tail: -f takes -n, or --since, or -o with a range that has no end"), seeHelp(cmd)}
+	case !c.follow && (c.idle > 0 || c.retry):
+		return &usageError{errors.New("tail: --idle-timeout and --retry require -f"), seeHelp(cmd)}
+	case c.limit < 0:
+		c.limit = defaultRecords
 	}
-	if err := t.end.check(cmd, t.follow); err != nil {
-		return err
-	}
-	if t.limit < 0 {
-		t.limit = shownRecords
-	}
-	if t.end.retry {
-		if err := t.await(cmd.Context(), path); err != nil {
+	ctx, cancel := context.WithCancelCause(cmd.Context())
+	defer cancel(nil)
+	cmd.SetContext(ctx)
+	if c.retry {
+		if err := c.awaitLog(ctx, args[0]); err != nil {
 			return err
 		}
 	}
-	return t.show(cmd, &t.viewFlags, path, t)
+	return c.printRecords(cmd, args[0], &c.printFlags, func(q *query.Query) {
+		if q.Take = query.Last(uint64(c.limit)); c.follow && c.ranged() {
+			q.Take = query.Take{}
+		}
+		if q.Follow = c.follow && !c.atEnd; q.Follow {
+			q.IdleTimeout = time.Duration(c.idle)
+			c.out.Follow(cancel)
+			c.out.OnHangup(cancel)
+		}
+	})
 }
 
-func (t *tailCommand) fromTopic(v *view, whole *topicView) error {
-	v.limit = -1 // -n says how far back
-	return whole.tail(t, v)
-}
-
-func (t *tailCommand) fromLog(v *view, r *resolver) error {
-	v.limit = -1 // -n says how far back
-	switch {
-	case t.follow && t.end.atEnd && t.ranged():
-		return v.forward(r)
-	case t.follow && !t.end.atEnd:
-		return t.live(r, v)
-	case v.where != nil:
-		defer v.showReading(v.name, &t.pickFlags, r.size, false)()
-		return t.chosen(v, r)
+// awaitLog waits until path is a file, or a directory with the first file of a log.
+func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
+	isLogFile := func(e fs.DirEntry) bool {
+		return e.Name() == "topic.json" || e.Name() == "partition.json" || filepath.Ext(e.Name()) == ".jsonl"
 	}
-	records, err := t.last(r, v.numbered())
-	if err != nil {
-		return err
-	}
-	return v.print(r.ctx, v.rows(records))
-}
-
-// last is the last records of the range. Where they are numbered, a file without
-// index is read through.
-func (t *tailCommand) last(r *resolver, numbered bool) (iter.Seq2[reader.Record, error], error) {
-	n := uint64(t.limit)
-	if !t.ranged() && !numbered {
-		return r.log.Tail(n).Records(), nil
-	}
-	if !numbered {
-		if parts, placed, err := r.placed(t.offsets.offsets); placed || err != nil {
-			if err == nil {
-				parts, err = r.log.LastAt(parts, n)
+	for first := true; ; first = false {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			if entries, err := os.ReadDir(path); err != nil || slices.ContainsFunc(entries, isLogFile) {
+				return err
 			}
-			return joined(parts, r.log.RecordsAt), err
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if first {
+			c.report("%s: the log does not exist yet; waiting for it", path)
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
 	}
-	spans, err := r.clamped(t.offsets.offsets)
-	if err != nil {
-		return nil, err
-	}
-	return joined(lastOf(spans, n), func(s span) iter.Seq2[reader.Record, error] { return r.log.Range(s.from, s.to) }), nil
 }
-
-// live prints records as they come, until a signal or until nobody reads
-// stdout any more.
-func (t *tailCommand) live(r *resolver, v *view) error {
-	ctx, cancel := context.WithCancelCause(r.ctx)
-	defer cancel(nil)
-	t.out.Follow(cancel)
-	t.out.OnHangup(cancel)
-	live := *r
-	live.ctx = ctx
-	records, err := t.following(&live, v)
-	if err != nil {
-		return err
-	}
-	return unlessIdle(v.print(ctx, t.end.untilIdle(timely(r.want, v.rows(t.onward(ctx, r.log, records))), cancel)))
-}
-
-func (t *tailCommand) following(r *resolver, v *view) (iter.Seq2[reader.Record, error], error) {
-	ctx, log, from := r.ctx, r.log, t.offsets.from
-	switch {
-	case r.want != nil:
-		offset, err := r.firstWanted(t.offsets.offsets)
-		return log.Follow(ctx, offset), err
-	case !t.offsets.given && v.where != nil:
-		return t.followChosen(ctx, v, log)
-	case !t.offsets.given:
-		return t.fromEnd(r, v, uint64(t.limit))
-	case from.kind == atLast:
-		return t.fromEnd(r, v, from.n)
-	case from.kind == atEnd:
-		return t.fromEnd(r, v, 0)
-	}
-	offset, err := r.offset(from)
-	return log.Follow(ctx, offset), err
-}
-
-// fromEnd follows from the n-th record before the end. Where offsets are shown, a
-// file without index is read through.
-func (t *tailCommand) fromEnd(r *resolver, v *view, n uint64) (iter.Seq2[reader.Record, error], error) {
-	if !v.numbered() {
-		return r.log.FollowTail(r.ctx, n), nil
-	}
-	offset, err := r.offset(bound{kind: atLast, n: n})
-	return r.log.Follow(r.ctx, offset), err
-}
-
-// ranged reports whether it is about a part of the log.
-func (t *tailCommand) ranged() bool { return t.offsets.given || t.times.given() }

@@ -11,6 +11,8 @@ import (
 
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 const trimLong = `trim drops the oldest segments of a partition. By default it is a dry run that shows
@@ -84,32 +86,32 @@ func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
 	if c.before == "" && !c.keep.given() {
 		return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age"}
 	}
-	var before offsets
+	var before query.Range
 	if c.before != "" {
-		if before, err = parseLocation(c.before, zoneOf(cmd).now()); err == nil && !before.single {
+		if before, err = query.ParseRange(c.before, zoneOf(cmd).now()); err == nil && !before.Single {
 			err = fmt.Errorf("%q is a range; expected one OFFSET or @TIME", c.before)
 		}
 		if err != nil {
 			return &usageError{err: fmt.Errorf("trim: --before: %w", err), hint: seeHelp(cmd)}
 		}
 	}
-	if c.field != "" && before.from.kind != atTime {
+	if c.field != "" && before.From.Kind != query.AtTime {
 		return &usageError{
 			err:  errors.New("trim: --time-field requires --before @TIME; --max-age uses the time of the last append to a segment"),
 			hint: "for example: jlq trim --before @-24h --time-field " + string(c.field) + " LOG",
 		}
 	}
-	path, whole, err := within(path, before.in)
-	if err == nil && whole {
-		err = topicOffset(path, before)
+	path, whole, err := within(path, before.Partition)
+	if err == nil && whole && before.From.Kind == query.AtOffset {
+		err = ambiguousOffset(path, c.before)
 	}
 	if err != nil {
 		return err
 	}
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, before.from) })
+	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, before.From) })
 }
 
-func (c *trimCommand) trim(ctx context.Context, path string, before bound) error {
+func (c *trimCommand) trim(ctx context.Context, path string, before query.Bound) error {
 	plan, policy, err := c.plan(ctx, path, before)
 	if err != nil {
 		return named(path, err)
@@ -134,20 +136,19 @@ func (c *trimCommand) trim(ctx context.Context, path string, before bound) error
 }
 
 // plan is the dry run. It does not take the writer lock.
-func (c *trimCommand) plan(ctx context.Context, path string, before bound) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
+func (c *trimCommand) plan(ctx context.Context, path string, before query.Bound) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
 	p, err := c.openReadOnly(path, c.readFlags, nil)
 	if err != nil {
 		return plan, policy, err
 	}
 	defer p.Close()
 	policy = partition.TrimPolicy{Retention: c.keep.retention(), Force: c.force}
-	if before.kind == atTime {
-		policy.Before, err = p.Log().OffsetAt(ctx, before.time, string(c.field))
-	} else if c.before != "" {
-		policy.Before, err = (&resolver{ctx: ctx, log: p.Log()}).offset(before)
-	}
-	if err != nil {
-		return plan, policy, err
+	if policy.Before = before.N; c.before != "" && before.Kind != query.AtOffset {
+		span, err := query.Range{From: before}.Resolve(ctx, p.Log(), reader.TimeRange{Field: string(c.field)})
+		if err != nil {
+			return plan, policy, err
+		}
+		policy.Before = span.From
 	}
 	if c.keep.nothing() {
 		policy.Before = math.MaxUint64

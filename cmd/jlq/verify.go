@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
@@ -119,7 +120,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		c.hint(hint)
 	}
 	if _, err := os.Stat(absent.Path); absent.Kind != "" && errors.Is(err, fs.ErrNotExist) {
-		c.hint(awayHint(path, absent.Offset))
+		c.hint(render.MissingSegmentHint(path, absent.Offset))
 	}
 	if edited.Kind != "" {
 		c.hint(check.EditorHint(path, edited.Offset))

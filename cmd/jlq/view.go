@@ -1,295 +1,128 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"iter"
+	"errors"
+	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/format"
-	groups "example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// What a command that prints records does is a line of steps:
-//
-//	source → kept → where → choose → limit → shape → printer
-//
-// The source is the command's own: a range, backwards, the last records, a log
-// that is followed. Kept leaves out what --on-bad skip leaves out, where what the
-// filter is not true of, limit what is more than -n. Steps of choose see each
-// record that the filter chose and count towards -n; those of shape see what is
-// left and may make other records, or several, of each. A new flag of all such
-// commands is a field of viewFlags, a line in its add, and a stage that
-// viewFlags.stages adds where the flag is given.
+const viewLong = `view opens the file that holds a record in $VISUAL, $EDITOR or less, at the record's line.
+Without a position it opens the last record.
 
-// stream is records on their way to the printer, each with its id. Their Data is
-// valid until the next one.
-type stream = iter.Seq2[topic.Record, error]
+The position is N, -N (counted from the end), start, end, @TIME (the first record at or
+after it) or a record ID such as orders-0@42. In a topic, records are ordered by time across the
+partitions, and an offset must be written as a record ID.
 
-// stage is a step on the way.
-type stage func(stream) stream
+The variables may hold arguments, such as "code --wait". vi, vim, neovim, nano, emacs,
+micro, kakoune and Notepad++ open the file read-only. VS Code, Helix, Sublime Text, Zed and
+emacsclient only go to the line: do not save the file there. An unrecognized editor gets
+only the file name, and the line is reported on stderr.
 
-// pickFlags say which records a command is about.
-type pickFlags struct {
-	readFlags
-	offsets offsetsFlag
-	order   orderFlags
-	times   timeFlags
-	expr    whereFlag
-}
+The exit code is 1 if there is no such record, and 2 if the editor fails.`
 
-// add adds them, but for those that only some commands have: order and expr.
-func (f *pickFlags) add(cmd *cobra.Command, aboutOffsets string) {
-	f.readFlags.add(cmd)
-	f.onBad.add(cmd)
-	f.offsets.add(cmd, aboutOffsets)
-	f.times.add(cmd)
-	f.order.field.add(cmd, "time-field", timeFieldHelp)
-}
-
-// resolver finds out what the flags are about in a log.
-func (f *pickFlags) resolver(ctx context.Context, log *reader.Log) *resolver {
-	return &resolver{ctx: ctx, log: log, times: *f.times.want(f.order.field), want: f.wanted()}
-}
-
-// wanted is the range of times that records are wanted of; nil is all times.
-func (f *pickFlags) wanted() *reader.TimeRange {
-	if !f.times.given() {
-		return nil
-	}
-	return f.times.want(f.order.field)
-}
-
-// viewFlags are those of the commands that print records: which, how many, and
-// how.
-type viewFlags struct {
-	pickFlags
-	format formatFlags
-	limit  countFlag
-	jq     jqFlags
-	pager  pagerFlag
-
-	step     stepFlag      // of the commands that add it
-	context  contextFlags  // the same
-	location locationFlags // the same
-}
-
-// add adds them, but for expr, which is an argument of filter.
-func (f *viewFlags) add(cmd *cobra.Command, aboutOffsets, aboutNumber string) {
-	f.pickFlags.add(cmd, aboutOffsets)
-	f.order.add(cmd)
-	f.format.add(cmd)
-	f.jq.add(cmd)
-	f.pager.add(cmd)
-	cmd.Flags().VarP(&f.limit, "number", "n", aboutNumber)
-}
-
-// stages adds the steps that flags ask for.
-func (f *viewFlags) stages(v *view) error {
-	if f.step > 1 {
-		v.choose = append(v.choose, f.step.every)
-	}
-	return f.context.apply(v)
-}
-
-// source is where the records of a command come from.
-type source interface {
-	fromLog(v *view, r *resolver) error
-	fromTopic(v *view, t *topicView) error
-}
-
-// view is one run of a command that prints records.
-type view struct {
+type viewCommand struct {
 	*app
-	*viewFlags
-	name    string // of the log
-	where   *where // nil: every record
-	printer *printer
-	limit   int64    // -n, where it is one
-	from    uint64   // records below are only what lies around others
-	id      topic.ID // of the log's partition
-	choose  []stage
-	shape   []stage
-	lines   map[int]*lineFinder // by partition; nil unless locations are printed
+	readFlags
+	print bool
 }
 
-// show runs a command that prints records of path.
-func (a *app) show(cmd *cobra.Command, f *viewFlags, path string, src source) (err error) {
-	v := &view{app: a, viewFlags: f, name: path, limit: int64(f.limit)}
-	if v.where, err = a.newWhere(cmd, path, string(f.expr)); err == nil {
-		err = f.jq.apply(cmd, v)
+func (a *app) viewCmd() *cobra.Command {
+	c := &viewCommand{app: a}
+	cmd := &cobra.Command{
+		Use:        "view LOG [OFFSET|@TIME|ID]",
+		SuggestFor: []string{"open", "edit", "less"},
+		Short:      "open a record in your editor, at its line",
+		Long:       viewLong,
+		Example: `  jlq view orders 42
+  jlq view app.jsonl @-3h
+  jlq view --print orders orders-0@7`,
+		Args: wantArgs(1, 2, "a LOG and at most one OFFSET, @TIME or ID"),
+		RunE: c.run,
 	}
-	f.readFlags.lenient = v.where
-	if err == nil {
-		err = f.stages(v)
-	}
-	if err != nil {
+	c.readFlags.add(cmd)
+	addTimeFlags(cmd)
+	cmd.Flags().BoolVar(&c.print, "print", false, "print FILE:LINE instead of starting the editor")
+	return cmd
+}
+
+func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
+	path, position := args[0], "end"
+	if err := turned(cmd, "OFFSET", path, args[1:]); err != nil {
 		return err
 	}
-	v.printer, err = a.newPrinter(path, &f.format, format.Options{TimeField: string(f.order.field), Zone: f.times.zone.Location, Human: !f.location.given()})
-	if err == nil {
-		err = f.location.apply(v)
+	if len(args) == 2 {
+		position = args[1]
 	}
-	if err != nil {
+	at, err := query.ParseRange(position, zoneOf(cmd).now())
+	switch {
+	case err != nil:
+		return &usageError{err: err}
+	case !at.Single:
+		return &usageError{fmt.Errorf("view: %s is a range; expected one record", position), "use 'jlq cat -o RANGE' to print a range"}
+	case at.From.Kind == query.AtEnd:
+		at.From = query.Bound{Kind: query.BeforeEnd, N: 1}
+	}
+
+	// The log is closed before the editor starts, so that jlq does not keep trimmed
+	// segments on disk. An incomplete index is an error even if the record is found.
+	var file string
+	var line uint64
+	q := &query.Query{Range: at, Times: reader.TimeRange{Field: timeFieldOf(cmd)}}
+	logErr := c.runQuery(path, &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
+		lines := render.LineFinders(cmd.Context(), s.inputs)
+		id, found, err := c.find(cmd.Context(), s, q)
+		if found {
+			file, line = lines[id.Partition].Find(id.Offset)
+		}
 		return err
-	}
-	// A filter passes on only valid JSON, and so does a program unless it prints text.
-	v.printer.checked = v.where != nil && !v.jq.plain
-	v.printer.halts = cmd.Flags().Changed("on-bad") && f.onBad.value == "fail"
-	a.out.Paginate(string(f.pager))
-	return a.pick(cmd, &f.pickFlags, path, func(path string) {
-		v.name, v.printer.name = path, path
-	}, func(t *topicView) error {
-		if f.location.given() {
-			if v.lines, err = t.lineFinders(); err != nil {
-				return err
-			}
-		}
-		return src.fromTopic(v, t)
-	}, func(r *resolver) error {
-		v.id = partitionOf(r.log)
-		if f.location.given() {
-			v.lines = map[int]*lineFinder{v.id.Partition: newLineFinder(r.ctx, r.log)}
-		}
-		return src.fromLog(v, r)
 	})
-}
-
-// pick opens what path is, a topic or one log, after it said which to named.
-func (a *app) pick(cmd *cobra.Command, f *pickFlags, path string, named func(string), whole func(*topicView) error, one func(*resolver) error) error {
-	if err := f.times.check(cmd); err != nil {
-		return err
+	if file == "" {
+		return cmp.Or(logErr, missing("%s: no record at %s", path, position))
 	}
-	path, isTopic, err := within(path, f.offsets.in)
-	if err != nil {
-		return err
+	if _, err := os.Stat(file); err != nil {
+		return &usageError{err, "run 'jlq verify " + path + "' for details"}
 	}
-	named(path)
-	if isTopic {
-		return a.withTopic(cmd.Context(), path, f.readFlags, f.order, func(v *topicView) error {
-			v.pick = f
-			return whole(v)
-		})
+	if !c.print {
+		return cmp.Or(c.openEditor(file, line), logErr)
 	}
-	return a.withLog(cmd.Context(), path, f.readFlags, func(log *reader.Log) error {
-		return one(f.resolver(cmd.Context(), log))
-	})
-}
-
-// partitionOf names the partition that a log is. One that is in no topic, or
-// about which that is not to be found out, is partition 0.
-func partitionOf(log *reader.Log) topic.ID {
-	place, err := groups.Locate(vfs.OS, log.Place().Path)
-	if err != nil {
-		return topic.ID{}
+	if c.out.Terminal {
+		file = ui.Visible(file)
 	}
-	return topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
+	return cmp.Or(c.out.WriteLine(fmt.Appendf(nil, "%s:%d", file, line), "\n"), logErr)
 }
 
-// direct reports whether the chosen lines are printed as they are stored, so
-// that nothing has to see one record at a time.
-func (v *view) direct() bool {
-	return v.printer.raw() && v.plain()
-}
-
-// plain reports whether nothing stands between the filter and the printer.
-func (v *view) plain() bool {
-	return !v.context.given() && !v.location.given() && (v.where == nil || v.where.jq == nil) && len(v.choose) == 0 && len(v.shape) == 0
-}
-
-// numbered reports whether offsets are asked for, by what is printed or by a
-// program, so that they have to be found out where that takes time.
-func (v *view) numbered() bool {
-	return v.printer.layout.Offsets() || v.where != nil && v.where.jq != nil && v.where.jq.program.Numbered()
-}
-
-// rows are the records of the one log that is read.
-func (v *view) rows(records iter.Seq2[reader.Record, error]) stream {
-	return v.reading.rows(rowsOf(v.id, records))
-}
-
-// rowsOf are the records of the partition that id names.
-func rowsOf(id topic.ID, records iter.Seq2[reader.Record, error]) stream {
-	return func(yield func(topic.Record, error) bool) {
-		row := topic.Record{ID: id}
-		for rec, err := range records {
-			row.Record, row.ID.Offset = rec, rec.Offset
-			if !yield(row, err) {
-				return
-			}
+// find identifies the record at q.Range.From.
+func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (id topic.ID, found bool, err error) {
+	at := q.Range.From
+	if s.Topic() != nil {
+		nth := uint64(1)
+		if at.Kind == query.BeforeEnd {
+			q.Range, q.Reverse, nth = query.Range{}, true, at.N
 		}
+		q.Take = query.First(nth)
+		stats, err := s.Run(ctx, q, func(rec *query.Record) error { id = rec.ID; return nil })
+		return id, nth > 0 && stats.Matched == nth, err
 	}
-}
-
-// print prints what all steps leave of records.
-func (v *view) print(ctx context.Context, records stream) error {
-	records = v.kept(records)
-	if v.where == nil {
-		return v.printChosen(ctx, records)
+	rec, err := s.Get(ctx, q, nil)
+	_, damaged := errors.AsType[*partition.CorruptError](err)
+	_, outside := errors.AsType[*partition.RangeError](err)
+	switch {
+	case outside && at.Kind != query.AtOffset:
+		return id, false, nil
+	case (damaged || errors.Is(err, partition.ErrTooLarge)) && rec.ID.Offset != reader.UnknownOffset:
+		c.complain(err) // a good reason to open an editor
+		err = nil
 	}
-	if v.context.given() {
-		records = v.aroundChosen(records)
-	} else {
-		records = v.where.rows(records)
-	}
-	return v.where.outcome(v.printChosen(ctx, records))
-}
-
-// printChosen prints records that were chosen before.
-func (v *view) printChosen(ctx context.Context, records stream) error {
-	for _, s := range v.choose {
-		records = s(records)
-	}
-	if v.where != nil && v.where.jq != nil {
-		records = v.where.jq.rows(ctx, records, v.limit)
-	} else {
-		records = limited(records, v.limit)
-	}
-	for _, s := range v.shape {
-		records = s(records)
-	}
-	return v.printer.all(ctx, records)
-}
-
-// kept leaves out what --on-bad skip leaves out.
-func (v *view) kept(records stream) stream {
-	if v.app.skip == nil {
-		return records
-	}
-	return func(yield func(topic.Record, error) bool) {
-		for rec, err := range records {
-			// The partitions of a topic have one skip each, that of rec by now.
-			if err == nil && v.app.skip.leavesOut(rec.Record) {
-				continue
-			}
-			if !yield(rec, err) {
-				return
-			}
-		}
-	}
-}
-
-// limited ends with record number limit, before it looks for another; negative
-// is no limit.
-func limited(records stream, limit int64) stream {
-	if limit < 0 {
-		return records
-	}
-	return func(yield func(topic.Record, error) bool) {
-		if limit == 0 {
-			return
-		}
-		left := limit
-		for rec, err := range records {
-			if !yield(rec, err) {
-				return
-			}
-			if left--; left == 0 {
-				return
-			}
-		}
-	}
+	return rec.ID, err == nil, err
 }

@@ -27,7 +27,7 @@ var groups = [][]string{
 		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
 	},
-	{"cmd/jlq", "internal/ui", "internal/help", "internal/complete", "internal/workload"},
+	{"cmd/jlq", "internal/ui", "internal/render", "internal/help", "internal/complete", "internal/workload"},
 	{"query", "internal/ingest", "internal/inspect", "internal/shell"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
@@ -39,7 +39,7 @@ var groups = [][]string{
 		"internal/filter", "internal/grep", "internal/jq", "internal/program", "internal/format", "internal/profile", "internal/sample",
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets",
 	},
-	{"internal/jsonl", "internal/vfs", "internal/inorder", "internal/rare"},
+	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare"},
 }
 
 // denied lists imports that are forbidden although the order allows them.

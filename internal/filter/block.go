@@ -7,154 +7,46 @@ import (
 	"example.com/jlq/internal/rare"
 )
 
-// Bad is a line that is not JSON, or cannot be read.
-type Bad struct {
-	Line int    // its number in the block, from 0
-	Data []byte // without its newline; shares memory with the block
-	Err  error
-
-	// After Keep, and of what Sift yields: Offset is the number in the log, Size the
-	// length, and Data a copy of at most the first KiB.
-	Offset uint64
-	Size   int
-}
-
-// Select finds the lines of a block of whole lines that the filter is true of.
-// It appends them to dst, each with a newline, and to bad the ones that are
-// not JSON. checked says that the lines were checked before, as for
-// [Filter.MatchChecked]; then lines that cannot match are passed over many at a
-// time.
-func (f *Filter) Select(dst []byte, bad []Bad, block []byte, checked bool) (lines []byte, matched int, invalid []Bad) {
-	s := selection{f: f, block: block, checked: checked, dst: dst, bad: bad}
-	s.run()
-	return s.dst, s.matched, s.bad
-}
-
-// selection is the work on one block.
-type selection struct {
-	f       *Filter
-	block   []byte
-	checked bool
-	stop    bool // with the first line that is not JSON
-	dst     []byte
-	matched int
-	bad     []Bad
-
-	numbered bool  // the numbers of the chosen lines are wanted
-	numbers  []int // which are these
-
-	next            finder
-	common          rare.Tally
-	counted, number int // line number begins at counted, the last time it was asked
-}
-
-// run does it.
-func (s *selection) run() {
-	s.next = finder{needs: s.f.needs, block: s.block, escape: -1}
-	for i := range s.next.at {
-		s.next.at[i] = -1
+// Scan finds the matching lines in a block of whole lines. It calls yield with the
+// bounds of each, excluding the newline, until yield returns false. It also calls
+// yield, with an error, for each line that is not JSON. If checked is set, the lines
+// are trusted as in [Filter.MatchChecked], and those that lack a required literal are
+// skipped without being read.
+func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err error) bool) {
+	next := finder{needs: f.needs, block: block, escape: -1}
+	for i := range next.at {
+		next.at[i] = -1
 	}
-	at := 0
-	if s.f.needs != nil && s.checked {
-		at = s.candidates()
-	} else if s.f.needs != nil {
-		at = s.checks()
-	}
-	s.all(at)
-}
-
-// all decides about every line from the one at on.
-func (s *selection) all(at int) {
-	for at < len(s.block) {
-		at = s.line(at, s.lineEnd(at)) + 1
-	}
-}
-
-// lineEnd is the place of the newline that ends the line in which at is, or
-// the end of the block where there is none.
-func (s *selection) lineEnd(at int) int {
-	if i := bytes.IndexByte(s.block[at:], '\n'); i >= 0 {
-		return at + i
-	}
-	return len(s.block)
-}
-
-// line decides about the line [start, end), and returns end, or the end of the
-// block where the work is over.
-func (s *selection) line(start, end int) int {
-	ok, err := s.match(start, end)
-	if err != nil {
-		return s.refuse(start, end, err)
-	}
-	if ok {
-		s.matched++
-		if s.numbered {
-			s.numbers = append(s.numbers, s.numberOf(start))
+	var tally rare.Tally
+	prefilter := f.needs != nil
+	for at := 0; at < len(block); {
+		start, hit := at, at
+		// The prefilter costs more than it saves if most lines pass it.
+		if prefilter = prefilter && !tally.Most(); prefilter {
+			if hit = next.from(at); checked {
+				if hit >= len(block) {
+					return
+				}
+				start += bytes.LastIndexByte(block[at:hit], '\n') + 1
+			}
 		}
-		s.dst = append(append(s.dst, s.block[start:end]...), '\n')
-	}
-	return end
-}
-
-// refuse takes a line that is not JSON, and returns what line does.
-func (s *selection) refuse(start, end int, err error) int {
-	s.bad = append(s.bad, Bad{Line: s.numberOf(start), Data: s.block[start:end:end], Err: err})
-	if s.stop {
-		return len(s.block)
-	}
-	return end
-}
-
-func (s *selection) match(start, end int) (bool, error) {
-	line := jsonl.SkipBOM(s.block[start:end:end])
-	if !s.checked {
-		if err := jsonl.CheckStrict(line, -1); err != nil {
-			return false, err
+		end := orEnd(bytes.IndexByte(block[start:], '\n'), start, block)
+		line := jsonl.SkipBOM(block[start:end:end])
+		var ok bool
+		var err error
+		if !checked {
+			err = jsonl.CheckStrict(line, -1)
 		}
-	}
-	return s.f.decide(line, s.next.backslash(start) >= end)
-}
-
-// numberOf returns the number of the line that begins at start. It is asked in
-// order.
-func (s *selection) numberOf(start int) int {
-	s.number += bytes.Count(s.block[s.counted:start], []byte{'\n'})
-	s.counted = start
-	return s.number
-}
-
-// candidates decides about the lines that hold what is needed, or a backslash,
-// and about no others. It returns the line where that is not worth it any more.
-func (s *selection) candidates() (at int) {
-	for at < len(s.block) && !s.common.Most() {
-		hit := s.next.from(at)
-		if hit >= len(s.block) {
-			return len(s.block)
+		if hit > end {
+			tally.Add(end+1-at, 0)
+		} else if tally.Add(start-at, end+1-start); err == nil {
+			ok, err = f.decide(line, next.backslash(start) >= end)
 		}
-		start := bytes.LastIndexByte(s.block[at:hit], '\n') + 1 + at
-		end := s.lineEnd(hit)
-		s.common.Add(start-at, end+1-start)
-		at = s.line(start, end) + 1
-	}
-	return at
-}
-
-// checks is candidates where the other lines must be JSON too.
-func (s *selection) checks() (at int) {
-	for at < len(s.block) && !s.common.Most() {
-		end := s.lineEnd(at)
-		if s.next.from(at) < end {
-			s.common.Add(0, end+1-at)
-			at = s.line(at, end) + 1
-			continue
-		}
-		s.common.Add(end+1-at, 0)
-		if err := jsonl.CheckStrict(jsonl.SkipBOM(s.block[at:end:end]), -1); err != nil {
-			end = s.refuse(at, end, err)
+		if (ok || err != nil) && !yield(start, end, err) {
+			return
 		}
 		at = end + 1
 	}
-	return at
 }
 
 // finder looks for the next place where any of some needs is met, or of a

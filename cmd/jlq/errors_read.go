@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// explain adds an exit code and a hint to an error from reading the source.
+func (s *source) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if err == query.ErrSkipped {
+		return silent(exitInvalid)
+	}
+	if errors.Is(err, query.ErrTooFew) {
+		return &codeError{exitMissing, err}
+	}
+	if e, ok := errors.AsType[*query.RecordError](err); ok {
+		return recordError(s.path, e)
+	}
+	var hints []string
+	skippable := errors.Is(err, partition.ErrTooLarge)
+	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
+	_, corrupt := errors.AsType[*partition.CorruptError](err)
+	switch {
+	case missing != nil && s.Topic() == nil:
+		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
+		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
+	case missing != nil || corrupt && !skippable:
+		skippable = true
+		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", s.path)}
+	case errors.Is(err, reader.ErrNoTime):
+		hints = []string{"use --time-field FIELD to name the timestamp field"}
+		log := s.inputs[0].Log
+		if first, err := log.Get(log.Info().Start); err == nil && len(jsonl.LikelyTimes(first)) > 0 {
+			hints[0] = "try --time-field " + strings.Join(jsonl.LikelyTimes(first), " or --time-field ")
+		}
+	}
+	if skippable && s.canSkip {
+		hints = slices.Insert(hints, 0, "use --on-bad skip to skip such records")
+	}
+	if hints == nil {
+		return named(s.path, err)
+	}
+	return &usageError{err, strings.Join(hints, "; ")}
+}
+
+// recordError explains the record of the log at path at which a query stopped.
+func recordError(path string, e *query.RecordError) error {
+	hint := "use --on-bad skip to skip such records"
+	if _, ok := errors.AsType[*program.Failure](e); ok {
+		hint = "add ? after a jq expression to ignore its errors"
+	}
+	return cmp.Or[error](jqError(path, e.ID, e), &codeError{exitInvalid, &usageError{e, hint}})
+}
+
+// noLog explains an error from opening the log at path.
+func noLog(path string, err error) error {
+	var similar string
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
+		err, similar = fmt.Errorf("%s: no such log: %w", path, e.Err), help.NearestLog(path)
+	} else if errors.Is(err, partition.ErrNotLog) {
+		similar = help.LogIn(path)
+	}
+	info, statErr := os.Stat(path)
+	isStream := statErr == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice|fs.ModeSocket) != 0
+	switch {
+	case path == "-" && errors.Is(err, fs.ErrNotExist), isStream:
+		return &usageError{err, throughPipe}
+	case similar != "":
+		return &usageError{err, "did you mean " + similar + "?"}
+	}
+	return err
+}
+
+// named adds the path of the log to a RangeError, which does not include it.
+func named(path string, err error) error {
+	if _, ok := errors.AsType[*partition.RangeError](err); ok {
+		return withPath(path, err)
+	}
+	return err
+}
+
+// withPath adds the path of the log to any error that does not start with it.
+func withPath(path string, err error) error {
+	if err == nil || strings.HasPrefix(err.Error(), path+":") || strings.HasPrefix(err.Error(), path+"/") {
+		return err
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+// recordFailed reports whether an error of a printer affects only the current record.
+func recordFailed(err error) bool {
+	switch err.(type) {
+	case *render.FormatError, *program.Failure:
+		return true
+	}
+	return err != nil && refused(err)
+}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"runtime"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/query"
+)
+
+// printFlags are the flags of cat, filter, head, tail, sample and grep.
+type printFlags struct {
+	selectFlags
+	order  choice
+	format formatFlags
+	jq     jqFlags
+	pager  pagerFlag
+	limit  countFlag
+
+	// Only some of the commands register these.
+	context          contextFlags
+	step             uint64
+	reverse, vimgrep bool
+}
+
+func (f *printFlags) add(cmd *cobra.Command, rangeUsage, numberUsage string) {
+	f.selectFlags.add(cmd, rangeUsage)
+	f.format.add(cmd)
+	f.jq.add(cmd)
+	f.pager.add(cmd)
+	f.order = newChoice("time", "partition")
+	cmd.Flags().Var(&f.order, "order", "merge the partitions of a topic by timestamp, or read one after another")
+	cmd.Flags().VarP(&f.limit, "number", "n", numberUsage)
+}
+
+func (f *printFlags) addStep(cmd *cobra.Command) {
+	cmd.Flags().Var(parsed("K", func(text string) (err error) {
+		if f.step, err = strconv.ParseUint(text, 10, 63); err != nil || f.step == 0 {
+			return errors.New("expected a positive number")
+		}
+		return nil
+	}), "step", "print only the first of every K records")
+}
+
+const (
+	reverseUsage = "print the last record first"
+	vimgrepUsage = "print FILE:LINE:COLUMN:TEXT, for the quickfix list of an editor"
+	vimgrepHelp  = `--vimgrep prints FILE:LINE:COLUMN:TEXT for an editor's list of matches. FILE is the plain
+file or the segment that holds the record. --fields and --jq shorten TEXT. In vim:
+`
+)
+
+// contextFlags are -A, -B and -C.
+type contextFlags struct{ after, before, both countFlag }
+
+func (c *contextFlags) add(cmd *cobra.Command, of string) {
+	*c = contextFlags{-1, -1, -1}
+	cmd.Flags().VarP(&c.after, "after-context", "A", "also print N records after each "+of)
+	cmd.Flags().VarP(&c.before, "before-context", "B", "also print N records before each "+of)
+	cmd.Flags().VarP(&c.both, "context", "C", "also print N records before and after each "+of)
+}
+
+// largest returns the largest of the three values, or -1 if none is set.
+func (c *contextFlags) largest() countFlag { return max(c.after, c.before, c.both) }
+
+func (c *contextFlags) size() *query.Context {
+	side := func(n countFlag) uint64 {
+		if n < 0 {
+			n = max(0, c.both)
+		}
+		return uint64(n)
+	}
+	return &query.Context{Before: side(c.before), After: side(c.after)}
+}
+
+// formatFlags choose the output format of records.
+type formatFlags struct {
+	format                 formatFlag
+	fields                 fieldsFlag
+	ids, offsets, rawCells bool
+	color                  choice
+}
+
+func (f *formatFlags) add(cmd *cobra.Command) {
+	f.color = newChoice("auto", "always", "never")
+	flags := cmd.Flags()
+	flags.VarP(&f.format, "format", "F", "the output format: raw, json, pretty, log, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
+	flags.Var(&f.fields, "fields", "print only these `FIELDS`, such as ts,user.id; they are also the columns of csv and tsv (repeatable)")
+	flags.BoolVar(&f.rawCells, "raw-cells", false, "with csv and tsv: keep strings exact, even those that a spreadsheet would run as formulas")
+	flags.BoolVar(&f.offsets, "offsets", false, "print the offset and a tab before each record")
+	flags.BoolVar(&f.ids, "ids", false, "print the record ID, such as orders-0@42, and a tab before each record")
+	flags.Var(&f.color, "color", "when to use color; auto means on a terminal, unless NO_COLOR is set")
+}
+
+// newPrinter returns a printer for the log at path. The flags complete opts.
+func (a *app) newPrinter(path string, f *formatFlags, opts format.Options) (p *render.Printer, err error) {
+	switch {
+	case f.ids && f.offsets:
+		return nil, usagef("--ids and --offsets cannot be combined; an ID includes the offset")
+	case f.ids:
+		opts.Prefix = format.IDPrefix
+	case f.offsets:
+		opts.Prefix = format.OffsetPrefix
+	}
+	p = &render.Printer{Console: a.ui, Path: path}
+	opts.Format, opts.Fields, opts.RawCells = string(f.format), string(f.fields), f.rawCells
+	opts.Extra = func(text string) { a.report("%s: %s", p.Path, text) }
+	opts.Human = opts.Human && a.out.Terminal
+	opts.Visible = a.out.Terminal || f.color.value == "always"
+	if a.useColor(f.color.value) {
+		opts.Palette = format.Colors
+	}
+	if p.Layout, err = format.New(opts); err == nil {
+		return p, nil
+	}
+	if e, ok := errors.AsType[*format.SpotError](err); ok {
+		err = errors.New(e.String())
+	}
+	return nil, &usageError{err, "run 'jlq help formats' for the syntax"}
+}
+
+// useColor interprets --color. The environment cannot force color into a pipe.
+func (a *app) useColor(when string) bool {
+	disabled := os.Getenv("NO_COLOR") != "" || os.Getenv("CLICOLOR") == "0" || os.Getenv("TERM") == "dumb" || runtime.GOOS == "windows"
+	return when == "always" || when != "never" && a.out.Terminal && !disabled
+}
+
+// formatFlag is -F.
+type formatFlag string
+
+func (f *formatFlag) String() string    { return string(*f) }
+func (f *formatFlag) Type() string      { return "FORMAT" }
+func (f *formatFlag) offered() []string { return format.Names }
+
+func (f *formatFlag) Set(text string) error {
+	if *f = formatFlag(text); text == "" {
+		return errors.New("expected a format")
+	}
+	_, err := format.New(format.Options{Format: text})
+	if e, ok := errors.AsType[*format.SpotError](err); ok {
+		return errors.New(e.String() + "\n" + format.Tokens)
+	} else if err != nil {
+		return errors.New(err.Error() + help.DidYouMean(help.Nearest(text, format.Names)))
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+const (
+	offsetsHelp   = `start end N -N A:B A: :B @TIME @T1:T2`
+	timeFieldHelp = "the `FIELD` that holds the timestamp (default: the first valid one of ts, time, timestamp, @timestamp)"
+)
+
+// readFlags are the flags of every command that reads records.
+type readFlags struct {
+	max   sizeFlag
+	onBad choice // registered by selectFlags
+}
+
+func (f *readFlags) add(cmd *cobra.Command) {
+	cmd.Flags().Var(&f.max, "max-record", "the maximum size of a record to read (default 16M, or the writer's limit if that is larger)")
+	cmd.Flags().Lookup("max-record").DefValue = ""
+}
+
+// refuseSmall rejects a --max-record that would make stored records look damaged.
+// A value from the environment is meant for other commands.
+func (f *readFlags) refuseSmall(a *app, cmd *cobra.Command) error {
+	if f.max == 0 || f.max >= jsonl.DefaultMaxBytes || slices.Contains(a.fromEnv, envPrefix+"MAX_RECORD") {
+		return nil
+	}
+	return &usageError{
+		err:  fmt.Errorf("%s: --max-record %s: must be at least %s, because records of that size are valid", cmd.Name(), f.max.String(), sizeText(jsonl.DefaultMaxBytes)),
+		hint: `to list the largest records, run: jlq cat LOG -F '%S %o\n' | sort -n | tail`,
+	}
+}
+
+// selectFlags select records by range, time and filter.
+type selectFlags struct {
+	readFlags
+	offsets      rangeFlag
+	since, until momentFlag
+	field        fieldFlag
+	slack        reader.TimeRange // only Slack and SlackTime
+	where        whereFlag        // registered by the command, since filter takes it as an argument
+}
+
+func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
+	f.addTimeSearch(cmd)
+	f.offsets.add(cmd, rangeUsage+": "+offsetsHelp)
+	f.onBad = newChoice("fail", "skip")
+	flags := cmd.Flags()
+	flags.Var(&f.onBad, "on-bad", "stop at damaged or missing records, or skip them and blank lines and report the total")
+	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
+	flags.Var(&f.until, "until", "select records before TIME")
+}
+
+// addTimeSearch registers the flags that a search by time needs.
+func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
+	f.readFlags.add(cmd)
+	f.field.add(cmd, "time-field", timeFieldHelp)
+	new(zoneFlag).add(cmd)
+	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
+		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {
+			f.slack = reader.TimeRange{Slack: n}
+		} else if d, err := jsonl.ParseAge(text); err == nil && d > 0 {
+			f.slack = reader.TimeRange{SlackTime: d}
+		} else {
+			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)
+		}
+		return nil
+	}), "slack", "how far records may be out of time order, in records or time; see 'jlq seek --check' (default 2048)")
+}
+
+func (f *selectFlags) ranged() bool {
+	return f.offsets.given || f.since.text != "" || f.until.text != ""
+}
+
+func (f *selectFlags) times() reader.TimeRange {
+	times := f.slack
+	times.Since, times.Until, times.Field = f.since.time, f.until.time, string(f.field)
+	return times
+}
+
+func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
+	q = &query.Query{Range: f.offsets.Range, Times: f.times()}
+	if f.onBad.value == "skip" {
+		q.OnBad = query.Skip
+	} else if cmd.Flags().Changed("on-bad") {
+		q.OnBad = query.Fail
+	}
+	if f.where != "" {
+		q.Filter, err = f.where.compile(cmd)
+	}
+	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {
+		err = &usageError{fmt.Errorf("%s: --until (%s) is before --since (%s)", cmd.Name(), stamp(f.until.time), stamp(f.since.time)), seeHelp(cmd)}
+	}
+	return q, err
+}
+
+// rangeFlag is -o.
+type rangeFlag struct {
+	query.Range
+	text  string
+	given bool
+}
+
+func (f *rangeFlag) String() string { return f.text }
+func (f *rangeFlag) Type() string   { return "RANGE" }
+
+func (f *rangeFlag) Set(text string) error {
+	f.text, f.given = text, true
+	return f.inZone(time.Now().UTC())
+}
+
+func (f *rangeFlag) inZone(now time.Time) (err error) {
+	f.Range, err = query.ParseRange(f.text, now)
+	return err
+}
+
+func (f *rangeFlag) add(cmd *cobra.Command, usage string) {
+	f.text, f.From.Kind, f.To.Kind = ":", query.AtStart, query.AtEnd
+	cmd.Flags().VarP(f, "offset", "o", usage)
+}
+
+// whereFlag is a filter expression.
+type whereFlag string
+
+func (f *whereFlag) add(cmd *cobra.Command) {
+	cmd.Flags().Var(parsed("EXPR", func(text string) error {
+		if *f = whereFlag(text); text == "" {
+			return errors.New("expected an expression")
+		}
+		return nil
+	}), "where", `select records that match EXPR, such as '.level == "error" && .user.id > 100' (see 'jlq help filter')`)
+}
+
+func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
+	compiled, err := query.CompileFilter(string(f), zoneOf(cmd).now())
+	if e, ok := errors.AsType[*filter.Error](err); ok {
+		return nil, &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help filter' for the syntax"}}
+	}
+	return compiled, err
+}
+
+// fieldFlag names a field, such as user.id. A leading dot, as in filters, is optional.
+type fieldFlag string
+
+func (f *fieldFlag) String() string { return string(*f) }
+func (f *fieldFlag) Type() string   { return "FIELD" }
+
+func (f *fieldFlag) Set(text string) error {
+	if *f = fieldFlag(strings.TrimPrefix(text, ".")); *f == "" {
+		return errors.New("expected the name of a field, such as customer or user.id")
+	}
+	return nil
+}
+
+func (f *fieldFlag) add(cmd *cobra.Command, name, usage string) { cmd.Flags().Var(f, name, usage) }

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/jsonl"
+)
+
+// momentFlag is a TIME. The @ of the offset syntax is optional.
+type momentFlag struct {
+	text string
+	time time.Time // zero if the flag is not set
+}
+
+func (f *momentFlag) String() string { return f.text }
+func (f *momentFlag) Type() string   { return "TIME" }
+
+func (f *momentFlag) Set(text string) error {
+	f.text = text
+	return f.inZone(time.Now().UTC())
+}
+
+func (f *momentFlag) inZone(now time.Time) (err error) {
+	f.time, err = jsonl.ParseMoment(strings.TrimPrefix(f.text, "@"), now)
+	return err
+}
+
+// zoneFlag is --zone. A nil Location means UTC.
+type zoneFlag struct {
+	*time.Location
+	text string
+}
+
+func (f *zoneFlag) String() string { return f.text }
+func (f *zoneFlag) Type() string   { return "ZONE" }
+
+func (f *zoneFlag) Set(text string) error {
+	if f.text = text; strings.EqualFold(text, "local") {
+		f.Location = time.Local
+	} else if named, err := time.LoadLocation(text); err == nil && text != "" {
+		f.Location = named
+	} else if t, err := time.Parse("Z07:00", text); err == nil {
+		_, offset := t.Zone()
+		f.Location = time.FixedZone(text, offset)
+	} else {
+		return fmt.Errorf("%q is not a time zone; use UTC, local, a name such as Europe/Berlin or an offset such as +02:00", text)
+	}
+	return nil
+}
+
+func (f *zoneFlag) add(cmd *cobra.Command) {
+	cmd.Flags().Var(f, "zone", "the time zone for TIME arguments and printed times: UTC, local, Europe/Berlin, +02:00 (default UTC)")
+}
+
+func (f *zoneFlag) now() time.Time { return time.Now().In(cmp.Or(f.Location, time.UTC)) }
+
+func zoneOf(cmd *cobra.Command) *zoneFlag {
+	if f := cmd.Flags().Lookup("zone"); f != nil {
+		return f.Value.(*zoneFlag)
+	}
+	return &zoneFlag{}
+}
+
+// settleZone parses the time flags again, because --zone may come after them.
+func settleZone(cmd *cobra.Command) (err error) {
+	now := zoneOf(cmd).now()
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if value, ok := f.Value.(interface{ inZone(time.Time) error }); ok && err == nil {
+			if err = value.inZone(now); err != nil {
+				err = flagError(cmd, fmt.Errorf("invalid argument %q for %q flag: %w", f.Value, "--"+f.Name, err))
+			}
+		}
+	})
+	return err
+}
+
+// addTimeFlags registers the flags of a command whose argument may be @TIME.
+func addTimeFlags(cmd *cobra.Command) {
+	new(fieldFlag).add(cmd, "time-field", timeFieldHelp)
+	new(zoneFlag).add(cmd)
+}
+
+func timeFieldOf(cmd *cobra.Command) string { return cmd.Flags().Lookup("time-field").Value.String() }
+
+// stamp formats a time for a message.
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }

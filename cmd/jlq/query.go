@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/topic"
+)
+
+// runQuery opens the log at path and calls do, which runs q. It reports the events
+// of the query on stderr. streaming is true if do prints results as it finds them.
+func (a *app) runQuery(path string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
+	s, err := a.open(path, q.Range.Partition, f.readFlags)
+	if err != nil {
+		return err
+	}
+	events := render.NewEvents(a.ui, s.path, func() int64 {
+		if f.ranged() {
+			return -1
+		}
+		return s.size()
+	}, streaming)
+	own := q.Notify
+	q.Notify = func(e query.Event) {
+		if events.Notify(e); own != nil {
+			own(e)
+		}
+	}
+	if err = do(s); errors.Is(err, query.ErrNoPartition) {
+		err = ambiguousOffset(path, f.offsets.text)
+	}
+	events.Finish()
+	return s.finish(err)
+}
+
+// printQuery builds the query and the printer that the flags describe.
+func (a *app) printQuery(cmd *cobra.Command, path string, f *printFlags, lineNumbers bool) (*query.Query, *render.Printer, error) {
+	q, err := f.query(cmd)
+	if err = cmp.Or(err, f.jq.check(cmd, &f.format)); err != nil {
+		return nil, nil, err
+	}
+	if f.jq.text != "" {
+		abort := func(e *query.RecordError) { a.abort(recordError(path, e)) }
+		if q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: int64(f.jq.memory), Abort: abort}); err != nil {
+			return nil, nil, jqCompileError(err)
+		}
+	}
+	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
+		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
+	}
+	p, err := a.newPrinter(path, &f.format, format.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
+	if err != nil {
+		return nil, nil, err
+	}
+	p.Valid, p.RawText = (q.Filter != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
+	q.Reverse, q.Step = f.reverse, f.step
+	q.OptionalOffsets, q.Positions = !p.Layout.Offsets() && !lineNumbers, p.Layout.Positions()
+	if f.order.value == "partition" {
+		q.Order = query.ByPartition
+	}
+	if f.limit >= 0 {
+		q.Take = query.First(uint64(f.limit))
+	}
+	a.out.Paginate(string(f.pager))
+	return q, p, nil
+}
+
+// checkContext rejects context that conflicts with --vimgrep or holds too many records.
+func (f *printFlags) checkContext(held uint64) error {
+	const maxHeld = 10_000
+	switch {
+	case held > maxHeld:
+		return &usageError{fmt.Errorf("context is held in memory and limited to %d records", maxHeld), "use 'jlq cat -o A:B' to print a larger range"}
+	case f.vimgrep:
+		return &usageError{errors.New("--vimgrep prints matching records only"), "remove -A, -B and -C"}
+	}
+	return nil
+}
+
+// printRecords implements cat, filter, head, tail and sample. adjust, if not nil,
+// completes the query.
+func (a *app) printRecords(cmd *cobra.Command, path string, f *printFlags, adjust func(*query.Query)) error {
+	q, p, err := a.printQuery(cmd, path, f, f.vimgrep)
+	if err != nil {
+		return err
+	}
+	if f.context.largest() > 0 {
+		if q.Context = f.context.size(); q.Filter == nil {
+			return &usageError{errors.New("-A, -B and -C require --where"), "use -o A:B to print a range"}
+		}
+		if err := f.checkContext(max(q.Context.Before, q.Context.After)); err != nil {
+			return err
+		}
+	}
+	if adjust != nil {
+		adjust(q)
+	}
+	return a.runQuery(path, &f.selectFlags, q, true, func(s *source) error {
+		if f.vimgrep {
+			style := render.Grep{Lines: render.LineFinders(cmd.Context(), s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
+			p.Prefix = style.Prefix
+		}
+		stats, err := s.print(cmd.Context(), q, p)
+		if err == nil && stats.Results == 0 && (q.Filter != nil || q.JQ != nil) {
+			return silent(exitMissing)
+		}
+		return err
+	})
+}
+
+// print runs q and prints its results.
+func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (stats query.Stats, err error) {
+	if p.Path = s.path; p.Layout.Raw() && p.Prefix == nil {
+		return s.Copy(ctx, q, p.Console.Out)
+	}
+	stats, err = s.Run(ctx, q, func(rec *query.Record) error {
+		if rec.Gap && q.Grep == nil {
+			if err := p.Separate(); err != nil {
+				return err
+			}
+		}
+		err := p.Print(rec)
+		if _, ok := err.(*render.FormatError); !ok {
+			return err
+		}
+		// --on-bad also covers invalid JSON that only the output format notices.
+		path := s.path
+		if s.Topic() != nil {
+			path = topic.PartitionPath(path, rec.ID.Partition)
+		}
+		switch _, invalid := errors.AsType[*partition.SyntaxError](err); {
+		case invalid && q.OnBad == query.Fail:
+			return &query.RecordError{Path: path, ID: rec.ID, Err: fmt.Errorf("not valid JSON: %w", err)}
+		case invalid && rec.Context && q.Filter != nil: // the query has reported it
+		case invalid && q.OnBad == query.Skip:
+			q.Notify(query.Event{Kind: query.Invalid, Path: path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1})
+		default:
+			p.Reject(rec, err)
+		}
+		return nil
+	})
+	if err == nil || err == query.ErrSkipped {
+		err = cmp.Or(p.Finish(), err)
+	}
+	return stats, err
+}

@@ -1,0 +1,66 @@
+// Package idle cancels work that waits too long for its next record.
+package idle
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// ErrTimeout is the cause with which a [Timer] cancels.
+var ErrTimeout = errors.New("idle timeout")
+
+// On a busy machine the limit can pass before the reader has had a chance to run, so
+// the timer yields a few times before it cancels.
+const (
+	graceRounds = 5
+	gracePeriod = 10 * time.Millisecond
+)
+
+// Timer measures the time from Start to Stop. It is safe for concurrent use.
+type Timer struct {
+	limit  time.Duration
+	cancel context.CancelCauseFunc
+
+	mu     sync.Mutex
+	timer  *time.Timer
+	rounds int // expirations left until it cancels; 0 while stopped
+}
+
+// NewTimer returns a stopped timer. If limit is not positive, it never cancels.
+func NewTimer(limit time.Duration, cancel context.CancelCauseFunc) *Timer {
+	return &Timer{limit: limit, cancel: cancel}
+}
+
+// Start starts or restarts the wait.
+func (t *Timer) Start() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.rounds = 1 + graceRounds
+	if t.timer != nil {
+		t.timer.Reset(t.limit)
+	} else if t.limit > 0 {
+		t.timer = time.AfterFunc(t.limit, t.expire)
+	}
+}
+
+// Stop ends the wait.
+func (t *Timer) Stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rounds = 0; t.timer != nil {
+		t.timer.Stop()
+	}
+}
+
+func (t *Timer) expire() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rounds == 1 {
+		t.cancel(ErrTimeout)
+	} else if t.rounds > 1 {
+		t.rounds--
+		t.timer.Reset(gracePeriod)
+	}
+}

@@ -1,0 +1,66 @@
+package render
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+)
+
+// MissingSegmentHint suggests how to continue without the segment at base of the
+// partition at path. It is empty if the only remedy is to restore the segment.
+func MissingSegmentHint(path string, base uint64) string {
+	store := segment.Place{Path: path}.Store(vfs.OS)
+	var hints []string
+	pair := store.Pair(base)
+	for _, name := range []string{pair.Records + ".gz", pair.Records + ".zst", pair.Index + ".gz", pair.Index + ".zst"} {
+		if _, err := os.Stat(name); err == nil && hints == nil {
+			hints = append(hints, name+" exists: decompress the segment's .jsonl and .index files")
+		}
+	}
+	pairs, err := store.Pairs()
+	if i := slices.IndexFunc(pairs, func(p segment.Pair) bool { return p.Base > base }); i >= 0 {
+		hints = append(hints, fmt.Sprintf("'jlq cat -o %[2]d: %[1]s' reads the later records; if the segment is lost, 'jlq trim --before %[2]d --execute %[1]s' discards everything before offset %[2]d", path, pairs[i].Base))
+	} else if err == nil && len(pairs) > 0 {
+		last := pairs[len(pairs)-1]
+		_, recordsErr := store.Stat(last)
+		if info, err := store.StatIndex(last); err == nil && recordsErr == nil && info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
+			hints = append(hints, fmt.Sprintf("'jlq cat -o :%[2]d %[1]s' reads the earlier records; if the segment is lost, move %[3]s elsewhere, and the next append reuses the offsets from %[2]d", path, base, filepath.Join(path, segment.MetaName)))
+		}
+	}
+	return strings.Join(hints, "; ")
+}
+
+// FirstMissingSegmentHint is MissingSegmentHint for the first missing segment, if any.
+func FirstMissingSegmentHint(path string) string {
+	log, err := reader.Open(path, nil)
+	if err != nil {
+		return ""
+	}
+	defer log.Close() // it was only read
+	info := log.Info()
+	if info.Bare {
+		return ""
+	}
+	next := info.Start
+	for _, s := range info.Segments {
+		if s.Base > next {
+			return MissingSegmentHint(path, next)
+		}
+		if next = s.Base + index.Count(s.IndexBytes); s.IndexBytes < index.EntrySize {
+			return ""
+		}
+	}
+	meta, _, err := segment.ReadMeta(vfs.OS, path)
+	n := len(info.Segments)
+	if err != nil || n == 0 || info.Segments[n-1].Base >= meta.Synced.Base || next > meta.Synced.Base {
+		return "" // the last one is there
+	}
+	return MissingSegmentHint(path, meta.Synced.Base)
+}

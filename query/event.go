@@ -1,0 +1,156 @@
+package query
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// ErrSkipped is returned by a query that delivered all its other results but
+// skipped records under the [Report] policy, or whose JQ program failed on some
+// records. Query.Notify receives the details.
+var ErrSkipped = errors.New("some records were skipped because they are invalid, are too large, or made the jq program fail")
+
+// RecordError reports the record at which a query stopped. The record is not valid
+// JSON, or the JQ program failed, halted or exceeded its memory limit.
+type RecordError struct {
+	Path string   // the partition or file
+	ID   topic.ID // its Offset may be reader.UnknownOffset
+	Err  error
+}
+
+// Error returns the path, offset and cause.
+func (e *RecordError) Error() string {
+	if e.ID.Offset == reader.UnknownOffset {
+		return fmt.Sprintf("%s: offset unknown: %v", e.Path, e.Err)
+	}
+	return fmt.Sprintf("%s: offset %d: %v", e.Path, e.ID.Offset, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *RecordError) Unwrap() error { return e.Err }
+
+// Event reports progress, or a problem that does not stop the query.
+type Event struct {
+	Kind    EventKind
+	Path    string   // the partition or file; empty for Scanned and Following
+	ID      topic.ID // the first affected record; its Offset may be reader.UnknownOffset
+	Records uint64   // the number of consecutive records affected
+	Bytes   int64    // their size, or 0 if it is unknown
+	Err     error    // the cause or message
+}
+
+// EventKind classifies an [Event]. Later versions may add kinds.
+type EventKind uint8
+
+// The kinds of event. Damaged through Invalid report skipped records.
+const (
+	Scanned   EventKind = iota // Bytes more were read
+	Following                  // the query has found its start and now follows the log
+	Warning                    // a problem that skips no particular record
+	Trimmed                    // retention removed records before a following query read them
+	Damaged                    // records are corrupt or do not match the index
+	TooLarge                   // a record exceeds Options.MaxRecordBytes
+	Missing                    // the segment that holds the records is missing
+	Blank                      // a line is blank, as repair leaves a lost record
+	Invalid                    // a line is not valid JSON
+	JQFailed                   // the JQ program failed on a record
+	JQMessage                  // the JQ program called debug or stderr
+)
+
+var errBlank = errors.New("blank line")
+
+// oversized carries a record that is too large to read through a block scan, so
+// that it is reported in order.
+type oversized struct{ reader.Damage }
+
+func (e oversized) Error() string { return e.Err.Error() }
+
+func (r *run) notify(e Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case e.Kind >= Damaged && e.Kind <= Invalid:
+		if r.quiet.Load() {
+			return
+		}
+		r.stats.Skipped += e.Records
+	case e.Kind == JQFailed:
+		r.stats.Failed++
+	}
+	if r.Notify != nil {
+		if e.Kind != Scanned && e.Kind != Following {
+			e.Path = r.source.pathOf(e.ID)
+		}
+		r.Notify(e)
+	}
+}
+
+// skipDamage applies the policy to unreadable records of the partition id. It
+// returns nil if reading continues after them.
+func (r *run) skipDamage(id topic.ID, d reader.Damage) error {
+	kind := Damaged
+	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
+		kind, d.End = Missing, 0
+	} else if errors.Is(d.Err, jsonl.ErrTooLarge) {
+		kind = TooLarge
+	} else if d.Records == 0 {
+		kind = Warning
+	}
+	if r.OnBad != Skip && !(kind == TooLarge && r.OnBad == Report && r.parses()) {
+		return d.Err
+	}
+	id.Offset = d.Offset
+	r.notify(Event{Kind: kind, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err})
+	return nil
+}
+
+// skipInvalid applies the policy to a record that was rejected with err. It returns
+// nil if reading continues after it.
+func (r *run) skipInvalid(rec *Record, err error) error {
+	if large, ok := err.(oversized); ok {
+		return r.skipDamage(rec.ID, large.Damage)
+	}
+	if r.OnBad == Fail {
+		return r.recordError(rec.ID, fmt.Errorf("not valid JSON: %w", err))
+	}
+	kind := Invalid
+	switch r.filler(rec.Data) {
+	case errBlank:
+		kind = Blank
+	case jsonl.ErrNUL:
+		kind, err = Damaged, jsonl.ErrNUL
+	}
+	r.notify(Event{Kind: kind, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
+	return nil
+}
+
+// filler returns the reason why the Skip policy omits a readable line, or nil. In
+// a partition the reader already reports NUL bytes as damage.
+func (r *run) filler(line []byte) error {
+	switch {
+	case r.OnBad != Skip:
+	case len(bytes.Trim(line, " \t\r")) == 0:
+		return errBlank
+	case r.source.plain && bytes.IndexByte(line, 0) >= 0:
+		return jsonl.ErrNUL
+	}
+	return nil
+}
+
+func (r *run) recordError(id topic.ID, err error) *RecordError {
+	return &RecordError{Path: r.source.pathOf(id), ID: id, Err: err}
+}
+
+// trimmed returns err as a RangeError if retention removed the requested records.
+func trimmed(err error) *partition.RangeError {
+	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
+		return e
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/reader"
+)
+
+// Get returns the one record at q.Range.From, with its data appended to dst. Unlike a
+// range, the position is not clamped: a record that does not exist is a
+// *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
+// Of the other fields of q, Get uses only OptionalOffsets, Positions, and the field and
+// slack of Times. If the record is damaged or too large, the result still has its ID.
+func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
+	q = cmp.Or(q, &Query{})
+	if s, err = s.narrow(q.Range); err != nil {
+		return rec, err
+	}
+	if s.topic != nil {
+		return rec, fmt.Errorf("%s: %w", s.topic.Path(), ErrNoPartition)
+	}
+	rec = Record{ID: s.log.ID, Position: -1}
+	rec.ID.Offset = reader.UnknownOffset
+	log, at := s.log.Log, q.Range.From
+	if s.plain {
+		log = log.View(ctx, reader.ViewOptions{}) // counting lines can take long
+	}
+	r := resolver{ctx: ctx, log: log, times: q.Times}
+	var available uint64
+	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && !log.Info().HasIndex {
+		for stored, err := range log.Tail(at.N).Records() {
+			if err != nil {
+				return rec, err
+			}
+			if available++; available == 1 {
+				rec.Data, rec.ID.Offset, rec.Position = append(dst, stored.Data...), stored.Offset, stored.Position
+			}
+		}
+		if available >= at.N {
+			return rec, nil
+		}
+	} else if offset, err := r.offset(at); err != nil {
+		return rec, err
+	} else {
+		rec.ID.Offset, available = offset, r.next-r.start
+	}
+	if at.Kind == BeforeEnd && at.N > available {
+		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", log.Path(), at.N, ErrTooFew, available)
+	}
+	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && q.Positions {
+		_, rec.Position, _, err = log.Locate(rec.ID.Offset)
+	}
+	return rec, err
+}
+
+// ErrTooFew is returned by [Source.Get] for a [BeforeEnd] position that precedes the
+// first retained record.
+var ErrTooFew = errors.New("the log has too few records")

@@ -1,0 +1,174 @@
+package query
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// input is one log of a running query and the part of it to read.
+type input struct {
+	resolver
+	run *run
+	id  topic.ID
+
+	// The part to read is ascending spans of offsets or, in a large unindexed file,
+	// ascending ranges of bytes. At most one of the two is set.
+	spans      []reader.Span
+	byteRanges []reader.Stretch
+}
+
+// openInputs gives the query its own view of each log.
+func (r *run) openInputs() error {
+	logs, err := r.source.Inputs()
+	for _, l := range logs {
+		in := &input{run: r, id: l.ID}
+		opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil}
+		if r.OnBad == Skip {
+			opts.Skip = in.skipDamage
+		} else if r.OnBad == Report && r.parses() {
+			opts.SkipLarge = in.skipDamage
+		}
+		in.resolver = resolver{ctx: r.ctx, log: l.Log.View(r.ctx, opts), times: r.Times}
+		r.inputs = append(r.inputs, in)
+	}
+	return err
+}
+
+// skipDamage reports the part of a damaged run that is not before the range.
+func (in *input) skipDamage(d reader.Damage) error {
+	if len(in.spans) > 0 && d.Records > 0 && d.Offset < in.spans[0].From {
+		before := in.spans[0].From - d.Offset
+		if before >= d.Records {
+			return nil
+		}
+		d.Offset, d.Records, d.End = d.Offset+before, d.Records-before, 0
+	}
+	return in.run.skipDamage(in.id, d)
+}
+
+func (in *input) indexed() bool { return !in.run.source.plain || in.log.Info().HasIndex }
+
+// need is what an access path must know about the range before it reads.
+type need uint8
+
+const (
+	needStart   need = iota // the range may extend beyond the log
+	needEnd                 // the range lies within the log
+	needOffsets             // the range lies within the log and is given as spans
+)
+
+// resolve finds the part of each input that Range and Times select.
+func (r *run) resolve(n need) error {
+	if r.source.topic == nil {
+		return r.inputs[0].resolve(n)
+	}
+	var untimed []Event
+	anyTimed := false
+	for _, in := range r.inputs {
+		// Fix the end of every partition before reading the first.
+		err := cmp.Or(in.loadBounds(), in.resolve(needOffsets))
+		if errors.Is(err, reader.ErrNoTime) {
+			untimed = append(untimed, Event{Kind: Warning, ID: in.id, Err: err})
+		} else if err != nil {
+			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
+		} else if in.next > 0 {
+			anyTimed = true
+		}
+	}
+	for _, e := range untimed {
+		if !anyTimed {
+			return e.Err
+		}
+		e.Err = fmt.Errorf("%w; skipping this partition", e.Err)
+		r.notify(e)
+	}
+	return nil
+}
+
+func (in *input) resolve(n need) (err error) {
+	r, from, to := in.run, in.run.Range.From, in.run.Range.To
+
+	byTime := r.timed() && from.Kind == AtStart
+	fromEnd := !r.timed() && (from.Kind == BeforeEnd || from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast))
+	if n != needOffsets && r.OptionalOffsets && to.Kind == AtEnd && (byTime || fromEnd) {
+		switch uncounted, err := in.log.Uncounted(); {
+		case err != nil:
+			return err
+		case uncounted && byTime:
+			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
+			return err
+		case uncounted:
+			in.byteRanges = []reader.Stretch{{To: math.MaxInt64}}
+			if from.Kind == BeforeEnd {
+				return in.keepLast(from.N)
+			}
+			return nil
+		}
+	}
+
+	span := reader.Span{To: unlimited}
+	if span.From, err = in.offset(from); err != nil {
+		return err
+	}
+	if to.Kind != AtEnd {
+		if span.To, err = in.offset(to); err != nil {
+			return err
+		}
+	}
+	// If the bounds cannot be loaded, the read reports the cause.
+	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !r.source.plain && in.loadBounds() == nil && to.N <= in.start {
+		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
+		r.notify(Event{Kind: Warning, ID: in.id, Err: fmt.Errorf("%s: %w", in.log.Path(), gone)})
+	}
+	switch {
+	case r.timed():
+		in.spans, err = in.log.Between(in.ctx, &r.Times)
+	case n == needStart:
+		in.spans = []reader.Span{span}
+	default:
+		err = in.loadBounds()
+		in.spans = []reader.Span{{From: in.start, To: in.next}}
+	}
+	in.clip(span)
+	return err
+}
+
+// clip removes everything outside a span from in.spans.
+func (in *input) clip(to reader.Span) {
+	for i, s := range in.spans {
+		in.spans[i] = reader.Span{From: max(s.From, to.From), To: min(s.To, to.To)}
+	}
+	in.spans = slices.DeleteFunc(in.spans, func(s reader.Span) bool { return s.From >= s.To })
+}
+
+// keepLast reduces the part to read to its last n records.
+func (in *input) keepLast(n uint64) (err error) {
+	if in.byteRanges != nil {
+		in.byteRanges, err = in.log.LastAt(in.byteRanges, n)
+	}
+	for _, s := range slices.Backward(in.spans) {
+		if s.To-s.From >= n {
+			in.clip(reader.Span{From: s.To - n, To: unlimited})
+			break
+		}
+		n -= s.To - s.From
+	}
+	return err
+}
+
+// size returns the number of records in the spans of all inputs.
+func (r *run) size() (n uint64) {
+	for _, in := range r.inputs {
+		for _, s := range in.spans {
+			n += s.To - s.From
+		}
+	}
+	return n
+}

@@ -1,0 +1,243 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/inorder"
+	"example.com/jlq/internal/program"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// JQ is a compiled jq program. It is safe for concurrent use.
+type JQ struct {
+	program *program.Program
+	opts    JQOptions
+}
+
+// JQOptions configures [CompileJQ]. Nil is the same as the zero value.
+type JQOptions struct {
+	// Raw returns a string result without quotes and escapes, like jq --raw-output.
+	Raw bool
+
+	// MaxMemory is the approximate growth of the process's heap, in bytes, that is
+	// allowed while the program runs on one record. 0 means 256 MiB.
+	MaxMemory int64
+
+	// Abort, if not nil, is called on another goroutine when the program exceeds
+	// MaxMemory inside a built-in function. Such a function cannot be interrupted, so
+	// Abort should exit the process. Do not run untrusted programs in a server.
+	Abort func(*RecordError)
+}
+
+// CompileJQ compiles a jq program. It runs once per record, with the variables
+// $offset, $partition and $id, and has no access to files or the environment. Values
+// that it does not change keep their stored bytes. halt and halt_error stop the query
+// with a [*RecordError].
+func CompileJQ(text string, opts *JQOptions) (*JQ, error) {
+	opts = cmp.Or(opts, &JQOptions{})
+	p, err := program.Compile(text, cmp.Or(opts.MaxMemory, program.DefaultMemory))
+	if err != nil {
+		return nil, err
+	}
+	return &JQ{p, *opts}, nil
+}
+
+func (r *run) newRunner() *program.Runner {
+	runner := r.JQ.program.Runner()
+	runner.Raw = r.JQ.opts.Raw
+	if abort := r.JQ.opts.Abort; abort != nil {
+		runner.Abort = func(e *program.LimitError) { abort(r.limitError(e)) }
+	}
+	return runner
+}
+
+// limitError names the record that used the memory, which may be another worker's.
+func (r *run) limitError(e *program.LimitError) *RecordError {
+	id := topic.ID{Partition: e.Record.Partition, Offset: e.Record.Offset}
+	if len(r.inputs) > 0 {
+		id.Topic = r.inputs[0].id.Topic
+	}
+	return r.recordError(id, fmt.Errorf("jq: %w", e))
+}
+
+func (r *run) jqInput(rec *Record) program.Record {
+	in := program.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
+	if r.JQ.program.Numbered() && in.Offset != reader.UnknownOffset {
+		in.ID = rec.ID.String()
+	}
+	return in
+}
+
+// jqError applies the policy to an error of the program. It returns nil if the query
+// continues.
+func (r *run) jqError(rec *Record, err error) error {
+	switch e := err.(type) {
+	case *program.LimitError:
+		return r.limitError(e)
+	case *program.Halt:
+	case *program.Failure:
+		if r.OnBad != Fail {
+			r.notify(Event{Kind: JQFailed, ID: rec.ID, Records: 1, Err: err})
+			return nil
+		}
+	default:
+		if r.ctx.Err() != nil {
+			return context.Cause(r.ctx)
+		}
+		return r.skipInvalid(rec, err)
+	}
+	return r.recordError(rec.ID, fmt.Errorf("jq: %w", err))
+}
+
+// hasResult reports whether a record counts toward Last. Failures count, and are
+// reported when the record is projected.
+func (r *run) hasResult(runner *program.Runner, rec *Record) (found bool, err error) {
+	err = runner.Run(r.ctx, r.jqInput(rec), func([]byte) bool {
+		found = true
+		return false
+	})
+	switch err.(type) {
+	case nil:
+		return found, nil
+	case *program.Failure, *program.Halt:
+		return true, nil
+	}
+	return false, r.jqError(rec, err)
+}
+
+// project runs the program on rows and delivers its results.
+func (r *run) project(rows stream, deliver func(*row) error) error {
+	// Batching would delay followed records, run past a limit and reorder messages.
+	if r.Follow || r.first != unlimited || r.JQ.program.Speaks() {
+		var b jqBatch
+		left := r.first
+		return ignoreDone(rows(func(row *row) error {
+			before := r.stats.Results + r.stats.Failed
+			b.start(r.ctx, r, append(b.records[:0], row.Record))
+			err := b.drain(r, deliver)
+			if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
+				if left--; left == 0 {
+					return errDone
+				}
+			}
+			return err
+		}))
+	}
+
+	var readErr error
+	batches := func(yield func([]Record) bool) {
+		var batch []Record
+		var data []byte
+		size := 4 << 10 // bytes; small at first, so that the first results come soon
+		for row := range rows.all(&readErr) {
+			rec, start := row.Record, len(data)
+			data = append(append(data, rec.Data...), '\n')
+			rec.Data = data[start : len(data)-1]
+			if batch = append(batch, rec); len(data) < size {
+				continue
+			}
+			if !yield(batch) {
+				return
+			}
+			size = min(2*size, 128<<10)
+			batch, data = make([]Record, 0, len(batch)+8), make([]byte, 0, size+size/8)
+		}
+		yield(batch)
+	}
+	for b := range inorder.EachN(r.ctx, r.Workers, batches, func(ctx context.Context, batch []Record, b *jqBatch) { b.start(ctx, r, batch) }) {
+		if err := b.drain(r, deliver); err != nil {
+			r.cancel(err) // the scan may be far from its next match
+			return err
+		}
+	}
+	return cmp.Or(context.Cause(r.ctx), readErr)
+}
+
+// jqBatch runs the program on some records. One record can have any number of
+// results, so the batch pauses when its buffer is full, and drain resumes it.
+type jqBatch struct {
+	runner  *program.Runner
+	records []Record
+	current int  // the first record that is not finished
+	running bool // the runner has started on it
+	results []jqResult
+	text    []byte
+	out     row
+}
+
+// jqResult is one result or error of the program.
+type jqResult struct {
+	record int
+	end    int // in text
+	err    error
+}
+
+func (b *jqBatch) start(ctx context.Context, r *run, records []Record) {
+	if b.runner == nil {
+		b.runner = r.newRunner()
+		b.runner.Note = func(kind, text string) {
+			r.notify(Event{Kind: JQMessage, ID: b.records[b.current].ID, Err: errors.New(kind + ": " + text)})
+		}
+	}
+	b.records, b.current, b.running = records, 0, false
+	b.fill(ctx, r)
+}
+
+// fill replaces the buffered results by the next ones.
+func (b *jqBatch) fill(ctx context.Context, r *run) {
+	const maxText, maxResults = 1 << 20, 16 << 10
+	b.results, b.text = b.results[:0], b.text[:0]
+	for b.current < len(b.records) && len(b.text) < maxText && len(b.results) < maxResults {
+		var result []byte
+		var err error
+		if !b.running {
+			err = b.runner.Start(ctx, r.jqInput(&b.records[b.current]))
+		}
+		if err == nil {
+			result, err = b.runner.Next()
+		}
+		if result != nil || err != nil {
+			b.text = append(b.text, result...)
+			b.results = append(b.results, jqResult{b.current, len(b.text), err})
+		}
+		if b.running = result != nil && err == nil; !b.running {
+			b.current++
+		}
+		if _, fatal := err.(*program.LimitError); fatal {
+			return
+		}
+	}
+}
+
+// drain delivers all results of the batch.
+func (b *jqBatch) drain(r *run, deliver func(*row) error) (err error) {
+	for i := range b.records {
+		if !b.records[i].Context {
+			r.stats.Matched++
+		}
+	}
+	for ; len(b.results) > 0; b.fill(r.ctx, r) {
+		start := 0
+		for _, result := range b.results {
+			rec := &b.records[result.record]
+			if r.ctx.Err() != nil {
+				err = context.Cause(r.ctx)
+			} else if result.err != nil {
+				err = r.jqError(rec, result.err)
+			} else {
+				b.out.Record, rec.Gap = *rec, false
+				b.out.Data = b.text[start:result.end:result.end]
+				r.stats.Results++
+				err = deliver(&b.out)
+			}
+			if start = result.end; err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

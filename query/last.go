@@ -1,0 +1,139 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"example.com/jlq/internal/program"
+	"example.com/jlq/reader"
+)
+
+// lastBuffer bounds the memory, in bytes, that holds the results of a backward search.
+var lastBuffer = 8 << 20
+
+// searchesLast reports whether the last matches cannot be found from offsets alone.
+func (r *run) searchesLast() bool { return r.matches() || r.JQ != nil }
+
+// last emits the last Take.n matches and their context, in forward order.
+func (r *run) last(emit func(*row) error) error {
+	if r.Take.n == 0 {
+		return nil
+	}
+	if !r.searchesLast() {
+		return r.selected(r.lastRecords)(emit)
+	}
+
+	// Search backward. Keep the results if they are few. Otherwise note only where
+	// they lie in each input, and read that part again.
+	const recordOverhead = 80 // bytes
+	type extent struct {
+		offsets reader.Span
+		bytes   reader.Stretch
+	}
+	extents := map[int]*extent{}
+	var kept []Record
+	room := lastBuffer
+	err := r.searchBackward(r.backward, r.Context)(func(row *row) error {
+		e := extents[row.ID.Partition]
+		if e == nil {
+			e = &extent{reader.Span{To: row.ID.Offset + 1}, reader.Stretch{To: row.Position + int64(len(row.Data)) + 1}}
+			extents[row.ID.Partition] = e
+		}
+		e.offsets.From, e.bytes.From = row.ID.Offset, row.Position
+		if room = max(-1, room-len(row.Data)-recordOverhead); room >= 0 {
+			kept = append(kept, row.clone())
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if room >= 0 {
+		slices.Reverse(kept)
+		gap := false
+		for i := range kept {
+			kept[i].Gap, gap = gap, kept[i].Gap
+		}
+		return r.replay(kept, emit)
+	}
+
+	for _, in := range r.inputs {
+		e := cmp.Or(extents[in.id.Partition], &extent{})
+		in.clip(e.offsets)
+		for i, s := range in.byteRanges {
+			in.byteRanges[i] = reader.Stretch{From: max(s.From, e.bytes.From), To: min(s.To, e.bytes.To)}
+		}
+	}
+	r.quiet.Store(true)
+	return r.selected(r.forward)(emit)
+}
+
+// searchBackward reduces rows, which run backward, to Take.n > 0 matches and, if
+// size is not nil, their context.
+func (r *run) searchBackward(rows stream, size *Context) stream {
+	rows = r.screen(rows)
+	if size != nil {
+		return withContext(rows, Context{Before: size.After, After: size.Before}, r.Take.n, false)
+	}
+	var runner *program.Runner
+	if r.countsResults() {
+		runner = r.newRunner()
+	}
+	return limit(func(emit func(*row) error) error {
+		return rows(func(row *row) (err error) {
+			ok := row.kind == match
+			if ok && runner != nil {
+				ok, err = r.hasResult(runner, &row.Record)
+			}
+			if !ok {
+				return err
+			}
+			return emit(row)
+		})
+	}, r.Take.n)
+}
+
+// lastRecords emits the last Take.n records. They are among the last Take.n of
+// each input.
+func (r *run) lastRecords(emit func(*row) error) error {
+	for _, in := range r.inputs {
+		if err := in.keepLast(r.Take.n); err != nil {
+			return err
+		}
+	}
+	total := r.size()
+	if total > r.Take.n && r.OnBad == Skip {
+		// Some of these records may be unreadable.
+		total = 0
+		r.quiet.Store(true)
+		if err := r.forward(func(*row) error { total++; return nil }); err != nil {
+			return err
+		}
+		r.quiet.Store(false)
+	}
+	return r.forward(func(row *row) error {
+		if total > r.Take.n {
+			total--
+			return nil
+		}
+		return emit(row)
+	})
+}
+
+func (rec Record) clone() Record {
+	rec.Data = bytes.Clone(rec.Data)
+	return rec
+}
+
+// replay emits records that were held in memory.
+func (r *run) replay(kept []Record, emit func(*row) error) error {
+	var out row
+	for _, out.Record = range kept {
+		if err := cmp.Or(emit(&out), context.Cause(r.ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package query
+
+import (
+	"iter"
+	"time"
+
+	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/grep"
+)
+
+// Filter is a compiled filter expression. It is safe for concurrent use.
+type Filter struct{ compiled *filter.Filter }
+
+// CompileFilter compiles an expression over the fields of a JSON record:
+//
+//	.level == "error" && .user.id > 100
+//	.level in ["error", "warn"] || !exists(.status)
+//	.msg =~ "^time(d )?out" && .ts >= @-3h
+//	startswith(.path, "/api") && contains(.tags[0], "x")
+//
+// Values compare as in jq, but numbers compare exactly. A missing field is null.
+// Relative times count from now, and a time without a zone is in now's location.
+// "jlq help filter" describes the whole language.
+func CompileFilter(expr string, now time.Time) (*Filter, error) {
+	compiled, err := filter.CompileAt(expr, now)
+	if err != nil {
+		return nil, err
+	}
+	return &Filter{compiled}, nil
+}
+
+// Match reports whether one record matches. It fails if the record is not valid JSON.
+func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(record) }
+
+// Grep is a compiled set of text patterns. It is safe for concurrent use.
+type Grep struct{ matcher *grep.Matcher }
+
+// GrepOptions configures [CompileGrep]. Nil is the same as the zero value.
+type GrepOptions struct {
+	Fixed      bool // patterns are literal strings
+	IgnoreCase bool // letters match in any case
+	SmartCase  bool // like IgnoreCase, unless a pattern has an uppercase letter
+	Word       bool // a match must be whole words
+	Line       bool // a match must be the whole line
+	Invert     bool // select the records that do not match
+}
+
+// CompileGrep compiles regular expressions in the syntax of package regexp. A record
+// matches if any pattern matches its stored line. JSON escapes are not decoded.
+func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
+	matcher, err := grep.Compile(patterns, (*grep.Options)(opts))
+	if err != nil {
+		return nil, err
+	}
+	return &Grep{matcher}, nil
+}
+
+// Find yields the start and end of each non-empty match in a record. It ignores Invert.
+func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
+	return func(yield func(start, end int) bool) { g.matcher.Find(record, yield) }
+}
+
+// classify matches one line. valid reports that the line is known to be JSON. An
+// error is the reason to pass the line to skipInvalid.
+func (r *run) classify(line []byte, valid bool) (rowKind, error) {
+	if err := r.filler(line); err != nil {
+		return excluded, err
+	}
+	var err error
+	ok := true
+	if r.Filter != nil && valid {
+		ok, err = r.Filter.compiled.MatchChecked(line)
+	} else if r.Filter != nil {
+		ok, err = r.Filter.Match(line)
+	}
+	switch {
+	case ok && (r.Grep == nil || r.Grep.matcher.Selects(line)):
+		return match, nil
+	case r.Context == nil, !ok && r.Grep != nil:
+		return excluded, err
+	}
+	return candidate, err
+}

@@ -1,0 +1,227 @@
+// Package query selects, filters and transforms the records of a partition, a
+// topic or a plain JSON-lines file. The read commands of jlq are built on it.
+//
+// Open a [Source], describe the records in a [Query], and choose a form for the
+// results:
+//
+//	Source.Records   an iterator over records
+//	Source.Run       a callback for each record, and statistics
+//	Source.Copy      JSON lines written to an io.Writer
+//	Source.Count     the number of records
+//	Aggregate        a summary, computed in parallel
+//
+// The parts of a query apply in this order:
+//
+//	Range, Times → Order, Reverse → Filter, Grep → Context → Step → Take → JQ
+//
+// The engine picks the cheapest way to read: index arithmetic, point reads, a
+// block copy, or a block scan on all cores. Unless it follows the log, a query
+// ends at the high watermark that it finds when it starts.
+//
+// A query takes no lock and writes no file. Its memory does not grow with the
+// log or the result, except as described at [Sample] and Query.Shuffle. It stops
+// promptly when its context ends and returns the context's cause. No goroutine
+// outlives it.
+//
+// Retention may trim a log during a query. A range that starts before the first
+// retained record starts at that record. If records disappear after reading has
+// begun, the query fails with a *partition.RangeError. A query that follows the
+// log reports a [Trimmed] event instead and continues.
+package query
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// Query describes the records to read. The zero value and nil select every
+// retained record. Running a query does not modify it.
+type Query struct {
+	// Range limits the query to a contiguous part of the log.
+	Range Range
+
+	// Times selects records by their timestamps, if Since or Until is set. Its
+	// other fields also apply to the times in Range, and Field applies to Order.
+	// A partition without timestamps is omitted with a [Warning] event. If no
+	// partition has timestamps, the query fails with [reader.ErrNoTime].
+	Times reader.TimeRange
+
+	// Order is the order in which the partitions of a topic are combined.
+	Order Order
+
+	// Reverse reads the last record first. Of the Take values it allows only [First].
+	Reverse bool
+
+	// Follow waits for new records until the context ends. It starts at the start
+	// of a range that has no end, or at the [Last] records of the whole log.
+	Follow bool
+
+	// IdleTimeout, if positive, ends a following query without an error when no record,
+	// matching or not, arrives for that long. Time spent on results does not count.
+	IdleTimeout time.Duration
+
+	// Filter and Grep select the records that match both. Nil matches every record.
+	Filter *Filter
+	Grep   *Grep
+
+	// Context, if not nil, adds the records around each match. With both Filter and
+	// Grep, context records match Filter too.
+	Context *Context
+
+	// Step keeps the first of every Step records. 0 and 1 keep all.
+	Step uint64
+
+	// Take limits the number of matches. The zero value takes all.
+	Take Take
+
+	// Shuffle returns a [Sample] or [Fraction] in random order. It uses 16 bytes of
+	// memory for each chosen record.
+	Shuffle bool
+
+	// JQ, if not nil, replaces each record by the results of a jq program.
+	JQ *JQ
+
+	// Format, if not nil, appends to dst the text that [Source.Copy] writes for a
+	// record. It may be called from several goroutines at once.
+	Format func(dst []byte, rec *Record) []byte
+
+	// OnBad is the policy for records that cannot be read or parsed.
+	OnBad BadPolicy
+
+	// OptionalOffsets allows results with [reader.UnknownOffset]. The query can then
+	// start in the middle of a large unindexed file without counting its lines.
+	OptionalOffsets bool
+
+	// Positions requests Record.Position. It disables parallel scanning.
+	Positions bool
+
+	// Workers limits the goroutines that match records, and those that run JQ.
+	// 0 means GOMAXPROCS.
+	Workers int
+
+	// Notify, if not nil, receives progress and problems. Calls do not overlap, but
+	// they can come from any goroutine and run ahead of the results.
+	Notify func(Event)
+}
+
+// Order is a way to combine the partitions of a topic.
+type Order uint8
+
+const (
+	// ByTime merges partitions by timestamp, as [topic.Topic.Records] does. It has to
+	// parse the timestamp of every record, including those that do not match.
+	ByTime Order = iota
+	// ByPartition reads one partition after another.
+	ByPartition
+)
+
+// Context is the number of records to add before and after each match, in reading
+// order. Before records are held in memory, or After records with [Last].
+type Context struct{ Before, After uint64 }
+
+// BadPolicy is a way to handle records that cannot be read or parsed. Only a query
+// with Filter or JQ parses records. Every skipped record is reported as an [Event].
+type BadPolicy uint8
+
+const (
+	// Report stops at damaged or missing records. A query that parses records skips
+	// invalid and oversized ones, finishes, and then returns [ErrSkipped].
+	Report BadPolicy = iota
+	// Skip skips damaged, missing, oversized, blank and invalid records.
+	Skip
+	// Fail stops at the first record that cannot be read, parsed or processed by JQ.
+	Fail
+)
+
+// Take limits the matches that a query returns.
+type Take struct {
+	kind     takeKind
+	n, seed  uint64
+	fraction float64
+}
+
+type takeKind uint8
+
+const (
+	takeAll takeKind = iota
+	takeFirst
+	takeLast
+	takeSample
+	takeFraction
+)
+
+// First takes the first n matches. A record for which JQ has no result does not
+// count, unless the query has Grep or Context.
+func First(n uint64) Take { return Take{kind: takeFirst, n: n} }
+
+// Last takes the last n matches, counted as for [First], and returns them in
+// forward order. Query.Step applies after it.
+func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
+
+// Sample takes n matches, chosen uniformly at random. The same seed chooses the
+// same records of the same range. With Filter or Grep, the query reads the whole
+// range and holds n records in memory. Otherwise it chooses offsets first, and does
+// not replace records that [Skip] omits. Query.Step applies after it.
+func Sample(n, seed uint64) Take { return Take{kind: takeSample, n: n, seed: seed} }
+
+// Fraction takes each record with probability p, from 0 to 1, before matching. The
+// choice depends only on the seed, partition and offset, so it is stable as the log
+// grows. Query.Step applies after it.
+func Fraction(p float64, seed uint64) Take {
+	return Take{kind: takeFraction, fraction: p, seed: seed}
+}
+
+// Record is one result of a query.
+type Record struct {
+	// Data is the stored line without its newline, or one result of JQ. It is valid
+	// until the next record is delivered and must not be modified.
+	Data []byte
+	// ID identifies the stored record. A log outside a topic is partition 0.
+	ID topic.ID
+	// Position is the byte position of the record in its file. It may be -1 unless
+	// Query.Positions is set.
+	Position int64
+	// Context reports that the record is included only because of Query.Context.
+	Context bool
+	// Gap reports, with Query.Context, that records were omitted between the previous
+	// result and this one.
+	Gap bool
+}
+
+// Stats counts the work of a query, including one that failed.
+type Stats struct {
+	Matched uint64 // records selected, excluding context
+	Results uint64 // results delivered, including context and each result of JQ
+	Skipped uint64 // records skipped under Query.OnBad
+	Failed  uint64 // records on which JQ failed
+}
+
+func (q *Query) validate() error {
+	switch kind := q.Take.kind; {
+	case q.Reverse && (q.Follow || kind == takeLast || q.samples()):
+		return errors.New("query: Reverse cannot be combined with Follow, Last, Sample or Fraction")
+	case q.samples() && (q.Follow || q.Context != nil):
+		return errors.New("query: Sample and Fraction cannot be combined with Follow or Context")
+	case q.Shuffle && !q.samples():
+		return errors.New("query: Shuffle requires Sample or Fraction")
+	case !(q.Take.fraction >= 0 && q.Take.fraction <= 1):
+		return fmt.Errorf("query: Fraction %v is not between 0 and 1", q.Take.fraction)
+	case q.Follow && (q.Range.To.Kind != AtEnd || !q.Times.Until.IsZero()):
+		return errors.New("query: Follow requires a range without an end")
+	case q.Follow && kind == takeLast && (q.Range.From.Kind != AtStart || q.timed()):
+		return errors.New("query: Follow starts at either a range or the Last records; set only one")
+	}
+	return nil
+}
+
+func (q *Query) timed() bool   { return !q.Times.Since.IsZero() || !q.Times.Until.IsZero() }
+func (q *Query) matches() bool { return q.Filter != nil || q.Grep != nil }
+func (q *Query) parses() bool  { return q.Filter != nil || q.JQ != nil }
+func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind == takeFraction }
+
+// countsResults reports whether First and Last ignore records without a JQ result.
+func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }

@@ -1,0 +1,198 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+func numbered(n int) (lines [][]byte) {
+	for i := range n {
+		lines = append(lines, fmt.Appendf(nil, `{"n":%d}`, i))
+	}
+	return lines
+}
+
+func writeFile(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func TestCancellation(t *testing.T) {
+	cause := errors.New("stop")
+	never := must(CompileFilter("false", noon))
+	for _, kind := range []string{"file", "partition", "topic"} {
+		f := newFixture(t, rand.New(rand.NewPCG(1, 0)), kind, 400, false)
+		for _, q := range []Query{
+			{}, {Reverse: true}, {Filter: below40}, {Grep: endsIn7}, {JQ: ifLarge}, {Step: 20}, {Follow: true},
+			{Take: Last(50)}, {Take: Last(50), Filter: below40}, {Take: Sample(20, 1), Shuffle: true},
+			{Take: Sample(20, 1), Filter: below40}, {Take: Fraction(0.5, 1)},
+		} {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			stats, err := f.Run(ctx, &q, func(*Record) error { cancel(cause); return nil })
+			require.ErrorIs(t, err, cause, "%s: %+v", kind, q)
+			require.EqualValues(t, 1, stats.Results, "%s: %+v", kind, q)
+			_, err = f.Count(ctx, &q)
+			require.ErrorIs(t, err, cause)
+
+			// A query that finds nothing stops too.
+			if !q.Shuffle {
+				ctx, cancel = context.WithCancelCause(t.Context())
+				q.Filter, q.Notify = never, func(Event) { cancel(cause) }
+				_, err = f.Copy(ctx, &q, io.Discard)
+				require.ErrorIs(t, err, cause, "%s: %+v", kind, q)
+			}
+		}
+	}
+}
+
+func TestPartitionWithoutTimestamps(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	require.NoError(t, topic.Create(dir, 2, nil))
+	appendTo(t, topic.PartitionPath(dir, 0), 0, numbered(3)...)
+	var warned []int
+	q := &Query{Times: reader.TimeRange{Since: noon}, Filter: below40, Notify: func(e Event) {
+		if e.Kind == Warning {
+			warned = append(warned, e.ID.Partition)
+		}
+	}}
+	_, err := open(t, dir).Count(t.Context(), q)
+	require.ErrorIs(t, err, reader.ErrNoTime)
+
+	appendTo(t, topic.PartitionPath(dir, 1), 0, []byte(`{"ts":"2026-06-01T00:00:00Z","n":1}`))
+	s := open(t, dir)
+	require.EqualValues(t, 1, must(s.Count(t.Context(), q)))
+	require.EqualValues(t, 1, must(s.Copy(t.Context(), q, io.Discard)).Matched)
+	require.Equal(t, []int{0, 0}, warned)
+
+	require.EqualValues(t, 2, must(s.Count(t.Context(), &Query{Range: must(ParseRange("log-0@1:log-0@9", noon))})))
+	_, err = s.Count(t.Context(), &Query{Range: must(ParseRange("1:", noon))})
+	require.ErrorIs(t, err, ErrNoPartition)
+	_, err = s.Count(t.Context(), &Query{Range: must(ParseRange("other-0@1:", noon))})
+	require.ErrorContains(t, err, "another log")
+}
+
+// Each bad line is reported once, on every access path, and concurrent queries on
+// one source keep their own policies.
+func TestBadRecords(t *testing.T) {
+	defer func(size int) { lastBuffer = size }(lastBuffer)
+	lastBuffer = 0
+	s := must(Open(writeFile(t, "{\"n\":30}\ntext\n\n\""+strings.Repeat("x", 200)+"\"\n{\"n\":31}\n"), &Options{MaxRecordBytes: 100}))
+	defer func() { require.NoError(t, s.Close()) }()
+	for _, q := range []Query{
+		{Filter: below40}, {Filter: below40, Reverse: true}, {Filter: below40, Take: First(2)}, {Filter: below40, Take: Last(2)},
+		{Filter: below40, Take: Sample(2, 1)}, {JQ: ifLarge}, {JQ: ifLarge, Take: Last(2)},
+	} {
+		var skipped [3][]EventKind
+		var errs [3]error
+		var queries sync.WaitGroup
+		for _, policy := range []BadPolicy{Report, Skip, Fail} {
+			q := q
+			q.OnBad, q.Notify = policy, func(e Event) {
+				if e.Records > 0 {
+					skipped[policy] = append(skipped[policy], e.Kind)
+				}
+			}
+			queries.Go(func() { _, errs[policy] = s.Copy(t.Context(), &q, io.Discard) })
+		}
+		queries.Wait()
+		require.Equal(t, ErrSkipped, errs[Report], "%+v", q)
+		require.ElementsMatch(t, []EventKind{Invalid, Invalid, TooLarge}, skipped[Report], "%+v", q)
+		require.NoError(t, errs[Skip])
+		require.ElementsMatch(t, []EventKind{Invalid, Blank, TooLarge}, skipped[Skip], "%+v", q)
+		require.Error(t, errs[Fail])
+		require.Empty(t, skipped[Fail])
+	}
+	_, err := s.Count(t.Context(), &Query{Filter: below40, Take: First(1)})
+	require.NoError(t, err, "the bad lines come after the last result")
+}
+
+func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
+	in := &input{run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
+	require.NoError(t, in.skipDamage(reader.Damage{Offset: 8, Records: 3}))
+	require.NoError(t, in.skipDamage(reader.Damage{Offset: 7, Records: 1}))
+	require.EqualValues(t, 1, in.run.stats.Skipped)
+}
+
+func TestLastHoldsBoundedMemory(t *testing.T) {
+	const records = 8000 // 32 MB
+	s := open(t, writeFile(t, strings.Repeat(`"`+strings.Repeat("x", 4000)+"\"\n", records)))
+	liveHeap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := liveHeap()
+	stats := must(s.Run(t.Context(), &Query{Grep: must(CompileGrep([]string{"x"}, nil)), Take: Last(records - 1), Workers: 1}, func(rec *Record) error {
+		if rec.ID.Offset == 1 {
+			require.Less(t, liveHeap()-before, int64(2*lastBuffer))
+		}
+		return nil
+	}))
+	require.EqualValues(t, records-1, stats.Matched)
+}
+
+func TestSampleReadsOnlyChosenRecords(t *testing.T) {
+	dir := t.TempDir()
+	appendTo(t, dir, 12_000, numbered(20_000)...)
+	s := open(t, dir)
+	var offsets []uint64
+	for rec, err := range s.Records(t.Context(), &Query{Take: Sample(50, 1)}) {
+		require.NoError(t, err)
+		require.Equal(t, fmt.Sprintf(`{"n":%d}`, rec.ID.Offset), string(rec.Data))
+		offsets = append(offsets, rec.ID.Offset)
+	}
+	require.Len(t, offsets, 50)
+	require.IsIncreasing(t, offsets)
+	cost := s.log.Log.Stats()
+	require.Zero(t, cost.ScanBytes)
+	require.InDelta(t, 50, cost.Disk.Reads+cost.Mapping.Reads, 5, "a few reads find the end of the log")
+	require.Less(t, cost.Disk.Bytes+cost.Mapping.Bytes, uint64(60*20))
+}
+
+func TestFollowContinuesAfterTheLastMatches(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	require.NoError(t, topic.Create(dir, 2, nil))
+	part := topic.PartitionPath(dir, 1)
+	for _, path := range []string{dir, part} {
+		appendTo(t, part, 0, numbered(50)...)
+		var got []string
+		for rec, err := range open(t, path).Records(t.Context(), &Query{Follow: true, Filter: below40, Take: Last(2)}) {
+			require.NoError(t, err)
+			if got = append(got, string(rec.Data)); len(got) == 1 {
+				appendTo(t, part, 0, []byte(`{"n":99}`), []byte(`{"n":5}`))
+			} else if len(got) == 3 {
+				break
+			}
+		}
+		require.Equal(t, []string{`{"n":38}`, `{"n":39}`, `{"n":5}`}, got)
+	}
+}
+
+func TestInvalidQueries(t *testing.T) {
+	s := open(t, writeFile(t, "1\n"))
+	for _, q := range []Query{
+		{Reverse: true, Follow: true}, {Reverse: true, Take: Last(1)}, {Shuffle: true}, {Take: Fraction(math.NaN(), 0)},
+		{Follow: true, Take: Sample(1, 0)}, {Follow: true, Range: must(ParseRange(":1", noon))},
+		{Follow: true, Take: Last(1), Range: must(ParseRange("1", noon))},
+	} {
+		_, err := s.Copy(t.Context(), &q, io.Discard)
+		require.ErrorContains(t, err, "query: ", "%+v", q)
+	}
+}

@@ -1,0 +1,232 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// ErrNoPartition is returned for a query on a topic whose range has an offset but
+// names no partition.
+var ErrNoPartition = errors.New("an offset in a topic requires a partition")
+
+// Range is the half-open interval [From, To) of a log. A query clamps it to the
+// retained records. The zero value is the whole log.
+type Range struct {
+	From, To Bound
+
+	// Partition, if not nil, restricts the range to one partition of a topic, even a
+	// hidden one. Its Offset is ignored.
+	Partition *topic.ID
+
+	// Single reports that the text given to ParseRange was one position, without a
+	// colon. Queries ignore it and read from that position to the end.
+	Single bool
+}
+
+// Bound is one end of a [Range]. The zero value leaves that end open.
+type Bound struct {
+	Kind BoundKind
+	N    uint64    // for AtOffset and BeforeEnd
+	Time time.Time // for AtTime
+}
+
+// BoundKind is the way a [Bound] identifies an offset.
+type BoundKind uint8
+
+// The kinds of bound.
+const (
+	AtStart   BoundKind = iota + 1 // the first retained record
+	AtEnd                          // the offset after the last record
+	AtOffset                       // offset N
+	BeforeEnd                      // N records before the end, but not before the start
+	AtTime                         // the first record at or after Time
+)
+
+// HasOffset reports whether a bound is AtOffset or BeforeEnd. In a topic, such a range
+// requires a partition.
+func (r Range) HasOffset() bool {
+	return r.From.Kind == AtOffset || r.From.Kind == BeforeEnd || r.To.Kind == AtOffset || r.To.Kind == BeforeEnd
+}
+
+// Resolve returns the offsets that r covers in log, clamped to the retained records.
+// It ignores r.Partition. times supplies the timestamp field and slack for [AtTime].
+func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRange) (reader.Span, error) {
+	bounds := resolver{ctx: ctx, log: log, times: times}
+	r.To.Kind = cmp.Or(r.To.Kind, AtEnd)
+	from, fromErr := bounds.offset(r.From)
+	to, toErr := bounds.offset(r.To)
+	if err := cmp.Or(fromErr, toErr, bounds.loadBounds()); err != nil {
+		return reader.Span{}, err
+	}
+	from = min(max(from, bounds.start), bounds.next)
+	return reader.Span{From: from, To: max(from, min(to, bounds.next))}, nil
+}
+
+// ParseRange parses the range syntax of the command line:
+//
+//	start, end       the first retained record; the end of the log
+//	N                from offset N
+//	-N               the last N records
+//	A:B  A:  :B      from A up to, but excluding, B; each is one of the above
+//	@TIME            from the first record at or after TIME
+//	@T1:T2           from T1 up to, but excluding, T2; also @T1:@T2
+//	orders-0@RANGE   any of the above in partition 0 of the topic orders
+//
+// TIME is a timestamp, a date, or a relative time such as -3h or yesterday. Relative
+// times count from now. A time without a zone is in now's location.
+func ParseRange(text string, now time.Time) (Range, error) {
+	r := Range{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}}
+	rest := text
+	if key, after, _ := strings.Cut(text, "@"); key != "" && after != "" {
+		if id, err := topic.ParseKey(key); err == nil {
+			// Both ends of a range may be record IDs.
+			r.Partition, rest = &id, strings.Replace(after, ":"+key+"@", ":", 1)
+		}
+	}
+	var err error
+	if times, ok := strings.CutPrefix(rest, "@"); ok {
+		err = r.parseTimes(times, now)
+	} else {
+		left, right, colon := strings.Cut(rest, ":")
+		if r.Single = !colon; left != "" || r.Single {
+			r.From, err = parseBound(left)
+		}
+		if err == nil && right != "" {
+			r.To, err = parseBound(right)
+		}
+	}
+	if err != nil {
+		return Range{}, fmt.Errorf("offset %q: %w", text, err)
+	}
+	return r, nil
+}
+
+// boundSynonyms are the words of other tools for the ends of a log.
+var boundSynonyms = map[string]string{
+	"beginning": "start", "earliest": "start", "oldest": "start", "first": "start",
+	"latest": "end", "newest": "end", "last": "end",
+}
+
+func parseBound(text string) (Bound, error) {
+	const expected = "expected one of start end N -N A:B A: :B @TIME @T1:T2"
+	switch text {
+	case "start":
+		return Bound{Kind: AtStart}, nil
+	case "end":
+		return Bound{Kind: AtEnd}, nil
+	}
+	if word := boundSynonyms[text]; word != "" {
+		return Bound{}, fmt.Errorf("%s; did you mean %s?", expected, word)
+	}
+	digits, negative := strings.CutPrefix(text, "-")
+	n, err := strconv.ParseUint(digits, 10, 64)
+	switch {
+	case errors.Is(err, strconv.ErrRange):
+		return Bound{}, fmt.Errorf("%s does not fit in 64 bits", digits)
+	case err != nil:
+		return Bound{}, errors.New(expected)
+	case negative:
+		return Bound{Kind: BeforeEnd, N: n}, nil
+	}
+	return Bound{Kind: AtOffset, N: n}, nil
+}
+
+// parseTimes parses the text after an @. Timestamps contain colons, so the
+// separator is the last colon that has a time, or nothing, on each side.
+func (r *Range) parseTimes(text string, now time.Time) error {
+	t, err := jsonl.ParseMoment(text, now)
+	if err == nil {
+		r.From, r.Single = Bound{Kind: AtTime, Time: t}, true
+		return nil
+	}
+	parse := func(side string, open Bound) (Bound, bool) {
+		// One or two digits are part of a time of day, not seconds since 1970.
+		if len(side) < 3 {
+			return open, side == ""
+		}
+		t, err := jsonl.ParseMoment(side, now)
+		return Bound{Kind: AtTime, Time: t}, err == nil
+	}
+	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
+		right := text[i+1:]
+		if right != "@" {
+			right = strings.TrimPrefix(right, "@")
+		}
+		from, fromOK := parse(text[:i], r.From)
+		to, toOK := parse(right, r.To)
+		if !fromOK || !toOK {
+			continue
+		}
+		if from.Kind == AtTime && to.Kind == AtTime && to.Time.Before(from.Time) {
+			return fmt.Errorf("the end (%s) is before the start (%s)", to.Time.UTC().Format(time.RFC3339), from.Time.UTC().Format(time.RFC3339))
+		}
+		r.From, r.To = from, to
+		return nil
+	}
+	return err
+}
+
+// resolver converts bounds to offsets in one log. It looks up the end of the log
+// only on demand, because that means counting the lines of an unindexed file, and
+// only once, so that all bounds refer to the same end.
+type resolver struct {
+	ctx         context.Context
+	log         *reader.Log
+	times       reader.TimeRange
+	known       bool
+	start, next uint64
+}
+
+func (r *resolver) loadBounds() (err error) {
+	if !r.known {
+		r.start, r.next, err = r.log.Bounds(r.ctx)
+		r.known = err == nil
+	}
+	return err
+}
+
+func (r *resolver) offset(b Bound) (uint64, error) {
+	switch b.Kind {
+	case AtOffset:
+		if b.N == reader.Earliest {
+			return unlimited, nil // as an offset it lies beyond the end
+		}
+		return b.N, nil
+	case BeforeEnd:
+		err := r.loadBounds()
+		return r.next - min(b.N, r.next-r.start), err
+	case AtTime:
+		if r.times.Slack == 0 && r.times.SlackTime == 0 {
+			return r.log.OffsetAt(r.ctx, b.Time, r.times.Field)
+		}
+		since := r.times
+		since.Since, since.Until = b.Time, time.Time{}
+		if found, err := r.log.Between(r.ctx, &since); err != nil {
+			return 0, err
+		} else if len(found) > 0 {
+			return found[0].From, nil
+		}
+		fallthrough
+	case AtEnd:
+		err := r.loadBounds()
+		return r.next, err
+	}
+	if r.log.Place().Bare {
+		return 0, nil
+	}
+	err := r.loadBounds()
+	if _, missing := errors.AsType[*partition.SegmentAwayError](err); missing {
+		return r.log.Info().Start, nil // the read fails when it reaches the missing segment
+	}
+	return r.start, err
+}

@@ -1,0 +1,170 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// records is a sequence of stored records that ends at its first error.
+type records = iter.Seq2[reader.Record, error]
+
+// read returns the records or blocks of an input in forward order.
+func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], byPosition func(reader.Stretch) iter.Seq2[T, error]) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		for _, s := range in.byteRanges {
+			for item, err := range byPosition(s) {
+				if !yield(item, err) {
+					return
+				}
+			}
+		}
+		for _, s := range in.spans {
+			for item, err := range byOffset(s.From, s.To) {
+				if !yield(item, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// backward yields the records of an input, last record first.
+func (in *input) backward(yield func(reader.Record, error) bool) {
+	for _, s := range slices.Backward(in.byteRanges) {
+		for rec, err := range in.log.BackwardAt(s) {
+			if !yield(rec, err) {
+				return
+			}
+		}
+	}
+	for _, s := range slices.Backward(in.spans) {
+		for rec, err := range in.log.Backward(s.To) {
+			if (err != nil || rec.Offset >= s.From) && !yield(rec, err) {
+				return
+			}
+			if rec.Offset <= s.From {
+				break // earlier records may be damaged
+			}
+		}
+	}
+}
+
+// progressBytes is the amount read between two Scanned events of a serial read.
+const progressBytes = 256 << 10
+
+// rows classifies records one at a time.
+func (in *input) rows(from records) stream {
+	return func(emit func(*row) error) error {
+		var out row
+		var scanned int64
+		for rec, err := range from {
+			if err != nil {
+				return in.explain(err)
+			}
+			if scanned += int64(len(rec.Data)) + 1; scanned >= progressBytes {
+				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
+				scanned = 0
+			}
+			if err := in.run.emitRecord(&out, in.id, rec, emit); err != nil {
+				return err
+			}
+		}
+		return context.Cause(in.ctx)
+	}
+}
+
+// emitRecord classifies a record of the partition id and emits it in out.
+func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*row) error) error {
+	if r.ctx.Err() != nil {
+		return context.Cause(r.ctx)
+	}
+	id.Offset = rec.Offset
+	out.Data, out.ID, out.Position = rec.Data, id, rec.Position
+	out.kind, out.err = r.classify(rec.Data, false)
+	return emit(out)
+}
+
+// copyBlocks emits the stored blocks of an input as bulk rows.
+func (in *input) copyBlocks(emit func(*row) error) error {
+	var out row
+	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
+			return in.explain(err)
+		}
+		in.run.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
+		out.Data, out.count = terminated(lines.Data), uint64(lines.Count)
+		if err := emit(&out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// terminated adds the newline that the last line of a plain file may lack.
+func terminated(lines []byte) []byte {
+	if lines[len(lines)-1] != '\n' {
+		return append(slices.Clip(lines), '\n')
+	}
+	return lines
+}
+
+// stride reads every step-th record through the index.
+func (in *input) stride(step uint64) stream {
+	return in.rows(in.points(func(yield func(uint64) bool) {
+		for _, s := range in.spans {
+			for left := s.To - s.From; left > 0; left -= min(left, step) {
+				offset := s.To - left
+				if in.run.Reverse {
+					offset = s.From + left - 1
+				}
+				if !yield(offset) {
+					return
+				}
+			}
+		}
+	}))
+}
+
+// points reads the records at the given offsets, each with its own read.
+func (in *input) points(offsets iter.Seq[uint64]) records {
+	return func(yield func(reader.Record, error) bool) {
+		var rec reader.Record
+		for offset := range offsets {
+			if found, err := in.get(&rec, offset); (found || err != nil) && !yield(rec, err) {
+				return
+			}
+		}
+	}
+}
+
+// get reads one record into rec, reusing its Data. It returns false and no error if
+// the policy skips the record.
+func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) {
+	rec.Offset, rec.Position = offset, -1
+	if rec.Data, err = in.log.GetInto(rec.Data[:0], offset); err == nil && in.run.Positions {
+		_, rec.Position, _, err = in.log.Locate(offset)
+	}
+	_, corrupt := errors.AsType[*partition.CorruptError](err)
+	_, missing := errors.AsType[*partition.SegmentAwayError](err)
+	if corrupt || missing || errors.Is(err, jsonl.ErrTooLarge) {
+		return false, cmp.Or(in.skipDamage(reader.Damage{Offset: offset, Records: 1, Err: err}), context.Cause(in.ctx))
+	}
+	return err == nil, err
+}
+
+// explain replaces a read error by its cause if the partition was deleted.
+func (in *input) explain(err error) error {
+	if t := in.run.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
+		_, deleted := t.Partition(in.id.Partition)
+		return cmp.Or(deleted, err)
+	}
+	return err
+}

@@ -1,0 +1,110 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+)
+
+// Run calls each for every result of q, in order, on the calling goroutine. The
+// record is valid only during the call. An error from each stops the query and is
+// returned.
+func (s *Source) Run(ctx context.Context, q *Query, each func(*Record) error) (Stats, error) {
+	return newRun(q).execute(ctx, s, func(row *row) error { return each(&row.Record) })
+}
+
+// Records returns an iterator over the results of q. Each range over it runs the
+// query again. An error is the last pair.
+func (s *Source) Records(ctx context.Context, q *Query) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
+		errBreak := errors.New("loop ended")
+		_, err := s.Run(ctx, q, func(rec *Record) error {
+			if !yield(*rec, nil) {
+				return errBreak
+			}
+			return nil
+		})
+		if err != nil && err != errBreak {
+			yield(Record{}, err)
+		}
+	}
+}
+
+// Copy writes each result of q to w, followed by a newline or as q.Format formats
+// it. Each write holds one or more whole results, so w should be buffered.
+func (s *Source) Copy(ctx context.Context, q *Query, w io.Writer) (Stats, error) {
+	r := newRun(q)
+	r.bulk, r.format = true, r.Format
+	r.OptionalOffsets = r.OptionalOffsets || r.Format == nil
+	var buf []byte
+	return r.execute(ctx, s, func(row *row) error {
+		text := row.Data
+		if row.count == 0 {
+			buf = r.appendText(buf[:0], &row.Record)
+			text = buf
+		}
+		_, err := w.Write(text)
+		return err
+	})
+}
+
+// Count returns the number of records that q selects. It ignores JQ, Context and
+// Order. Counting a range of an indexed log reads no records and so finds no
+// damage, unless the policy is [Skip]. With [ErrSkipped], the count covers all other
+// records.
+func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
+	r := newRun(q)
+	r.JQ, r.Context, r.Order, r.OptionalOffsets = nil, nil, ByPartition, true
+	r.bulk, r.countOnly = true, true
+	stats, err := r.execute(ctx, s, func(*row) error { return nil })
+	return stats.Matched, err
+}
+
+// Aggregator accumulates a summary of records for [Aggregate]. Each value is used
+// by one goroutine at a time.
+type Aggregator[A any] interface {
+	// Add adds one result. It must not keep or modify record.
+	Add(record []byte)
+	// Merge adds the summary of later records. It must not keep other.
+	Merge(other A)
+	// Reset empties the summary for reuse.
+	Reset()
+}
+
+// Aggregate summarizes the results of q. It fills several aggregators in parallel
+// and merges them, so empty must be safe to call concurrently. Partitions are read
+// one after another unless the order affects which records are selected. Records are
+// validated only if q has Filter or JQ. After an error, the summary covers the
+// results before the error.
+func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty func() A) (A, Stats, error) {
+	r := newRun(q)
+	if r.Take.kind == takeAll && r.Step <= 1 && r.Context == nil {
+		r.Order = ByPartition
+	}
+	r.bulk, r.OptionalOffsets = true, true
+	r.newPartial = func() partial { return empty() }
+	total := empty()
+	stats, err := r.execute(ctx, s, func(row *row) error {
+		if row.count == 0 {
+			total.Add(row.Data)
+		} else if row.partial != nil {
+			total.Merge(row.partial.(A))
+		}
+		return nil
+	})
+	return total, stats, err
+}
+
+// partial is the part of an Aggregator that a worker uses.
+type partial interface {
+	Add(record []byte)
+	Reset()
+}
+
+func (r *run) appendText(dst []byte, rec *Record) []byte {
+	if r.format != nil {
+		return r.format(dst, rec)
+	}
+	return append(append(dst, rec.Data...), '\n')
+}

@@ -1,0 +1,258 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"math"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/idle"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merge"
+)
+
+// A stream calls emit for each of its rows, in order, and returns the first error.
+// A row is valid only during the call.
+type stream func(emit func(*row) error) error
+
+// row is the unit that flows through a query: one record, or a bulk row.
+type row struct {
+	Record
+	kind rowKind
+	err  error     // the reason to pass the record to skipInvalid
+	key  time.Time // the merge key, if a block scan computed it
+
+	// A bulk row stands for count matches. Data holds their final text, or partial
+	// holds their summary. count is 0 for a single record.
+	count   uint64
+	partial partial
+}
+
+type rowKind uint8
+
+const (
+	match     rowKind = iota
+	candidate         // does not match, but may be context
+	excluded          // is no result; carries an error or advances a merge
+	omitted           // stands for candidates too far from any match to be context
+)
+
+// errDone stops the upstream part of a query that has enough rows.
+var errDone = errors.New("query is done")
+
+// unlimited is the limit of a query without First, and the end of an open range.
+const unlimited = math.MaxUint64
+
+// run is one execution of a query.
+type run struct {
+	Query
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	source *Source
+	inputs []*input
+	merged bool   // several inputs are merged by time
+	first  uint64 // the argument of First, or unlimited
+
+	// bulk reports that the consumer accepts bulk rows and no stage needs single
+	// records. The next three fields determine their content.
+	bulk       bool
+	countOnly  bool
+	format     func([]byte, *Record) []byte
+	newPartial func() partial
+
+	quiet atomic.Bool // skipped records are reported by another pass over them
+	mu    sync.Mutex  // serializes Notify; guards stats.Skipped and stats.Failed
+	stats Stats
+}
+
+func newRun(q *Query) *run {
+	r := &run{Query: *cmp.Or(q, &Query{}), first: unlimited}
+	r.Range.From.Kind = cmp.Or(r.Range.From.Kind, AtStart)
+	r.Range.To.Kind = cmp.Or(r.Range.To.Kind, AtEnd)
+	if r.Take.kind == takeFirst {
+		r.first = r.Take.n
+	}
+	if r.Workers <= 0 {
+		r.Workers = runtime.GOMAXPROCS(0)
+	}
+	return r
+}
+
+// execute plans the query, builds its pipeline and passes the results to deliver.
+func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
+	if err := cmp.Or(r.validate(), context.Cause(ctx)); err != nil {
+		return Stats{}, err
+	}
+	if r.source, err = s.narrow(r.Range); err != nil {
+		return Stats{}, err
+	}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
+	if err := r.openInputs(); err != nil {
+		return Stats{}, err
+	}
+	rows, err := r.plan()
+	if err != nil || r.first == 0 {
+		return r.stats, err
+	}
+
+	if r.Step > 1 {
+		rows = every(rows, r.Step)
+	}
+	if r.Context == nil && !r.countsResults() {
+		rows = limit(rows, r.first)
+	}
+	if r.JQ != nil {
+		err = r.project(rows, deliver)
+	} else {
+		err = rows(func(row *row) error {
+			n := max(row.count, 1)
+			if r.stats.Results += n; !row.Context {
+				r.stats.Matched += n
+			}
+			return deliver(row)
+		})
+	}
+	if errors.Is(err, idle.ErrTimeout) {
+		err = nil
+	}
+	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {
+		err = ErrSkipped
+	}
+	return r.stats, err
+}
+
+// minStride is the smallest Step for which point reads cost less than a scan.
+const minStride = 16
+
+// plan chooses the access path. It returns the matches and their context.
+func (r *run) plan() (stream, error) {
+	r.merged = len(r.inputs) > 1 && r.Order == ByTime
+	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
+	single := r.source.topic == nil
+	simpleTail := r.Take.kind == takeLast && single && !r.matches()
+	r.bulk = r.bulk && (r.Take.kind == takeAll || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	everyRecord := !r.matches() && r.OnBad != Skip
+
+	switch {
+	case r.Follow && single:
+		return r.followLog(r.inputs[0])
+	case r.Follow:
+		return r.followTopic, r.resolve(needEnd)
+	case r.Take.kind == takeLast:
+		return r.last, r.resolve(needEnd)
+	case r.Take.kind == takeSample && r.matches():
+		return r.reservoir, r.resolve(needStart)
+	case r.samples():
+		return r.selected(r.draw), r.resolve(needOffsets)
+	case r.bulk && r.countOnly && everyRecord:
+		return r.countAll, r.resolve(needEnd)
+	case r.Step >= minStride && everyRecord && single && r.Context == nil && !r.timed() && r.inputs[0].indexed():
+		step := r.Step
+		r.Step = 0
+		return r.selected(r.inputs[0].stride(step)), r.resolve(needOffsets)
+	case r.Reverse:
+		return r.selected(r.backward), r.resolve(needEnd)
+	}
+	return r.selected(r.forward), r.resolve(needStart)
+}
+
+// maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
+// about 1 MiB.
+const maxReadAhead = 64
+
+// forward reads the resolved range of every input.
+func (r *run) forward(emit func(*row) error) error {
+	// A head or tail of unfiltered records is too short to repay reading ahead.
+	if r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && (r.matches() || r.Take.kind == takeAll) {
+		slots := make(chan struct{}, r.Workers)
+		return r.combine(func(in *input) stream { return in.scan(in.readAhead(slots)) }, false, emit)
+	}
+	return r.combine(func(in *input) stream {
+		switch {
+		case r.Positions || r.merged:
+		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
+			return in.scan(in.parallel())
+		case r.bulk && r.OnBad != Skip:
+			return in.copyBlocks
+		}
+		return in.rows(read(in, in.log.Range, in.log.RecordsAt))
+	}, false, emit)
+}
+
+// backward reads the resolved range of every input, last record first.
+func (r *run) backward(emit func(*row) error) error {
+	return r.combine(func(in *input) stream { return in.rows(in.backward) }, true, emit)
+}
+
+// countAll counts by index arithmetic where offsets are known.
+func (r *run) countAll(emit func(*row) error) error {
+	if len(r.inputs) == 1 && r.inputs[0].byteRanges != nil {
+		return r.inputs[0].copyBlocks(emit)
+	}
+	if n := r.size(); n > 0 {
+		return emit(&row{count: n})
+	}
+	return nil
+}
+
+// combine concatenates or merges one stream per input.
+func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) error {
+	if !r.merged {
+		for i := range r.inputs {
+			if reverse {
+				i = len(r.inputs) - 1 - i
+			}
+			if err := open(r.inputs[i])(emit); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	cursors := make([]struct {
+		next func() (*row, bool)
+		row  *row
+		err  error
+	}, len(r.inputs))
+	for i, in := range r.inputs {
+		next, stop := iter.Pull(open(in).all(&cursors[i].err))
+		defer stop()
+		cursors[i].next = next
+	}
+	advance := func(i int, at *time.Time) error {
+		c := &cursors[i]
+		var ok bool
+		switch c.row, ok = c.next(); {
+		case !ok:
+			return cmp.Or(c.err, io.EOF)
+		case at == nil:
+		case !c.row.key.IsZero():
+			*at = c.row.key
+		default:
+			if t, ok := jsonl.Time(c.row.Data, r.Times.Field); ok {
+				*at = t
+			}
+		}
+		return nil
+	}
+	return merge.ByTime(len(cursors), reverse, advance, func(i int) error { return emit(cursors[i].row) })
+}
+
+// all adapts s to an iterator, which stores the error of s in *err.
+func (s stream) all(err *error) iter.Seq[*row] {
+	return func(yield func(*row) bool) {
+		*err = s(func(row *row) error {
+			if !yield(row) {
+				return errDone
+			}
+			return nil
+		})
+	}
+}

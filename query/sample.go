@@ -1,0 +1,178 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"iter"
+	"slices"
+
+	"example.com/jlq/internal/sample"
+	"example.com/jlq/reader"
+)
+
+// reservoir samples the matches in one pass over the range.
+func (r *run) reservoir(emit func(*row) error) error {
+	if r.Take.n == 0 {
+		return nil
+	}
+	type numbered struct {
+		Record
+		number uint64
+	}
+	var held []numbered
+	slots := sample.NewReservoir(r.Take.n, r.Take.seed)
+	err := r.selected(r.forward)(func(row *row) error {
+		if i, taken := slots.Slot(); taken {
+			if i == len(held) {
+				held = append(held, numbered{})
+			}
+			held[i] = numbered{row.clone(), slots.Seen()}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(held, func(a, b numbered) int { return cmp.Compare(a.number, b.number) })
+	kept := make([]Record, len(held))
+	for i := range held {
+		kept[i] = held[i].Record
+	}
+	if r.Shuffle {
+		sample.Shuffle(kept, r.Take.seed)
+	}
+	return r.replay(kept, emit)
+}
+
+// draw chooses offsets first and then reads those records.
+func (r *run) draw(emit func(*row) error) error {
+	chosen := r.chooseOffsets()
+	if !r.Shuffle {
+		return r.combine(func(in *input) stream {
+			if r.dense(in) {
+				return in.rows(in.scanFor(chosen[in]))
+			}
+			return in.rows(in.points(chosen[in]))
+		}, false, emit)
+	}
+
+	type pick struct {
+		in     *input
+		offset uint64
+	}
+	var picks []pick
+	for _, in := range r.inputs {
+		for offset := range chosen[in] {
+			picks = append(picks, pick{in, offset})
+		}
+	}
+	if r.ctx.Err() != nil {
+		return context.Cause(r.ctx)
+	}
+	sample.Shuffle(picks, r.Take.seed)
+	var out row
+	var rec reader.Record
+	for _, p := range picks {
+		found, err := p.in.get(&rec, p.offset)
+		if found {
+			err = r.emitRecord(&out, p.in.id, rec, emit)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chooseOffsets returns the sampled offsets of each input in ascending order. The
+// sequences end early if the query is canceled.
+func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
+	chosen := map[*input]iter.Seq[uint64]{}
+	if r.Take.kind == takeFraction {
+		for _, in := range r.inputs {
+			// With one seed, every partition would choose the same offsets.
+			share := sample.NewShare(r.Take.fraction, r.Take.seed+uint64(in.id.Partition)<<32)
+			chosen[in] = func(yield func(uint64) bool) {
+				for _, s := range in.spans {
+					for offset := s.From; offset < s.To; offset++ {
+						if offset%4096 == 0 && r.ctx.Err() != nil || share.Takes(offset) && !yield(offset) {
+							return
+						}
+					}
+				}
+			}
+		}
+		return chosen
+	}
+
+	// Number the records of all spans consecutively, and sample those numbers.
+	numbers := sample.Distinct(0, r.size(), r.Take.n, r.Take.seed)
+	var all []uint64
+	if len(r.inputs) > 1 {
+		all = slices.Collect(numbers)
+	}
+	var next uint64
+	for _, in := range r.inputs {
+		first, own := next, numbers
+		for _, s := range in.spans {
+			next += s.To - s.From
+		}
+		if len(r.inputs) > 1 {
+			n, _ := slices.BinarySearch(all, next)
+			own, all = slices.Values(all[:n]), all[n:]
+		}
+		chosen[in] = func(yield func(uint64) bool) {
+			spans := in.spans
+			for n := range own {
+				for n-first >= spans[0].To-spans[0].From {
+					first, spans = first+spans[0].To-spans[0].From, spans[1:]
+				}
+				if r.ctx.Err() != nil || !yield(spans[0].From+n-first) {
+					return
+				}
+			}
+		}
+	}
+	return chosen
+}
+
+// dense reports whether a scan costs less than a point read for each sampled record.
+func (r *run) dense(in *input) bool {
+	const (
+		pointReadRecords = 8         // the cost of a point read with an index
+		pointReadBytes   = 128 << 10 // and without one
+	)
+	size := r.size()
+	n := max(min(r.Take.n, size), uint64(r.Take.fraction*float64(size)))
+	if !in.indexed() {
+		if files := in.log.Info().Segments; len(files) > 0 {
+			return n > uint64(files[0].Bytes)/pointReadBytes
+		}
+	}
+	return n > size/pointReadRecords
+}
+
+// scanFor reads from the first to the last of the ascending offsets and yields the
+// records at those offsets.
+func (in *input) scanFor(offsets iter.Seq[uint64]) records {
+	return func(yield func(reader.Record, error) bool) {
+		var cursor *reader.Pull
+		var rec reader.Record
+		var err error
+		for offset := range offsets {
+			if cursor == nil {
+				cursor = in.log.Pull(offset, in.spans[len(in.spans)-1].To)
+				defer cursor.Close()
+				rec, err = cursor.Next()
+			}
+			for err == nil && rec.Offset < offset {
+				rec, err = cursor.Next()
+			}
+			// A higher offset means that the record was skipped as damaged.
+			if err == io.EOF || (err != nil || rec.Offset == offset) && !yield(rec, err) {
+				return
+			}
+		}
+	}
+}

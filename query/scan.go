@@ -1,0 +1,301 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/inorder"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/reader"
+)
+
+// task is the result of scanning consecutive blocks of one input. A worker fills it,
+// and input.scan turns it into rows.
+type task struct {
+	run     *run
+	data    []byte // the Data of all entries
+	entries []entry
+	partial partial
+	matches uint64
+	scanned int64 // bytes
+	err     error // follows the entries
+
+	// key is the latest timestamp so far, including those of records that do not
+	// match. Merging matches by it gives the same order as merging all records first.
+	key time.Time
+
+	// Offsets are computed on demand by counting newlines. The line at
+	// block[counted:] has the offset rec.ID.Offset.
+	block   []byte
+	counted int
+	rec     Record
+}
+
+// entry is a row in compact form.
+type entry struct {
+	kind          rowKind
+	end           int // in task.data
+	offset, count uint64
+	key           time.Time
+	err           error
+}
+
+// scan emits the rows of tasks.
+func (in *input) scan(tasks iter.Seq[*task]) stream {
+	return func(emit func(*row) error) error {
+		out := row{Record: Record{ID: in.id, Position: -1}}
+		for t := range tasks {
+			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
+			out.partial = t.partial
+			start := 0
+			for i := range t.entries {
+				if in.ctx.Err() != nil {
+					return context.Cause(in.ctx)
+				}
+				e := &t.entries[i]
+				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
+				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
+				if err := emit(&out); err != nil {
+					return err
+				}
+				if start = e.end; e.count > 0 {
+					out.partial = nil // the first bulk row carries the whole summary
+				}
+			}
+			if t.err != nil {
+				return in.explain(t.err)
+			}
+		}
+		return context.Cause(in.ctx)
+	}
+}
+
+// parallel scans one input on all workers.
+func (in *input) parallel() iter.Seq[*task] {
+	r := in.run
+	var parts []iter.Seq[reader.Piece]
+	for _, s := range in.byteRanges {
+		parts = append(parts, in.log.PiecesAt(s))
+	}
+	for _, s := range in.spans {
+		parts = append(parts, in.log.Pieces(in.ctx, s.From, s.To))
+	}
+	pieces := func(yield func(reader.Piece) bool) {
+		for _, part := range parts {
+			for piece := range part {
+				if !yield(piece) {
+					return
+				}
+			}
+		}
+	}
+	return inorder.EachN(in.ctx, r.Workers, pieces, func(ctx context.Context, piece reader.Piece, t *task) {
+		t.reset(in)
+		for lines, err := range piece {
+			if t.err = cmp.Or(err, context.Cause(ctx)); t.err != nil {
+				return
+			}
+			if t.add(lines); t.full() {
+				return
+			}
+		}
+	})
+}
+
+// readAhead scans one input of a merge on its own goroutine. A merge holds the tasks
+// of all inputs at once, so they are small. slots limits how many inputs work at once.
+func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
+	return func(yield func(*task) bool) {
+		ready, stop := make(chan *task), make(chan struct{})
+		var worker sync.WaitGroup
+		defer worker.Wait()
+		defer close(stop)
+		worker.Go(func() {
+			defer close(ready)
+			t, spare := new(task), new(task)
+			t.reset(in)
+			send := func() bool {
+				// This row lets other inputs proceed while this one has no matches.
+				t.push(entry{kind: excluded})
+				select {
+				case ready <- t: // the consumer has finished with spare
+					t, spare = spare, t
+					t.reset(in)
+					return true
+				case <-stop:
+					return false
+				}
+			}
+			for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+				if t.err = err; err != nil {
+					break
+				}
+				slots <- struct{}{}
+				t.add(lines)
+				<-slots
+				if t.full() {
+					break
+				}
+				if t.scanned >= progressBytes/2 && !send() {
+					return
+				}
+			}
+			send()
+		})
+		for t := range ready {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+func (t *task) reset(in *input) {
+	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, rec: Record{ID: in.id, Position: -1}}
+	if t.partial != nil {
+		t.partial.Reset()
+	} else if t.run.bulk && t.run.newPartial != nil {
+		t.partial = t.run.newPartial()
+	}
+}
+
+// full reports whether the query is certain to end within the entries of t.
+func (t *task) full() bool {
+	r := t.run
+	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
+		return true
+	}
+	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil
+}
+
+// add scans one block. A single predicate searches the block as a whole, which is
+// much faster than visiting each line.
+func (t *task) add(lines reader.Lines) {
+	if lines.Large != nil {
+		t.push(entry{kind: excluded, err: oversized{*lines.Large}})
+		return
+	}
+	r, block := t.run, terminated(lines.Data)
+	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
+	t.scanned += int64(len(block))
+	onlyGrep := !r.merged && r.Grep != nil && r.Filter == nil && r.OnBad != Skip
+	onlyFilter := !r.merged && r.Filter != nil && r.Grep == nil && r.Context == nil
+
+	switch {
+	case onlyGrep && r.bulk && r.countOnly:
+		t.addBulk(r.Grep.matcher.Count(block))
+	case onlyGrep:
+		previous := 0
+		for start, end := range r.Grep.matcher.Runs(block) {
+			t.addCandidates(previous, start)
+			if t.addLines(start, end, match); t.full() {
+				return
+			}
+			previous = end
+		}
+		t.addCandidates(previous, len(block))
+	case onlyFilter:
+		r.Filter.compiled.Scan(block, lines.Valid, func(start, end int, err error) bool {
+			kind := match
+			if err != nil {
+				kind = excluded
+			}
+			t.addLine(start, end, kind, err)
+			return !t.full()
+		})
+	default:
+		for start := 0; start < len(block) && !t.full(); {
+			end := start + bytes.IndexByte(block[start:], '\n')
+			if r.merged {
+				if at, ok := jsonl.Time(block[start:end], r.Times.Field); ok && at.After(t.key) {
+					t.key = at
+				}
+			}
+			if kind, err := r.classify(block[start:end:end], lines.Valid); kind != excluded || err != nil {
+				t.addLine(start, end, kind, err)
+			}
+			start = end + 1
+		}
+	}
+}
+
+// addCandidates adds those of the unmatched lines block[start:end] that are close
+// enough to either end to be context.
+func (t *task) addCandidates(start, end int) {
+	size := t.run.Context
+	if size == nil {
+		return
+	}
+	head, tail := start, end
+	for n := size.After; n > 0 && head < end; n-- {
+		head += bytes.IndexByte(t.block[head:], '\n') + 1
+	}
+	for n := size.Before; n > 0 && tail > head; n-- {
+		tail = bytes.LastIndexByte(t.block[:tail-1], '\n') + 1
+	}
+	t.addLines(start, head, candidate)
+	if head < tail {
+		t.push(entry{kind: omitted})
+	}
+	t.addLines(tail, end, candidate)
+}
+
+var newline = []byte{'\n'}
+
+// addLines adds the whole lines block[start:end].
+func (t *task) addLines(start, end int, kind rowKind) {
+	if r := t.run; r.bulk && r.format == nil && t.partial == nil {
+		t.data = append(t.data, t.block[start:end]...)
+		t.addBulk(bytes.Count(t.block[start:end], newline))
+		return
+	}
+	for start < end {
+		n := bytes.IndexByte(t.block[start:], '\n')
+		t.addLine(start, start+n, kind, nil)
+		start += n + 1
+	}
+}
+
+// addLine adds the line block[start:end], which excludes its newline.
+func (t *task) addLine(start, end int, kind rowKind, err error) {
+	r := t.run
+	bulk := r.bulk && kind == match
+	if (!bulk || r.format != nil) && t.rec.ID.Offset != reader.UnknownOffset {
+		t.rec.ID.Offset += uint64(bytes.Count(t.block[t.counted:start], newline))
+		t.counted = end
+	}
+	t.rec.Data = t.block[start:end:end]
+	switch {
+	case !bulk:
+		t.data = append(t.data, t.rec.Data...)
+		t.push(entry{kind: kind, offset: t.rec.ID.Offset, err: err})
+		if kind == match {
+			t.matches++
+		}
+		return
+	case t.partial != nil:
+		t.partial.Add(t.rec.Data)
+	case !r.countOnly:
+		t.data = r.appendText(t.data, &t.rec)
+	}
+	t.addBulk(1)
+}
+
+// addBulk records that the text of n more matches was appended to t.data.
+func (t *task) addBulk(n int) {
+	if last := len(t.entries) - 1; last >= 0 && t.entries[last].count > 0 {
+		t.entries[last].count += uint64(n)
+		t.entries[last].end = len(t.data)
+	} else if n > 0 {
+		t.push(entry{count: uint64(n)})
+	}
+}
+
+func (t *task) push(e entry) {
+	e.end, e.key = len(t.data), t.key
+	t.entries = append(t.entries, e)
+}

@@ -1,0 +1,118 @@
+package query
+
+// selected reduces rows to the matches and their context.
+func (r *run) selected(rows stream) stream {
+	rows = r.screen(rows)
+	if r.Context != nil {
+		rows = withContext(rows, *r.Context, r.first, r.Grep != nil)
+	}
+	return rows
+}
+
+// screen applies the bad-record policy and drops excluded rows. It runs after the
+// merge, so a query reports exactly the invalid lines that precede its last result.
+func (r *run) screen(rows stream) stream {
+	return func(emit func(*row) error) error {
+		return rows(func(row *row) error {
+			if row.err != nil {
+				if err := r.skipInvalid(&row.Record, row.err); err != nil {
+					return err
+				}
+			}
+			if row.kind == excluded {
+				return nil
+			}
+			return emit(row)
+		})
+	}
+}
+
+// every keeps the first of every step rows.
+func every(rows stream, step uint64) stream {
+	return func(emit func(*row) error) error {
+		var skip uint64
+		return rows(func(row *row) error {
+			if skip > 0 {
+				skip--
+				return nil
+			}
+			skip = step - 1
+			return emit(row)
+		})
+	}
+}
+
+// limit stops after n > 0 rows, without waiting for another.
+func limit(rows stream, n uint64) stream {
+	if n == unlimited {
+		return rows
+	}
+	return func(emit func(*row) error) error {
+		return ignoreDone(rows(func(row *row) error {
+			err := emit(row)
+			if n--; n == 0 && err == nil {
+				return errDone
+			}
+			return err
+		}))
+	}
+}
+
+func ignoreDone(err error) error {
+	if err == errDone {
+		return nil
+	}
+	return err
+}
+
+// withContext keeps the first n > 0 matches and the candidates around them. The
+// context after the last match ends at the next match, unless likeGrep is set.
+func withContext(rows stream, size Context, n uint64, likeGrep bool) stream {
+	return func(emit func(*row) error) error {
+		var (
+			ring         []Record // the latest candidates; candidate i is at i % size.Before
+			held, after  uint64   // candidates since the last result; context still to emit
+			gap, started bool
+			out          row
+		)
+		put := func(rec *Record, isContext bool) error {
+			out.Record = *rec
+			out.Context, out.Gap = isContext, gap && started
+			gap, started = false, true
+			return emit(&out)
+		}
+		return ignoreDone(rows(func(row *row) (err error) {
+			switch {
+			case row.kind == omitted:
+				held, after, gap = 0, 0, true
+			case row.kind == match && n > 0:
+				gap = gap || held > size.Before
+				for i := held - min(held, size.Before); i < held; i++ {
+					if err := put(&ring[i%size.Before], true); err != nil {
+						return err
+					}
+				}
+				n, held, after = n-1, 0, size.After
+				err = put(&row.Record, false)
+			case row.kind == match && !likeGrep:
+				return errDone
+			case after > 0:
+				after--
+				err = put(&row.Record, true)
+			case size.Before == 0:
+				gap = true
+			default:
+				if held%size.Before == uint64(len(ring)) {
+					ring = append(ring, Record{})
+				}
+				slot := &ring[held%size.Before]
+				*slot = Record{Data: append(slot.Data[:0], row.Data...), ID: row.ID, Position: row.Position}
+				held++
+			}
+			if err == nil && n == 0 && after == 0 {
+				return errDone
+			}
+			return err
+		}))
+	}
+}
