@@ -47,6 +47,16 @@ func (s *stream) nack(m *Message, err error) {
 	poke(s.m.wake)
 }
 
+// requeue schedules m for immediate redelivery with the same attempt count.
+func (s *stream) requeue(m *Message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.answer() && m.session == s.now {
+		s.wait(m, time.Now(), m.Attempts)
+		poke(s.m.wake)
+	}
+}
+
 // attemptsBefore returns the attempts that m had before it was redriven. They do
 // not count towards the backoff.
 func (s *stream) attemptsBefore(m *Message) int {

@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -73,4 +74,23 @@ func TestToLast(t *testing.T) {
 		require.NoError(t, m.Close())
 		require.Equal(t, want, entry(t, m.g).Next, "the last %d", n)
 	}
+}
+
+func TestReleaseCountsNoAttempt(t *testing.T) {
+	mem := vfstest.NewMem()
+	fill(t, mem, "log", 1)
+	g := open(t, mem, "log", Options{MaxAttempts: 1, RetryDelay: time.Hour})
+	m, err := g.Join(t.Context())
+	require.NoError(t, err)
+	var attempts []int
+	for msg, err := range m.MessagesToEnd(t.Context()) {
+		require.NoError(t, err)
+		if attempts = append(attempts, msg.Attempts); len(attempts) < 3 {
+			msg.Release()
+		}
+		msg.Ack() // ignored after Release
+	}
+	require.Equal(t, []int{1, 1, 1}, attempts)
+	require.NoError(t, m.Close())
+	require.EqualValues(t, 1, place(t, g))
 }

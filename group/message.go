@@ -9,10 +9,10 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Message is a record delivered to a member. Call one of Ack, Nack or Dead, from
-// any goroutine. Further calls are ignored. A call is also ignored after the
-// member has lost the partition or called Seek on it; the record is then
-// delivered again.
+// Message is a record delivered to a member. Call one of Ack, Nack, Dead or
+// Release, from any goroutine. Further calls are ignored. A call is also ignored
+// after the member has lost the partition or called Seek on it; the record is
+// then delivered again.
 //
 // A message and its Data are valid until one of these methods has been called
 // and the next message is requested. The memory is then reused. In builds with
@@ -69,6 +69,11 @@ func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() 
 // durable when Dead returns. If the write fails, [Member.Messages] yields the
 // error and the write is retried.
 func (m *Message) Dead(reason error) { m.stream.deadLetter(m, reason) }
+
+// Release returns the record unprocessed, for example during shutdown. Unlike Nack,
+// it counts no attempt and makes the record available again immediately.
+// [Member.Close] does not wait for a released message.
+func (m *Message) Release() { m.stream.requeue(m) }
 
 // Keep copies Data and makes the message valid indefinitely, so that another
 // goroutine can use it. It must be called by the goroutine that received the

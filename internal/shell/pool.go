@@ -99,6 +99,7 @@ func (p *Pool) process(msg *group.Message, stop context.CancelCauseFunc) {
 		msg.Ack()
 	case errors.Is(err, ErrCannotRun):
 		stop(err)
+		msg.Release()
 	default:
 		msg.Nack(err)
 		dead = last

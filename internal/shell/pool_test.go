@@ -64,3 +64,17 @@ func TestPoolDoesNotWaitForReleasedPartitions(t *testing.T) {
 	require.NoError(t, err, "a second pass would find the member closed")
 	require.Zero(t, dead)
 }
+
+func TestPoolReleasesRecordsIfTheCommandCannotRun(t *testing.T) {
+	g, m := join(t, 3, group.Options{MaxAttempts: 1, DrainTimeout: time.Hour})
+	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 2, Limit: -1}
+	_, err := p.Consume(t.Context(), m, m.MessagesToEnd)
+	require.ErrorIs(t, err, ErrCannotRun)
+	flight := m.InFlight()[0]
+	require.Equal(t, flight.Records, flight.Waiting, "Close would wait for the others")
+	require.NoError(t, m.Close())
+	lags, err := g.Lag(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 3, lags[0].Lag)
+	require.False(t, lags[0].Held)
+}
