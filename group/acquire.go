@@ -55,10 +55,15 @@ func (m *Member) add(c *claim, lost *LostError) {
 	if err := c.sign(m.Info().ID); err != nil {
 		m.report(&PartitionError{Partition: c.number, Err: err})
 	}
+	m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)
+	m.deliverFrom(c, lost)
+}
+
+// deliverFrom starts the stream of a claim.
+func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})
 	}
-	m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.failed, c.number)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
 
@@ -55,14 +56,14 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 		if moved, err = g.plan(ctx, to, claims, false); err != nil {
 			return err
 		}
-		for i, m := range moved {
-			if forwardOnly && m.To < m.From {
-				moved[i].To = m.From
+		checks := make([]string, len(claims))
+		for i, c := range claims {
+			if forwardOnly {
+				moved[i].To = max(moved[i].To, moved[i].From)
 			}
-		}
-		checks, err := checksOf(claims, moved)
-		if err != nil {
-			return err
+			if checks[i], err = checkBefore(c.log, moved[i].To); err != nil {
+				return &PartitionError{Partition: c.number, Err: err}
+			}
 		}
 		return g.update(func(f *offsets.File) error {
 			for i, c := range claims {
@@ -92,11 +93,16 @@ func (g *Group) preview(ctx context.Context, to To, partitions []int, create boo
 	if err != nil {
 		return nil, err
 	}
-	claims, err := g.openAll(numbers)
-	if err == nil {
-		moved, err = g.plan(ctx, to, claims, create)
+	var claims []*claim
+	defer func() { err = errors.Join(err, closeAll(claims)) }()
+	for _, n := range numbers {
+		c := g.newClaim(n)
+		if err := c.openLog(); err != nil {
+			return nil, err
+		}
+		claims = append(claims, c)
 	}
-	return moved, errors.Join(err, closeAll(claims))
+	return g.plan(ctx, to, claims, create)
 }
 
 // plan resolves to in each partition. With create, an unknown group is taken to
@@ -125,17 +131,6 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 		moved[i] = Moved{Partition: c.number, From: e.Next, To: next}
 	}
 	return moved, nil
-}
-
-func checksOf(claims []*claim, moved []Moved) ([]string, error) {
-	checks := make([]string, len(claims))
-	for i, c := range claims {
-		var err error
-		if checks[i], err = checkBefore(c.log, moved[i].To); err != nil {
-			return nil, &PartitionError{Partition: c.number, Err: err}
-		}
-	}
-	return checks, nil
 }
 
 // Unregister deletes the group, so that retention no longer keeps records for
@@ -263,8 +258,8 @@ func (g *Group) heldBy(number int, busy error) error {
 		return err
 	}
 	held := &HeldError{Group: g.name, Partition: number, Holder: g.holder(number, members)}
-	if e, ok := errors.AsType[*busyError](busy); ok && held.Holder.PID == 0 {
-		held.Holder.PID = e.pid
+	if e, ok := errors.AsType[*vfs.LockedError](busy); ok && held.Holder.PID == 0 {
+		held.Holder.PID = e.PID
 	}
 	return held
 }
@@ -284,17 +279,6 @@ func (g *Group) chosen(partitions []int) ([]int, error) {
 	partitions = slices.Clone(partitions)
 	slices.Sort(partitions)
 	return slices.Compact(partitions), nil
-}
-
-func (g *Group) openAll(numbers []int) (claims []*claim, err error) {
-	for _, n := range numbers {
-		c := g.newClaim(n)
-		if err := c.openLog(); err != nil {
-			return claims, err
-		}
-		claims = append(claims, c)
-	}
-	return claims, nil
 }
 
 func closeAll(claims []*claim) error {

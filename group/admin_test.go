@@ -54,12 +54,13 @@ func TestReset(t *testing.T) {
 	require.ErrorAs(t, err, &beyond)
 	require.Equal(t, uint64(10), place(t, g), "an error changes nothing")
 	_, err = g.Reset(t.Context(), ToStart(), 1)
-	require.ErrorContains(t, err, "no partition 1")
+	require.ErrorContains(t, err, "partition 1 does not exist")
 }
 
 // TestGroupCommit: who reads by other means keeps the place here, which never
 // goes back, and a new group is registered by it.
 func TestGroupCommit(t *testing.T) {
+	t.Parallel()
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
@@ -85,6 +86,7 @@ func TestGroupCommit(t *testing.T) {
 }
 
 func TestResetNeedsTheClaim(t *testing.T) {
+	t.Parallel()
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{Member: "worker"})

@@ -18,6 +18,9 @@ import (
 
 const holderName = "holder"
 
+// errBusy reports that a claim's directory is locked.
+var errBusy = errors.New("held by another member")
+
 // claim is one partition that is held for the group. The lock of its directory
 // is its right to deliver; its generation is its right to commit.
 type claim struct {
@@ -74,7 +77,7 @@ func (c *claim) acquire() error {
 		return err
 	})
 	if errors.Is(err, vfs.ErrLocked) || errors.Is(err, errMoved) {
-		return busy(err)
+		return fmt.Errorf("%w: %w", errBusy, err)
 	}
 	return err
 }

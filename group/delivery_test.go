@@ -257,6 +257,7 @@ func TestInFlightIsBounded(t *testing.T) {
 // TestMessagesToEndWaitsForAPartition: a member that has none, because another
 // one has it, is not at the end.
 func TestMessagesToEndWaitsForAPartition(t *testing.T) {
+	t.Parallel()
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	first, second := join(t, open(t, mem, "log", Options{})), join(t, open(t, mem, "log", Options{}))

@@ -51,87 +51,53 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	how.serial = !m.g.opts.Parallel
-	h := &handling{m: m, fn: fn, base: context.WithoutCancel(ctx), stop: stop}
-	deal := h.one
-	if m.g.opts.Workers > 1 {
-		deal = h.hand
-		h.start(m.g.opts.Workers)
+	base := context.WithoutCancel(ctx)
+	call := func(c *handlerContext, msg *Message) {
+		defer func() {
+			if v := recover(); v != nil {
+				msg.stream.crash(msg)
+				stop(&PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()})
+			}
+		}()
+		if err := fn(c.of(base, msg), msg); err != nil {
+			msg.Nack(err)
+		} else {
+			msg.Ack()
+		}
 	}
-	err := h.loop(ctx, how, deal)
-	h.end()
-	return err
-}
 
-// handling is one run of Handle.
-type handling struct {
-	m    *Member
-	fn   func(context.Context, *Message) error
-	base context.Context
-	stop context.CancelCauseFunc
-	todo chan *Message
-	wg   sync.WaitGroup
-	own  handlerContext // of the loop, where it deals with the messages itself
-}
-
-// loop gives the messages to deal.
-func (h *handling) loop(ctx context.Context, how pump, deal func(*Message)) error {
-	for msg, err := range h.m.messages(ctx, how) {
-		_, one := errors.AsType[*PartitionError](err)
-		switch {
-		case one:
-			h.m.g.opts.OnError(err)
+	var work chan *Message // nil if this goroutine calls fn itself
+	if m.g.opts.Workers > 1 {
+		var workers sync.WaitGroup
+		defer workers.Wait()
+		work = make(chan *Message)
+		defer close(work)
+		for range m.g.opts.Workers {
+			workers.Go(func() {
+				var c handlerContext
+				defer c.end()
+				for msg := range work {
+					call(&c, msg)
+				}
+			})
+		}
+	}
+	var c handlerContext
+	defer c.end()
+	for msg, err := range m.messages(ctx, how) {
+		switch _, onePartition := errors.AsType[*PartitionError](err); {
+		case onePartition:
+			m.g.opts.OnError(err)
 		case err != nil:
 			return err
+		case work == nil:
+			call(&c, msg)
 		default:
-			deal(msg)
+			msg.Keep()
+			work <- msg
 		}
 	}
 	return nil
-}
-
-func (h *handling) start(workers int) {
-	h.todo = make(chan *Message)
-	for range workers {
-		h.wg.Go(func() {
-			var c handlerContext
-			defer c.end()
-			for msg := range h.todo {
-				h.call(&c, msg)
-			}
-		})
-	}
-}
-
-// one deals with a message at once.
-func (h *handling) one(msg *Message) { h.call(&h.own, msg) }
-
-// hand gives a message to the next worker that is free.
-func (h *handling) hand(msg *Message) {
-	msg.Keep()
-	h.todo <- msg
-}
-
-// end waits for the workers.
-func (h *handling) end() {
-	if h.todo != nil {
-		close(h.todo)
-	}
-	h.wg.Wait()
-	h.own.end()
-}
-
-func (h *handling) call(c *handlerContext, msg *Message) {
-	defer func() {
-		if v := recover(); v != nil {
-			msg.stream.crash(msg)
-			h.stop(&PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()})
-		}
-	}()
-	if err := h.fn(c.of(h.base, msg), msg); err != nil {
-		msg.Nack(err)
-		return
-	}
-	msg.Ack()
 }
 
 // handlerContext is the context that a handler is given: it is the same for

@@ -102,6 +102,7 @@ func TestForeignFilesAmongMembers(t *testing.T) {
 // Who a member is may be asked at any time, also while it appears again because
 // somebody removed its file.
 func TestInfoWhileAMemberAppearsAgain(t *testing.T) {
+	t.Parallel()
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	m := join(t, open(t, mem, "log", Options{}))

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -166,7 +167,7 @@ func (p *pump) round() (*Message, error) {
 	if p.noWait {
 		return nil, ErrNone
 	}
-	return nil, p.wait()
+	return nil, cmp.Or(p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.at...), errLater)
 }
 
 // nothingComes reports whether a member without partitions will not get one by
@@ -206,15 +207,6 @@ func (p *pump) meet(s *stream) error {
 	s.begin(until, p.serial)
 	p.seen[s] = true
 	return nil
-}
-
-// wait sleeps until there may be a message; errLater then.
-func (p *pump) wait() error {
-	err := p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.at...)
-	if err != nil {
-		return err
-	}
-	return errLater
 }
 
 // close ends the loop.

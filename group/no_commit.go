@@ -24,19 +24,9 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 			m.report(&PartitionError{Partition: n, Err: err})
 			continue
 		}
-		m.addNoCommit(c, lost)
+		m.deliverFrom(c, lost)
 	}
 	return nil
-}
-
-func (m *Member) addNoCommit(c *claim, lost *LostError) {
-	if lost != nil {
-		m.report(&PartitionError{Partition: c.number, Err: lost})
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.streams[c.number] = newStream(m, c)
-	m.publish()
 }
 
 // peek opens a partition without locking it. An unregistered group begins at

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -129,58 +130,28 @@ type Options struct {
 }
 
 func (o *Options) withDefaults() Options {
-	var out Options
-	if o != nil {
-		out = *o
-	}
-	if out.CommitEvery == 0 {
-		out.CommitEvery = time.Second
-	}
-	if out.DrainTimeout == 0 {
-		out.DrainTimeout = time.Second
-	}
-	if out.Member == "" {
-		out.Member = filepath.Base(os.Args[0])
-	}
-	if out.Logger == nil {
-		out.Logger = slog.New(slog.DiscardHandler)
-	}
+	out := *cmp.Or(o, &Options{})
+	out.CommitEvery = cmp.Or(out.CommitEvery, time.Second)
+	out.DrainTimeout = cmp.Or(out.DrainTimeout, time.Second)
+	out.MaxAttempts = cmp.Or(out.MaxAttempts, 5)
+	out.RetryDelay = cmp.Or(out.RetryDelay, 200*time.Millisecond)
+	out.RetryMax = cmp.Or(out.RetryMax, 30*time.Second)
+	out.MaxInFlight = cmp.Or(max(out.MaxInFlight, 0), 1024)
+	out.MaxInFlightBytes = cmp.Or(max(out.MaxInFlightBytes, 0), 64<<20)
+	out.TagField = cmp.Or(out.TagField, "tag")
+	out.Member = cmp.Or(out.Member, filepath.Base(os.Args[0]))
+	out.Logger = cmp.Or(out.Logger, slog.New(slog.DiscardHandler))
 	if out.FS == nil {
 		out.FS = vfs.OS
 	}
-	out.deliveryDefaults()
+	if out.Workers <= 0 && out.Parallel {
+		out.Workers = runtime.GOMAXPROCS(0)
+	}
+	out.Workers = max(out.Workers, 1)
+	if logger := out.Logger; out.OnError == nil {
+		out.OnError = func(err error) { logger.Error("cannot consume a partition", "error", err) }
+	}
 	return out
-}
-
-func (o *Options) deliveryDefaults() {
-	if o.MaxAttempts == 0 {
-		o.MaxAttempts = 5
-	}
-	if o.RetryDelay == 0 {
-		o.RetryDelay = 200 * time.Millisecond
-	}
-	if o.RetryMax == 0 {
-		o.RetryMax = 30 * time.Second
-	}
-	if o.MaxInFlight <= 0 {
-		o.MaxInFlight = 1024
-	}
-	if o.MaxInFlightBytes <= 0 {
-		o.MaxInFlightBytes = 64 << 20
-	}
-	if o.TagField == "" {
-		o.TagField = "tag"
-	}
-	if o.Workers <= 0 {
-		o.Workers = 1
-		if o.Parallel {
-			o.Workers = runtime.GOMAXPROCS(0)
-		}
-	}
-	if o.OnError == nil {
-		logger := o.Logger
-		o.OnError = func(err error) { logger.Error("cannot consume a partition", "error", err) }
-	}
 }
 
 // dirMode is the permission of new directories; 0 means that of the log.

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -251,7 +252,7 @@ func TestRebalanceWhileAppending(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	newTopicAt(t, vfs.OS, path, 8, 0)
-	const records = 400
+	records := testplan.Count(160, 400)
 	appended := make(chan error, 1)
 	go func() { appended <- appendSlowly(path, 8, records) }()
 	var all []*child

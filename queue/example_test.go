@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"example.com/jlq/partition"
 	"example.com/jlq/queue"
 )
 
@@ -217,7 +218,10 @@ func ExampleQueue_EnqueueBatch() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(first, dequeue(q).Value.ID, dequeue(q).Value.ID)
+	a, b := dequeue(q), dequeue(q)
+	fmt.Println(first, a.Value.ID, b.Value.ID)
+	a.Ack()
+	b.Ack()
 	// Output: 0 1 2
 }
 
@@ -229,7 +233,7 @@ func ExampleText() {
 	q := open(path, &queue.Options[string]{Codec: queue.Text()})
 	defer closeQueue(q)
 	enqueue(q, "hello", "")
-	for record, err := range q.Log().Records(0) {
+	for record, err := range q.Log().Records(partition.Earliest) {
 		if err != nil {
 			log.Fatal(err)
 		}

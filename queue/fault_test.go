@@ -333,6 +333,7 @@ func TestFeatureTimeout(t *testing.T) {
 
 // Feature: rolling by size; files that were consumed are removed.
 func TestFeatureRollingBySize(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	q := texts(t, path, func(o *Options[string]) { o.DropConsumed, o.Log.SegmentBytes = true, 1000 })
 	value := strings.Repeat("x", 100)

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 
@@ -63,12 +64,8 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	if out.Delivery.FS == nil {
 		out.Delivery.FS = out.Log.FS
 	}
-	if out.Delivery.Logger == nil {
-		out.Delivery.Logger = out.Log.Logger
-	}
-	if out.Delivery.Mode == 0 {
-		out.Delivery.Mode = out.Log.Mode
-	}
+	out.Delivery.Logger = cmp.Or(out.Delivery.Logger, out.Log.Logger)
+	out.Delivery.Mode = cmp.Or(out.Delivery.Mode, out.Log.Mode)
 	if out.DropConsumed {
 		dropConsumed(&out.Log)
 	}

@@ -148,6 +148,7 @@ func TestTryDequeueSeesWhatWasEnqueued(t *testing.T) {
 }
 
 func TestPeekTakesNothing(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	q := texts(t, path)
 	_, err := q.Peek()
@@ -354,6 +355,7 @@ func TestConsumeOnly(t *testing.T) {
 
 // A second consumer waits, and takes over when the first is gone.
 func TestAnotherConsumerTakesOver(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	first := texts(t, path)
 	put(t, first, "a", "b")
@@ -429,6 +431,7 @@ func TestNothingGoesBeforeAnybodyConsumes(t *testing.T) {
 // A value that Peek saw belongs to the claim: when that is lost, what is given
 // out next is what the new one begins with.
 func TestPeekedValueIsGivenUpWithTheClaim(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	q := texts(t, path)
 	put(t, q, "a", "b")

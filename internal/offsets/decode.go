@@ -152,6 +152,11 @@ func (d decoder) object(field func(name string) error) error {
 	if err := d.delim('{'); err != nil {
 		return err
 	}
+	return d.members(field)
+}
+
+// members reads the rest of an object after its opening brace.
+func (d decoder) members(field func(name string) error) error {
 	seen := map[string]bool{}
 	for d.More() {
 		name, err := value[string](d)

@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -59,7 +60,7 @@ func DecodeFlat(data []byte) ([]Flat, error) {
 		return nil, errors.New("more than one JSON value")
 	}
 	slices.SortFunc(all, func(a, b Flat) int {
-		return strings.Compare(fmt.Sprintf("%s\x00%s\x00%010d", a.Group, a.Topic, a.Partition), fmt.Sprintf("%s\x00%s\x00%010d", b.Group, b.Topic, b.Partition))
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, nil
 }
@@ -81,27 +82,16 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 	if t != json.Delim('{') {
 		return nil, fmt.Errorf("%v is neither an offset nor an object of offsets", t)
 	}
-	seen := map[string]bool{}
-	for d.More() {
-		number, err := value[string](d)
-		if err != nil {
-			return nil, err
-		}
-		if seen[number] {
-			return nil, fmt.Errorf("duplicate key %.80q", number)
-		}
-		seen[number] = true
+	err = d.members(func(number string) error {
 		n, err := value[json.Number](d)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		one, err := flatOf(key, number, n)
-		if err != nil {
-			return nil, err
-		}
 		found = append(found, one)
-	}
-	return found, d.delim('}')
+		return err
+	})
+	return found, err
 }
 
 func flatOf(topic, number string, n json.Number) (Flat, error) {
