@@ -154,7 +154,7 @@ func TestPartitionAway(t *testing.T) {
 	top, err := OpenReader("orders", opts)
 	require.NoError(t, err)
 	_, err = top.Partition(1)
-	require.ErrorContains(t, err, "partition 1 is away")
+	require.ErrorContains(t, err, "partition 1 is missing")
 	_, err = top.Partition(2)
 	require.EqualError(t, err, "orders: there is no partition 2: the topic has 2 partitions, from 0")
 	require.NoError(t, top.Close())
