@@ -115,7 +115,7 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 				if c.idle != nil {
 					c.idle.Start()
 				}
-			} else if _, ok := errors.AsType[*group.PartitionError](err); ok {
+			} else if hasType[*group.PartitionError](err) {
 				c.report("%v", c.explain(err))
 				if code := exitCode(err); code != exitUsage || c.code == exitOK {
 					c.code = code

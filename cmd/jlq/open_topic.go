@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	groups "example.com/jlq/internal/offsets"
@@ -90,20 +89,6 @@ func noTopic(path, command string) error {
 		return nil
 	}
 	return &usageError{err: fmt.Errorf("%s: %s is a topic", command, path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
-}
-
-// hiddenText says from whom a partition is hidden.
-func hiddenText(m *topic.Meta, i int) string {
-	producers, consumers := slices.Contains(m.Hidden.Producers, i), slices.Contains(m.Hidden.Consumers, i)
-	switch {
-	case producers && consumers:
-		return "from all"
-	case producers:
-		return "from producers"
-	case consumers:
-		return "from consumers"
-	}
-	return "no"
 }
 
 // topicError adds a hint if path does not exist or is not a topic.

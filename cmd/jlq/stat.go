@@ -3,50 +3,18 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
-// logStat is what stat prints; its JSON names are those of --json.
-type logStat struct {
-	Log      string             `json:"log"`
-	Kind     string             `json:"kind"` // partition or file
-	Start    uint64             `json:"start"`
-	Next     uint64             `json:"next"`
-	Records  uint64             `json:"records"`
-	Bytes    int64              `json:"bytes"`
-	IdxBytes int64              `json:"index_bytes"`
-	BOM      bool               `json:"bom,omitempty"`
-	Sizes    *sizeStat          `json:"sizes,omitempty"`
-	Index    string             `json:"index"`            // of the last segment, or incomplete where it is that of another
-	Behind   uint64             `json:"behind,omitempty"` // whole lines that no index entry describes
-	Ahead    uint64             `json:"ahead,omitempty"`  // index entries at its end that fit no line
-	Promise  *segment.Meta      `json:"promise,omitempty"`
-	Segments []segmentStat      `json:"segments"`
-	Groups   []inspect.GroupLag `json:"groups,omitempty"`
-	Problems []string           `json:"problems,omitempty"` // what is wrong with it, as far as stat looks
-
-	outside  segment.Outside
-	metaErr  error // why partition.json does not tell
-	failed   int   // exit code
-	mendable bool  // repair can do something about it: more is wrong than that a segment is away
-}
-
-// sizeStat tells about record sizes in bytes.
-type sizeStat struct {
-	P50     int64 `json:"p50"`
-	P99     int64 `json:"p99"`
-	Max     int64 `json:"max"`
-	Sampled bool  `json:"sampled,omitempty"` // of some of the records
-}
-
-// shownProblems is how many problems are told one by one.
+// shownProblems is the number of problems printed for each partition.
 const shownProblems = 20
 
 const statLong = `stat shows the status of a log: its offsets, size, index state, durability settings,
@@ -124,61 +92,81 @@ func (a *app) statCmd() *cobra.Command {
 	return cmd
 }
 
+func (a *app) topicShowCmd() *cobra.Command {
+	c := &statCommand{app: a}
+	cmd := &cobra.Command{
+		Use:   "show TOPIC",
+		Short: "show the status of a topic and its partitions",
+		Long: `show prints each partition of a topic with its offsets, size, last append time and
+visibility, followed by the lag of the consumer groups. It is the same as 'jlq stat TOPIC'.
+Run 'jlq stat TOPIC/0' for the details of one partition. If a partition is damaged, show
+reports the problems on stderr and exits with code 4.`,
+		Example: "  jlq topic show orders\n  jlq topic show --json orders | jq .records",
+		Args:    wantArgs(1, 1, "one TOPIC"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := topic.ReadMeta(nil, args[0]); err != nil {
+				return topicError(args[0], err)
+			}
+			return c.showStatus(cmd.Context(), args[0])
+		},
+	}
+	c.readFlags.add(cmd)
+	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object")
+	return cmd
+}
+
 func (c *statCommand) inspectOptions() *inspect.Options {
 	return &inspect.Options{MaxRecordBytes: int(c.max), Logger: c.logger()}
 }
 
 func (c *statCommand) showStatus(ctx context.Context, path string) error {
-	if topic.IsTopic(path, nil) {
-		return c.topicShow(ctx, path, c.readFlags, c.json)
+	s, err := inspect.Stat(ctx, path, c.inspectOptions())
+	if err != nil {
+		return noLog(path, err)
 	}
-	p, err := c.openReadOnly(path, c.readFlags, nil)
+	if c.json {
+		err = c.out.WriteJSON(s)
+	} else {
+		err = c.out.WriteText(statusText(s, c.out.Terminal && !c.segments))
+	}
 	if err != nil {
 		return err
 	}
-	defer p.Close() // it was only read
-	s, err := examine(ctx, p, path)
-	if err != nil {
-		return err
+
+	code, repairable, missingHint := exitOK, false, ""
+	for _, err := range s.Errors {
+		c.complain(groupError(err, path))
+		code = max(code, exitCode(err))
 	}
-	s.Groups, err = c.lag(ctx, path)
-	s.problem(err)
-	if err := c.print(s); err != nil {
-		return err
-	}
-	if s.outside.Segments > 0 {
-		c.report("%s", s.outside.Text(ui.Bytes))
-	}
-	if len(s.Problems) == 0 {
-		return nil
-	}
-	for _, problem := range s.Problems[:min(len(s.Problems), shownProblems)] {
-		c.report("%s", problem)
-	}
-	if more := len(s.Problems) - shownProblems; more > 0 {
-		c.report("… and %d more; --json lists all", more)
-	}
-	if s.mendable {
-		c.hint("jlq repair " + path + " shows how to mend it")
-	}
-	if s.failed == exitInvalid {
-		for _, seg := range s.Segments {
-			if seg.State == stateAway {
-				c.hint(render.MissingSegmentHint(path, seg.Base))
-				break
+	for _, p := range s.Partitions {
+		if p.Outside.Segments > 0 {
+			c.report("%s", p.Outside.Text(ui.Bytes))
+		}
+		for i, problem := range p.Problems {
+			if i < shownProblems {
+				c.report("%v", problem.Err)
+			}
+			code = max(code, exitUsage)
+			if hasType[*partition.CorruptError](problem.Err) {
+				code, repairable = max(code, exitInvalid), true
+			}
+			if hasType[*partition.SegmentAwayError](problem.Err) {
+				code = max(code, exitInvalid)
 			}
 		}
+		if more := len(p.Problems) - shownProblems; more > 0 {
+			c.report("… and %d more; use --json to list all", more)
+		}
+		if i := slices.IndexFunc(p.Segments, inspect.Segment.Missing); i >= 0 && missingHint == "" {
+			missingHint = render.MissingSegmentHint(p.Path, p.Segments[i].Base)
+		}
 	}
-	return silent(s.failed)
-}
-
-func (c *statCommand) print(s *logStat) error {
-	if c.json {
-		return c.out.WriteJSON(s)
+	if repairable {
+		c.hint("run 'jlq repair " + path + "' to preview a repair")
 	}
-	most := len(s.Segments)
-	if c.out.Terminal && !c.segments {
-		most = shownSegments
+	c.hint(missingHint)
+	if code != exitOK {
+		return silent(code)
 	}
-	return c.out.WriteText(s.text(most))
+	return nil
 }

@@ -1,131 +1,119 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"time"
 
+	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
 )
 
-// Of many segments a terminal shows the first and the last ones.
-const (
-	firstSegments = 3
-	lastSegments  = 7
-	shownSegments = firstSegments + lastSegments
-)
+// An abridged segment table shows this many rows from each end.
+const firstSegments, lastSegments = 3, 7
 
-// text is what stat prints for people, with at most so many segments.
-func (s *logStat) text(most int) string {
+// statusText formats a status for people. abridge shortens a long segment table.
+func statusText(s *inspect.Status, abridge bool) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
-	line("log", "%s (%s)", s.Log, s.Kind)
-	line("records", "%d, offsets %d to %d (next)", s.Records, s.Start, s.Next)
-	line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IdxBytes, ui.Bytes(s.IdxBytes))
-	if s.Sizes != nil {
-		line("sizes", "%s", s.Sizes.text())
+	size := fmt.Sprintf("%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
+	if s.Kind == inspect.KindTopic {
+		line("topic", "%s (%s)", s.Name, s.Path)
+		line("records", "%d", s.Records)
+		line("bytes", "%s", size)
+		if len(s.Deleted) > 0 {
+			line("deleted", "%v", s.Deleted)
+		}
+		t := ui.NewTable("rrrrrrlll")
+		t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
+		for _, p := range s.Partitions {
+			t.Add(ui.Int(p.Number), ui.Int(p.Records), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Bytes),
+				ui.Int(len(p.Segments)), appendTimeText(p.LastAppend), p.Index, cmp.Or(p.Hidden, "no"))
+		}
+		b.WriteString(t.Text("  "))
+	} else {
+		l := s.Partitions[0].Log
+		line("log", "%s (%s)", l.Path, l.Kind)
+		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
+		line("bytes", "%s", size)
+		if z := l.Sizes; z != nil && z.Sampled {
+			line("sizes", "about p50 %d, p99 %d, max %d bytes (sampled)", z.P50, z.P99, z.Max)
+		} else if z != nil {
+			line("sizes", "p50 %d, p99 %d, max %d bytes", z.P50, z.P99, z.Max)
+		}
+		line("index", "%s", indexStateText(l))
+		if l.BOM {
+			line("note", "the first record begins with a byte order mark")
+		}
+		switch _, damaged := errors.AsType[*partition.CorruptError](l.MetaErr); {
+		case l.Meta != nil:
+			line("writer", "sync %s, validate %s, durable up to position %d of segment %d", l.Meta.Sync, l.Meta.Validate, l.Meta.Synced.Position, l.Meta.Synced.Base)
+		case damaged:
+			line("writer", "unknown: partition.json is damaged")
+		case l.MetaErr != nil:
+			line("writer", "unknown: partition.json cannot be read")
+		case l.Kind == inspect.KindPartition:
+			line("writer", "unknown: partition.json is missing")
+		}
+		line("segments", "%d", len(l.Segments))
+		if len(l.Segments) > 0 {
+			b.WriteString(segmentTable(l, abridge).Text("  "))
+		}
 	}
-	line("index", "%s", s.indexText())
-	if s.BOM {
-		line("note", "the first record begins with a byte order mark")
+	if len(s.Groups) > 0 {
+		line("groups", "%d", len(inspect.Summarize(s.Groups)))
+		b.WriteString(lagTable(s.Groups).Text("  "))
 	}
-	if s.Kind == "partition" {
-		line("promise", "%s", s.promiseText())
-	}
-	line("segments", "%d", len(s.Segments))
-	b.WriteString(s.segmentTable(most))
-	b.WriteString(groupsText(s.Groups))
 	return b.String()
 }
 
-// groupsText is what a log's groups are and how far they came; nothing where
-// there are none.
-func groupsText(rows []inspect.GroupLag) string {
-	if len(rows) == 0 {
-		return ""
-	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "%-9s %d\n", "groups", len(inspect.Summarize(rows)))
-	for row := range strings.Lines(lagTable(rows).Text("")) {
-		text.WriteString("  " + row)
-	}
-	return text.String()
-}
-
-func (s *sizeStat) text() string {
-	text := fmt.Sprintf("p50 %d, p99 %d, max %d bytes", s.P50, s.P99, s.Max)
-	if s.Sampled {
-		return "about " + text + ", of a sample"
-	}
-	return text
-}
-
-// indexOther is the index of a bare file that is not believed.
-const indexOther = "unreadable, or not that of this file"
-
-func (s *logStat) indexText() string {
+func indexStateText(l *inspect.Log) string {
 	switch {
-	case s.Ahead > 0:
-		return fmt.Sprintf("damaged: at its end, %s no record", entriesText(s.Ahead))
-	case s.Index == "incomplete":
-		return "incomplete: that of a sealed segment is missing, behind or damaged"
-	case s.Behind == 0 && s.Index == "none" && s.Kind == "file":
-		return "none; jlq index " + s.Log + " builds it"
-	case s.Behind == 0 && s.Index == indexOther:
-		return s.Index + "; jlq index " + s.Log + " builds a new one"
-	case s.Behind == 0:
-		return s.Index
-	case s.Kind == "partition":
-		return fmt.Sprintf("behind: %s not in it; opening for appending adopts those that are valid", ui.Count(s.Behind, "whole line"))
+	case l.Ahead > 0:
+		return "damaged: it ends with entries for " + ui.Count(l.Ahead, "missing record")
+	case l.Index == "incomplete":
+		return "incomplete: the index of a sealed segment is missing, behind or damaged"
+	case l.Behind > 0 && l.Kind == inspect.KindPartition:
+		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; the next writer will index the valid ones"
+	case l.Behind > 0:
+		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; run 'jlq index " + l.Path + "' to update it"
+	case l.Index == "none" && l.Kind == inspect.KindFile:
+		return "none; run 'jlq index " + l.Path + "' to build it"
+	case l.Index == check.IndexForeign:
+		return "unreadable, or built for another file; run 'jlq index " + l.Path + "' to rebuild it"
 	}
-	return fmt.Sprintf("behind: %s not in it; jlq index %s adds them", ui.Count(s.Behind, "whole line"), s.Log)
+	return l.Index
 }
 
-func (s *logStat) promiseText() string {
-	if s.Promise == nil && s.metaErr != nil {
-		if isCorrupt(s.metaErr) {
-			return "unknown: partition.json is damaged"
-		}
-		return "unknown: partition.json cannot be read"
-	}
-	if s.Promise == nil {
-		return "none (no partition.json)"
-	}
-	return fmt.Sprintf("sync %s, validate %s, known to be on the disk up to position %d of segment %d",
-		s.Promise.Sync, s.Promise.Validate, s.Promise.Synced.Position, s.Promise.Synced.Base)
-}
-
-// segmentTable is the table of segments; times are local and say their zone.
-func (s *logStat) segmentTable(most int) string {
-	if len(s.Segments) == 0 {
-		return ""
-	}
+func segmentTable(l *inspect.Log, abridge bool) *ui.Table {
 	t := ui.NewTable("rrrrllll")
 	t.Add("base", "records", "bytes", "index bytes", "last append", "state", "index", "file")
-	for i, seg := range s.Segments {
-		if len(s.Segments) <= most || i < firstSegments || i >= len(s.Segments)-lastSegments {
-			t.Add(seg.cells()...)
+	for i, s := range l.Segments {
+		if s.Missing() {
+			s.State = "missing"
+		}
+		if !abridge || i < firstSegments || i >= len(l.Segments)-lastSegments {
+			t.Add(ui.Int(s.Base), ui.Int(s.Records), ui.Int(s.Bytes), ui.Int(s.IndexBytes), appendTimeText(s.LastAppend), s.State, s.Index, filepath.Base(s.File))
 		} else if i == firstSegments {
-			t.Note(fmt.Sprintf("… %d more; --segments shows all", len(s.Segments)-firstSegments-lastSegments))
+			t.Note(fmt.Sprintf("… %d more; --segments shows all", len(l.Segments)-firstSegments-lastSegments))
 		}
 	}
-	if len(s.Segments) > 1 {
-		t.Add("total", ui.Int(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10))
+	if len(l.Segments) > 1 {
+		t.Add("total", ui.Int(l.Records), ui.Int(l.Bytes), ui.Int(l.IndexBytes))
 	}
-	return t.Text("  ")
+	return t
 }
 
-func (s *segmentStat) cells() []string {
-	appended := "-"
-	if !s.LastAppend.IsZero() {
-		appended = s.LastAppend.Local().Format("2006-01-02 15:04:05 MST")
+func appendTimeText(t time.Time) string {
+	if t.IsZero() {
+		return "-"
 	}
-	return []string{
-		ui.Int(s.Base), ui.Int(s.Records), strconv.FormatInt(s.Bytes, 10), strconv.FormatInt(s.IdxBytes, 10),
-		appended, s.State, s.Index, filepath.Base(s.File),
-	}
+	return t.Local().Format("2006-01-02 15:04:05 MST")
 }

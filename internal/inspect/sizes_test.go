@@ -1,22 +1,25 @@
-package main
+package inspect
 
 import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 )
 
 func TestSizesQuantiles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := rapid.SliceOfN(rapid.OneOf(rapid.Int64Range(0, 100), rapid.Int64Range(0, 1<<40)), 1, 50).Draw(t, "sizes")
-		s := new(sizes)
+		s := new(histogram)
 		for _, n := range all {
 			s.add(n)
 		}
@@ -34,46 +37,26 @@ func TestSizesQuantiles(t *testing.T) {
 	})
 }
 
-func TestEntrySizes(t *testing.T) {
-	var entries []byte
-	for _, position := range []int64{0, 1, 11, 300} {
-		entries = index.AppendEntry(entries, position)
-	}
-	s := new(sizes)
-	e := &entrySizes{sizes: s}
-	for _, b := range entries { // in pieces
-		_, err := e.Write([]byte{b})
-		require.NoError(t, err)
-	}
-	require.EqualValues(t, 3, s.count)
-	require.EqualValues(t, 288, s.max)
-	require.EqualValues(t, 9, s.quantile(0.5))
-	_, err := e.Write(index.AppendEntry(nil, 300))
-	require.ErrorContains(t, err, "do not increase")
-}
-
-// The index tells what the lines tell.
+// The sizes do not depend on how much of the file is indexed.
 func TestMeasure(t *testing.T) {
-	records := []byte("a\n\nccc\ndddd\nfragment")
+	records := []byte("a\n\nccc\n" + strings.Repeat("d", 600_000) + "\nfragment")
 	path := filepath.Join(t.TempDir(), "x.jsonl")
 	require.NoError(t, os.WriteFile(path, records, 0o600))
 	seg := reader.SegmentInfo{Records: path, Index: path + ".index", Bytes: int64(len(records))}
 	var entries []byte
-	for n, position := range []int64{0, 2, 3, 7, 12} {
+	for n, position := range []int64{0, 2, 3, 7, 600_008} {
 		entries = index.AppendEntry(entries, position)
 		require.NoError(t, os.WriteFile(seg.Index, entries, 0o600))
 		seg.Count = uint64(n)
-		m := newMeasurer(4)
-		end := int64(0)
+		m := newMeasurer(t.Context(), segment.Place{Path: path, Bare: true}.Store(vfs.OS), 4)
 		if n > 0 {
-			var err error
-			end, err = m.index(t.Context(), seg, seg.Count)
+			end, err := m.addIndex(seg, seg.Count)
 			require.NoError(t, err)
 			require.Equal(t, position, end)
 		}
-		require.NoError(t, m.lines(t.Context(), seg, end))
-		require.EqualValues(t, 4, m.sizes.count)
-		require.EqualValues(t, 4, m.sizes.max)
-		require.EqualValues(t, 3, m.sizes.quantile(0.5))
+		require.NoError(t, m.addUnindexed(seg))
+		require.EqualValues(t, 4, m.count)
+		require.EqualValues(t, 600_000, m.max)
+		require.EqualValues(t, 3, m.quantile(0.5))
 	}
 }

@@ -1,0 +1,231 @@
+package inspect
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// The values of Status.Kind and Log.Kind.
+const (
+	KindTopic     = "topic"
+	KindPartition = "partition"
+	KindFile      = "file"
+)
+
+// Status describes a topic, or a partition or plain file as a list of one partition.
+type Status struct {
+	Path       string      `json:"log"`
+	Kind       string      `json:"kind"`
+	Name       string      `json:"name"` // of a topic
+	Records    uint64      `json:"records"`
+	Bytes      int64       `json:"bytes"`
+	IndexBytes int64       `json:"index_bytes"`
+	Deleted    []int       `json:"deleted,omitempty"`
+	Partitions []Partition `json:"partitions"`
+	Groups     []GroupLag  `json:"groups,omitempty"`
+	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
+}
+
+// MarshalJSON encodes a topic as its Status, and anything else as its only Log.
+func (s *Status) MarshalJSON() ([]byte, error) {
+	if s.Kind != KindTopic {
+		return json.Marshal(s.Partitions[0].Log)
+	}
+	type fields Status
+	return json.Marshal((*fields)(s))
+}
+
+// Partition is one partition of a Status.
+type Partition struct {
+	Number int    `json:"partition"`
+	Hidden string `json:"hidden,omitempty"` // "from producers", "from consumers" or "from all"
+	*Log
+}
+
+// Log describes one partition or plain file.
+type Log struct {
+	Path       string        `json:"log"`
+	Kind       string        `json:"kind"`
+	Start      uint64        `json:"start"`
+	Next       uint64        `json:"next"`
+	Records    uint64        `json:"records"`
+	Bytes      int64         `json:"bytes"`
+	IndexBytes int64         `json:"index_bytes"`
+	BOM        bool          `json:"bom,omitempty"`
+	Sizes      *Sizes        `json:"sizes,omitempty"`   // nil if no record was measured
+	Index      string        `json:"index"`             // see [check.Summary]
+	Behind     uint64        `json:"behind,omitempty"`  // complete lines without an index entry
+	Ahead      uint64        `json:"ahead,omitempty"`   // trailing index entries without a line
+	Meta       *segment.Meta `json:"promise,omitempty"` // partition.json
+	Segments   []Segment     `json:"segments"`
+	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
+	Problems   []Problem     `json:"problems,omitempty"`
+
+	LastAppend time.Time       `json:"-"` // zero if the log is empty
+	MetaErr    error           `json:"-"` // why partition.json is unusable
+	Outside    segment.Outside `json:"-"` // segments restored below Start
+}
+
+// Segment describes one segment.
+type Segment struct {
+	Base       uint64    `json:"base"`
+	Records    uint64    `json:"records"`
+	Bytes      int64     `json:"bytes"`
+	IndexBytes int64     `json:"index_bytes"`
+	LastAppend time.Time `json:"last_append,omitzero"` // modification time of File, in UTC
+	State      string    `json:"state"`                // sealed, active or away
+	Index      string    `json:"index"`                // ok, missing, behind, damaged or unknown
+	File       string    `json:"file"`                 // the records file
+}
+
+// Missing reports whether the segment's records file does not exist.
+func (s Segment) Missing() bool { return s.State == "away" }
+
+// Problem is damage, a missing segment or an I/O error.
+type Problem struct{ Err error }
+
+// MarshalText returns the error message.
+func (p Problem) MarshalText() ([]byte, error) { return []byte(p.Err.Error()), nil }
+
+// addProblems records the errors that are not nil, without duplicates.
+func (l *Log) addProblems(errs ...error) {
+	seen := map[string]bool{}
+	for _, err := range errs {
+		if err != nil && !seen[err.Error()] {
+			seen[err.Error()] = true
+			l.Problems = append(l.Problems, Problem{err})
+		}
+	}
+}
+
+// Stat returns the status of the topic, partition or plain file at path. It fails
+// only if path cannot be opened or ctx is done. Other errors are part of the result,
+// in Log.Problems and Status.Errors.
+func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
+	o := opts.withDefaults()
+	meta, err := readTopic(o.fs, path)
+	if err != nil {
+		return nil, err
+	}
+	s := &Status{Path: path, Partitions: []Partition{}}
+	var groupErr error
+	s.Groups, groupErr = Lag(ctx, path, o.Logger)
+	if meta == nil {
+		l, err := statLog(ctx, path, &o)
+		if err != nil {
+			return nil, err
+		}
+		l.addProblems(groupErr)
+		s.Kind, s.Partitions, l.Groups = l.Kind, []Partition{{Log: l}}, s.Groups
+	} else {
+		s.Kind, s.Name, s.Deleted = KindTopic, meta.Name, meta.Deleted
+		for _, n := range meta.All() {
+			l, err := statLog(ctx, topic.PartitionPath(path, n), &o)
+			switch {
+			case ctx.Err() != nil:
+				return nil, context.Cause(ctx)
+			case err != nil:
+				s.Errors = append(s.Errors, fmt.Errorf("partition %d: %w", n, err))
+			default:
+				s.Partitions = append(s.Partitions, Partition{n, hiddenFrom(meta, n), l})
+			}
+		}
+		if groupErr != nil {
+			s.Errors = append(s.Errors, groupErr)
+		}
+	}
+	for _, p := range s.Partitions {
+		s.Records += p.Records
+		s.Bytes += p.Bytes
+		s.IndexBytes += p.IndexBytes
+	}
+	return s, nil
+}
+
+// hiddenFrom returns the value of Partition.Hidden for partition n of a topic.
+func hiddenFrom(m *topic.Meta, n int) string {
+	switch producers, consumers := slices.Contains(m.Hidden.Producers, n), slices.Contains(m.Hidden.Consumers, n); {
+	case producers && consumers:
+		return "from all"
+	case producers:
+		return "from producers"
+	case consumers:
+		return "from consumers"
+	}
+	return ""
+}
+
+// retryFor limits the retries on a log that keeps changing. It is a duration rather
+// than a count because, on a busy machine, many passes can each overlap a roll.
+const retryFor = 10 * time.Second
+
+// statLog describes one log. A concurrent roll or trim can look like damage, so it
+// retries if it finds problems and the list of segments has changed.
+func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
+	log, err := o.open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // read-only
+	info := log.Info()
+	for deadline := time.Now().Add(retryFor); ; {
+		l := describe(ctx, path, log, info)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if len(l.Problems) == 0 || time.Now().After(deadline) {
+			return l, nil
+		}
+		before := info
+		if info = log.Info(); info.Start == before.Start && slices.Equal(info.Paths, before.Paths) {
+			return l, nil
+		}
+	}
+}
+
+// describe makes one pass over the segments in info.
+func describe(ctx context.Context, path string, log *reader.Log, info reader.Info) *Log {
+	start, next, boundsErr := log.Bounds(ctx)
+	if n := len(info.Segments); n > 0 && !info.Bare {
+		// Take the offsets from the same snapshot as the segments.
+		last := info.Segments[n-1]
+		start, next = info.Start, max(info.Start, last.Base+last.Count)
+	}
+	sizes := newMeasurer(ctx, log.Place().Store(vfs.OS), next-start)
+	sum := check.Summarize(ctx, log, info, next, sizes.addIndex)
+	l := &Log{
+		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
+		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
+	}
+	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
+	if info.Bare {
+		l.Kind = KindFile
+		if len(sum.Problems) == 0 && len(info.Segments) > 0 {
+			problems = append(problems, sizes.addUnindexed(info.Segments[0]))
+		}
+	}
+	l.addProblems(problems...)
+	l.Sizes = sizes.result()
+	for _, s := range sum.Segments {
+		appended := s.ModTime.UTC().Truncate(time.Millisecond)
+		l.Segments = append(l.Segments, Segment{
+			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
+			LastAppend: appended, State: s.State, Index: s.IndexState, File: s.Records,
+		})
+		l.Bytes += s.Bytes
+		l.IndexBytes += s.IndexBytes
+		if l.Bytes > 0 && appended.After(l.LastAppend) {
+			l.LastAppend = appended
+		}
+	}
+	return l
+}
