@@ -7,14 +7,14 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/inorder"
-	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
 // JQ is a compiled jq program. It is safe for concurrent use.
 type JQ struct {
-	program *program.Program
+	program *jq.Program
 	opts    JQOptions
 }
 
@@ -39,24 +39,24 @@ type JQOptions struct {
 // with a [*RecordError].
 func CompileJQ(text string, opts *JQOptions) (*JQ, error) {
 	opts = cmp.Or(opts, &JQOptions{})
-	p, err := program.Compile(text, cmp.Or(opts.MaxMemory, program.DefaultMemory))
+	p, err := jq.Compile(text, cmp.Or(opts.MaxMemory, jq.DefaultMemory))
 	if err != nil {
 		return nil, err
 	}
 	return &JQ{p, *opts}, nil
 }
 
-func (r *run) newRunner() *program.Runner {
+func (r *run) newRunner() *jq.Runner {
 	runner := r.JQ.program.Runner()
 	runner.Raw = r.JQ.opts.Raw
 	if abort := r.JQ.opts.Abort; abort != nil {
-		runner.Abort = func(e *program.LimitError) { abort(r.limitError(e)) }
+		runner.Abort = func(e *jq.LimitError) { abort(r.limitError(e)) }
 	}
 	return runner
 }
 
 // limitError names the record that used the memory, which may be another worker's.
-func (r *run) limitError(e *program.LimitError) *RecordError {
+func (r *run) limitError(e *jq.LimitError) *RecordError {
 	id := topic.ID{Partition: e.Record.Partition, Offset: e.Record.Offset}
 	if len(r.inputs) > 0 {
 		id.Topic = r.inputs[0].id.Topic
@@ -64,8 +64,8 @@ func (r *run) limitError(e *program.LimitError) *RecordError {
 	return r.recordError(id, fmt.Errorf("jq: %w", e))
 }
 
-func (r *run) jqInput(rec *Record) program.Record {
-	in := program.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
+func (r *run) jqInput(rec *Record) jq.Record {
+	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
 	if r.JQ.program.Numbered() && in.Offset != reader.UnknownOffset {
 		in.ID = rec.ID.String()
 	}
@@ -76,10 +76,10 @@ func (r *run) jqInput(rec *Record) program.Record {
 // continues.
 func (r *run) jqError(rec *Record, err error) error {
 	switch e := err.(type) {
-	case *program.LimitError:
+	case *jq.LimitError:
 		return r.limitError(e)
-	case *program.Halt:
-	case *program.Failure:
+	case *jq.Halt:
+	case *jq.Failure:
 		if r.OnBad != Fail {
 			r.notify(Event{Kind: JQFailed, ID: rec.ID, Records: 1, Err: err})
 			return nil
@@ -95,7 +95,7 @@ func (r *run) jqError(rec *Record, err error) error {
 
 // hasResult reports whether a record counts toward Last. Failures count, and are
 // reported when the record is projected.
-func (r *run) hasResult(runner *program.Runner, rec *Record) (found bool, err error) {
+func (r *run) hasResult(runner *jq.Runner, rec *Record) (found bool, err error) {
 	err = runner.Run(r.ctx, r.jqInput(rec), func([]byte) bool {
 		found = true
 		return false
@@ -103,7 +103,7 @@ func (r *run) hasResult(runner *program.Runner, rec *Record) (found bool, err er
 	switch err.(type) {
 	case nil:
 		return found, nil
-	case *program.Failure, *program.Halt:
+	case *jq.Failure, *jq.Halt:
 		return true, nil
 	}
 	return false, r.jqError(rec, err)
@@ -160,7 +160,7 @@ func (r *run) project(rows stream, deliver func(*row) error) error {
 // jqBatch runs the program on some records. One record can have any number of
 // results, so the batch pauses when its buffer is full, and drain resumes it.
 type jqBatch struct {
-	runner  *program.Runner
+	runner  *jq.Runner
 	records []Record
 	current int  // the first record that is not finished
 	running bool // the runner has started on it
@@ -207,7 +207,7 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 		if b.running = result != nil && err == nil; !b.running {
 			b.current++
 		}
-		if _, fatal := err.(*program.LimitError); fatal {
+		if _, fatal := err.(*jq.LimitError); fatal {
 			return
 		}
 	}

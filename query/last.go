@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/reader"
 )
 
@@ -77,7 +77,7 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 	if size != nil {
 		return withContext(rows, Context{Before: size.After, After: size.Before}, r.Take.n, false)
 	}
-	var runner *program.Runner
+	var runner *jq.Runner
 	if r.countsResults() {
 		runner = r.newRunner()
 	}

@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -74,7 +74,7 @@ type consumeCommand struct {
 
 	printer *render.Printer // nil with --exec
 	events  *render.Events  // shows the progress of --where; nil with -f
-	runner  *program.Runner // nil without --jq
+	runner  *jq.Runner      // nil without --jq
 	member  *group.Member
 	idle    *idle.Timer // nil without a timeout
 	invalid uint64      // records on which --where, --jq or -F failed

@@ -13,8 +13,8 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/jq"
 	groupfiles "example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/program"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/shell"
 	"example.com/jlq/internal/ui"
@@ -145,7 +145,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 			msg.Dead(err)
 			c.invalid++
 		case err != nil:
-			if halt, ok := errors.AsType[*program.Halt](err); ok && halt.Code == exitOK {
+			if halt, ok := errors.AsType[*jq.Halt](err); ok && halt.Code == exitOK {
 				msg.Ack()
 			}
 			return cmp.Or(jqError(c.path, rec.ID, err), err)

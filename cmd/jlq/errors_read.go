@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/program"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -62,7 +62,7 @@ func (s *source) explain(err error) error {
 // recordError explains the record of the log at path at which a query stopped.
 func recordError(path string, e *query.RecordError) error {
 	hint := "use --on-bad skip to skip such records"
-	if _, ok := errors.AsType[*program.Failure](e); ok {
+	if _, ok := errors.AsType[*jq.Failure](e); ok {
 		hint = "add ? after a jq expression to ignore its errors"
 	}
 	return cmp.Or[error](jqError(path, e.ID, e), &codeError{exitInvalid, &usageError{e, hint}})
@@ -106,7 +106,7 @@ func withPath(path string, err error) error {
 // recordFailed reports whether an error of a printer affects only the current record.
 func recordFailed(err error) bool {
 	switch err.(type) {
-	case *render.FormatError, *program.Failure:
+	case *render.FormatError, *jq.Failure:
 		return true
 	}
 	return err != nil && refused(err)

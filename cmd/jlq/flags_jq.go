@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/topic"
 )
@@ -22,7 +22,7 @@ type jqFlags struct {
 }
 
 func (f *jqFlags) add(cmd *cobra.Command) {
-	f.memory = program.DefaultMemory
+	f.memory = jq.DefaultMemory
 	cmd.Flags().Var(parsed("PROGRAM", func(text string) error {
 		if f.text = text; text == "" {
 			return errors.New("expected a program; . is the whole record")
@@ -51,24 +51,24 @@ func (f *jqFlags) check(cmd *cobra.Command, out *formatFlags) error {
 
 // jqRunner compiles --jq for a command that fetches single records from the log at path.
 // It returns nil without --jq.
-func (a *app) jqRunner(cmd *cobra.Command, path string, f *jqFlags, out *formatFlags) (*program.Runner, error) {
+func (a *app) jqRunner(cmd *cobra.Command, path string, f *jqFlags, out *formatFlags) (*jq.Runner, error) {
 	if err := f.check(cmd, out); err != nil || f.text == "" {
 		return nil, err
 	}
-	p, err := program.Compile(f.text, int64(f.memory))
+	p, err := jq.Compile(f.text, int64(f.memory))
 	if err != nil {
 		return nil, jqCompileError(err)
 	}
 	runner := p.Runner()
 	runner.Raw = f.raw
-	runner.Abort = func(e *program.LimitError) {
+	runner.Abort = func(e *jq.LimitError) {
 		a.abort(jqError(path, topic.ID{Offset: e.Record.Offset}, e))
 	}
 	return runner, nil
 }
 
 func jqCompileError(err error) error {
-	if e, ok := errors.AsType[*program.Error](err); ok {
+	if e, ok := errors.AsType[*jq.Error](err); ok {
 		return &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help jq' for the supported language"}}
 	}
 	return err
@@ -77,13 +77,13 @@ func jqCompileError(err error) error {
 // jqError returns the error that ends a command whose jq program halted or ran out of
 // memory at the record id. It returns nil for any other err.
 func jqError(path string, id topic.ID, err error) error {
-	if limit, ok := errors.AsType[*program.LimitError](err); ok {
+	if limit, ok := errors.AsType[*jq.LimitError](err); ok {
 		return &codeError{exitInvalid, &usageError{
 			fmt.Errorf("%s: %s: jq: %w", path, render.RecordName(id), limit),
 			"check the program for endless recursion or huge values; --jq-memory raises the memory limit",
 		}}
 	}
-	halt, ok := errors.AsType[*program.Halt](err)
+	halt, ok := errors.AsType[*jq.Halt](err)
 	if !ok {
 		return nil
 	}

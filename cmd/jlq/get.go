@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/program"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -39,7 +39,7 @@ type getCommand struct {
 
 	times   reader.TimeRange
 	printer *render.Printer
-	runner  *program.Runner // nil without --jq
+	runner  *jq.Runner // nil without --jq
 	buf     []byte
 	code    int  // the exit code so far
 	halted  bool // the jq program ended the command

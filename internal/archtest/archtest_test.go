@@ -36,7 +36,7 @@ var groups = [][]string{
 	{"internal/segment"},
 	{"index"},
 	{ // Operators on bytes and files. They open no log.
-		"internal/filter", "internal/grep", "internal/jq", "internal/program", "internal/format", "internal/profile", "internal/sample",
+		"internal/filter", "internal/grep", "internal/jq", "internal/format", "internal/profile", "internal/sample",
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets",
 	},
 	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare"},
@@ -54,7 +54,7 @@ var owners = map[string][]string{
 	"golang.org/x/exp/mmap":         {"internal/vfs"},
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
-	"github.com/itchyny/gojq":       {"internal/jq", "internal/program"},
+	"github.com/itchyny/gojq":       {"internal/jq"},
 	"github.com/klauspost/compress": {"internal/compress", "cmd/jlq"},
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/profile"
-	"example.com/jlq/internal/program"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -93,13 +93,13 @@ func (p *Printer) print(rec *query.Record, data []byte) (err error) {
 // PrintJQ runs a jq program on one record that did not come from a query, and prints
 // the results. A nil runner prints the record itself. The error comes from the runner or
 // from Print.
-func (p *Printer) PrintJQ(ctx context.Context, runner *program.Runner, stored *query.Record) error {
+func (p *Printer) PrintJQ(ctx context.Context, runner *jq.Runner, stored *query.Record) error {
 	if runner == nil {
 		return p.Print(stored)
 	}
 	rec := *stored
 	runner.Note = func(kind, text string) { p.Console.Report("%s: %s: %s: %s", p.Path, RecordName(rec.ID), kind, text) }
-	in := program.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
+	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
 	if in.Offset != reader.UnknownOffset {
 		in.ID = rec.ID.String()
 	}

@@ -1,4 +1,4 @@
-// Package program runs jq programs on records. Values that a program does not
+// Package jq runs jq programs on records. Values that a program does not
 // change keep their stored bytes.
 //
 // Programs run on gojq. This package preserves what gojq and jq lose between
@@ -41,4 +41,4 @@
 // allocates nothing.
 //
 // A Program is safe for concurrent use. Each goroutine needs its own [Runner].
-package program
+package jq

@@ -1,4 +1,4 @@
-package program
+package jq
 
 import "unicode/utf8"
 
