@@ -98,11 +98,10 @@ func (c *fileCache) close(src *source) error {
 	return src.Close()
 }
 
-// sources returns the open sources of l, including those that have left their slots.
-func (c *fileCache) sources(l *shared) []*source {
+// appendSources appends the open sources of l, even those that have left their slots.
+func (c *fileCache) appendSources(open []*source, l *shared) []*source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	open := make([]*source, 0, l.open.Len())
 	for e := l.open.Front(); e != nil; e = e.Next() {
 		open = append(open, e.Value.(*source))
 	}

@@ -438,7 +438,7 @@ func TestFollowBreak(t *testing.T) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.DeadlineExceeded)
-	for _, src := range openFiles.sources(log.shared) {
+	for _, src := range openFiles.appendSources(nil, log.shared) {
 		require.EqualValues(t, 1, src.refs.Load(), "only the slot holds a reference")
 	}
 }

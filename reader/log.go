@@ -25,6 +25,7 @@ type Log struct {
 
 // shared is the state that a Log shares with its views.
 type shared struct {
+	root  Log // the Log that Open returns
 	place segment.Place
 	live  *segment.Live // nil: the writer, if any, is another process
 	store segment.Store
@@ -67,7 +68,9 @@ func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts 
 }
 
 func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	l := &Log{shared: &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger}, opts: opts}
+	s := &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger}
+	s.root = Log{shared: s, opts: opts}
+	l := &s.root
 	if live == nil {
 		l.metaPath = filepath.Join(place.Path, segment.MetaName)
 	}
@@ -116,7 +119,7 @@ func (l *Log) Close() error {
 		return ErrClosed
 	}
 	var err error
-	for _, src := range openFiles.sources(l.shared) {
+	for _, src := range openFiles.appendSources(make([]*source, 0, maxOpen), l.shared) {
 		err = errors.Join(err, openFiles.close(src))
 	}
 	return err

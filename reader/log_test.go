@@ -191,10 +191,10 @@ func TestReplacedIsReleased(t *testing.T) {
 		if rec.Offset == 0 {
 			d.rename(t, "app.jsonl", text("new"))
 			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
-			require.Len(t, openFiles.sources(log.shared), 2)
+			require.Len(t, openFiles.appendSources(nil, log.shared), 2)
 		}
 	}
-	require.Len(t, openFiles.sources(log.shared), 1)
+	require.Len(t, openFiles.appendSources(nil, log.shared), 1)
 }
 
 // TestInfo describes the files.

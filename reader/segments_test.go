@@ -309,7 +309,7 @@ func TestManySegments(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, numbered(int(offset), 1)[0], string(data))
 	}
-	require.LessOrEqual(t, len(openFiles.sources(log.shared)), maxOpen+1)
+	require.LessOrEqual(t, len(openFiles.appendSources(nil, log.shared)), maxOpen+1)
 	_, err = held.Next()
 	require.NoError(t, err)
 }

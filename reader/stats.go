@@ -174,7 +174,7 @@ func (l *Log) Stats() Stats {
 		s.TailHeld, s.TailBound = l.live.Tail()
 	}
 	s.Gets += s.Mapping.Reads
-	for _, src := range openFiles.sources(l.shared) {
+	for _, src := range openFiles.appendSources(make([]*source, 0, maxOpen), l.shared) {
 		s.OpenSegments++
 		s.OpenFiles++
 		if src.Idx != nil {

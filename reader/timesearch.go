@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"strconv"
 	"time"
 
@@ -44,8 +43,8 @@ type probe struct {
 
 // newTimeSearch prepares a search. It samples the log first, so that a misspelled
 // field fails at once instead of after a full scan.
-func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, start, end uint64) (*timeSearch, error) {
-	s := &timeSearch{log: l.quiet(), ctx: ctx, file: file, start: start, end: end}
+func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, start, end uint64) (timeSearch, error) {
+	s := timeSearch{log: l.quiet(), ctx: ctx, file: file, start: start, end: end}
 	if r != nil {
 		s.TimeRange = *r
 	}
@@ -61,7 +60,7 @@ func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, sta
 	for at, n := start, uint64(neighbours); at < end; at, n = at+step, min(step, neighbours/8) {
 		from, err := s.align(at, end)
 		if err != nil {
-			return nil, err
+			return s, err
 		}
 		timed := false
 		err = s.walk(from, s.reach(from, n), func(p probe) bool {
@@ -74,7 +73,7 @@ func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, sta
 			return s, err
 		}
 	}
-	return nil, cmp.Or(missing, l.noTime(s.Field))
+	return s, cmp.Or(missing, l.noTime(s.Field))
 }
 
 // noTime returns ErrNoTime with the names of the fields that were tried.
@@ -87,26 +86,28 @@ func (l *Log) noTime(field string) error {
 }
 
 // walk calls visit for the records of [from, to) until it returns false.
-func (s *timeSearch) walk(from, to uint64, visit func(probe) bool) error {
-	var records iter.Seq2[Record, error]
+func (s *timeSearch) walk(from, to uint64, visit func(probe) bool) (err error) {
+	r := s.log.borrowRange(from, s.file == nil)
+	defer r.giveBack()
 	if s.file == nil {
-		records = s.log.Range(from, to)
+		err = r.bound(to)
 	} else {
-		records = s.log.RecordsAt(Stretch{int64(from), int64(to)})
+		err = r.boundAt(Stretch{int64(from), int64(to)}, false)
 	}
-	for rec, err := range records {
+	var failed error
+	r.records(err, func(rec Record, err error) bool {
 		if err != nil || s.ctx.Err() != nil {
-			return cmp.Or(err, context.Cause(s.ctx))
+			failed = cmp.Or(err, context.Cause(s.ctx))
+			return false
 		}
 		p := probe{Span: Span{rec.Offset, rec.Offset + 1}}
 		if at := uint64(rec.Position); s.file != nil {
 			p.Span = Span{at, min(at+uint64(len(rec.Data))+1, s.end)}
 		}
-		if p.time, p.timed = jsonl.Time(rec.Data, s.Field); !visit(p) {
-			break
-		}
-	}
-	return nil
+		p.time, p.timed = jsonl.Time(rec.Data, s.Field)
+		return visit(p)
+	})
+	return failed
 }
 
 // align moves key forward to the start of a record, or to limit if there is none.

@@ -27,6 +27,9 @@ func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 // quiet returns a view that skips the same records as l without reporting them. A
 // search visits records that the caller did not ask for, often more than once.
 func (l *Log) quiet() *Log {
+	if l.opts.Skip == nil && l.opts.SkipLarge == nil {
+		return l
+	}
 	v, ignore := *l, func(Damage) error { return nil }
 	if v.opts.Skip != nil {
 		v.opts.Skip = ignore

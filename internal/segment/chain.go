@@ -235,6 +235,3 @@ func foreignIndex(fsys vfs.FS, name string) (bool, error) {
 	err = readFull(f, entry, 0)
 	return info.Size > index.EntrySize || !allNUL(entry), err
 }
-
-// RemoveFiles is [Store.Remove].
-func RemoveFiles(fsys vfs.FS, f Files) error { return Store{FS: fsys}.Remove(f) }

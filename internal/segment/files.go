@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
-
-	"example.com/jlq/internal/vfs"
 )
 
 // Files says which files of a segment there are.
@@ -14,12 +12,6 @@ type Files struct {
 	HasRecords bool
 	HasIndex   bool
 }
-
-// Files is [Store.List].
-func (p Place) Files(fsys vfs.FS) ([]Files, error) { return p.Store(fsys).List() }
-
-// Pairs is [Store.Pairs].
-func (p Place) Pairs(fsys vfs.FS) ([]Pair, error) { return p.Store(fsys).Pairs() }
 
 // WithRecords are the pairs of which the records file exists.
 func WithRecords(found []Files) []Pair {

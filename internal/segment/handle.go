@@ -25,9 +25,6 @@ type Blob interface {
 	Stat() (vfs.Info, error)
 }
 
-// OpenHandle is [Store.Open].
-func OpenHandle(fsys vfs.FS, pair Pair) (*Handle, error) { return Store{FS: fsys}.Open(pair) }
-
 // Published returns how many records the index describes at this moment; 0
 // where there is no index.
 func (h *Handle) Published() (uint64, error) {

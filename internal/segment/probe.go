@@ -168,3 +168,21 @@ func (s *surveyor) search(above func(entry uint64) bool) (uint64, error) {
 func (s *surveyor) firstAbove(position int64) (uint64, error) {
 	return s.search(func(entry uint64) bool { return entry > uint64(position) || entry == 0 })
 }
+
+// searchEntries returns the first of the entries [low, high) that is above
+// something, if they increase; high if there is none.
+func searchEntries(entry func(i uint64) (uint64, error), low, high uint64, above func(entry uint64) bool) (uint64, error) {
+	for low < high {
+		mid := low + (high-low)/2
+		v, err := entry(mid)
+		if err != nil {
+			return 0, err
+		}
+		if above(v) {
+			high = mid
+		} else {
+			low = mid + 1
+		}
+	}
+	return low, nil
+}

@@ -115,34 +115,10 @@ type Aside struct {
 // Asides are the ranges of one records file that were set aside.
 type Asides []Aside
 
-// Torn is the names of what was set aside in a directory, which it reads once
-// for all of the segments there.
-type Torn struct {
-	names  []string
-	listed bool
-}
-
-// list returns the names of files that may have been set aside in dir.
-func (t *Torn) list(fsys vfs.FS, dir string) ([]string, error) {
-	if t.listed {
-		return t.names, nil
-	}
-	names, err := fsys.List(dir)
-	if err != nil {
-		return nil, err
-	}
-	t.names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, tornInfix) })
-	t.listed = true
-	return t.names, nil
-}
-
-// FindAsides lists what was set aside of a pair's records, by position.
-func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) { return new(Torn).find(fsys, pair) }
-
-// find is FindAsides with names that may have been read before.
-func (t *Torn) find(fsys vfs.FS, pair Pair) (Asides, error) {
+// FindAsides lists the quarantine files of a segment, by position.
+func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) {
 	stem := pair.tornStem()
-	names, err := t.list(fsys, filepath.Dir(stem))
+	names, err := fsys.List(filepath.Dir(stem))
 	if err != nil {
 		return nil, err
 	}
