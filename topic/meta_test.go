@@ -156,7 +156,7 @@ func TestPartitionAway(t *testing.T) {
 	_, err = top.Partition(1)
 	require.ErrorContains(t, err, "partition 1 is missing")
 	_, err = top.Partition(2)
-	require.EqualError(t, err, "orders: there is no partition 2: the topic has 2 partitions, from 0")
+	require.EqualError(t, err, "orders: partition 2 does not exist; the topic has 2 partitions, numbered from 0")
 	require.NoError(t, top.Close())
 	_, err = mem.Stat("orders/1")
 	require.ErrorIs(t, err, fs.ErrNotExist)
