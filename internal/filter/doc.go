@@ -46,7 +46,7 @@
 // [Filter.MatchChecked] is for lines that are known to be valid. It reads only as
 // much as it needs, so it detects damage only in that part.
 //
-// For blocks of valid lines, a prefilter skips lines that cannot match: lines
+// In [Filter.Scan], a prefilter skips lines that cannot match: lines
 // without "error" for .level == "error", or lines with no member named amount
 // above 990 for .amount > 990.
 //

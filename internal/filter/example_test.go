@@ -38,16 +38,18 @@ func ExampleError() {
 	// filter: unknown operator =; use == to compare, column 8
 }
 
-func ExampleFilter_Select() {
+func ExampleFilter_Scan() {
 	f, err := filter.Compile(`.n >= 2`)
 	if err != nil {
 		log.Fatal(err)
 	}
 	block := "{\"n\":1}\n{\"n\":2}\ntext\n{\"n\":3}\n"
-	lines, matched, bad := f.Select(nil, nil, []byte(block), false)
-	fmt.Printf("%s%d, and line %d is not JSON\n", lines, matched, bad[0].Line)
+	f.Scan([]byte(block), false, func(start, end int, err error) bool {
+		fmt.Println(block[start:end], err)
+		return true
+	})
 	// Output:
-	// {"n":2}
-	// {"n":3}
-	// 2, and line 2 is not JSON
+	// {"n":2} <nil>
+	// text invalid record at byte 1: 'e' in the word true
+	// {"n":3} <nil>
 }

@@ -10,11 +10,11 @@ import (
 
 // Filter is a compiled expression. It is immutable.
 type Filter struct {
-	text  string
-	root  *expr
-	tree  node // of all paths
-	slots int
-	needs []need // required literals; nil disables the prefilter
+	text     string
+	root     *expr
+	tree     node // of all paths
+	slots    int
+	required []literal // required literals; nil disables the prefilter
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
@@ -29,7 +29,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Filter{text: text, root: root, slots: len(p.paths), needs: root.requiredLiterals()}
+	f := &Filter{text: text, root: root, slots: len(p.paths), required: root.requiredLiterals()}
 	for slot, path := range p.paths {
 		f.tree.add(path, slot)
 	}

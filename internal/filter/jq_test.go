@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/testplan"
 )
 
 // jqProgram writes the condition in jq's language. What stops jq with an
@@ -205,15 +206,17 @@ func TestJQSamples(t *testing.T) {
 		t.Skipf("no sample data: %v", err)
 	}
 	selected, compared := 0, 0
-	for _, path := range everyOf(files, 120) {
+	for _, path := range testplan.Sample(t, everyOf(files, 120), 12) {
 		if lines := sampleLines(t, path); len(lines) > 0 {
 			selected += compareWithJQ(t, sampleFilters(lines), lines)
 			compared++
 		}
 	}
 	t.Logf("%d files, %d lines selected", compared, selected)
-	require.Greater(t, compared, 50)
-	require.Greater(t, selected, 1000)
+	if testplan.Full() { // a small sample may hold few valid records
+		require.Greater(t, compared, 50)
+		require.Greater(t, selected, 1000)
+	}
 }
 
 // sampleLines returns the lines of a file that both can read.

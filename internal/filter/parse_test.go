@@ -110,13 +110,13 @@ func TestNeeds(t *testing.T) {
 		`.a in ["x",1]`: {`"a":`}, `.a in ["1","2","3","4","5"]`: {`"a":`}, `.a in []`: {`"a":`},
 		`.a > 1 && .b == "b"`: {`"b"`}, `.a == "x" || .b == 1`: {`"x"`, `"b":`}, `.a > 1 || .b < 1`: nil, `."q\"" > 1`: nil,
 	} {
-		require.Equal(t, want, textsOf(compile(t, expr).needs), expr)
+		require.Equal(t, want, textsOf(compile(t, expr).required), expr)
 	}
 }
 
 // textsOf is what is looked for; behind a key there is a colon.
-func textsOf(needs []need) (texts []string) {
-	for _, n := range needs {
+func textsOf(required []literal) (texts []string) {
+	for _, n := range required {
 		if n.leaf != nil {
 			n.text += ":"
 		}

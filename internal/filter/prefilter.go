@@ -15,12 +15,12 @@ import (
 // must be followed by a value that satisfies the condition. Nesting and duplicate
 // keys are resolved later, for the lines that pass.
 
-// maxNeeds limits the size of a set of required literals.
-const maxNeeds = 4
+// maxLiterals limits the size of a set of required literals.
+const maxLiterals = 4
 
-// need is a required literal. If leaf is set, text is a quoted key, and the value
+// literal is a required literal. If leaf is set, text is a quoted key, and the value
 // after it must satisfy leaf.
-type need struct {
+type literal struct {
 	text string
 	leaf *expr
 	key  anchored // text, if leaf is set
@@ -28,12 +28,12 @@ type need struct {
 
 // May reports whether line passes the prefilter. If it does not, it cannot match.
 func (f *Filter) May(line []byte) bool {
-	if f.needs == nil {
+	if f.required == nil {
 		return true
 	}
-	for i := range f.needs {
+	for i := range f.required {
 		// Checking a key's values would cost as much as parsing the line.
-		if n := &f.needs[i]; n.leaf != nil || bytes.Contains(line, []byte(n.text)) {
+		if n := &f.required[i]; n.leaf != nil || bytes.Contains(line, []byte(n.text)) {
 			return true
 		}
 	}
@@ -42,7 +42,7 @@ func (f *Filter) May(line []byte) bool {
 
 // next returns the first occurrence at or after at, or len(block). It may be
 // wrong about lines with a backslash, which are always parsed.
-func (n *need) next(block []byte, at int) int {
+func (n *literal) next(block []byte, at int) int {
 	if n.leaf == nil {
 		return orEnd(bytes.Index(block[at:], []byte(n.text)), at, block)
 	}
@@ -58,7 +58,7 @@ func (n *need) next(block []byte, at int) int {
 
 // valueMayMatch reports whether the key that ends at i may have a matching value.
 // It leaves containers and invalid values to the parser.
-func (n *need) valueMayMatch(block []byte, i int) bool {
+func (n *literal) valueMayMatch(block []byte, i int) bool {
 	if i = jsonl.SkipSpace(block, i); i == len(block) || block[i] != ':' {
 		return false // the text was a value itself
 	}
@@ -76,7 +76,7 @@ func (n *need) valueMayMatch(block []byte, i int) bool {
 
 // requiredLiterals returns literals of which every matching line without a
 // backslash contains at least one. It returns nil if there is no such set.
-func (e *expr) requiredLiterals() (set []need) {
+func (e *expr) requiredLiterals() (set []literal) {
 	switch e.op {
 	case opAnd:
 		return moreSelective(e.a.requiredLiterals(), e.b.requiredLiterals())
@@ -111,7 +111,7 @@ func (e *expr) requiredLiterals() (set []need) {
 
 // requiredKey returns the last key of the condition's path, unless the condition
 // is true for a missing field.
-func (e *expr) requiredKey() []need {
+func (e *expr) requiredKey() []literal {
 	path := e.left.path
 	if !e.left.isPath || e.right.isPath || len(path) == 0 || path[len(path)-1].element || e.left.slot >= inlineSlots {
 		return nil
@@ -121,20 +121,20 @@ func (e *expr) requiredKey() []need {
 	if key == "" || e.eval(&nothing) {
 		return nil
 	}
-	return []need{{text: key, leaf: e, key: anchor(key)}}
+	return []literal{{text: key, leaf: e, key: anchor(key)}}
 }
 
 // requiredLiterals returns what a line must contain for a field to equal o.
-func (o *operand) requiredLiterals() []need {
+func (o *operand) requiredLiterals() []literal {
 	switch {
 	case o.isPath || o.isTime:
 		return nil
 	case o.kind == kindString:
 		return unescapedLiteral(`"`, o.text, `"`)
 	case o.kind == kindTrue:
-		return []need{{text: "true"}}
+		return []literal{{text: "true"}}
 	case o.kind == kindFalse:
-		return []need{{text: "false"}}
+		return []literal{{text: "false"}}
 	}
 	return nil // a number has many encodings, and a missing field equals null
 }
@@ -142,7 +142,7 @@ func (o *operand) requiredLiterals() []need {
 // unescapedLiteral returns before+text+after as a required literal. It returns
 // nil if text needs escapes in JSON, or if the result is too short to be
 // selective.
-func unescapedLiteral(before, text, after string) []need {
+func unescapedLiteral(before, text, after string) []literal {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c == '"' || c == '\\' {
 			return nil
@@ -150,15 +150,15 @@ func unescapedLiteral(before, text, after string) []need {
 	}
 	// A lone surrogate also decodes to U+FFFD, but it is written as an escape.
 	if all := before + text + after; len(all) > 1 {
-		return []need{{text: all}}
+		return []literal{{text: all}}
 	}
 	return nil
 }
 
 // moreSelective returns the set that fewer lines are likely to contain. It prefers
 // values to keys, which most lines have, then fewer literals, then longer ones.
-func moreSelective(a, b []need) []need {
-	cost := func(set []need) []int {
+func moreSelective(a, b []literal) []literal {
+	cost := func(set []literal) []int {
 		keys, length := 0, 0
 		for _, l := range set {
 			length += len(l.text)
@@ -176,8 +176,8 @@ func moreSelective(a, b []need) []need {
 
 // union returns the required literals of a disjunction, or nil if there are too
 // many.
-func union(a, b []need) []need {
-	if a == nil || b == nil || len(a)+len(b) > maxNeeds {
+func union(a, b []literal) []literal {
+	if a == nil || b == nil || len(a)+len(b) > maxLiterals {
 		return nil
 	}
 	return slices.Concat(a, b)

@@ -30,7 +30,7 @@ var aboutKeys = []string{
 func TestSelectByKey(t *testing.T) {
 	for _, expr := range aboutKeys {
 		f := compile(t, expr)
-		require.NotNil(t, f.needs, expr)
+		require.NotNil(t, f.required, expr)
 		for _, filler := range []string{"", strings.Repeat(`{"a":null}`+"\n", 50), strings.Repeat(`{"a":9,"b":9,"x":9,",":9}`+"\n", 2000)} {
 			block := filler + strings.Join(hard, "\n") + "\n"
 			var want []byte

@@ -1,13 +1,12 @@
-// Package inorder works on the items of a sequence on all cores and hands out
-// what comes of them in the order of the items:
+// Package inorder processes a sequence in parallel and yields the results in
+// input order:
 //
-//	for r := range inorder.Each(ctx, pieces, work) {
+//	for r := range inorder.Each(ctx, tasks, work) {
 //		use(r)
 //	}
 //
-// One goroutine ranges over the items, each of several works on one, and the
-// caller gets the results. There are so many results and no more, which bounds
-// the memory: a new item waits for a result that the caller is done with.
+// A fixed pool of result buffers bounds the memory: a new item waits until the
+// caller has finished with an earlier result.
 package inorder
 
 import (
@@ -17,18 +16,17 @@ import (
 	"sync"
 )
 
-// slot is a result and what it is made of.
+// slot holds an item and its result.
 type slot[T, R any] struct {
 	item   T
 	result R
-	done   chan struct{} // holds one token once the result is there
+	done   chan struct{} // signaled when the result is ready
 }
 
-// Each yields what work makes of each item, in order. A result is valid until the
-// next step; its memory is handed to work again, which empties it first. Work is
-// called once for each item, by one of several goroutines; none runs any more
-// when the range is over. It ends early when ctx does, which is for the caller
-// to see.
+// Each calls work once for each item, concurrently, and yields the results in
+// order. A result is valid until the next iteration. It is then reused, so work
+// must reset it. All workers have stopped when the iteration ends. If ctx is
+// done, the iteration ends early, so the caller must check ctx.
 func Each[T, R any](ctx context.Context, items iter.Seq[T], work func(context.Context, T, *R)) iter.Seq[*R] {
 	return EachN(ctx, 0, items, work)
 }
@@ -48,7 +46,7 @@ func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work f
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		running.Go(func() { hand(ctx, items, free, todo, order) })
+		running.Go(func() { dispatch(ctx, items, free, todo, order) })
 		for range workers {
 			running.Go(func() {
 				for s := range todo {
@@ -66,9 +64,10 @@ func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work f
 	}
 }
 
-// hand puts each item into a slot that is free, for the workers and for the caller.
-func hand[T, R any](ctx context.Context, items iter.Seq[T], free <-chan *slot[T, R], todo, order chan<- *slot[T, R]) {
-	// Both hold all there are, so that only free is waited for.
+// dispatch puts each item in a free slot and queues it for the workers and the
+// caller.
+func dispatch[T, R any](ctx context.Context, items iter.Seq[T], free <-chan *slot[T, R], todo, order chan<- *slot[T, R]) {
+	// Both channels have room for every slot, so only the receive from free blocks.
 	defer close(todo)
 	defer close(order)
 	for item := range items {
@@ -83,7 +82,7 @@ func hand[T, R any](ctx context.Context, items iter.Seq[T], free <-chan *slot[T,
 	}
 }
 
-// run works on the item, and forgets it.
+// run processes the item and drops the reference to it.
 func (s *slot[T, R]) run(ctx context.Context, work func(context.Context, T, *R)) {
 	work(ctx, s.item, &s.result)
 	var none T

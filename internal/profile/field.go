@@ -7,25 +7,25 @@ import (
 	"strings"
 )
 
-// Field is what was seen of one path.
+// Field holds the statistics of one path.
 type Field struct {
 	Path    string
-	Records uint64        // in which it is there
-	Values  uint64        // more than Records where it lies in arrays
+	Records uint64        // records that have the field
+	Values  uint64        // can exceed Records for a field inside an array
 	Types   [types]uint64 // of the values, by Type
 
-	Distinct uint64  // different values, but for null, objects and arrays, as they are spelt
+	Distinct uint64  // distinct raw values, excluding null, objects and arrays
 	About    bool    // Distinct is an estimate
-	Common   []Value // all of them, the most frequent first; nil where they are many
-	Examples []Value // some that came first, where they are many
+	Common   []Value // all values, most frequent first; nil if there are too many
+	Examples []Value // the first few values, if there are too many
 
-	Least, Most       string // number, as it is spelt; "" where there is none
-	First, Final      Text   // string
-	Early, Late       string // time, as it is spelt, where all strings are times
-	Shortest, Longest uint64 // elements of arrays
+	Least, Most       string // range of the numbers, as raw JSON; "" if there is none
+	First, Final      Text   // range of the strings
+	Early, Late       string // range of the timestamps, if every string is one
+	Shortest, Longest uint64 // range of the array lengths
 }
 
-// Value is a value as it is spelt, and how often it came where that is known.
+// Value is a raw JSON value and its count, or 0 if the count is unknown.
 type Value struct {
 	Raw   string
 	Count uint64
@@ -37,7 +37,7 @@ type Text struct {
 	Cut  bool
 }
 
-// Quoted is the text as JSON spells it, with … behind its end where it was cut.
+// Quoted returns the text as a JSON string, ending in … if it was truncated.
 func (t Text) Quoted() string {
 	if t.Cut {
 		return quoted(t.Text + "…")
@@ -51,8 +51,8 @@ func (f *Field) Has(t Type) bool { return f.Types[t] > 0 }
 // examples is how many are kept where there are many values.
 const examples = 3
 
-// Fields returns all paths, those below a path behind it, and the members of an
-// object in the order in which they came first.
+// Fields returns all paths in depth-first order, with siblings in order of first
+// appearance.
 func (p *Profile) Fields() []Field { return p.root.fields(nil, "") }
 
 func (n *node) fields(out []Field, path string) []Field {
@@ -69,7 +69,7 @@ func (n *node) fields(out []Field, path string) []Field {
 	return out
 }
 
-// step is how a path goes on to a member.
+// step returns the path component for key.
 func step(key []byte) string {
 	plain := len(key) > 0
 	for i, c := range key {
@@ -82,7 +82,7 @@ func step(key []byte) string {
 	return "." + quoted(string(key))
 }
 
-// quoted is text as JSON spells it, with no more escapes than it must have.
+// quoted encodes text as a JSON string with minimal escapes.
 func quoted(text string) string {
 	var b strings.Builder
 	b.WriteByte('"')

@@ -2,7 +2,7 @@ package profile
 
 import "bytes"
 
-// merge adds what m has seen, but for the paths below.
+// merge adds the statistics of m, excluding its descendants.
 func (n *node) merge(m *node) {
 	n.records += m.records
 	n.values += m.values
@@ -24,9 +24,9 @@ func (n *node) merge(m *node) {
 			n.between(e.raw, e.cut)
 		}
 	}
-	for _, e := range []moment{m.early, m.late} {
+	for _, e := range []timeBound{m.early, m.late} {
 		if e.raw != nil {
-			n.moment(e.raw, e.at)
+			n.timeBound(e.raw, e.at)
 		}
 	}
 	n.mergeValues(m)

@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// Type is what a value is. An integer is a number without point and exponent.
+// Type is the type of a JSON value. An integer has no fraction or exponent.
 type Type int
 
 // The types of values.
@@ -29,15 +29,15 @@ func (t Type) String() string {
 }
 
 const (
-	// commonValues is how many different values are counted one by one.
+	// commonValues is the maximum number of distinct values with exact counts.
 	commonValues = 12
-	// shownBytes is how much is kept of a string.
-	shownBytes = 64
-	// shownDigits is how much is kept of a number: all of any sane one.
-	shownDigits = 1 << 10
+	// maxStringBytes is the length at which stored strings are truncated.
+	maxStringBytes = 64
+	// maxNumberBytes is the length of the longest number that is stored.
+	maxNumberBytes = 1 << 10
 )
 
-// node is one path: what was seen of it.
+// node holds the statistics of one path.
 type node struct {
 	key      []byte // without escapes
 	pathLen  int    // bytes in the path, as Fields spells it
@@ -49,19 +49,19 @@ type node struct {
 	named    map[string]*node
 	elements *node // of arrays
 
-	common []counted // values, as long as they are few
-	many   bool      // they are not
-	sketch sketch    // of the values, once they are many
+	common []counted // exact counts of the first values
+	many   bool      // some values are not in common
+	sketch sketch    // estimates the distinct values if many is set
 
-	least, most       extreme // of numbers
-	first, final      extreme // of strings
-	shortest, longest uint64  // arrays
-	arrays            bool    // there was one
-	early, late       moment  // strings, as long as all are times
-	untimed           bool    // there was one that is none
+	least, most       extreme   // of numbers
+	first, final      extreme   // of strings
+	shortest, longest uint64    // arrays
+	arrays            bool      // there was one
+	early, late       timeBound // strings, as long as all are times
+	untimed           bool      // some string is not a timestamp
 }
 
-// counted is a value and how often it came.
+// counted is a value and its count.
 type counted struct {
 	raw   []byte
 	count uint64
@@ -73,13 +73,13 @@ type extreme struct {
 	cut bool   // raw is only the beginning
 }
 
-// moment is the first or the last time; nil raw where there is none.
-type moment struct {
+// timeBound is the first or the last time; nil raw where there is none.
+type timeBound struct {
 	raw []byte // as it is spelt, without quotes
 	at  time.Time
 }
 
-// reset makes it a path that was not seen.
+// reset clears the statistics of n and its descendants.
 func (n *node) reset() {
 	if n.values == 0 {
 		return
@@ -108,13 +108,13 @@ func (n *node) total() uint64 {
 
 // child returns the path of a member, or nil if it would exceed a limit. Most
 // records have their members in the same order, so position turn is tried first.
-func (n *node) child(p *Profile, key []byte, turn int) *node {
-	if turn < len(n.children) && bytes.Equal(n.children[turn].key, key) {
-		return n.children[turn].ifRoom(p)
+func (n *node) child(p *Profile, key []byte, ordinal int) *node {
+	if ordinal < len(n.children) && bytes.Equal(n.children[ordinal].key, key) {
+		return n.children[ordinal].withinLimit(p)
 	}
 	key = p.plainKey(key)
 	if c := n.named[string(key)]; c != nil {
-		return c.ifRoom(p)
+		return c.withinLimit(p)
 	}
 	if !p.room() || len(key) > MaxPathBytes {
 		return nil
@@ -143,11 +143,11 @@ func (n *node) each(p *Profile) *node {
 		n.elements = &node{pathLen: pathLen}
 		p.kept++
 	}
-	return n.elements.ifRoom(p)
+	return n.elements.withinLimit(p)
 }
 
-// ifRoom is the path, unless it would be one more than the most.
-func (n *node) ifRoom(p *Profile) *node {
+// withinLimit returns n, or nil if using it would exceed the path limit.
+func (n *node) withinLimit(p *Profile) *node {
 	if n.values == 0 && !p.room() {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (n *node) scalar(p *Profile, raw []byte) {
 	case Integer, Number:
 		n.number(raw)
 	case String:
-		p.text = plainText(p.text, raw)
+		p.text = unquote(p.text, raw)
 		n.text(p.text, raw)
 	}
 	n.count(raw, 1)
@@ -192,8 +192,8 @@ func typeOf(raw []byte) Type {
 	return Integer
 }
 
-// plainText is a string without quotes and escapes.
-func plainText(dst, raw []byte) []byte {
+// unquote is a string without quotes and escapes.
+func unquote(dst, raw []byte) []byte {
 	raw = raw[1:max(len(raw)-1, 1)]
 	if bytes.IndexByte(raw, '\\') < 0 {
 		return append(dst[:0], raw...)
@@ -201,9 +201,9 @@ func plainText(dst, raw []byte) []byte {
 	return jsonl.AppendUnescaped(dst[:0], raw)
 }
 
-// count takes a value that came so often, which is not counted one by one yet.
+// count adds occurrences of a value that is not in n.common.
 func (n *node) count(raw []byte, times uint64) {
-	if !n.many && len(n.common) < commonValues && len(raw) <= shownBytes+2 {
+	if !n.many && len(n.common) < commonValues && len(raw) <= maxStringBytes+2 {
 		n.common = append(n.common, counted{bytes.Clone(raw), times})
 		return
 	}
@@ -217,8 +217,8 @@ func (n *node) count(raw []byte, times uint64) {
 }
 
 func (n *node) number(raw []byte) {
-	if len(raw) > shownDigits {
-		return // it is counted, and its size is nobody's
+	if len(raw) > maxNumberBytes {
+		return // counted, but excluded from the range
 	}
 	if n.least.raw == nil || filter.CompareNumbers(raw, n.least.raw) < 0 {
 		n.least.raw = append(n.least.raw[:0], raw...)
@@ -228,27 +228,27 @@ func (n *node) number(raw []byte) {
 	}
 }
 
-// text takes a string; raw is its spelling.
+// text adds a string, given decoded and raw.
 func (n *node) text(text, raw []byte) {
 	n.between(text, false)
 	if n.untimed {
 		return
 	}
 	// Digits alone need not be a time. A time is kept whole, so its length is limited.
-	if at, timed := jsonl.ValueTime(raw); timed && len(text) <= shownBytes && bytes.ContainsAny(text, "-:/") {
-		n.moment(text, at)
+	if at, timed := jsonl.ValueTime(raw); timed && len(text) <= maxStringBytes && bytes.ContainsAny(text, "-:/") {
+		n.timeBound(text, at)
 	} else {
 		n.untimed = true
 	}
 }
 
-// moment widens the bounds of times to at.
-func (n *node) moment(raw []byte, at time.Time) {
+// timeBound widens the bounds of times to at.
+func (n *node) timeBound(raw []byte, at time.Time) {
 	if n.early.raw == nil || at.Before(n.early.at) {
-		n.early = moment{append(n.early.raw[:0], raw...), at}
+		n.early = timeBound{append(n.early.raw[:0], raw...), at}
 	}
 	if n.late.raw == nil || at.After(n.late.at) {
-		n.late = moment{append(n.late.raw[:0], raw...), at}
+		n.late = timeBound{append(n.late.raw[:0], raw...), at}
 	}
 }
 
@@ -270,19 +270,19 @@ func (e *extreme) set(text []byte, cut bool) {
 	}
 }
 
-// prefix is at most shownBytes of text, not cut within a letter.
+// prefix truncates text to maxStringBytes at a character boundary.
 func prefix(text []byte) []byte {
-	if len(text) <= shownBytes {
+	if len(text) <= maxStringBytes {
 		return text
 	}
-	end := shownBytes
-	for end > shownBytes-4 && text[end]&0xC0 == 0x80 {
+	end := maxStringBytes
+	for end > maxStringBytes-4 && text[end]&0xC0 == 0x80 {
 		end--
 	}
 	return text[:end]
 }
 
-// length takes an array of so many elements.
+// length adds the length of an array.
 func (n *node) length(count uint64) {
 	if !n.arrays {
 		n.arrays, n.shortest = true, count

@@ -1,10 +1,9 @@
-// Package profile tells what fields the records of a log have: how many records
-// hold each, of which types its values are, the smallest and the largest, how
-// many different ones there are, and the most common where they are few. It takes
-// one pass, and bounded memory however many fields and values there are.
+// Package profile computes statistics for each field of a log: its frequency,
+// types, minimum, maximum, number of distinct values and, if they are few, their
+// counts. It makes one pass in bounded memory.
 //
-// A path names a field as filters do: .user.id, ."odd key"; .tags[] is all
-// elements of the array .tags, and . the record itself.
+// Paths use the filter syntax, such as .user.id or ."odd key". The path .tags[]
+// means all elements of .tags, and . is the record itself.
 package profile
 
 import (
@@ -13,17 +12,16 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// MaxPaths is how many paths a profile tells of unless it is told otherwise.
+// MaxPaths is the default limit on the number of paths in a profile.
 const MaxPaths = 10_000
 
 // MaxPathBytes is the length of the longest path in a profile. Each path repeats
 // the keys of its parents, so limiting the number of paths does not bound memory.
 const MaxPathBytes = 1 << 10
 
-// Profile is what was seen of records. Profiles of parts of a log make one of the
-// whole: the result of [Profile.Merge], in the order of the parts, is the same as
-// of one pass, but for the estimate of how many different values there are, which
-// does not depend on order either.
+// Profile accumulates field statistics. It is not safe for concurrent use. To
+// work in parallel, profile parts of a log and combine them in order with
+// [Profile.Merge].
 type Profile struct {
 	records  uint64
 	most     int // paths
@@ -35,7 +33,7 @@ type Profile struct {
 	text     []byte
 }
 
-// New makes a profile of no records that tells of at most maxPaths paths.
+// New returns an empty profile that tracks at most maxPaths paths.
 func New(maxPaths int) *Profile {
 	return &Profile{most: maxPaths, root: &node{}, kept: 1}
 }
@@ -47,7 +45,7 @@ func (p *Profile) Records() uint64 { return p.records }
 // or their path was longer than [MaxPathBytes].
 func (p *Profile) Unpathed() uint64 { return p.unpathed }
 
-// Reset makes it a profile of no records. It keeps its memory.
+// Reset empties the profile and keeps its memory.
 func (p *Profile) Reset() {
 	p.records, p.used, p.unpathed = 0, 0, 0
 	if p.kept > p.most {
@@ -57,7 +55,7 @@ func (p *Profile) Reset() {
 	p.root.reset()
 }
 
-// Add takes a record, which has been checked to be JSON.
+// Add adds a record, which must be valid JSON.
 func (p *Profile) Add(record []byte) {
 	record = jsonl.SkipBOM(record)
 	p.records++
@@ -66,7 +64,7 @@ func (p *Profile) Add(record []byte) {
 	}
 }
 
-// value takes the value at d[i] and returns the place behind it.
+// value adds the value at d[i] and returns the position after it.
 func (p *Profile) value(n *node, d []byte, i int) (end int) {
 	if n.values == 0 {
 		p.used++
@@ -89,10 +87,10 @@ func (p *Profile) value(n *node, d []byte, i int) (end int) {
 	return end
 }
 
-// object takes the members of the object at d[i].
+// object is value for an object.
 func (p *Profile) object(n *node, d []byte, i int) int {
 	i = jsonl.SkipSpace(d, i+1)
-	for turn := 0; i < len(d) && d[i] == '"'; turn++ {
+	for ordinal := 0; i < len(d) && d[i] == '"'; ordinal++ {
 		stop := jsonl.SkipString(d, i)
 		key := d[i+1 : max(stop-1, i+1)]
 		if i = jsonl.SkipSpace(d, stop); i < len(d) {
@@ -101,7 +99,7 @@ func (p *Profile) object(n *node, d []byte, i int) int {
 		if i >= len(d) {
 			return len(d)
 		}
-		i = jsonl.SkipSpace(d, p.member(n, key, turn, d, i))
+		i = jsonl.SkipSpace(d, p.member(n, key, ordinal, d, i))
 		if i < len(d) && d[i] == ',' {
 			i = jsonl.SkipSpace(d, i+1)
 		}
@@ -109,9 +107,10 @@ func (p *Profile) object(n *node, d []byte, i int) int {
 	return min(i+1, len(d))
 }
 
-// member takes a member of that key, which stands in its object at place turn.
-func (p *Profile) member(n *node, key []byte, turn int, d []byte, i int) int {
-	c := n.child(p, key, turn)
+// member adds the value at d[i] under key, which is member number ordinal of its
+// object.
+func (p *Profile) member(n *node, key []byte, ordinal int, d []byte, i int) int {
+	c := n.child(p, key, ordinal)
 	if c == nil {
 		p.unpathed++
 		return jsonl.SkipValue(d, i)
@@ -119,7 +118,7 @@ func (p *Profile) member(n *node, key []byte, turn int, d []byte, i int) int {
 	return p.value(c, d, i)
 }
 
-// array takes the elements of the array at d[i].
+// array is value for an array.
 func (p *Profile) array(n *node, d []byte, i int) int {
 	count := uint64(0)
 	i = jsonl.SkipSpace(d, i+1)
@@ -143,8 +142,8 @@ func (p *Profile) array(n *node, d []byte, i int) int {
 	return min(i+1, len(d))
 }
 
-// Merge adds what q has seen of records that come behind those of p. q stays as
-// it is.
+// Merge adds the statistics of q, whose records follow those of p. It does not
+// modify q.
 func (p *Profile) Merge(q *Profile) {
 	p.merge(p.root, q.root)
 	p.records += q.records
@@ -166,11 +165,11 @@ func (p *Profile) merge(n, m *node) {
 			p.unpathed += m.elements.total()
 		}
 	}
-	for turn, from := range m.children {
+	for ordinal, from := range m.children {
 		if from.values == 0 {
 			continue
 		}
-		if c := n.child(p, from.key, turn); c != nil {
+		if c := n.child(p, from.key, ordinal); c != nil {
 			p.merge(c, from)
 		} else {
 			p.unpathed += from.total()

@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// sketchSize is how many hashes tell how many different values there are: up to
-// as many exactly, beyond with a deviation of one in the square root of it, 6 %.
+// sketchSize is the number of hashes kept. Smaller counts are exact. Larger ones
+// have a standard error of 1/sqrt(sketchSize), or 6%.
 const sketchSize = 256
 
-// sketch holds the smallest hashes of values, in order. Where the largest of
-// them lies in the range of all hashes tells how many there are (Bar-Yossef et
-// al., 2002). It depends neither on the order of values nor on how often they come.
+// sketch estimates the number of distinct values from their k smallest hashes
+// (Bar-Yossef et al., 2002). The result is independent of order and of
+// duplicates.
 type sketch struct {
 	least []uint64
 }
@@ -41,7 +41,8 @@ func (s *sketch) merge(t *sketch) {
 	}
 }
 
-// count is how many different values there were, about where exact is false.
+// count returns the number of distinct values, which is an estimate unless exact
+// is set.
 func (s *sketch) count() (n uint64, exact bool) {
 	if len(s.least) < sketchSize {
 		return uint64(len(s.least)), true
@@ -50,8 +51,8 @@ func (s *sketch) count() (n uint64, exact bool) {
 	return uint64(math.Round((sketchSize - 1) / share)), false
 }
 
-// hash spreads values evenly over all 64 bits. It is the same in every run, so
-// that what is printed is, too. Nobody gains from values that collide.
+// hash is unseeded so that output is reproducible. Collisions only affect the
+// estimate.
 func hash(d []byte) uint64 {
 	const k0, k1 = 0xa0761d6478bd642f, 0xe7037ed1a0b428db
 	h := uint64(len(d)) ^ k0

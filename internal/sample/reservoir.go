@@ -5,9 +5,8 @@ import (
 	"math/rand/v2"
 )
 
-// Reservoir chooses n of a sequence whose length is not known. Every set of n is
-// as likely as any other. Ask it about each element in turn; most of the time it
-// only counts.
+// Reservoir selects a uniform sample of n elements from a sequence of unknown
+// length. Call Slot once for each element.
 type Reservoir struct {
 	n    uint64
 	seen uint64
@@ -16,13 +15,13 @@ type Reservoir struct {
 	rng  *rand.Rand
 }
 
-// NewReservoir makes one for n elements, at least 1.
+// NewReservoir returns a reservoir of size n, which must be at least 1.
 func NewReservoir(n, seed uint64) *Reservoir {
 	return &Reservoir{n: n, w: 1, rng: random(seed)}
 }
 
-// Slot tells what becomes of the next element: it takes the place of what was
-// in slot i before, of n, or is not taken.
+// Slot reports whether the next element is selected. If so, it replaces the
+// element in slot i.
 func (r *Reservoir) Slot() (i int, taken bool) {
 	at := r.seen
 	r.seen++
@@ -39,18 +38,18 @@ func (r *Reservoir) Slot() (i int, taken bool) {
 	return int(r.rng.Uint64N(r.n)), true
 }
 
-// skip draws how many elements behind number at are not taken.
+// skip draws the index of the next selected element after at.
 func (r *Reservoir) skip(at uint64) {
 	r.w *= math.Exp(math.Log(r.open()) / float64(r.n))
 	gap := math.Floor(math.Log(r.open()) / math.Log1p(-r.w))
-	if !(gap < math.MaxInt64) { // nor a number, once w is too small to tell from 0
+	if !(gap < math.MaxInt64) { // also catches NaN, after w underflows
 		r.next = math.MaxUint64
 		return
 	}
 	r.next = at + 1 + uint64(gap)
 }
 
-// open is a number above 0 and below 1.
+// open returns a random number in the open interval (0, 1).
 func (r *Reservoir) open() float64 {
 	for {
 		if u := r.rng.Float64(); u > 0 {
@@ -59,5 +58,5 @@ func (r *Reservoir) open() float64 {
 	}
 }
 
-// Seen is how many elements there were.
+// Seen returns the number of elements so far.
 func (r *Reservoir) Seen() uint64 { return r.seen }

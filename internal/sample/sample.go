@@ -1,9 +1,9 @@
-// Package sample chooses offsets at random, uniformly, without looking at
-// records: n distinct ones of a range, or each with the same probability; and n
-// of a sequence whose length is not known, in one pass over it.
+// Package sample selects offsets uniformly at random without reading records. It
+// offers fixed-size samples of a range, Bernoulli sampling and reservoir
+// sampling.
 //
-// The same seed chooses the same offsets of the same range, on every machine and
-// in every version: tests hold the numbers.
+// The same seed and range give the same offsets on every machine and in every
+// version. Tests pin the results.
 package sample
 
 import (
@@ -13,25 +13,24 @@ import (
 )
 
 const (
-	// dense is the share of a range, one in so many, from which on each offset of
-	// it is looked at: then that costs less than to draw, sort and draw again.
+	// A sample of at least 1/dense of a range visits every offset, which is cheaper
+	// than drawing and sorting.
 	dense = 4
-	// mostDrawn bounds what is held in memory: of more, too, each offset is
-	// looked at.
-	mostDrawn = 16 << 20
+	// maxDrawn bounds memory. A larger sample also visits every offset.
+	maxDrawn = 16 << 20
 )
 
-// Distinct yields n distinct offsets of [from, to) in increasing order, or all
-// of them where there are fewer. Every set of n is as likely as any other. The
-// time it takes depends on n only, unless that is very large; it holds up to 8
-// bytes for each offset, and never more than 128 MiB.
+// Distinct yields a uniform sample of n distinct offsets in [from, to), in
+// increasing order, or the whole range if it is smaller. Unless n is very large,
+// the time depends only on n. It uses up to 8 bytes per offset, and at most 128
+// MiB.
 func Distinct(from, to, n, seed uint64) iter.Seq[uint64] {
 	if to <= from {
 		return func(func(uint64) bool) {}
 	}
 	size := to - from
 	n = min(n, size)
-	if n >= size/dense || n > mostDrawn {
+	if n >= size/dense || n > maxDrawn {
 		return walk(from, size, n, seed)
 	}
 	return func(yield func(uint64) bool) {
@@ -43,8 +42,8 @@ func Distinct(from, to, n, seed uint64) iter.Seq[uint64] {
 	}
 }
 
-// draw draws until there are n different ones. What was drawn before is drawn
-// once more each time, which is the same as to refuse each that is there already.
+// draw draws n offsets and redraws duplicates, which is equivalent to rejection
+// sampling.
 func draw(rng *rand.Rand, from, size, n uint64) []uint64 {
 	chosen := make([]uint64, 0, n)
 	for uint64(len(chosen)) < n {
@@ -57,8 +56,8 @@ func draw(rng *rand.Rand, from, size, n uint64) []uint64 {
 	return chosen
 }
 
-// walk goes over size offsets and takes each with the probability that leaves
-// n of them in the end.
+// walk visits size offsets and selects each with the probability that gives
+// exactly n.
 func walk(from, size, n, seed uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		rng := random(seed)
@@ -79,7 +78,8 @@ func Shuffle[T any](chosen []T, seed uint64) {
 	rng.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 }
 
-// shuffled sets the numbers of Shuffle apart from those that chose.
+// shuffled makes the order of Shuffle independent of the sample with the same
+// seed.
 const shuffled = 0x9e3779b97f4a7c15
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }

@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// Share takes each offset with the same probability, and independently of the
-// others. Whether it takes one depends on the seed and that offset alone: a log
-// that grew, or a part of it, gives the same records again.
+// Share is a Bernoulli sampler. Each decision depends only on the seed and the
+// offset, so a longer log or a subrange selects the same records.
 type Share struct {
 	seed  uint64
 	below uint64 // hashes below it are taken
 	all   bool
 }
 
-// NewShare makes a Share that takes each with probability p, which is from 0 to 1.
+// NewShare returns a Share that selects each offset with probability p, from 0 to
+// 1.
 func NewShare(p float64, seed uint64) Share {
 	return Share{seed: mix(seed), below: uint64(math.Ldexp(min(p, 1-1e-16), 64)), all: p >= 1}
 }
@@ -41,7 +41,7 @@ func ParseProbability(text string) (float64, error) {
 	}
 	p, err := strconv.ParseFloat(digits, 64)
 	if p /= scale; err != nil || !(p > 0 && p <= 1) {
-		return 0, fmt.Errorf("%q is no share of the records, such as 0.01 or 1%%: want more than 0, at most 1", text)
+		return 0, fmt.Errorf("%q is not a valid fraction; use a value above 0 and at most 1, such as 0.01 or 1%%", text)
 	}
 	return p, nil
 }

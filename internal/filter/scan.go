@@ -13,16 +13,16 @@ import (
 // are trusted as in [Filter.MatchChecked], and those that lack a required literal are
 // skipped without being read.
 func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err error) bool) {
-	next := finder{needs: f.needs, block: block, escape: -1}
+	next := prefilter{required: f.required, block: block, escape: -1}
 	for i := range next.at {
 		next.at[i] = -1
 	}
 	var tally rare.Tally
-	prefilter := f.needs != nil
+	usePrefilter := f.required != nil
 	for at := 0; at < len(block); {
 		start, hit := at, at
 		// The prefilter costs more than it saves if most lines pass it.
-		if prefilter = prefilter && !tally.Most(); prefilter {
+		if usePrefilter = usePrefilter && !tally.Most(); usePrefilter {
 			if hit = next.from(at); checked {
 				if hit >= len(block) {
 					return
@@ -49,38 +49,38 @@ func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err
 	}
 }
 
-// finder looks for the next place where any of some needs is met, or of a
-// backslash. It remembers where each is next, so that a rare one is not looked
-// for again and again.
-type finder struct {
-	needs  []need
-	block  []byte
-	at     [maxNeeds]int // of each need: its next place
-	escape int           // the next backslash
+// prefilter finds the next required literal or backslash in a block. It caches
+// the next occurrence of each, so that it scans the block once per literal.
+type prefilter struct {
+	required []literal
+	block    []byte
+	at       [maxLiterals]int // next occurrence of each literal
+	escape   int              // the next backslash
 }
 
-// from returns the first place from at on, or the end of the block. It is asked
-// in order.
-func (f *finder) from(at int) int {
+// from returns the first occurrence at or after at, or the length of the block.
+// at must not decrease between calls.
+func (f *prefilter) from(at int) int {
 	nearest := f.backslash(at)
-	for i := range f.needs {
+	for i := range f.required {
 		if f.at[i] < at {
-			f.at[i] = f.needs[i].next(f.block, at)
+			f.at[i] = f.required[i].next(f.block, at)
 		}
 		nearest = min(nearest, f.at[i])
 	}
 	return nearest
 }
 
-// backslash returns the first one from at on, or the end of the block.
-func (f *finder) backslash(at int) int {
+// backslash is like from, but finds only backslashes.
+func (f *prefilter) backslash(at int) int {
 	if f.escape < at {
 		f.escape = orEnd(bytes.IndexByte(f.block[at:], '\\'), at, f.block)
 	}
 	return f.escape
 }
 
-// orEnd is the place i behind at, or the end of the block where i is none.
+// orEnd converts the result i of a search in block[at:] to a position in block.
+// No match gives len(block).
 func orEnd(i, at int, block []byte) int {
 	if i < 0 {
 		return len(block)
