@@ -106,13 +106,12 @@ func (n *node) total() uint64 {
 	return sum
 }
 
-// child returns the path of a member, or nil if it would exceed a limit. Most
-// records have their members in the same order, so position turn is tried first.
+// child returns the node for an unescaped key, or nil if it would exceed a limit.
+// Most records have the same key order, so it tries the child at ordinal first.
 func (n *node) child(p *Profile, key []byte, ordinal int) *node {
 	if ordinal < len(n.children) && bytes.Equal(n.children[ordinal].key, key) {
 		return n.children[ordinal].withinLimit(p)
 	}
-	key = p.plainKey(key)
 	if c := n.named[string(key)]; c != nil {
 		return c.withinLimit(p)
 	}

@@ -29,6 +29,7 @@ type Profile struct {
 	kept     int // nodes, seen or not
 	unpathed uint64
 	root     *node
+	escapes  bool // the current record has a backslash
 	key      []byte
 	text     []byte
 }
@@ -59,6 +60,7 @@ func (p *Profile) Reset() {
 func (p *Profile) Add(record []byte) {
 	record = jsonl.SkipBOM(record)
 	p.records++
+	p.escapes = bytes.IndexByte(record, '\\') >= 0
 	if i := jsonl.SkipSpace(record, 0); i < len(record) {
 		p.value(p.root, record, i)
 	}
@@ -110,6 +112,10 @@ func (p *Profile) object(n *node, d []byte, i int) int {
 // member adds the value at d[i] under key, which is member number ordinal of its
 // object.
 func (p *Profile) member(n *node, key []byte, ordinal int, d []byte, i int) int {
+	if p.escapes && bytes.IndexByte(key, '\\') >= 0 {
+		p.key = jsonl.AppendUnescaped(p.key[:0], key)
+		key = p.key
+	}
 	c := n.child(p, key, ordinal)
 	if c == nil {
 		p.unpathed++
@@ -179,12 +185,3 @@ func (p *Profile) merge(n, m *node) {
 
 // room reports whether there may be one more path.
 func (p *Profile) room() bool { return p.used < p.most }
-
-// plainKey is a key without its escapes, so that each has one spelling.
-func (p *Profile) plainKey(key []byte) []byte {
-	if bytes.IndexByte(key, '\\') < 0 {
-		return key
-	}
-	p.key = jsonl.AppendUnescaped(p.key[:0], key)
-	return p.key
-}
