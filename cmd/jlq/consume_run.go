@@ -135,22 +135,23 @@ func (c *consumeCommand) print(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var rec query.Record
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
 			return err
 		}
-		rec := query.Record{Data: msg.Data, Position: msg.Position, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
+		rec = query.Record{Data: msg.Data, Position: msg.Position, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
 		switch err = c.printer.PrintJQ(ctx, c.runner, &rec); {
+		case err == nil:
+			msg.Ack()
 		case recordFailed(err):
 			msg.Dead(err)
 			c.invalid++
-		case err != nil:
+		default:
 			if halt, ok := errors.AsType[*jq.Halt](err); ok && halt.Code == exitOK {
 				msg.Ack()
 			}
 			return cmp.Or(jqError(c.path, rec.ID, err), err)
-		default:
-			msg.Ack()
 		}
 		if c.limit--; c.limit == 0 {
 			break

@@ -1,7 +1,7 @@
 package inspect
 
 import (
-	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -126,19 +126,19 @@ func (m *measurer) addUnindexed(file reader.SegmentInfo) error {
 		return err
 	}
 	defer f.Close() // read-only
-	lines := bufio.NewReaderSize(io.NewSectionReader(f, m.indexed, max(0, file.Bytes-m.indexed)), 256<<10)
-	for size := int64(0); m.ctx.Err() == nil; {
-		part, err := lines.ReadSlice('\n')
-		size += int64(len(part))
-		switch err {
-		case nil:
-			m.add(size - 1)
-			size = 0
-		case bufio.ErrBufferFull:
-		case io.EOF:
-			return nil
-		default:
+	buf := make([]byte, 256<<10)
+	start := m.indexed // of the current line
+	for position := start; position < file.Bytes && m.ctx.Err() == nil; position += int64(len(buf)) {
+		n, err := f.ReadAt(buf[:min(int64(len(buf)), file.Bytes-position)], position)
+		if err != nil && err != io.EOF {
 			return err
+		}
+		end := position
+		for line := range bytes.Lines(buf[:n]) {
+			if end += int64(len(line)); line[len(line)-1] == '\n' {
+				m.add(end - start - 1)
+				start = end
+			}
 		}
 	}
 	return context.Cause(m.ctx)
