@@ -177,7 +177,7 @@ func TestSyncedIndexOfLostRecords(t *testing.T) {
 		require.Equal(t, "0 8 16\n", showIndex(taken(t, after)["00000000000000000000.index"]))
 		report, err := openState(after, "p")
 		require.NoError(t, err)
-		require.Equal(t, "lost: record 1, in the index but not in the records file\nthe next offset is 1\n", report)
+		require.Equal(t, "lost record 1: listed in the index but missing from the records file\nthe next offset is 1\n", report)
 		require.Equal(t, "{\"n\":0}\n", taken(t, after)["00000000000000000000.jsonl"])
 	}
 }
