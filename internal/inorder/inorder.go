@@ -1,7 +1,7 @@
 // Package inorder processes a sequence in parallel and yields the results in
 // input order:
 //
-//	for r := range inorder.Each(ctx, tasks, work) {
+//	for r := range inorder.EachN(ctx, 0, tasks, work) {
 //		use(r)
 //	}
 //
@@ -23,15 +23,12 @@ type slot[T, R any] struct {
 	done   chan struct{} // signaled when the result is ready
 }
 
-// Each calls work once for each item, concurrently, and yields the results in
+// EachN calls work once for each item, concurrently, and yields the results in
 // order. A result is valid until the next iteration. It is then reused, so work
 // must reset it. All workers have stopped when the iteration ends. If ctx is
 // done, the iteration ends early, so the caller must check ctx.
-func Each[T, R any](ctx context.Context, items iter.Seq[T], work func(context.Context, T, *R)) iter.Seq[*R] {
-	return EachN(ctx, 0, items, work)
-}
-
-// EachN is [Each] with a given number of workers. Zero means GOMAXPROCS.
+//
+// If workers is 0, it uses GOMAXPROCS workers.
 func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work func(context.Context, T, *R)) iter.Seq[*R] {
 	if workers <= 0 {
 		workers = runtime.GOMAXPROCS(0)

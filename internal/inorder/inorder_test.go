@@ -26,7 +26,7 @@ func square(_ context.Context, i int, r *[]int) { *r = append((*r)[:0], i*i) }
 func TestEach(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	var got, want []int
-	for r := range Each(t.Context(), upTo(1000), square) {
+	for r := range EachN(t.Context(), 0, upTo(1000), square) {
 		got = append(got, *r...)
 	}
 	for i := range 1000 {
@@ -47,7 +47,7 @@ func TestEachBounded(t *testing.T) {
 			}
 		}
 	}
-	for range Each(t.Context(), items, square) {
+	for range EachN(t.Context(), 0, items, square) {
 		break
 	}
 	require.Less(t, taken.Load(), int64(10_000))
@@ -59,7 +59,7 @@ func TestEachCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := 0
-	for range Each(ctx, upTo(1<<30), square) {
+	for range EachN(ctx, 0, upTo(1<<30), square) {
 		if n++; n == 5 {
 			cancel()
 		}
