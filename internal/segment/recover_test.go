@@ -99,7 +99,7 @@ func TestRecover(t *testing.T) {
 			want{recs: three, next: 3, report: rebuilt("entry")}},
 		"index of another file of the same size": {
 			state{recs: three, idx: []uint64{0, 12, 24}, meta: always(24)},
-			want{recs: three, next: 3, report: rebuilt("holds a newline")}},
+			want{recs: three, next: 3, report: rebuilt("contains a newline")}},
 		"acknowledged record damaged under an index with a zero tail": {
 			state{recs: three[:8] + "garbage\n" + three[16:] + strings.Repeat(three, 2), idx: []uint64{0, 8, 16, 24, 32, 0, 0, 0, 0, 0}, meta: &Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 1 << 20}},
 			want{corrupt: 8}},
@@ -108,7 +108,7 @@ func TestRecover(t *testing.T) {
 			want{corrupt: 24}},
 		"one entry twice": {
 			state{recs: three, idx: []uint64{0, 8, 8, 16, 24}, meta: always(24)},
-			want{recs: three, next: 3, report: rebuilt("is not above entry 1")}},
+			want{recs: three, next: 3, report: rebuilt("is not greater than entry 1")}},
 		"acknowledged record damaged under an entry of another index": {
 			state{recs: three[:16] + "garbage\n", idx: []uint64{0, 8, 16, 24, 8}, meta: &Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 4}},
 			want{corrupt: 16}},
