@@ -61,7 +61,7 @@ func TestTrimPutBack(t *testing.T) {
 		require.True(t, found.Note, "%v", found)
 		notes = append(notes, found.Reason)
 	}
-	require.Equal(t, []string{"2 segments (376 bytes) lie below the start of the log, offset 25: no part of it, and left alone; jlq cat reads them in a directory of their own"}, notes)
+	require.Equal(t, []string{"2 segments (376 bytes) are before the start of the log (offset 25) and ignored; to read the records, move the files to a separate directory and run 'jlq cat' on it"}, notes)
 	require.NoError(t, r.Close())
 }
 

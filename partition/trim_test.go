@@ -108,7 +108,7 @@ func TestTrim(t *testing.T) {
 	p = mustOpen(t, "p", &Options{FS: mem})
 	require.Empty(t, p.Recovery().Lines())
 	requireHolds(t, p, 20, 26)
-	require.ErrorContains(t, p.Trim(27), "offset 27 is not there yet")
+	require.ErrorContains(t, p.Trim(27), "offset 27 does not exist yet")
 	require.NoError(t, p.Close())
 	require.ErrorIs(t, p.Trim(0), fs.ErrClosed)
 }
@@ -347,7 +347,7 @@ func TestTrimUnlinkFails(t *testing.T) {
 		"next opening": func(p *Partition, fsys vfs.FS) *Partition {
 			require.NoError(t, p.Close())
 			p = mustOpen(t, "p", &Options{FS: fsys})
-			require.Equal(t, []string{"2 segments below the start of the log removed, which trimming had begun with"}, p.Recovery().Lines())
+			require.Equal(t, []string{"removed 2 segments left by an interrupted trim"}, p.Recovery().Lines())
 			return p
 		},
 	} {
