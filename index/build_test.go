@@ -277,7 +277,7 @@ func TestBuildFileLinks(t *testing.T) {
 	require.NoError(t, os.Link(target, l.idx))
 	r, err := l.build(nil)
 	require.NoError(t, err)
-	require.Contains(t, r.Reason, "other names")
+	require.Contains(t, r.Reason, "other hard links")
 	require.Equal(t, entries(0, 3), l.read(target))
 	l.requireFits()
 	require.NoError(t, os.Link(l.idx, target+"2"))

@@ -107,7 +107,7 @@ func TestRecordsCutShort(t *testing.T) {
 			eachWay(t, func(t *testing.T, l logFile, before []byte) {
 				cut := during(func() { require.NoError(t, os.Truncate(l.records, size)) })
 				_, err := l.build(cut)
-				require.ErrorContains(t, err, "cut short")
+				require.ErrorContains(t, err, "truncated")
 				require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 				require.ErrorContains(t, err, l.records)
 				l.requireIndex(before)
