@@ -104,7 +104,9 @@ func requireLikeOracle(t require.TestingT, log *Log, block int64) ([]Problem, To
 		verdicts = append(verdicts, verdict{end, bad.Position, bad.Length, bad.intact, bad.Kind})
 	}
 	require.NoError(t, c.run())
-	require.Equal(t, naiveVerdicts(t, c, read(t, log.FS, h.Records)), verdicts)
+	if want := naiveVerdicts(t, c, read(t, log.FS, h.Records)); !slices.Equal(want, verdicts) {
+		require.Equal(t, want, verdicts)
+	}
 	return got, n
 }
 

@@ -18,7 +18,7 @@ import (
 // that a crash could leave half done, in short.
 func steps(ops []vfstest.Op) (out []string) {
 	pair := PairAt("p", 0)
-	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join("p", MetaName): "meta", pair.tornAt(24): "copy"}
+	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join("p", MetaName): "meta", pair.QuarantinePath(24): "copy"}
 	for _, op := range ops {
 		path := op.Path
 		if op.Kind == vfstest.OpRename {

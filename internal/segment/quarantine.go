@@ -33,14 +33,14 @@ func (p Pair) stem() string {
 	return stem
 }
 
-// tornAt is the name for the bytes at position.
-func (p Pair) tornAt(position int64) string { return p.tornStem() + fmt.Sprint(position) }
+// QuarantinePath is the name for the bytes at position.
+func (p Pair) QuarantinePath(position int64) string { return p.tornStem() + fmt.Sprint(position) }
 
-// setAside copies the bytes [start, end) of the records file to a file of
+// Quarantine copies the bytes [start, end) of the records file to a file of
 // their own and makes it durable. Only after that may they be cut or
 // overwritten. A copy that a crash left is used again.
-func setAside(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs.FileMode) (string, error) {
-	return saveCopy(fsys, pair.Records, pair.tornAt(start), io.NewSectionReader(rec, start, end-start), perm)
+func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs.FileMode) (string, error) {
+	return saveCopy(fsys, pair.Records, pair.QuarantinePath(start), io.NewSectionReader(rec, start, end-start), perm)
 }
 
 // saveCopy durably copies src to the first free name that begins with stem, and
@@ -141,7 +141,7 @@ func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) {
 	return found, nil
 }
 
-// tornPosition is the position in the name of a file that setAside made.
+// tornPosition is the position in the name of a file that Quarantine made.
 func tornPosition(name, stem string) (position int64, ok bool) {
 	rest, ok := strings.CutPrefix(name, stem)
 	if !ok {

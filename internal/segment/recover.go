@@ -212,7 +212,7 @@ func (r *recovery) cutTail() error {
 	}
 	defer rec.Close()
 	r.report.TornBytes, r.report.TornWhy = f.recSize-f.end.pos, f.bad.Error()
-	if r.report.TornPath, err = setAside(r.fsys, r.pair, rec, f.end.pos, f.recSize, r.opts.Perm); err != nil {
+	if r.report.TornPath, err = Quarantine(r.fsys, r.pair, rec, f.end.pos, f.recSize, r.opts.Perm); err != nil {
 		return err
 	}
 	if err := r.unchanged(rec, f.recSize); err != nil {

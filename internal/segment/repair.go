@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"io"
-	"io/fs"
 
 	"example.com/jlq/internal/checksum"
 	"example.com/jlq/internal/vfs"
@@ -23,14 +22,6 @@ func (s Store) OpenForRepair(p Pair) (*Handle, error) {
 		}
 	}
 	return h, err
-}
-
-// QuarantinePath returns the preferred name of the copy of the bytes at position.
-func (p Pair) QuarantinePath(position int64) string { return p.tornAt(position) }
-
-// Quarantine makes a durable copy of the bytes [start, end) and returns its path.
-func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs.FileMode) (string, error) {
-	return setAside(fsys, pair, rec, start, end, perm)
 }
 
 // RewriteUnsynced makes the bytes [synced, end) of rec durable, reading them through src.

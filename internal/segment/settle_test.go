@@ -169,8 +169,8 @@ func TestSettleTorn(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
 		state{recs: three + `{"n":`, idx: []uint64{0, 8, 16, 24}, meta: always(24)}.put(t, fsys)
-		require.NoError(t, vfs.ReplaceFile(fsys, pair.tornAt(24), []byte(`{"n":`), 0o600))
-		want := pair.tornAt(24)
+		require.NoError(t, vfs.ReplaceFile(fsys, pair.QuarantinePath(24), []byte(`{"n":`), 0o600))
+		want := pair.QuarantinePath(24)
 		if lost {
 			fsys.disk[want] = "\x00\x00\x00\x00\x00"
 			want += "-1"

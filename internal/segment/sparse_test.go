@@ -43,7 +43,7 @@ func TestSetAsideSparse(t *testing.T) {
 			rec, err := fsys.Open(recs, os.O_RDONLY, 0)
 			require.NoError(t, err)
 			counted := vfstest.NewFault(fsys, nil)
-			name, err := setAside(counted, PairAt("p", 0), rec, 24, int64(24+len(torn)), 0o600)
+			name, err := Quarantine(counted, PairAt("p", 0), rec, 24, int64(24+len(torn)), 0o600)
 			require.NoError(t, err)
 			require.Equal(t, string(torn), read(t, fsys, name))
 			for _, op := range counted.Ops() {
@@ -52,7 +52,7 @@ func TestSetAsideSparse(t *testing.T) {
 					require.False(t, allNUL(written), "NULs written at %d", op.Off)
 				}
 			}
-			again, err := setAside(fsys, PairAt("p", 0), rec, 24, int64(24+len(torn)), 0o600)
+			again, err := Quarantine(fsys, PairAt("p", 0), rec, 24, int64(24+len(torn)), 0o600)
 			require.NoError(t, err)
 			require.Equal(t, name, again)
 			require.NoError(t, rec.Close())
