@@ -28,7 +28,7 @@ begins at the first record of any partition that the command does not move.`
 
 const groupCommitLong = `commit marks all records before OFFSET as consumed and prints the change. OFFSET is end,
 N, -N, @TIME, or a record ID, which also selects the partition. Use commit if a program
-reads the log without 'jlq consume': jlq stores its offset, and retention waits for it.
+reads the log without 'jlq consume', to store its offset and make retention wait for it.
 
 An unknown group is created. commit never moves a group back; use 'jlq group reset' to
 replay or skip records. If a consumer holds one of the partitions, commit changes nothing
