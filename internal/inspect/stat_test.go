@@ -187,36 +187,34 @@ func TestStatDuringWriter(t *testing.T) {
 		_, err := p.Append([]byte("1234567"))
 		require.NoError(t, err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	written := make(chan error, 1)
-	go func() { written <- appendAndTrim(ctx, p) }()
-	for range testplan.Count(20, 100) {
-		s := mustStat(t, dir)
-		require.Empty(t, s.Problems)
-		sum := uint64(0)
-		for _, seg := range s.Segments {
-			require.Contains(t, []string{"sealed", "active"}, seg.State)
-			sum += seg.Records
+	for range testplan.Count(4, 40) {
+		// The writer's work is bounded, so the retries of Stat end at any machine speed.
+		written := make(chan error, 1)
+		go func() { written <- appendAndTrim(p) }()
+		for len(written) == 0 {
+			s := mustStat(t, dir)
+			require.Empty(t, s.Problems)
+			sum := uint64(0)
+			for _, seg := range s.Segments {
+				require.Contains(t, []string{"sealed", "active"}, seg.State)
+				sum += seg.Records
+			}
+			require.Equal(t, s.Records, sum)
 		}
-		require.Equal(t, s.Records, sum)
+		require.NoError(t, <-written)
 	}
-	stop()
-	require.NoError(t, <-written)
 	require.NoError(t, p.Close())
 }
 
-// appendAndTrim appends until ctx ends, and drops a segment now and then.
-func appendAndTrim(ctx context.Context, p *partition.Partition) error {
-	for n, start := 0, uint64(0); ctx.Err() == nil; n++ {
-		if _, err := p.Append([]byte("1234567")); err != nil {
-			return err
+// appendAndTrim appends five segments and trims the earlier ones.
+func appendAndTrim(p *partition.Partition) error {
+	for range 100 {
+		offset, err := p.Append([]byte("1234567"))
+		if err == nil && offset%20 == 0 {
+			err = p.Trim(offset - 80)
 		}
-		if _, next := p.Bounds(); n%50 == 0 && next > start+100 {
-			start += 20
-			if err := p.Trim(start); err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
