@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -16,6 +17,7 @@ import (
 type input struct {
 	resolver
 	run *run
+	log *reader.Log // for reading; resolver.log is for searching
 	id  topic.ID
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
@@ -35,7 +37,11 @@ func (r *run) openInputs() error {
 		} else if r.OnBad == Report && r.parses() {
 			opts.SkipLarge = in.skipDamage
 		}
-		in.resolver = resolver{ctx: r.ctx, log: l.Log.View(r.ctx, opts), times: r.Times}
+		in.log = l.Log.View(r.ctx, opts)
+		in.resolver = resolver{ctx: r.ctx, log: in.log, times: r.Times}
+		if r.source.topic != nil {
+			in.resolver.log = l.Log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage})
+		}
 		r.inputs = append(r.inputs, in)
 	}
 	return err
@@ -114,8 +120,10 @@ func (in *input) resolve(n need) (err error) {
 	}
 
 	span := reader.Span{To: unlimited}
-	if span.From, err = in.offset(from); err != nil {
-		return err
+	if from.Kind != AtStart {
+		if span.From, err = in.offset(from); err != nil {
+			return err
+		}
 	}
 	if to.Kind != AtEnd {
 		if span.To, err = in.offset(to); err != nil {
@@ -129,7 +137,7 @@ func (in *input) resolve(n need) (err error) {
 	}
 	switch {
 	case r.timed():
-		in.spans, err = in.log.Between(in.ctx, &r.Times)
+		in.spans, err = in.resolver.log.Between(in.ctx, &r.Times)
 	case n == needStart:
 		in.spans = []reader.Span{span}
 	default:
@@ -138,6 +146,21 @@ func (in *input) resolve(n need) (err error) {
 	}
 	in.clip(span)
 	return err
+}
+
+// readSpans returns the spans to read. A merge also reads the records between the
+// spans, so that a time range keeps the order that its records have in the whole topic.
+func (in *input) readSpans() []reader.Span {
+	if n := len(in.spans); n > 1 && in.run.merged {
+		return []reader.Span{{From: in.spans[0].From, To: in.spans[n-1].To}}
+	}
+	return in.spans
+}
+
+// betweenSpans reports whether readSpans added an offset.
+func (in *input) betweenSpans(offset uint64) bool {
+	i := sort.Search(len(in.spans)-1, func(i int) bool { return in.spans[i].To > offset })
+	return i > 0 && offset < in.spans[i].From
 }
 
 // clip removes everything outside a span from in.spans.

@@ -18,11 +18,11 @@ func (r *run) searchesLast() bool { return r.matches() || r.JQ != nil }
 
 // last emits the last Take.n matches and their context, in forward order.
 func (r *run) last(emit func(*row) error) error {
-	if r.Take.n == 0 {
-		return nil
-	}
 	if !r.searchesLast() {
 		return r.selected(r.lastRecords)(emit)
+	}
+	if err := r.addDamagedEnd(); err != nil || r.Take.n == 0 {
+		return err
 	}
 
 	// Search backward. Keep the results if they are few. Otherwise note only where
@@ -104,6 +104,9 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		}
 	}
 	total := r.size()
+	if err := r.addDamagedEnd(); err != nil {
+		return err
+	}
 	if total > r.Take.n && r.OnBad == Skip {
 		// Some of these records may be unreadable.
 		total = 0
@@ -120,6 +123,20 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		}
 		return emit(row)
 	})
+}
+
+// addDamagedEnd extends the tail of a whole partition over index entries that match no
+// record. They do not count as records, but reading them reports the damage.
+func (r *run) addDamagedEnd() error {
+	if r.source.topic != nil || r.source.plain || r.timed() || r.Range.From.Kind != AtStart || r.Range.To.Kind != AtEnd {
+		return nil
+	}
+	in := r.inputs[0]
+	n, err := in.log.Ahead()
+	if n > 0 {
+		in.spans = append(in.spans, reader.Span{From: in.next, To: in.next + n})
+	}
+	return err
 }
 
 func (rec Record) clone() Record {

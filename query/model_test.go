@@ -22,10 +22,11 @@ import (
 
 // stored is a record as the model sees it.
 type stored struct {
-	id     topic.ID
-	line   string
-	n      int
-	second int // its timestamp, or 0 if it has none
+	id      topic.ID
+	line    string
+	n       int
+	outside bool // not in the range of the current query
+	second  int  // its timestamp, or 0 if it has none
 }
 
 type fixture struct {
@@ -113,9 +114,13 @@ func (f *fixture) sequence(q *Query, reverse bool) (all []stored) {
 		second := 0
 		for _, rec := range records {
 			second = cmp.Or(rec.second, second)
-			if q.Times.Holds(at(second)) && (q.Range.To.Kind == 0 || q.Range.From.N <= rec.id.Offset && rec.id.Offset < q.Range.To.N) {
+			rec.outside = !q.Times.Holds(at(second)) || q.Range.To.Kind != 0 && (rec.id.Offset < q.Range.From.N || rec.id.Offset >= q.Range.To.N)
+			if !rec.outside || queue != nil {
 				queue = append(queue, rec)
 			}
+		}
+		for len(queue) > 0 && queue[len(queue)-1].outside {
+			queue = queue[:len(queue)-1]
 		}
 		queues = append(queues, queue)
 	}
@@ -138,7 +143,7 @@ func (f *fixture) sequence(q *Query, reverse bool) (all []stored) {
 			}
 		}
 		if best < 0 {
-			return all
+			return slices.DeleteFunc(all, func(rec stored) bool { return rec.outside })
 		}
 		all, queues[best] = append(all, queues[best][0]), queues[best][1:]
 	}

@@ -159,7 +159,8 @@ const (
 func First(n uint64) Take { return Take{kind: takeFirst, n: n} }
 
 // Last takes the last n matches, counted as for [First], and returns them in
-// forward order. Query.Step applies after it.
+// forward order. Query.Step applies after it. In a topic with out-of-order timestamps,
+// the interleaving of the partitions is unspecified.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
 // Sample takes n matches, chosen uniformly at random. The same seed chooses the

@@ -122,6 +122,15 @@ func TestBadRecords(t *testing.T) {
 	require.NoError(t, err, "the bad lines come after the last result")
 }
 
+func TestUnreadableRecordInATimeRangeIsReported(t *testing.T) {
+	const line = `{"ts":"2026-06-01T00:00:00Z","n":1}` + "\n"
+	s := must(Open(writeFile(t, line+strings.Repeat("1", 200)+"\n"+line), &Options{MaxRecordBytes: 100}))
+	n, err := s.Count(t.Context(), &Query{Times: reader.TimeRange{Since: noon}, Filter: below40})
+	require.ErrorIs(t, err, ErrSkipped)
+	require.EqualValues(t, 2, n)
+	require.NoError(t, s.Close())
+}
+
 func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
 	in := &input{run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
 	require.NoError(t, in.skipDamage(reader.Damage{Offset: 8, Records: 3}))

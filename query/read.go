@@ -26,7 +26,7 @@ func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], 
 				}
 			}
 		}
-		for _, s := range in.spans {
+		for _, s := range in.readSpans() {
 			for item, err := range byOffset(s.From, s.To) {
 				if !yield(item, err) {
 					return
@@ -45,7 +45,7 @@ func (in *input) backward(yield func(reader.Record, error) bool) {
 			}
 		}
 	}
-	for _, s := range slices.Backward(in.spans) {
+	for _, s := range slices.Backward(in.readSpans()) {
 		for rec, err := range in.log.Backward(s.To) {
 			if (err != nil || rec.Offset >= s.From) && !yield(rec, err) {
 				return

@@ -242,7 +242,12 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 		}
 		return nil
 	}
-	return merge.ByTime(len(cursors), reverse, advance, func(i int) error { return emit(cursors[i].row) })
+	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
+		if r.inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
+			return nil
+		}
+		return emit(cursors[i].row)
+	})
 }
 
 // all adapts s to an iterator, which stores the error of s in *err.

@@ -137,9 +137,6 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 				slots <- struct{}{}
 				t.add(lines)
 				<-slots
-				if t.full() {
-					break
-				}
 				if t.scanned >= progressBytes/2 && !send() {
 					return
 				}
@@ -166,6 +163,9 @@ func (t *task) reset(in *input) {
 // full reports whether the query is certain to end within the entries of t.
 func (t *task) full() bool {
 	r := t.run
+	if r.merged {
+		return false // the merge may drop entries
+	}
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
 		return true
 	}
@@ -176,7 +176,7 @@ func (t *task) full() bool {
 // much faster than visiting each line.
 func (t *task) add(lines reader.Lines) {
 	if lines.Large != nil {
-		t.push(entry{kind: excluded, err: oversized{*lines.Large}})
+		t.push(entry{kind: excluded, offset: lines.First, err: oversized{*lines.Large}})
 		return
 	}
 	r, block := t.run, terminated(lines.Data)

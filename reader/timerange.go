@@ -61,9 +61,9 @@ func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, 
 // zero TimeRange. The result is a single span if timestamps ascend, and it is exact
 // if no record is further out of order than r allows.
 //
-// A record without a timestamp takes that of its predecessor. Records before the first
-// timestamp count as older than any time. The search and its errors are those of
-// [Log.OffsetAt].
+// A record without a timestamp, or one that Options.Skip would skip, takes the timestamp
+// of its predecessor. Records before the first timestamp count as older than any time.
+// The search and its errors are those of [Log.OffsetAt].
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {

@@ -254,6 +254,9 @@ func (s *timeSearch) collect(t time.Time, boundary, at uint64) (uint64, error) {
 		end = s.reach(boundary, left)
 	}
 	err := s.walk(at, end, func(p probe) bool {
+		if s.inRange {
+			s.add(Span{at, p.From}) // unreadable records, which the caller's read must report
+		}
 		if p.timed {
 			s.inRange = s.Holds(p.time)
 		}
