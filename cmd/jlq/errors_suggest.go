@@ -100,5 +100,3 @@ func exists(path string) bool {
 }
 
 func takes(cmd *cobra.Command, flag string) bool { return cmd.Flags().Lookup(flag) != nil }
-
-var nearest, meant, nearLog, logIn = help.Nearest, help.DidYouMean, help.NearestLog, help.LogIn

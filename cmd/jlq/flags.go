@@ -99,7 +99,7 @@ func (c *choice) Set(text string) error {
 // ageFlag is a positive duration; 0 if the flag is not given.
 type ageFlag time.Duration
 
-func (f *ageFlag) Type() string { return "AGE" }
+func (f *ageFlag) Type() string { return "DURATION" }
 
 func (f *ageFlag) String() string {
 	if *f == 0 {

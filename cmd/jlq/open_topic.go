@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/help"
 	groups "example.com/jlq/internal/offsets"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -98,7 +99,7 @@ func topicError(path string, err error) error {
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err := &usageError{err: fmt.Errorf("%s: no such topic: %w", path, e.Err)}
-		if near := nearLog(path); near != "" {
+		if near := help.NearestLog(path); near != "" {
 			err.hint = "did you mean " + near + "?"
 		}
 		return err
