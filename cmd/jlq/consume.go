@@ -17,7 +17,7 @@ import (
 )
 
 const consumeLong = `consume prints the records that a consumer group has not consumed, and commits the
-group's offsets to offsets.json (see 'jlq group'). Each record is delivered at least once,
+group's offsets to offsets.json (see 'jlq help group'). Each record is delivered at least once,
 to one consumer of the group. A record is consumed once it is written to stdout or the
 --exec command succeeds. Unconsumed records are delivered again to the next consumer.
 
@@ -35,7 +35,7 @@ record and a newline on stdin. Its environment has JLQ_LOG, JLQ_GROUP, JLQ_PARTI
 JLQ_OFFSET and JLQ_ATTEMPTS (starting at 1). Exit code 0 acknowledges the record. Codes
 126 and 127 (not executable, not found) stop consume. Any other code schedules a retry
 while later records continue. The delay starts at --retry-delay and doubles each time.
-After --max-attempts the record becomes a dead letter (see 'jlq dead'), which stores the
+After --max-attempts the record becomes a dead letter (see 'jlq help dead'), which stores the
 last line of the command's stderr.
 
 Commands run one at a time, in offset order within each partition. --parallel N runs up
@@ -112,7 +112,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.StringVarP(&c.group, "group", "g", "", "consumer `GROUP`: a-z, 0-9, and . _ - after the first character")
 	c.format.add(cmd)
 	c.jq.add(cmd)
-	c.start.add(cmd, "start offset of a new group: start, end, N, -N or @TIME (default start)")
+	c.start.add(cmd, "start `OFFSET` of a new group: start, end, N, -N or @TIME (default start)")
 	addTimeFlags(cmd)
 	f.Var(&c.since, "since", "start time of a new group; same as -o @TIME (see 'jlq help time')")
 	f.VarP(&c.limit, "number", "n", "consume at most N records (default all)")

@@ -18,7 +18,7 @@ import (
 const shownProblems = 20
 
 const statLong = `stat shows the status of a log: its offsets, size, index state, durability settings,
-segments and consumer groups (see 'jlq group show'). For a topic it prints one row per
+segments and consumer groups (see 'jlq help group show'). For a topic it prints one row per
 partition, like 'jlq topic show'.
 
 Record sizes are in bytes and exclude the newline. They come from the index, and are
@@ -83,7 +83,7 @@ func (a *app) statCmd() *cobra.Command {
 			return c.showStatus(cmd.Context(), args[0])
 		},
 	}
-	c.selectFlags.add(cmd, "with --fields, read only this range: "+offsetsHelp)
+	c.selectFlags.add(cmd, "with --fields, read only this range")
 	c.where.add(cmd)
 	cmd.Flags().BoolVar(&c.fields, "fields", false, "read the records and describe their fields")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object, or one per line with --watch")
