@@ -29,6 +29,7 @@ type RepairReport struct {
 	Actions []RepairAction // in the order of execution
 	Shifts  []string       // which offsets may change, and why; see RepairOptions.Renumber
 	Left    []string       // damage that cannot be repaired
+	Missing []uint64       // base offsets of the segments that appear to be missing, in order; see Left
 	Begun   bool           // Repair started to change files
 	Done    bool           // all actions were applied
 }
@@ -55,7 +56,7 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 		return report, err
 	}
 	r, err := p.checker().Repair(ctx, check.RepairOptions(how))
-	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Begun: r.Begun, Done: r.Done}
+	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun, Done: r.Done}
 	for _, a := range r.Actions {
 		report.Actions = append(report.Actions, RepairAction(a))
 	}

@@ -355,12 +355,12 @@ func TestRepairSegments(t *testing.T) {
 		require.NoError(t, fsys.Remove(logPair.Records))
 		r := repair(t, fsys, execute)
 		require.Len(t, r.Left, 1)
-		require.Contains(t, r.Left[0], "away")
+		require.Contains(t, r.Left[0], "is missing")
 	})
 	t.Run("the last is away", func(t *testing.T) {
 		fsys := put(t)
 		require.NoError(t, fsys.Remove(segment.PairAt("log", 4).Records))
-		require.Contains(t, strings.Join(repair(t, fsys, execute).Left, " "), "away")
+		require.Contains(t, strings.Join(repair(t, fsys, execute).Left, " "), "is missing")
 	})
 	t.Run("too many records in the first", func(t *testing.T) {
 		fsys := put(t)
@@ -573,6 +573,7 @@ func TestRepairBeyondTheEnd(t *testing.T) {
 	require.Empty(t, r.Actions)
 	require.Len(t, r.Left, 1)
 	require.Contains(t, r.Left[0], "the next segment starts at offset 7 instead of 4")
+	require.Equal(t, []uint64{4}, r.Missing)
 }
 
 // TestRepairSealedIndex: the index of a sealed segment that is gone, or behind,

@@ -63,7 +63,7 @@ func TestVerifySegments(t *testing.T) {
 		"roll beyond the end": {func(fs files) { fs["00000000000000000260.jsonl"] = "" },
 			[]brief{{KindSegment, 250, 10, 0, 0, false}}, "starts at offset 260 instead of 250"},
 		"trim broken off": {func(fs files) { delete(fs, first+".jsonl"); fs.promise(200, 200, 400) },
-			[]brief{{KindSegment, 200, 0, 0, 0, true}}, "below the start of the log"},
+			[]brief{{KindSegment, 200, 0, 0, 0, true}}, "before the start of the log"},
 		"empty one away": {func(fs files) { fs.drop(first); fs.drop(second); fs.drop(third); fs.promise(0, 0, 0) },
 			[]brief{{KindSegment, 0, 0, 0, 0, false}}, "it was empty, and the next writer to open the log creates it again"},
 		"sealed one cut": {func(fs files) { fs[first+".jsonl"] = fs[first+".jsonl"][:790] },

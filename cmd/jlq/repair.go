@@ -139,8 +139,8 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	for _, text := range r.Left {
 		c.report("cannot be repaired: %s", text)
 	}
-	if len(r.Left) > 0 {
-		c.hint(render.FirstMissingSegmentHint(path))
+	if len(r.Missing) > 0 {
+		c.hint(render.MissingSegmentHint(path, r.Missing[0]))
 	}
 	c.hint(editorHint)
 	if n > 0 {

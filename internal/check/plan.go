@@ -69,6 +69,7 @@ type plan struct {
 	renumber     string // why offsets may change; empty if none does
 	renumberFrom uint64 // within the segment
 	unrepairable string // if set, the segment is left unchanged
+	missingNext  uint64 // base of a missing segment that would explain unrepairable, or 0
 }
 
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }

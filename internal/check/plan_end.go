@@ -63,10 +63,13 @@ func (p *planner) finishSealed(count uint64) {
 
 func (p *planner) giveUp(count uint64, detail string) {
 	cause, restore := "a segment is missing, or this one was changed", "the affected files"
-	if p.cause.renumbers {
+	if p.cause.renumbers && (p.cause.Kind == kindShift || p.cause.Kind == kindSplit) {
 		cause, restore = p.cause.Reason, "the file"
 	} else if p.records > count {
 		cause, restore = "lines were added, or the file was replaced", "the file"
+	}
+	if p.indexed > 0 && p.indexed < count {
+		p.missingNext = p.Base + p.indexed
 	}
 	p.unrepairable = fmt.Sprintf("%s; the segment holds %s%s, but the next segment starts at offset %d instead of %d; restore %s from a copy",
 		cause, segment.Plural(p.records, "record"), detail, p.Base+count, p.Base+p.records, restore)

@@ -100,6 +100,9 @@ func TestRepair(t *testing.T) {
 		"a line split and two joined by hand, as many as before": {
 			state:    state{recs: six[:8] + "{}\n[12]\n" + six[16:24] + "[1,          22]\n" + six[40:], idx: seven},
 			repaired: repaired{recs: six[:8] + "{}\n[12]\n" + six[16:24] + "[1,          22]\n" + six[40:], index: true, shift: 1}},
+		"a line moved by hand": {
+			state:    state{recs: mixed[:8] + mixed[11:25] + mixed[8:11] + mixed[25:], idx: mixedIdx},
+			repaired: repaired{recs: mixed[:8] + mixed[11:25] + mixed[8:11] + mixed[25:], index: true, shift: 1}},
 		"a line removed and another added by hand": {
 			state:    state{recs: mixed[:8] + mixed[11:] + "[3]\n", idx: mixedIdx},
 			repaired: repaired{recs: mixed[:8] + mixed[11:] + "[3]\n", index: true, shift: 1}},

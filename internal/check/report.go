@@ -3,12 +3,14 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"slices"
 )
 
 // Report is documented as partition.RepairReport.
 type Report struct {
 	Actions      []Action
 	Shifts, Left []string
+	Missing      []uint64
 	Begun, Done  bool
 }
 
@@ -23,7 +25,7 @@ type Action struct {
 
 // report describes the plans, before or after they are applied.
 func (r *repairer) report(done bool) Report {
-	report, change := Report{Done: done}, "change"
+	report, change := Report{Done: done, Missing: slices.Clone(r.missing)}, "change"
 	if done {
 		change = "have changed"
 	}
@@ -37,6 +39,9 @@ func (r *repairer) report(done bool) Report {
 	for _, p := range r.plans {
 		if p.unrepairable != "" {
 			report.Left = append(report.Left, p.Records+": "+p.unrepairable)
+			if p.missingNext > 0 {
+				report.Missing = append(report.Missing, p.missingNext)
+			}
 			continue
 		}
 		p.actions(add)
@@ -44,6 +49,7 @@ func (r *repairer) report(done bool) Report {
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
 		}
 	}
+	slices.Sort(report.Missing)
 	if r.badMeta != nil {
 		add(Action{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()})
 	} else if r.meta != nil {

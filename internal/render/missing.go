@@ -10,7 +10,6 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
-	"example.com/jlq/reader"
 )
 
 // MissingSegmentHint suggests how to continue without the segment at base of the
@@ -35,32 +34,4 @@ func MissingSegmentHint(path string, base uint64) string {
 		}
 	}
 	return strings.Join(hints, "; ")
-}
-
-// FirstMissingSegmentHint is MissingSegmentHint for the first missing segment, if any.
-func FirstMissingSegmentHint(path string) string {
-	log, err := reader.Open(path, nil)
-	if err != nil {
-		return ""
-	}
-	defer log.Close() // it was only read
-	info := log.Info()
-	if info.Bare {
-		return ""
-	}
-	next := info.Start
-	for _, s := range info.Segments {
-		if s.Base > next {
-			return MissingSegmentHint(path, next)
-		}
-		if next = s.Base + index.Count(s.IndexBytes); s.IndexBytes < index.EntrySize {
-			return ""
-		}
-	}
-	meta, _, err := segment.ReadMeta(vfs.OS, path)
-	n := len(info.Segments)
-	if err != nil || n == 0 || info.Segments[n-1].Base >= meta.Synced.Base || next > meta.Synced.Base {
-		return "" // the last one is there
-	}
-	return MissingSegmentHint(path, meta.Synced.Base)
 }
