@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,9 +37,9 @@ func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return err
 	}
-	var invalid uint64
+	var invalid uint64 // lines that are not JSON, as opposed to damage that the reader skips
 	q.Notify = func(e query.Event) {
-		if e.Kind == query.Invalid || e.Kind == query.Blank || errors.Is(e.Err, jsonl.ErrNUL) || e.Kind == query.TooLarge && q.OnBad != query.Skip {
+		if e.Kind == query.Invalid || e.Kind == query.Blank || e.Err == jsonl.ErrNUL || e.Kind == query.TooLarge && q.OnBad != query.Skip {
 			invalid++
 		}
 	}
