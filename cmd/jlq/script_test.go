@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 //
 //	code N PROG ARGS…          run PROG like exec and expect exit code N
 //	repeat N TEXT              print TEXT N times, with %d replaced by the line's index
-//	start NAME OUT PROG ARGS…  run PROG in the background, with stdout in OUT and stderr in OUT.err
+//	start NAME OUT PROG ARGS…  run PROG in the background as $PID, with stdout in OUT and stderr in OUT.err
 //	finish NAME SIGNAL N       send INT, TERM, HUP or no signal (-), then expect exit code N
 //	await FILE REGEXP          wait until FILE matches
 //	eventually RE PROG ARGS…   rerun PROG until its stdout or stderr matches; with !, until neither does
@@ -134,6 +134,7 @@ func start(ts *testscript.TestScript, neg bool, args []string) {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.MkAbs("."), out, errs
 	cmd.Env = append(os.Environ(), "NO_COLOR=1")
 	ts.Check(cmd.Start())
+	ts.Setenv("PID", strconv.Itoa(cmd.Process.Pid))
 	ts.Value(started{}).(map[string]*exec.Cmd)[args[0]] = cmd
 	ts.Defer(func() {
 		if cmd.ProcessState == nil {
