@@ -110,7 +110,7 @@ func (a *app) appendCmd() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&c.sync, "sync", "durability of acknowledged records, as described above")
+	f.Var(&c.sync, "sync", "durability of acknowledged records (see 'jlq help append')")
 	f.Var(&c.validate, "validate", validateUsage)
 	f.BoolVar(&c.Compact, "compact", false, "read JSON values that may span lines, and store each on one line without whitespace")
 	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")

@@ -65,7 +65,7 @@ func (a *app) benchCmd() *cobra.Command {
 		RunE: c.run,
 	}
 	c.readFlags.add(cmd)
-	c.offsets.add(cmd, "the records to read: "+offsetsHelp)
+	c.offsets.add(cmd, "the range to read, "+offsetsHelp)
 	cmd.Flags().IntVar(&c.bench.Rounds, "rounds", 3, "time each workload `N` times and report the median")
 	cmd.Flags().IntVar(&c.readers, "readers", 0, "use `N` readers in the parallel workload (default: one per core)")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per workload")

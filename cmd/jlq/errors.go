@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
+
+	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/ui"
@@ -61,6 +64,12 @@ func (e *usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...)}
+}
+
+// badUsage returns a usage error that names the command and points to its help.
+func badUsage(cmd *cobra.Command, format string, args ...any) error {
+	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	return &usageError{err: fmt.Errorf("%s: %w", name, fmt.Errorf(format, args...)), hint: seeHelp(cmd)}
 }
 
 // signalError is the cause of a context that was canceled by a signal.

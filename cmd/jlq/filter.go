@@ -10,7 +10,7 @@ const filterLong = `filter prints the records that match EXPR, unchanged and in 
 The --where flag of other commands takes the same expressions.
 
   .user.id  .a[0]  .a[-1]  ."odd key"  .     a field, an array element, the whole record
-  == != < <= > >=                            compare fields, numbers, "strings", true, false, null
+  == != < <= > >=                            compare fields and JSON values
   .ts >= @-3h   .ts < @2026-11-30T10:00:00Z  compare timestamps (see 'jlq help time')
   .level in ["error", "warn"]                equal to any of the values
   .msg =~ "^time(d )?out"                    match a regular expression (RE2); write \ as \\

@@ -29,8 +29,8 @@ func (f *jqFlags) add(cmd *cobra.Command) {
 		}
 		return nil
 	}), "jq", "transform each record with a jq PROGRAM, such as '{ts, msg}' (see 'jlq help jq')")
-	cmd.Flags().Var(&f.memory, "jq-memory", "with --jq: the memory that the program may use for one record")
-	cmd.Flags().BoolVar(&f.raw, "raw-output", false, "with --jq: print string results without quotes and escapes")
+	cmd.Flags().Var(&f.memory, "jq-memory", "with --jq, the memory that the program may use for one record")
+	cmd.Flags().BoolVar(&f.raw, "raw-output", false, "with --jq, print string results without quotes and escapes")
 }
 
 // check validates the flags. --raw-output selects the raw format, even on a terminal.

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	offsetsHelp   = `start end N -N A:B A: :B @TIME @T1:T2`
+	offsetsHelp   = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 	timeFieldHelp = "the `FIELD` that holds the timestamp (default: the first valid one of ts, time, timestamp, @timestamp)"
 )
 
@@ -56,7 +56,7 @@ type selectFlags struct {
 
 func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	f.addTimeSearch(cmd)
-	f.offsets.add(cmd, rangeUsage+": "+offsetsHelp)
+	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
 	f.onBad = newChoice("fail", "skip")
 	flags := cmd.Flags()
 	flags.Var(&f.onBad, "on-bad", "stop at damaged or missing records, or skip them and blank lines and report the total")
@@ -128,7 +128,7 @@ func (f *rangeFlag) inZone(now time.Time) (err error) {
 }
 
 func (f *rangeFlag) add(cmd *cobra.Command, usage string) {
-	f.text, f.From.Kind, f.To.Kind = ":", query.AtStart, query.AtEnd
+	f.From.Kind, f.To.Kind = query.AtStart, query.AtEnd
 	cmd.Flags().VarP(f, "offset", "o", usage)
 }
 

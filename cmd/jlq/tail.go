@@ -49,9 +49,9 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 	c.context.add(cmd, "match")
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
-	flags.Var(&c.idle, "idle-timeout", "with -f: exit when no record arrives for this long")
-	flags.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "with -f: exit at the current end of the log")
-	flags.BoolVar(&c.retry, "retry", false, "with -f: wait for the log to be created")
+	flags.Var(&c.idle, "idle-timeout", "with -f, exit when no record arrives for this long")
+	flags.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "with -f, exit at the current end of the log")
+	flags.BoolVar(&c.retry, "retry", false, "with -f, wait for the log to be created")
 	return cmd
 }
 

@@ -45,7 +45,7 @@ func (a *app) topicCreateCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "create a topic",
-		Long: `create creates a topic directory with empty partitions. The topic name is part of every
+		Long: `create makes a topic directory with empty partitions. The topic name is part of every
 record ID and defaults to the directory name. It has 1 to 63 characters from a-z, 0-9,
 dot, underscore and hyphen, and starts with a letter or digit.
 

@@ -18,7 +18,7 @@ func (a *app) topicHideCmd(undo bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   use + " TOPIC PARTITION…",
 		Short: short,
-		Long: `hide hides partitions from producers, consumers or both; see --from. unhide makes them
+		Long: `hide makes partitions invisible to producers, consumers or both (see --from). unhide makes them
 visible again. Neither deletes records. Running processes apply the change within one
 second.
 

@@ -126,3 +126,10 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (id t
 	}
 	return rec.ID, err == nil, err
 }
+
+func (a *app) openEditor(file string, line uint64) error {
+	if err := a.ui.Edit(a.stdin, file, line); err != nil {
+		return &usageError{fmt.Errorf("view: %w", err), "set VISUAL or EDITOR to your editor, or use --print to get the file and line"}
+	}
+	return nil
+}
