@@ -44,8 +44,9 @@ var groups = [][]string{
 
 // denied lists imports that are forbidden although the order allows them.
 var denied = map[string][]string{
-	"reader": {"writer"},
-	"writer": {"reader"},
+	"cmd/jlq": {"internal/segment", "internal/vfs"},
+	"reader":  {"writer"},
+	"writer":  {"reader"},
 }
 
 // owners lists the only packages, besides bench, that may import each library.
@@ -55,7 +56,7 @@ var owners = map[string][]string{
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
 	"github.com/itchyny/gojq":       {"internal/jq"},
-	"github.com/klauspost/compress": {"internal/compress", "cmd/jlq"},
+	"github.com/klauspost/compress": {"internal/compress"},
 }
 
 // forbidden are imports that nothing may have, and what to use.
@@ -159,6 +160,18 @@ func checkOwner(t *testing.T, s source, p string) {
 		if (p == lib || strings.HasPrefix(p, lib+"/")) && !slices.Contains(allowed, s.pkg) && s.pkg != "bench" {
 			t.Errorf("%s/%s imports %s, which only %v may import", s.pkg, s.name, p, allowed)
 		}
+	}
+}
+
+// TestTable checks that groups lists only existing packages, each once.
+func TestTable(t *testing.T) {
+	unlisted := map[string]bool{}
+	for _, s := range sources(t) {
+		unlisted[s.pkg] = true
+	}
+	for _, pkg := range slices.Concat(groups...) {
+		require.True(t, unlisted[pkg], "%s does not exist or is listed twice", pkg)
+		delete(unlisted, pkg)
 	}
 }
 
