@@ -137,7 +137,8 @@ func (r *run) plan() (stream, error) {
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
 	single := r.source.topic == nil
 	simpleTail := r.Take.kind == takeLast && single && !r.matches()
-	r.bulk = r.bulk && (r.Take.kind == takeAll || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
+	r.bulk = r.bulk && (r.Take.kind == takeAll || simpleHead || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
 	everyRecord := !r.matches() && r.OnBad != Skip
 
 	switch {

@@ -287,6 +287,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 
 // addBulk records that the text of n more matches was appended to t.data.
 func (t *task) addBulk(n int) {
+	t.matches += uint64(n)
 	if last := len(t.entries) - 1; last >= 0 && t.entries[last].count > 0 {
 		t.entries[last].count += uint64(n)
 		t.entries[last].end = len(t.data)

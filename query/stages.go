@@ -1,5 +1,7 @@
 package query
 
+import "bytes"
+
 // selected reduces rows to the matches and their context.
 func (r *run) selected(rows stream) stream {
 	rows = r.screen(rows)
@@ -42,15 +44,22 @@ func every(rows stream, step uint64) stream {
 	}
 }
 
-// limit stops after n > 0 rows, without waiting for another.
+// limit stops after n > 0 records, without waiting for another.
 func limit(rows stream, n uint64) stream {
 	if n == unlimited {
 		return rows
 	}
 	return func(emit func(*row) error) error {
 		return ignoreDone(rows(func(row *row) error {
+			if row.count > n {
+				end := 0
+				for i := uint64(0); i < n && end < len(row.Data); i++ {
+					end += bytes.IndexByte(row.Data[end:], '\n') + 1
+				}
+				row.Data, row.count = row.Data[:end], n
+			}
 			err := emit(row)
-			if n--; n == 0 && err == nil {
+			if n -= max(row.count, 1); n == 0 && err == nil {
 				return errDone
 			}
 			return err
