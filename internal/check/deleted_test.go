@@ -25,7 +25,7 @@ func editedLog(t *testing.T, sealed bool, length func(int) int, edit func([]stri
 		lines = append(lines, fmt.Sprintf("[%*d]\n", length(i)-3, i))
 	}
 	dir := t.TempDir()
-	p, err := partition.Open(dir, nil)
+	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS})
 	require.NoError(t, err)
 	_, err = p.ReadFrom(strings.NewReader(strings.Join(lines, "")))
 	require.NoError(t, err)

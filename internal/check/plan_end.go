@@ -68,7 +68,7 @@ func (p *planner) giveUp(count uint64, detail string) {
 	} else if p.records > count {
 		cause, restore = "lines were added, or the file was replaced", "the file"
 	}
-	if p.indexed > 0 && p.indexed < count {
+	if p.indexed > 0 && p.indexed < count && p.records < count {
 		p.missingNext = p.Base + p.indexed
 	}
 	p.unrepairable = fmt.Sprintf("%s; the segment holds %s%s, but the next segment starts at offset %d instead of %d; restore %s from a copy",

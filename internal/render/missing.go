@@ -1,6 +1,7 @@
 package render
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,8 +29,11 @@ func MissingSegmentHint(path string, base uint64) string {
 		hints = append(hints, fmt.Sprintf("'jlq cat -o %[2]d: %[1]s' reads the later records; if the segment is lost, 'jlq trim --before %[2]d --execute %[1]s' discards everything before offset %[2]d", path, pairs[i].Base))
 	} else if err == nil && len(pairs) > 0 {
 		last := pairs[len(pairs)-1]
+		// Starting over at base is safe only if it is the last segment and the only missing one.
+		meta, _, metaErr := segment.ReadMeta(vfs.OS, path)
 		_, recordsErr := store.Stat(last)
-		if info, err := store.StatIndex(last); err == nil && recordsErr == nil && info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
+		if info, err := store.StatIndex(last); errors.Join(err, recordsErr, metaErr) == nil && meta.Synced.Base <= base &&
+			info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
 			hints = append(hints, fmt.Sprintf("'jlq cat -o :%[2]d %[1]s' reads the earlier records; if the segment is lost, move %[3]s elsewhere, and the next append reuses the offsets from %[2]d", path, base, filepath.Join(path, segment.MetaName)))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 )
 
 var (
@@ -49,6 +50,9 @@ type CorruptError struct {
 
 // Error implements error.
 func (e *CorruptError) Error() string {
+	if filepath.Base(e.Path) == MetaName { // it has no records to point to
+		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
+	}
 	return fmt.Sprintf("%s: corrupt at %s%s: %v", e.Path, e.offsets(), e.positions(), e.Err)
 }
 
