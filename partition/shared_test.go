@@ -180,7 +180,12 @@ func TestSharedCloseWhileWaiting(t *testing.T) {
 			Retention: Retention{MaxSegments: 1}})
 		_, err := shared.Append(line(0))
 		require.NoError(t, err)
-		alone := mustOpen(t, path, nil)
+		var alone *Partition
+		require.Eventually(t, func() bool { // a background roll may hold the lock
+			alone, err = Open(path, nil)
+			return !errors.Is(err, ErrLocked)
+		}, time.Minute, time.Millisecond)
+		require.NoError(t, err)
 		var appends sync.WaitGroup
 		for range 3 {
 			appends.Go(func() {

@@ -225,7 +225,7 @@ func TestCopiedInWhichOrder(t *testing.T) {
 	require.NoError(t, os.Truncate(pairOf(late).Records, int64(len(a.s.lines(2)))))
 	_, stderr, code = runJLQ(t, "1\n", "append", late)
 	require.Equal(t, 4, code, stderr)
-	require.Contains(t, stderr, "shorter than what was synced")
+	require.Contains(t, stderr, "shorter than its synced size")
 	stdout, stderr, code := runJLQ(t, "", "get", late, "0", "1")
 	require.Zero(t, code, stderr)
 	require.Equal(t, a.s.lines(2), stdout)

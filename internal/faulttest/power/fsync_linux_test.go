@@ -340,7 +340,7 @@ func TestAppendCommandFails(t *testing.T) {
 				require.Contains(t, told, partition.ErrPoisoned.Error())
 				if mode == "always" {
 					require.Empty(t, acks)
-					require.Contains(t, told, "whether more is stored will be known when the log is opened again")
+					require.Contains(t, told, "more records may have been stored")
 					require.Contains(t, told, "0 records stored")
 				}
 				_, told, code = runJlq(t, plain(2)+"\n", "append", path)
