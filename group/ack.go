@@ -83,7 +83,7 @@ func (s *stream) wait(m *Message, due time.Time, attempts int) *Message {
 	return again
 }
 
-// deadLetter makes a message a dead letter at once.
+// deadLetter dead-letters m without further attempts.
 func (s *stream) deadLetter(m *Message, reason error) {
 	s.mu.Lock()
 	ok := m.answer() && m.session == s.now
@@ -132,7 +132,7 @@ func (s *stream) writeDeadLater(m *Message, reason, err error) {
 	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
 }
 
-// keep gives a message memory of its own.
+// keep copies the data of m so that it outlives the read buffer.
 func (s *stream) keep(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// takeSome takes up to count of the partitions, whichever are free, and says
-// how many. What goes wrong with one is told and concerns only that one.
+// takeSome claims up to count free partitions and returns how many it claimed. A
+// failure is reported and affects only its own partition.
 func (m *Member) takeSome(ctx context.Context, numbers []int, count int) (got int) {
 	count = m.claimable(numbers, count)
 	for got < count && len(numbers) > 0 && ctx.Err() == nil {
 		var locked []*claim
 		if locked, numbers = m.lockSome(ctx, numbers, count-got); len(locked) == 0 {
-			break // all that is left is another's, or rests
+			break // the rest are held by other members or are in backoff
 		}
 		for _, b := range m.g.begin(ctx, locked) {
 			if b.err != nil {
@@ -28,14 +28,13 @@ func (m *Member) takeSome(ctx context.Context, numbers []int, count int) (got in
 	return got
 }
 
-// lockSome locks up to count of the partitions, and returns those that it did
-// not come to.
+// lockSome locks up to count partitions. rest holds those that it did not try.
 func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked []*claim, rest []int) {
 	for i, n := range numbers {
 		if len(locked) == count || ctx.Err() != nil {
 			return locked, numbers[i:]
 		}
-		if m.resting(n) {
+		if m.inBackoff(n) {
 			continue
 		}
 		c := m.g.newClaim(n)
@@ -50,7 +49,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 	return locked, nil
 }
 
-// add begins to deliver a partition.
+// add starts delivery from a claimed partition.
 func (m *Member) add(c *claim, lost *LostError) {
 	if err := c.sign(m.Info().ID); err != nil {
 		m.report(&PartitionError{Partition: c.number, Err: err})
@@ -71,15 +70,16 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	m.publish()
 }
 
-// unknown has the partitions registered again, where somebody unregistered the
-// group after this member registered it and before it could be seen.
+// unknown makes the member register its partitions again if the group was unregistered.
+// That can happen before the member is visible to other processes.
 func (m *Member) unknown(err error) {
 	if errors.Is(err, ErrNotRegistered) {
 		m.seen = nil
 	}
 }
 
-// fail tells of a partition that cannot be taken, once for each reason.
+// fail starts the backoff for a partition that cannot be claimed. It reports err unless
+// it repeats the previous error.
 func (m *Member) fail(number int, err error) {
 	m.mu.Lock()
 	again := m.failed[number].text == err.Error()
@@ -90,8 +90,8 @@ func (m *Member) fail(number int, err error) {
 	}
 }
 
-// resting reports whether a partition that could not be taken is left alone.
-func (m *Member) resting(number int) bool {
+// inBackoff reports whether it is too early to retry a failed claim.
+func (m *Member) inBackoff(number int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return time.Now().Before(m.failed[number].until)

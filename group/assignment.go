@@ -2,17 +2,16 @@ package group
 
 import "slices"
 
-// share is what a member should have: these partitions for certain, and Any
-// more of those that nobody asked for alone.
+// share is a member's assignment: all partitions in Own, plus Any of those in Free.
 type share struct {
-	Own  []int // asked for alone, and this member's turn
-	Any  int   // how many of Free
-	Free []int // partitions that members without a wish share
+	Own  []int // pinned partitions for which this member has priority
+	Any  int   // number of partitions to claim from Free
+	Free []int // partitions that the unpinned members share
 }
 
-// shareOf computes the share of one member. Every member computes it from the
-// same numbers and the same members, oldest first; while they see different
-// ones, the locks keep them apart.
+// shareOf computes the share of one member. members must be sorted oldest first, so
+// that all members reach the same assignment. While their views differ, the partition
+// locks prevent duplicate claims.
 func shareOf(self string, numbers []int, members []MemberInfo) share {
 	var s share
 	wanted := map[int]bool{}
@@ -42,8 +41,8 @@ func shareOf(self string, numbers []int, members []MemberInfo) share {
 	return s
 }
 
-// surplus are those of the held partitions that are to be given up: what is
-// not in the share at all, and the last ones of too many.
+// surplus returns the held partitions to release: those outside the share, and those of
+// Free after the first Any.
 func (s share) surplus(held []int) []int {
 	var out []int
 	kept := 0
@@ -59,8 +58,7 @@ func (s share) surplus(held []int) []int {
 	return out
 }
 
-// missing are the partitions to be taken: all of own, and count of free,
-// whichever can be had.
+// missing returns the partitions to claim: all of own, and any count of free.
 func (s share) missing(held []int) (own, free []int, count int) {
 	own = without(s.Own, held)
 	free = without(s.Free, held)
@@ -68,7 +66,7 @@ func (s share) missing(held []int) (own, free []int, count int) {
 	return own, free, count
 }
 
-// without are the numbers that are not among those.
+// without returns a copy of numbers with the elements of those removed.
 func without(numbers, those []int) []int {
 	return slices.DeleteFunc(slices.Clone(numbers), func(n int) bool { return slices.Contains(those, n) })
 }

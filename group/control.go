@@ -29,7 +29,7 @@ func (m *Member) Seek(partition int, offset uint64) error {
 	}
 	start, next, err := found.claim.log.Bounds(m.life)
 	if err == nil && offset > next {
-		// A commit there would say that the log was cut.
+		// A commit past the end would later be mistaken for a truncated log.
 		err = &RangeError{Offset: offset, Start: start, Next: next}
 	}
 	if err != nil {
@@ -89,8 +89,8 @@ func (s *stream) inFlight(now time.Time) InFlight {
 	return f
 }
 
-// stuckSince is since when done is what it is, as far as anybody asked: a clock
-// for each record would cost more than the record.
+// stuckSince returns when done was first observed at this value. Reading the clock for
+// each record would cost more than delivering it.
 func (s *stream) stuckSince(done uint64, now time.Time) time.Time {
 	if s.stuckAt != done || s.stuck.IsZero() {
 		s.stuckAt, s.stuck = done, now

@@ -14,7 +14,7 @@ type Group struct {
 	name  string
 	opts  Options
 	src   source
-	files int // that this process may have open; 0: it is not known
+	files int // the process's open-file limit, or 0 if unknown
 }
 
 // Open returns a handle for the named group of the topic, partition directory or
@@ -51,7 +51,7 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 // Name returns the name of the group.
 func (g *Group) Name() string { return g.name }
 
-// claimDir is the directory whose lock is the claim of a partition.
+// claimDir returns the directory that a member locks to claim a partition.
 func (g *Group) claimDir(number int) string { return g.src.place.ClaimDir(g.name, number) }
 
 func (g *Group) membersDir() string { return g.src.place.MembersDir(g.name) }

@@ -100,8 +100,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	return nil
 }
 
-// handlerContext is the context that a handler is given: it is the same for
-// all messages of one claim.
+// handlerContext caches the handler's context, which all messages of a claim share.
 type handlerContext struct {
 	claim  context.Context
 	ctx    context.Context
@@ -129,9 +128,8 @@ func (c *handlerContext) end() {
 	}
 }
 
-// crash leaves a message unfinished whose handler panicked. The partition stays
-// marked as one with records in flight, so that the next holder is as careful as
-// behind one that died.
+// crash leaves m unfinished after its handler panicked. The partition stays marked as
+// held, so the next holder treats the panic as a consumer crash.
 func (s *stream) crash(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,20 +39,19 @@ func (i MemberInfo) String() string {
 const (
 	maxMemberBytes = 4096
 	newSuffix      = ".new"
-	maxNewMember   = 8 // times that somebody may clear away the file, or the directory, of one that begins
+	maxNewMember   = 8 // attempts to create a membership file, which other processes may remove
 )
 
-// lastID keeps the members of one process apart.
+// lastID distinguishes the members of one process.
 var lastID atomic.Uint64
 
-// newID names a member so that older ones sort first, also where the clock says
-// that it is before 1970. Nothing but who gets the odd partition hangs on the
-// order.
+// newID returns a member ID that sorts by join time. Times before 1970 count as zero.
+// The order affects only the assignment of partitions.
 func newID(now time.Time) string {
 	return fmt.Sprintf("%016x-%d-%d", max(0, now.UnixNano()), os.Getpid(), lastID.Add(1))
 }
 
-// membership is the locked file by which the others know that a member lives.
+// membership is a locked file that shows other members that this one is alive.
 type membership struct {
 	fs   vfs.FS
 	path string
@@ -60,11 +59,11 @@ type membership struct {
 	lock vfs.Lock
 }
 
-// announce writes and locks the file of a new member. It gets its name only
-// once it is locked: who finds it unlocked then knows that its member is dead.
+// announce creates the membership file of a new member. The file gets its final name
+// only after it is locked, so an unlocked file means a dead member.
 func (g *Group) announce() (*membership, error) {
 	info := MemberInfo{Name: g.opts.Member, PID: os.Getpid(), Since: time.Now().UTC()}
-	info.Host, _ = os.Hostname() // for people only: "" says as much as an error
+	info.Host, _ = os.Hostname() // for display only, so it may be empty
 	if number, ok := g.src.pinned(); ok {
 		info.Only = &number
 	}
@@ -75,7 +74,7 @@ func (g *Group) announce() (*membership, error) {
 		if err = m.create(g.opts.Mode); err == nil {
 			return m, nil
 		}
-		// Between creating and locking, another member may have taken it for a dead one's.
+		// Another member may have removed the file as stale before it was locked.
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, vfs.ErrLocked) {
 			return nil, err
 		}
@@ -108,13 +107,12 @@ func (m *membership) create(perm fs.FileMode) (err error) {
 	return nil
 }
 
-// leave takes the file away while it is still locked, so that nobody has to
-// find out that it means nothing any more.
+// leave removes the file before unlocking it, so no stale file is ever visible.
 func (m *membership) leave() error {
 	return errors.Join(ifExists(m.fs.Remove(m.path)), m.lock.Close())
 }
 
-// ifExists is err, but nil where it says that something is not there.
+// ifExists returns err, or nil if err matches fs.ErrNotExist.
 func ifExists(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -122,11 +120,11 @@ func ifExists(err error) error {
 	return err
 }
 
-// roster knows the members of a group. Members do not change while they live,
-// so each file is read once.
+// roster lists the members of a group. A membership file never changes, so each is read
+// once.
 type roster struct {
 	g     *Group
-	self  string // ID of the member that asks, "" for none
+	self  string // ID of the calling member, or ""
 	known map[string]MemberInfo
 }
 
@@ -139,8 +137,8 @@ func newRoster(g *Group, self *membership) *roster {
 	return r
 }
 
-// live returns the members that live, the oldest first. What dead ones left
-// is cleared away where this is asked by a member.
+// live returns the live members, oldest first. If the caller is a member, live also
+// removes the files of dead members.
 func (r *roster) live() ([]MemberInfo, error) {
 	dir := r.g.membersDir()
 	names, err := r.g.src.fs.List(dir)
@@ -152,7 +150,7 @@ func (r *roster) live() ([]MemberInfo, error) {
 	}
 	var out []MemberInfo
 	for _, name := range names {
-		info, alive, err := r.look(filepath.Join(dir, name), name)
+		info, alive, err := r.probe(filepath.Join(dir, name), name)
 		if err != nil {
 			return nil, err
 		}
@@ -163,8 +161,8 @@ func (r *roster) live() ([]MemberInfo, error) {
 	return out, nil
 }
 
-// look reports whether the member whose file this is lives, and who it is.
-func (r *roster) look(path, name string) (info MemberInfo, alive bool, err error) {
+// probe reads a membership file and reports whether its member is alive.
+func (r *roster) probe(path, name string) (info MemberInfo, alive bool, err error) {
 	if name == r.self {
 		return r.known[name], true, nil
 	}
@@ -207,14 +205,14 @@ func (r *roster) read(path, name string) (MemberInfo, error) {
 	}
 	var info MemberInfo
 	if json.Unmarshal(data, &info) != nil {
-		info = MemberInfo{} // somebody wrote to it; that it is locked is what counts
+		info = MemberInfo{} // the file is damaged, but its lock shows that the member is alive
 	}
 	info.ID = name
 	r.known[name] = info
 	return info, nil
 }
 
-// isID tells the files of members from what else lies in the directory.
+// isID reports whether name has the form of a member ID.
 func isID(name string) bool {
 	parts := strings.Split(name, "-")
 	if len(parts) != 3 || len(parts[0]) != 16 {

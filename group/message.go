@@ -34,19 +34,19 @@ type Message struct {
 	Attempts int
 
 	*session
-	more  *more // nil as a rule: a message is small, because there are many
+	more  *more // usually nil, which keeps messages small
 	state atomic.Uint32
-	own   bool // Data is in memory of its own; guarded by the stream
+	own   bool // Data is a private copy; guarded by the stream's lock
 }
 
-// States of a Message. Only the first one changes without the stream's lock,
-// to acked, which makes an Ack cheap: the stream looks at it when the next
-// message is asked for, or at a commit.
+// States of a Message. Only the change from current to acked happens without the
+// stream's lock, which makes Ack cheap. The stream notices it at the next fetch or
+// commit.
 const (
-	current  = iota // it is the one that the loop is at
-	kept            // its answer is reported to the stream
-	acked           // answered, and the stream has still to look
-	answered        // the stream knows, or does not care
+	current  = iota // the most recently delivered message
+	kept            // an ack or nack must notify the stream
+	acked           // acked, but not yet noticed by the stream
+	answered        // the stream has processed or ignored the outcome
 )
 
 // Ack marks the record as processed.
@@ -91,18 +91,17 @@ func (m *Message) Context() context.Context { return m.ctx }
 // String returns the record's ID, such as orders-0@42.
 func (m *Message) String() string { return fmt.Sprintf("%s@%d", m.stream.claim.key, m.Offset) }
 
-// more is what only few messages need.
+// more holds the fields that few messages need.
 type more struct {
-	letter     uint64 // its offset in the dead-letter partition, and one; 0: it is not one
-	limit      int    // attempts before it is a dead letter, of one that is delivered again
-	lost       uint64 // it stands for so many records that cannot be read
-	deadReason error  // it is to be a dead letter, and not to be given out
-	raw        bool   // it was never given out: what comes before that is still to be done
-	bad        error  // of a raw one, why it is to be a dead letter, if so
+	letter     uint64 // offset in the dead-letter partition plus 1; 0 unless redriven
+	limit      int    // attempt limit of a redriven message
+	lost       uint64 // number of unreadable records that the message represents
+	deadReason error  // if set, dead-letter the message instead of delivering it
+	raw        bool   // not yet prepared for its first delivery
+	bad        error  // why a raw message must be dead-lettered, or nil
 }
 
-// moreWith is a copy of more that is changed: for the message that comes in the
-// place of this one.
+// moreWith returns a modified copy of m.more, for the message that replaces m.
 func (m *Message) moreWith(change func(*more)) *more {
 	var x more
 	if m.more != nil {
@@ -112,7 +111,7 @@ func (m *Message) moreWith(change func(*more)) *more {
 	return &x
 }
 
-// letter is its offset in the partition of dead letters, where it is one.
+// letter returns the offset of a redriven message in the dead-letter partition.
 func (m *Message) letter() (number uint64, ok bool) {
 	if m.more == nil || m.more.letter == 0 {
 		return 0, false
@@ -120,8 +119,7 @@ func (m *Message) letter() (number uint64, ok bool) {
 	return m.more.letter - 1, true
 }
 
-// limit is how often it is delivered before it is a dead letter; not positive:
-// without end.
+// limit returns the maximum number of attempts. Zero or less means no limit.
 func (m *Message) limit() int {
 	if m.more != nil && m.more.limit > 0 {
 		return m.more.limit
@@ -129,7 +127,7 @@ func (m *Message) limit() int {
 	return m.stream.opts.MaxAttempts
 }
 
-// session is what messages of one stream share until the stream moves or ends.
+// session is the state that a stream's messages share until it seeks or ends.
 type session struct {
 	stream *stream
 	ctx    context.Context
@@ -142,13 +140,14 @@ func newSession(s *stream) *session {
 	return x
 }
 
-// answer takes the right to answer, once. The stream's lock is held.
+// answer reports whether this is the first ack or nack of m. The caller holds the
+// stream's lock.
 func (m *Message) answer() bool {
 	return m.state.CompareAndSwap(current, answered) || m.state.CompareAndSwap(kept, answered)
 }
 
-// detach copies what the next read would overwrite. The stream's lock is held,
-// and nobody but the caller uses Data.
+// detach copies Data, which the next read would overwrite. The caller holds the
+// stream's lock and is the only user of Data.
 func (m *Message) detach() {
 	if !m.own {
 		m.own, m.Data = true, bytes.Clone(m.Data)

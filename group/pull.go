@@ -240,7 +240,7 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 		}
 	}
 	if s.failures > 0 {
-		s.failures, s.told, s.resume = 0, "", time.Time{}
+		s.failures, s.reported, s.resume = 0, "", time.Time{}
 	}
 	if bad == nil && s.opts.Decode == nil && s.claim.held.Load() {
 		s.give(m)

@@ -59,7 +59,7 @@ func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {
 	for _, s := range *m.list.Load() {
 		start, next, err := s.claim.log.Bounds(ctx)
 		if err != nil && s.over() {
-			continue // it was given up a moment ago
+			continue // the partition was just released
 		}
 		if err != nil {
 			return 0, &PartitionError{Partition: s.claim.number, Err: err}

@@ -12,7 +12,7 @@ import (
 
 // redrive is a stream's state for redriving dead letters.
 type redrive struct {
-	wanted []uint64  // offsets in the partition of dead letters
+	wanted []uint64  // offsets in the dead-letter partition
 	open   int       // delivered and not finished
 	done   []uint64  // finished and not yet marked as settled
 	next   time.Time // when to poll again

@@ -18,13 +18,12 @@ func (g *Group) Register(ctx context.Context) error {
 	return g.register(ctx, numbers)
 }
 
-// register makes the group known, and of a group that is known those
-// partitions that are new. The group begins where Options.Start says; a
-// partition that was added to its topic later, at its start: nothing that came
-// after the group registered is passed over.
+// register adds the group, or its new partitions, to the offsets file. A new group
+// starts at Options.Start. A partition that was added later starts at its first record,
+// so nothing appended since the group was registered is skipped.
 //
-// It comes before the group has any directory: an offsets file that is missing
-// beside one was lost.
+// It must run before any of the group's directories is created, because a group
+// directory without an offsets file means that the file was lost.
 func (g *Group) register(ctx context.Context, numbers []int) error {
 	file, err := g.read()
 	if err != nil {
@@ -52,7 +51,7 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 	return g.update(func(f *offsets.File) error {
 		f.Register(g.name)
 		for key, e := range fresh {
-			// Another member may have been faster.
+			// Another member may have registered the partition first.
 			if _, ok := f.Lookup(g.name, key); !ok {
 				f.Set(g.name, key, e)
 			}
@@ -61,7 +60,7 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 	})
 }
 
-// startEntry is where a group begins in a partition.
+// startEntry returns the group's initial entry for a partition.
 func (g *Group) startEntry(ctx context.Context, number int, to To) (e offsets.Entry, err error) {
 	log, own, err := g.src.open(number, &g.opts)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/offsets"
 )
 
-// read returns the offsets file. That it was not believed is logged.
+// read returns the offsets file. It logs any fallback to the previous version.
 func (g *Group) read() (offsets.File, error) {
 	f, fallback, err := offsets.Read(g.src.fs, g.src.place)
 	g.tell(fallback)
@@ -28,8 +28,8 @@ func (g *Group) update(change func(*offsets.File) error) error {
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }
 
-// settle leaves two copies of what is committed, so that a file that is damaged
-// before the group goes on costs nothing.
+// settle makes the backup equal to the offsets file, so that no commit is lost if the
+// file is damaged while the group is idle.
 func (g *Group) settle() error {
 	if g.opts.NoCommit {
 		return nil
@@ -39,7 +39,7 @@ func (g *Group) settle() error {
 	case err == nil, errors.Is(err, offsets.ErrDamaged):
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil // the topic was deleted, and there is nothing to be kept
+		return nil // the topic was deleted
 	}
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }

@@ -10,12 +10,12 @@ import (
 	"example.com/jlq/reader"
 )
 
-// stream delivers the records of one partition that is claimed: new ones as
-// they are read, those that failed when their time has come, dead letters that
-// were asked for again. One goroutine at a time pulls; answers come from any.
+// stream delivers the records of one claimed partition: new records, retries that are
+// due, and redriven dead letters. One goroutine at a time pulls, and any goroutine may
+// ack or nack.
 //
-// Its lock is held while records are read, so that a record costs one lock that
-// nobody contends for, and is not held while anything is written.
+// Its lock is held during reads, so a record costs one uncontended lock. It is never
+// held during writes.
 type stream struct {
 	m     *Member
 	claim *claim
@@ -23,46 +23,45 @@ type stream struct {
 	dead  *deadLetters
 
 	mu              sync.Mutex
-	changed         chan struct{} // receives when something in hands was answered; drain waits for it
+	changed         chan struct{} // wakes drain after an ack or nack
 	r               *reader.Reader
 	w               window
-	cur             *Message      // the one that the loop is at
-	spare           *Message      // memory for the next one
-	read            reader.Record // was read and is not delivered yet, where reading is set
+	cur             *Message      // the most recently delivered message
+	spare           *Message      // reused for the next message
+	read            reader.Record // read but not yet delivered; valid if reading is set
 	reading         bool
-	filters         bool   // records are passed over
-	target          uint64 // where the reader is to go before it reads on, where moving is set
+	filters         bool   // Options.Where or Options.Tags is set
+	target          uint64 // offset of a pending seek; valid if moving is set
 	moving          bool
 	retries         retries
 	redrive         redrive
-	redriveReported string   // the last failure with letters that the consumer was told
-	unacked         int      // messages that were given out and are not answered
-	now             *session // messages of another one are void
+	redriveReported string   // the last redrive error reported to the consumer
+	unacked         int      // delivered messages awaiting an ack or nack
+	now             *session // messages of other sessions are invalid
 	paused          bool
-	stopped         bool   // gives nothing out any more
-	left            bool   // no loop is going on: cur will hardly be answered
-	serial          bool   // one message at a time is given out
-	crashed         bool   // a handler panicked: its record counts as one that killed its consumer
-	until           uint64 // nothing is given out from there on
-	attempts        int    // that ended with the death of their consumer, of the record at claim.next
-	single          uint64 // records below it are given out alone, each committed before the next
-	saved           uint64 // what was committed for that
+	stopped         bool   // delivery has ended
+	left            bool   // no iteration is active, so no ack is expected for cur
+	serial          bool   // deliver one message at a time
+	crashed         bool   // a handler panicked, which counts as a consumer crash
+	until           uint64 // delivery stops before this offset
+	attempts        int    // consumer crashes with the record at claim.next in flight
+	single          uint64 // records below it are delivered and committed one at a time
+	saved           uint64 // the offset last committed in that mode
 
 	acked ranges         // finished records that the window has not reached
 	nacks map[uint64]int // nack counts of unfinished records, by offset
 
-	stuckAt uint64    // the frontier when progress was last asked for
-	stuck   time.Time // and since when it is that
+	stuckAt uint64    // the frontier when InFlight was last called
+	stuck   time.Time // when stuckAt was first observed
 
-	failures   int       // in a row
-	resume     time.Time // when to read again behind a failure
-	told       string    // the last failure that the consumer was told
-	unreported []error   // failures that came while nobody pulled
+	failures   int       // consecutive failures
+	resume     time.Time // when to retry after a failure
+	reported   string    // the last error reported to the consumer
+	unreported []error   // errors to report at the next pull
 }
 
-// newStream begins to deliver what a claim is for. Where the last consumer died
-// with records in its hands, as many as there may have been come one at a
-// time.
+// newStream returns the stream for a claim. After a consumer crash, the records that
+// may have been in flight are delivered one at a time.
 func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
@@ -88,7 +87,7 @@ func (s *stream) position() uint64 {
 	return s.w.next
 }
 
-// notice settles the current message where it was acked.
+// notice settles the current message if it was acked.
 func (s *stream) notice() {
 	if m := s.cur; m != nil && m.state.Load() == acked {
 		s.cur = nil
@@ -96,8 +95,7 @@ func (s *stream) notice() {
 	}
 }
 
-// settle takes a message out of what is in flight: it was acked, or is a dead
-// letter that is on the disk.
+// settle finishes a message that was acked or durably dead-lettered.
 func (s *stream) settle(m *Message) {
 	if m.session != s.now {
 		return
@@ -112,21 +110,21 @@ func (s *stream) settle(m *Message) {
 	s.answered()
 }
 
-// answered tells drain that there is less in hands.
+// answered wakes drain after the number of unacknowledged messages has dropped.
 func (s *stream) answered() {
 	if s.stopped {
 		poke(s.changed)
 	}
 }
 
-// Why the context of a message ends.
+// Causes for canceling a message's context.
 var (
 	errSeek     = errors.New("group: the message was invalidated by Seek")
 	errReleased = errors.New("group: the member released the partition")
 )
 
-// seek goes on at another offset. What is in flight is void: an answer that
-// comes late does nothing.
+// seek continues at offset. It invalidates the messages in flight, so their acks and
+// nacks are ignored.
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
 	s.forgetAll(errSeek)
@@ -135,14 +133,13 @@ func (s *stream) seek(offset uint64) {
 	s.target, s.moving = offset, true
 	s.w = newWindow(offset)
 	s.single = 0
-	s.failures, s.told, s.resume = 0, "", time.Time{}
+	s.failures, s.reported, s.resume = 0, "", time.Time{}
 	s.mu.Unlock()
 	poke(s.m.wake)
 }
 
-// forgetAll makes what is in flight void. The current message stays what it is:
-// its Data is looked after by the next pull, which alone knows that nobody reads
-// it.
+// forgetAll invalidates the messages in flight. It leaves the current message to the
+// next pull, because its Data may be in use until then.
 func (s *stream) forgetAll(why error) {
 	s.reading, s.retries, s.unacked = false, nil, 0
 	s.redrive.void()
@@ -153,7 +150,7 @@ func (s *stream) forgetAll(why error) {
 	s.answered()
 }
 
-// pause stops giving out records, or goes on.
+// pause suspends or resumes delivery.
 func (s *stream) pause(on bool) {
 	s.mu.Lock()
 	s.paused = on
@@ -161,14 +158,14 @@ func (s *stream) pause(on bool) {
 	poke(s.m.wake)
 }
 
-// drain gives nothing out any more and waits for what is in hands, until ctx
-// ends. The claim is kept until then, so that nobody else begins before.
+// drain stops delivery and waits for unacknowledged messages until ctx is done. The
+// claim is kept meanwhile, so no other member receives the same records.
 func (s *stream) drain(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
 	if m := s.cur; m != nil {
-		m.state.CompareAndSwap(current, kept) // so that its answer is told
+		m.state.CompareAndSwap(current, kept) // so that its ack wakes this loop
 	}
 	for s.awaitsAck() && ctx.Err() == nil {
 		s.mu.Unlock()
@@ -180,9 +177,8 @@ func (s *stream) drain(ctx context.Context) {
 	}
 }
 
-// void ends delivery. What is not finished is in flight no more, and finishing
-// it later does nothing: the next holder delivers it again. progress says how
-// far it got.
+// void ends delivery and invalidates unfinished messages, which the next holder
+// delivers again. progress still reports the finished records.
 func (s *stream) void() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,16 +187,15 @@ func (s *stream) void() {
 	s.forgetAll(errReleased)
 }
 
-// over reports whether the stream gives nothing out any more: then its log may be
-// closed.
+// over reports whether delivery has stopped, in which case the log may be closed.
 func (s *stream) over() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopped
 }
 
-// awaitsAck reports whether somebody may still answer. The message that a loop
-// was left at is nobody's.
+// awaitsAck reports whether an ack or nack is still expected. None is expected for the
+// message at which the caller left its loop.
 func (s *stream) awaitsAck() bool {
 	s.notice()
 	n := s.unacked
@@ -210,8 +205,8 @@ func (s *stream) awaitsAck() bool {
 	return n > 0
 }
 
-// release closes what is open and gives the claim up: the next holder writes
-// dead letters, too.
+// release closes the dead-letter partition before it releases the claim, because the
+// next holder needs to write to it.
 func (s *stream) release() error {
 	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.release())
 }

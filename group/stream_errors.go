@@ -8,40 +8,38 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// errReplaced: offsets of the old file mean nothing in the new one, unless that
-// begins with the same records, which a new claim finds out.
+// errReplaced invalidates a claim. The old offsets apply to the new file only if it
+// starts with the same records, which the next claim checks.
 var errReplaced = errors.New("the file was replaced")
 
-// failed is fail for who does not have the lock.
+// failed is like fail for a caller that does not hold s.mu.
 func (s *stream) failed(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.fail(err)
 }
 
-// fail lets the partition rest for a while: what failed may be mended, by
-// jlq repair or by a disk that has room again, and is then gone on with. The
-// consumer is told once, the others go on.
+// fail suspends the partition with backoff, because a repair or freed disk space may
+// clear the error. A repeated error is reported only once. Other partitions continue.
 func (s *stream) fail(err error) error {
 	s.failures++
 	s.resume = time.Now().Add(s.backoff().delay(s.failures))
-	if s.told == err.Error() {
+	if s.reported == err.Error() {
 		return errLater
 	}
-	s.told = err.Error()
+	s.reported = err.Error()
 	if _, named := errors.AsType[*PartitionError](err); named {
 		return err
 	}
 	return &PartitionError{Partition: s.claim.number, Err: err}
 }
 
-// replaced is what is wrong where the name of a bare file denotes another one.
+// replaced returns the error for a plain file whose path now names another file.
 func (s *stream) replaced() error {
 	return fmt.Errorf("%s: %w", s.claim.path, errReplaced)
 }
 
-// skipDamage leaves records behind that cannot be read, and makes one dead
-// letter of all that lie together.
+// skipDamage skips a run of unreadable records and prepares one dead letter for it.
 func (s *stream) skipDamage(why error) (work func() (*Message, error), err error) {
 	from := s.r.Offset()
 	if err := s.r.Skip(); err != nil {
@@ -51,7 +49,7 @@ func (s *stream) skipDamage(why error) (work func() (*Message, error), err error
 	if to <= from {
 		return nil, nil
 	}
-	// In flight until the letter is on the disk, as one record.
+	// The run counts as one record in flight until its dead letter is durable.
 	m := &Message{Attempts: 1, session: s.now, own: true, more: &more{lost: to - from}}
 	m.Offset = from
 	m.state.Store(answered)

@@ -5,31 +5,30 @@ import (
 	"time"
 )
 
-// begin prepares a stream for a loop: nothing is given out from record until
-// on, and, where serial is set, one message at a time.
+// begin prepares the stream for an iteration that stops before offset until. If serial
+// is set, it delivers one message at a time.
 func (s *stream) begin(until uint64, serial bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.until, s.serial, s.left = until, serial, false
 }
 
-// pauseRange ends a loop's use of the stream.
+// pauseRange ends an iteration's use of the stream.
 func (s *stream) pauseRange() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.until, s.serial, s.left = math.MaxUint64, false, true
 }
 
-// due is the earlier of a time and when something of the stream has to be
-// looked at again although nothing wakes the loop. What cannot be given out
-// anyway is not due, or the loop would go round without sleeping.
+// due returns the time of the stream's next retry, or before if that is earlier. A
+// blocked stream is never due; otherwise the loop would spin.
 func (s *stream) due(before time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := s.resume
 	switch {
 	case s.blocked():
-		return before // an answer, or Resume, wakes it
+		return before // an ack, a nack or Resume wakes the loop
 	case at.IsZero():
 		at = s.retries.due()
 	}
@@ -39,9 +38,9 @@ func (s *stream) due(before time.Time) time.Time {
 	return before
 }
 
-// ended reports whether there is nothing to be given out up to where the loop
-// ends: all was, and nothing waits for another attempt. What cannot be read, or
-// is paused, is not waited for. With finish, all has to be answered as well.
+// ended reports whether all records of the iteration were delivered and no retry or
+// redrive is pending. If finish is set, they must also be acked or nacked. A stopped,
+// paused or failing stream counts as ended.
 func (s *stream) ended(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// defaultProblems is how many problems CheckFile lists unless told otherwise.
+// defaultProblems is the default of Options.MaxProblems.
 const defaultProblems = 100
 
 // Options configure [BuildFile], [CheckFile] and [RemoveFile]. A nil *Options selects
@@ -39,7 +39,7 @@ type Options struct {
 	MaxProblems int
 }
 
-// withDefaults returns a copy of o, which may be nil, with nothing left open.
+// withDefaults returns a copy of o with defaults applied. o may be nil.
 func (o *Options) withDefaults() Options {
 	var c Options
 	if o != nil {
@@ -57,8 +57,8 @@ func (o *Options) withDefaults() Options {
 	return c
 }
 
-// stepper returns what a window does before each read of records of size
-// bytes: end when the context has ended, and report progress.
+// stepper returns the callback that a window runs before each read. It reports progress
+// out of size bytes and checks for cancellation.
 func (o *Options) stepper(ctx context.Context, size int64) func(int64) error {
 	return func(position int64) error {
 		o.Progress(position, size)

@@ -9,7 +9,7 @@ import (
 // names, and any later ones. Earlier segments are sealed and are not read.
 func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Mark{} && meta.Start == 0) {
-		// A new log, or one whose files never came to the disk.
+		// The log is new, or its files never reached the disk.
 		return []segment.Files{{Pair: p.store().Pair(0)}}, p.refuseForeign(meta)
 	}
 	from, err := p.chainFrom(meta, found)
@@ -19,7 +19,7 @@ func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	return found[from:], p.checkOverlap(found[:from], found[from].Base, meta != nil)
 }
 
-// chainFrom returns which of the segments found is the first of the chain.
+// chainFrom returns the index in found of the first segment of the chain.
 func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
 	if meta == nil {
 		return p.lastNonEmpty(found)
@@ -36,7 +36,7 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 		return from, nil
 	}
 	if err := p.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
-		return 0, err // it cannot have been there
+		return 0, err // an overlap, not a missing segment
 	}
 	return 0, p.away(meta.Synced.Base)
 }
@@ -66,7 +66,7 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	}
 	info, err := p.store().StatIndex(before.Pair)
 	if err != nil {
-		return ignoreMissing(err) // moved away at this moment
+		return ignoreMissing(err) // the segment may have just been moved
 	}
 	next := before.Base + index.Count(info.Size)
 	if next > base {
@@ -101,8 +101,8 @@ func lastWithRecords(found []segment.Files) *segment.Files {
 	return nil
 }
 
-// lockRecords locks the records that recovery may append to, before it changes
-// them: those of the last two segments that have any.
+// lockRecords locks the last two existing records files, because recovery may append to
+// either.
 func (p *Partition) lockRecords(chain []segment.Files) error {
 	locked := 0
 	for i := len(chain) - 1; i >= 0 && locked < 2; i-- {

@@ -110,7 +110,7 @@ func firstBase(found, chain []segment.Files) uint64 {
 			return f.Base
 		}
 	}
-	return chain[0].Base // recovery makes it
+	return chain[0].Base // recovery creates it
 }
 
 // refuseForeign checks a directory without segments. It keeps a mistyped path, or
@@ -136,7 +136,8 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 	return nil
 }
 
-// groupFile: a group may have been registered with a log before it has records.
+// groupFile reports whether name belongs to consumer groups, which may be registered
+// before the log has records.
 func groupFile(name string) bool {
 	return strings.HasPrefix(name, "offsets.json") || name == "groups" || name == "dead"
 }

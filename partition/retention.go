@@ -66,7 +66,7 @@ type Hold struct {
 	Offset uint64 `json:"offset"`
 }
 
-// any reports whether anything is limited.
+// any reports whether any limit is set.
 func (r *Retention) any() bool {
 	return r.MaxBytes > 0 || r.MaxRecords > 0 || r.MaxSegments > 0 || r.MaxAge > 0
 }

@@ -130,7 +130,7 @@ func (p *Partition) removeLeftovers() error {
 	return nil
 }
 
-// errWithin is about a file of another program that has a segment's name.
+// errWithin reports a foreign file that is named like a segment.
 var errWithin = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
 // listedPerRoll is the average number of segments that a roll may list. A larger

@@ -110,8 +110,8 @@ func (q *Queue[T]) join(ctx context.Context) (err error) {
 	return nil
 }
 
-// accept makes an item of the next message whose value decodes. The others
-// become dead letters.
+// accept returns the next message that decodes, as an Item. It dead-letters messages
+// that do not decode.
 func (q *Queue[T]) accept(next func() (*group.Message, error)) (*Item[T], error) {
 	for {
 		msg, err := next()

@@ -16,7 +16,7 @@ type Item[T any] struct {
 	Attempts int    // number of deliveries, including this one
 
 	msg      *group.Message
-	inFlight *atomic.Int64 // of the queue
+	inFlight *atomic.Int64 // the queue's counter
 	answered atomic.Bool
 }
 
@@ -46,7 +46,7 @@ func (i *Item[T]) Dead(reason error) {
 	}
 }
 
-// answer takes the right to answer, once.
+// answer reports whether this is the first Ack, Nack or Dead of the item.
 func (i *Item[T]) answer() bool {
 	if i.answered.Swap(true) {
 		return false

@@ -46,7 +46,7 @@ type Options[T any] struct {
 	ConsumeOnly bool
 }
 
-// withDefaults returns a copy in which everything is said.
+// withDefaults validates o and returns a copy with defaults applied.
 func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	if o != nil {
 		out = *o
@@ -72,7 +72,7 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	return out, nil
 }
 
-// dropConsumed has every sealed segment go that no group needs.
+// dropConsumed configures retention to drop sealed segments that no group needs.
 func dropConsumed(log *partition.Options) {
 	if log.SegmentBytes == 0 && log.SegmentRecords == 0 && log.SegmentAge == 0 {
 		log.SegmentBytes = DefaultSegmentBytes

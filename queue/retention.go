@@ -7,13 +7,12 @@ import (
 	"example.com/jlq/partition"
 )
 
-// dropEvery is how often segments are dropped while values are consumed: as
-// often as a commit says how far they are.
+// dropEvery is the minimum interval between trims. It equals the default commit
+// interval, because only a commit releases more segments.
 const dropEvery = time.Second
 
-// dropper drops consumed segments soon after they were: retention alone looks
-// when the log rolls, which may be long after, or long before. Its methods may
-// be called of nil.
+// dropper drops segments soon after they are consumed. Retention alone would wait for
+// the next roll, which may come much later. A nil *dropper does nothing.
 type dropper struct {
 	p       *partition.Partition
 	due     chan struct{}
@@ -27,19 +26,19 @@ func newDropper(p *partition.Partition) *dropper {
 	return d
 }
 
-// wake says that something was consumed.
+// wake signals that a value was consumed.
 func (d *dropper) wake() {
 	if d == nil || len(d.due) > 0 {
 		return
 	}
 	select {
 	case d.due <- struct{}{}:
-	default: // another said so first
+	default: // a signal is already pending
 	}
 }
 
-// stop ends it, with a last look: what a queue leaves does not depend on how
-// soon it is closed.
+// stop stops the dropper and trims once more, so the remaining segments do not depend
+// on how soon the queue is closed.
 func (d *dropper) stop() error {
 	if d == nil {
 		return nil
@@ -49,8 +48,7 @@ func (d *dropper) stop() error {
 	return d.drop()
 }
 
-// run looks once for each time that something was consumed, and at most once a
-// second. Where nothing is, it waits.
+// run trims after each signal from wake, at most once per dropEvery.
 func (d *dropper) run() {
 	for {
 		select {
@@ -64,7 +62,7 @@ func (d *dropper) run() {
 			return
 		}
 		if d.drop() != nil {
-			continue // RetentionStats has it, and it is tried again when more was consumed
+			continue // RetentionStats reports the error, and the next signal retries
 		}
 	}
 }

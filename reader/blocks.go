@@ -56,10 +56,10 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	}
 }
 
-// errLeft ends a range that its caller left.
-var errLeft = errors.New("the range was left")
+// errLeft stops a read after the caller has left its loop.
+var errLeft = errors.New("iteration stopped")
 
-// takeBlock returns what is left of the block, and moves after it.
+// takeBlock returns the rest of the block and advances past it.
 func (r *Reader) takeBlock() Lines {
 	b := Lines{First: r.next, Count: r.block.n - r.i, Data: r.block.lines(r.i)}
 	r.next += r.step * uint64(b.Count)

@@ -44,7 +44,7 @@ func (r *Reader) bound(to uint64) error {
 		return err
 	}
 	start, next, err := r.log.watermark()
-	if isAway(err) {
+	if isMissingSegment(err) {
 		next = math.MaxUint64 // read up to the missing segment, then fail
 	} else if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *Reader) bound(to uint64) error {
 	return nil
 }
 
-// unbound ends what bound began.
+// unbound removes the limits that bound set.
 func (r *Reader) unbound() { r.limit, r.end, r.bounded = math.MaxUint64, math.MaxInt64, false }
 
 // begin resolves a start that is relative to either end of the log.
@@ -72,7 +72,7 @@ func (r *Reader) begin() error {
 		return r.placeTail()
 	case r.floating && !r.bounded && r.log.indexed():
 		start, _, err := r.log.watermark()
-		if err != nil && !isAway(err) {
+		if err != nil && !isMissingSegment(err) {
 			return err
 		}
 		r.floatTo(start)

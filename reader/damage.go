@@ -19,11 +19,11 @@ type Damage struct {
 // badRange is the records that caused the last error and that Skip moves past.
 type badRange struct {
 	set     bool
-	line    bool   // a line that is too long to be held, of which only the start is known
-	joint   bool   // a segment that does not lead to the next one: no record
-	records uint64 // else, so many
-	start   int64  // of a record that is too large
-	end     int64  // 0 where that is not known
+	line    bool   // an oversized line; only its start is known
+	joint   bool   // a mismatch between adjacent segments; no record is affected
+	records uint64 // otherwise, the number of affected records
+	start   int64  // position of an oversized record
+	end     int64  // 0 if unknown
 }
 
 // damaged marks err as skippable, unless it is an I/O error, which says nothing
@@ -54,7 +54,7 @@ func (r *Reader) Skip() error {
 	return nil
 }
 
-// skip is what sequences are to pass over.
+// skip returns the effective damage callback for sequences, or nil.
 func (o *Options) skip() func(Damage) error {
 	if o.Skip != nil || o.SkipLarge == nil {
 		return o.Skip
@@ -62,7 +62,7 @@ func (o *Options) skip() func(Damage) error {
 	return onlyLarge(o.SkipLarge)
 }
 
-// onlyLarge passes over what is too large, and nothing else.
+// onlyLarge restricts skip to oversized records.
 func onlyLarge(skip func(Damage) error) func(Damage) error {
 	return func(d Damage) error {
 		if !errors.Is(d.Err, jsonl.ErrTooLarge) {
@@ -84,7 +84,7 @@ func (r *Reader) passOver(err error) error {
 	return r.Skip()
 }
 
-// passOverBack is passOver for going backwards.
+// passOverBack is passOver for backward reads.
 func (r *Reader) passOverBack(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err
@@ -100,8 +100,7 @@ func (r *Reader) passOverBack(err error) error {
 	return nil
 }
 
-// damage is what the last error was about. offset is that of the record which
-// was to be read.
+// damage describes the records that caused err, during a read at offset.
 func (r *Reader) damage(err error, offset uint64) Damage {
 	d := Damage{Offset: offset, Records: r.bad.records, Position: r.bad.start, End: r.bad.end, Err: err}
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok {

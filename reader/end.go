@@ -55,7 +55,7 @@ func (s *source) withoutGarbage(n uint64) (uint64, error) {
 	return s.findLast(entries, 0, n, func(_, _, end uint64) (bool, error) { return end != 0, nil })
 }
 
-// lineEnds reports whether a line ends at a position, or the file begins.
+// lineEnds reports whether position is 0 or directly follows a newline.
 func (s *source) lineEnds(position uint64) (bool, error) {
 	if position == 0 || position > math.MaxInt64 {
 		return position == 0, nil
@@ -138,7 +138,7 @@ func (l *Log) Ahead() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// What a writer publishes from here on is no entry of those.
+	// Entries that a writer publishes from now on must not count as invalid.
 	n, err := l.soundCount(src)
 	if err != nil {
 		return 0, err
@@ -146,8 +146,7 @@ func (l *Log) Ahead() (uint64, error) {
 	return claimed - min(claimed, n), nil
 }
 
-// soundCount is how many records of the segment can be read, as far as the
-// last of them tells.
+// soundCount returns the number of records up to the segment's last valid entry.
 func (l *Log) soundCount(src *source) (uint64, error) {
 	n, err := src.recount()
 	if err != nil {

@@ -79,7 +79,7 @@ type follower struct {
 	begun   bool      // the current offset has been valid before
 }
 
-// read returns the next record that is there, or io.EOF.
+// read returns the next available record, or io.EOF.
 func (f *follower) read() (Record, error) {
 	if f.again {
 		if err := f.restart(); err != nil {
@@ -127,7 +127,7 @@ func (f *follower) withdrawn(err error) bool {
 		return false
 	}
 	if next > f.r.next {
-		return beyond // it was missing a moment ago, and is back
+		return beyond // the record was out of range but is available again
 	}
 	if !f.missed {
 		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",
@@ -138,7 +138,7 @@ func (f *follower) withdrawn(err error) bool {
 	return true
 }
 
-// errAgain: read is to be called again, unless the context has ended.
+// errAgain asks the caller to call read again unless the context is done.
 var errAgain = errors.New("again")
 
 // rewritten reports whether err arose because another program rewrote a plain file.
@@ -160,9 +160,8 @@ func (f *follower) rewritten(err error) bool {
 	return !src.believed || !src.RecInfo.Same(f.r.lease.src.RecInfo)
 }
 
-// restart begins at offset 0 of what the name denotes now, or returns io.EOF
-// where that is nothing. The file is opened again even where it is the same
-// one, because its index has to be judged again.
+// restart reopens the path and starts at offset 0. It returns io.EOF if the file is
+// missing. Even the same file is reopened, because its index must be validated again.
 func (f *follower) restart() error {
 	s := f.log.layout.Load().last()
 	src, err := f.log.openSource(s)

@@ -225,10 +225,10 @@ func (l *Log) lastAway(meta segment.Meta, pairs []segment.Pair) *segment.Segment
 	if len(pairs) == 0 && base == 0 && meta.Synced.Position == 0 {
 		return nil // created a moment ago
 	}
-	return l.awayError(base)
+	return l.missingSegment(base)
 }
 
-func (l *Log) awayError(base uint64) *segment.SegmentAwayError {
+func (l *Log) missingSegment(base uint64) *segment.SegmentAwayError {
 	return &segment.SegmentAwayError{Path: l.store.Pair(base).Records, Base: base}
 }
 
@@ -263,7 +263,7 @@ func (l *Log) notThere(ly *layout, offset uint64) error {
 	case offset < ly.start:
 		return l.rangeError(offset)
 	case len(ly.slots) > 0 && offset < ly.slots[0].Base:
-		return l.awayError(ly.start)
+		return l.missingSegment(ly.start)
 	case ly.away != nil:
 		return ly.away
 	case offset == ly.start:
@@ -276,7 +276,7 @@ func (l *Log) notThere(ly *layout, offset uint64) error {
 // be had, the reason is more to the point.
 func (l *Log) rangeError(offset uint64) error {
 	start, next, err := l.Bounds(l.ctx)
-	if err != nil && !isAway(err) {
+	if err != nil && !isMissingSegment(err) {
 		return err
 	}
 	return &segment.RangeError{Offset: offset, Start: start, Next: next}
@@ -302,8 +302,8 @@ func cameMeanwhile(err error) (next uint64, ok bool) {
 	return e.Next, true
 }
 
-// isAway reports whether err is about a segment that is missing.
-func isAway(err error) bool {
+// isMissingSegment reports whether err is about a segment that is missing.
+func isMissingSegment(err error) bool {
 	_, away := errors.AsType[*segment.SegmentAwayError](err)
 	return away
 }

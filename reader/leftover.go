@@ -8,8 +8,8 @@ import (
 // A deferred roll leaves its empty files if it cannot remove them, and the previous
 // segment then grows past their base offset. Such files are not a segment.
 
-// withoutLeftovers leaves out what a roll is making, or has left behind. Only
-// what lies after the segment that partition.json mentions can be that.
+// withoutLeftovers omits the segments of unfinished or failed rolls. Those can only
+// follow the segment that partition.json names.
 func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
 	n := len(pairs)
 	if l.live != nil {
@@ -82,8 +82,8 @@ func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	return s.isRecord(start, end)
 }
 
-// leftover reports whether the last segment of ly, in which there is nothing,
-// is one that the segment before has overgrown.
+// leftover reports whether the empty last segment of ly starts inside the previous
+// segment.
 func (l *Log) leftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {

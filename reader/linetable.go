@@ -9,27 +9,25 @@ import (
 )
 
 const (
-	// markStride is how many bytes lie between two lines of which the
-	// position is kept, as long as there are fewer than maxMarks: a file of
-	// 16 GiB. The stride of larger ones doubles, so that the table takes
-	// 1 MiB at most.
+	// markStride is the initial distance in bytes between saved line positions. It doubles
+	// whenever there are maxMarks of them, first at 16 GiB, which limits the table to 1
+	// MiB.
 	markStride = 256 << 10
 	maxMarks   = 64 << 10
 
-	// checkBytes is how much of the file before the last known line is
-	// compared before the table is believed.
+	// checkBytes is the number of bytes before the last known line that must be unchanged
+	// for the table to be trusted.
 	checkBytes = 64
 )
 
-// mark is where a line begins.
+// mark is the offset and start position of a line.
 type mark struct {
 	offset uint64
 	pos    int64
 }
 
-// lineTable is what is known about where the lines of a plain file begin, from
-// having read past them. It makes it cheap to count and to get record n once
-// more.
+// lineTable caches line positions found while reading a plain file. It speeds up
+// repeated counts and lookups by offset.
 type lineTable struct {
 	mu     sync.Mutex
 	first  mark   // the end of the index
@@ -39,12 +37,12 @@ type lineTable struct {
 	stride int64
 }
 
-// start makes m, where the index ends, the first line known.
+// start initializes the table at m, the end of the index.
 func (t *lineTable) start(m mark) {
 	t.first, t.last, t.stride = m, m, markStride
 }
 
-// add notes that a line begins at m, after the bytes before.
+// add records that a line starts at m. before holds the bytes that precede it.
 func (t *lineTable) add(m mark, before []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,7 +84,7 @@ func (t *lineTable) before(offset uint64) mark {
 	defer t.mu.Unlock()
 	switch {
 	case offset < t.first.offset:
-		return mark{} // the index became shorter than it was
+		return mark{} // the index has shrunk
 	case t.last.offset <= offset:
 		return t.last
 	}
@@ -104,7 +102,7 @@ func (t *lineTable) furthest() mark {
 	return t.last
 }
 
-// confirm forgets what is known where the file is no longer what it was.
+// confirm clears the line table if the bytes before its last line have changed.
 func (s *source) confirm() error {
 	t := &s.lines
 	t.mu.Lock()
@@ -122,9 +120,8 @@ func (s *source) confirm() error {
 
 var scanBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
-// seekLine returns where the line with that offset begins, or the last line
-// start before position end where there are fewer. The lines between what is
-// known and that are counted.
+// seekLine returns the start of the line at offset, counting from the nearest known
+// line. If there are too few lines, it returns the last line start before end.
 func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int64) (mark, error) {
 	if err := src.confirm(); err != nil {
 		return mark{}, err
@@ -134,12 +131,12 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 		return m, nil
 	}
 	found := m
-	if tell := l.opts.Counting; tell != nil {
-		defer tell(end, end)
+	if progress := l.opts.Counting; progress != nil {
+		defer progress(end, end)
 	}
 	err := l.scan(ctx, src, m.pos, end, func(at int64, p []byte) bool {
-		if tell := l.opts.Counting; tell != nil {
-			tell(at, end)
+		if progress := l.opts.Counting; progress != nil {
+			progress(at, end)
 		}
 		lines := uint64(bytes.Count(p, newline))
 		if lines == 0 {
@@ -157,8 +154,8 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 	return found, err
 }
 
-// lineEnd returns the position after the first newline from pos on, or io.EOF
-// where there is none before end.
+// lineEnd returns the position after the first newline in [pos, end), or io.EOF if
+// there is none.
 func (l *Log) lineEnd(ctx context.Context, src *source, pos, end int64) (int64, error) {
 	found := int64(-1)
 	err := l.scan(ctx, src, pos, end, func(at int64, p []byte) bool {
@@ -173,8 +170,8 @@ func (l *Log) lineEnd(ctx context.Context, src *source, pos, end int64) (int64, 
 	return found, err
 }
 
-// scan gives visit the bytes of [pos, end), as far as they are there, block by
-// block, until it returns false.
+// scan calls visit for each block of [pos, end), until the file ends or visit returns
+// false.
 func (l *Log) scan(ctx context.Context, src *source, pos, end int64, visit func(at int64, p []byte) bool) error {
 	buf := scanBuffers.Get().(*[blockBytes]byte)
 	defer scanBuffers.Put(buf)

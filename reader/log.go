@@ -32,18 +32,18 @@ type shared struct {
 	log   *slog.Logger
 
 	surveying sync.Mutex
-	rolled    uint64 // the last segment that the writer of this process made; surveying guards it
+	rolled    uint64 // base of the last segment that this process created; guarded by surveying
 	layout    atomic.Pointer[layout]
 	open      list.List // of *source; guarded by openFiles.mu
 	stats     counters
 	warnMeta  sync.Once
-	metaPath  string                   // "" in the process of the writer
+	metaPath  string                   // "" in the writer's process
 	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that mentioned no segment after the last
 
-	// life ends with Close, which wakes followers and stops long scans.
+	// life is canceled by Close, which wakes followers and stops long scans.
 	life  context.Context
 	end   context.CancelCauseFunc
-	ended atomic.Bool // life is over: asked by every read
+	ended atomic.Bool // life was canceled; checked by every read
 }
 
 // Open opens the partition directory or JSON-lines file at path for reading. It
@@ -96,11 +96,11 @@ func (l *Log) probe(pairs []segment.Pair) error {
 		if l.place.Bare || !errors.Is(failed, fs.ErrNotExist) {
 			return failed
 		}
-		if nowhere, err := l.leadsNowhere(s); nowhere || err != nil {
+		if nowhere, err := l.danglingLink(s); nowhere || err != nil {
 			return err
 		}
-		// It was dropped since its name was read, as happens where much is
-		// appended and little kept; else it was moved away.
+		// The segment was moved, or trimmed since it was listed. The latter is common with
+		// fast appends and short retention.
 		if ly, err = l.refresh(); err == nil && ly.last() == s {
 			return failed
 		}
@@ -144,8 +144,7 @@ func (l *Log) cause() error {
 	return nil
 }
 
-// acquire returns the source of s, opening it where it is not. The caller
-// releases it.
+// acquire returns the source of s, opening it if necessary. The caller releases it.
 func (l *Log) acquire(s *slot) (*source, error) {
 	if l.ended.Load() {
 		return nil, ErrClosed
@@ -199,7 +198,7 @@ func (l *Log) replace(src *source) error {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	if s.src.Load() != src {
-		return nil // somebody else did
+		return nil // another goroutine already replaced it
 	}
 	now, err := l.openSource(s)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// blockBytes is how much of a records file is read at once: enough that
-	// the system call is a small part of the cost, little enough that the
-	// block is still in the second-level cache when its records are used.
+	// blockBytes is the read size for records files. It is large enough to amortize the
+	// system call, and small enough for a block to stay in the L2 cache.
 	blockBytes = 256 << 10
 
 	// blockPosts is how many index entries are read at once.
@@ -99,8 +98,8 @@ func (o *Options) filled() Options {
 	return f
 }
 
-// limit is the most bytes of one record, where the writer's largest batch had
-// batch bytes; 0 where that is not known.
+// limit returns the maximum record size. batch is the writer's batch size limit in
+// bytes, or 0 if unknown.
 func (o *Options) limit(batch int64) int64 {
 	switch {
 	case o.MaxRecordBytes < 0:

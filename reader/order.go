@@ -29,12 +29,11 @@ type LateRecord struct {
 }
 
 const (
-	// lateShown is how many late records are told one by one.
+	// lateShown is the maximum number of out-of-order records that are listed.
 	lateShown = 10
 
-	// maxPeaks bounds what is remembered of the times so far: 1.5 MiB. Where
-	// there are more, every other of the older ones is forgotten, and how late
-	// a record is that lies among those is told as somewhat more than it is.
+	// maxPeaks limits the saved timestamps to 1.5 MiB. Beyond that, older peaks are
+	// thinned, and distances to them are slightly overestimated.
 	maxPeaks = 64 << 10
 )
 
@@ -78,7 +77,7 @@ type stamp struct {
 
 type orderChecker struct {
 	Order
-	peaks []stamp // records whose times are later than all before, in order
+	peaks []stamp // records that set a new latest timestamp, in order
 }
 
 func (o *orderChecker) take(st stamp) {
@@ -105,8 +104,8 @@ func (o *orderChecker) take(st stamp) {
 	}
 }
 
-// thin forgets every other of the older half of the peaks. What is forgotten
-// counts as lying where the one before it does.
+// thin merges the older half of the peaks in pairs. Each pair keeps the earlier offset
+// and the later time.
 func (o *orderChecker) thin() {
 	half := len(o.peaks) / 2
 	kept := o.peaks[:0]

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// pieceRecords and pieceBytes bound a piece that is read by its index.
+	// pieceRecords and pieceBytes limit a [Piece] that is read through the index.
 	pieceRecords = 8192
 	pieceBytes   = 2 << 20
 )
@@ -33,7 +33,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		start, next, err := l.Bounds(ctx)
 		if err != nil {
-			yield(l.Blocks(from, to)) // what is there comes before the error
+			yield(l.Blocks(from, to)) // yield the readable records before the error
 			return
 		}
 		from, to := max(from, start), min(to, next)
@@ -48,9 +48,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	}
 }
 
-// pieceEnd returns where the piece ends that begins at offset from: with its
-// segment at the latest, so that no other one is opened to find that out. What
-// cannot be found out is for who reads it to tell.
+// pieceEnd returns the end offset of the [Piece] that starts at from. It stays within
+// one segment to avoid opening another. Errors are left for the read to report.
 func (l *Log) pieceEnd(from, to uint64) uint64 {
 	n := min(pieceRecords, to-from)
 	if s, end := l.layout.Load().find(from); s != nil {
@@ -113,10 +112,10 @@ func (l *Log) piece(from, to uint64, gaps *gapGuard) Piece {
 	}
 }
 
-// copied is memory for blocks that outlive the reading of the next one.
+// copied pools buffers for blocks that must outlive the next read.
 var copied = sync.Pool{New: func() any { return new([]byte) }}
 
-// copies makes a piece of each block.
+// copies copies each block into its own [Piece].
 func copies(blocks iter.Seq2[Lines, error]) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		for lines, err := range blocks {

@@ -5,8 +5,8 @@ import (
 	"iter"
 )
 
-// What follows reads lines of a plain file by their positions, so that a part of a
-// file of 200 GB is there without counting the lines before it.
+// This file reads a plain file by byte position, so that any part of a very large file
+// can be read without counting the lines before it.
 
 // Stretch is a half-open byte range that starts and ends on line boundaries.
 type Stretch struct{ From, To int64 }

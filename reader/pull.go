@@ -13,7 +13,7 @@ type Pull struct {
 	to      uint64
 	back    bool
 	started bool
-	err     error // what it ended with
+	err     error // the error that ended the iteration
 }
 
 // Pull returns the records of [Log.Range] one call at a time. The range is resolved

@@ -193,7 +193,7 @@ func (r *Reader) enter() error { return r.enterAt(r.next) }
 func (r *Reader) enterAt(offset uint64) error {
 	slot, end, err := r.log.find(offset)
 	if err != nil {
-		if ly := r.log.layout.Load(); isAway(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
+		if ly := r.log.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
 			r.absent(ly.start, offset, ly.slots[0].Base)
 		}
 		return err
@@ -248,7 +248,7 @@ func (r *Reader) gone(s *slot, offset uint64, err error) error {
 		return err // it was missing, and is back
 	}
 	r.absent(s.Base, offset, end)
-	return r.log.awayError(s.Base)
+	return r.log.missingSegment(s.Base)
 }
 
 func (r *Reader) leaveSource() {

@@ -58,5 +58,5 @@ func (r *Reader) mayBeSaving(err error) bool {
 	if e, ok := errors.AsType[*segment.RangeError](err); ok {
 		return e.Gone() == 0 && ly.last() == nil // the only records file is missing
 	}
-	return errors.Is(err, segment.ErrIndexMismatch) || isAway(err)
+	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
 }

@@ -11,8 +11,7 @@ package reader
 // Mapped data is validated like any other. The reader falls back to the file if
 // validation fails, the mapping is too short, or the file was truncated.
 
-// scanMapped is the size of the largest records file that ranges read from a
-// mapping.
+// scanMapped is the size limit for scanning a records file through a memory mapping.
 const scanMapped = 1 << 30
 
 // readRecords reads from the mapping if possible, and otherwise from the file.
@@ -27,7 +26,7 @@ func (r *Reader) readRecords(src *source, p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// read reports whether the mapping has all of p, and could be read.
+// read fills p from the mapping and reports whether it succeeded.
 func (m *maps) read(p []byte, at int64) bool {
 	if size := m.rec.Len(); at+int64(len(p)) > size || size > scanMapped {
 		return false

@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// leave is called where the source has nothing at r.next. It returns nil when
-// there is reason to look once more, and io.EOF where the log ends.
+// leave handles a source that has no record at r.next. It returns nil if the read
+// should be retried, and io.EOF at the end of the log.
 func (r *Reader) leave() error {
 	src := r.lease.src
 	switch {
@@ -27,8 +27,8 @@ func (r *Reader) leave() error {
 	return r.atEnd()
 }
 
-// checkJoint leaves a sealed segment, which has as many records as the base of
-// the next one says.
+// checkJoint leaves a sealed segment after checking its record count against the base
+// offset of the next one.
 func (r *Reader) checkJoint(src *source) error {
 	n, err := src.recount()
 	if err != nil {
@@ -47,11 +47,11 @@ func (r *Reader) checkJoint(src *source) error {
 	return nil
 }
 
-// gap handles an index that ends before the next segment begins, or before
-// the high watermark that it had.
+// gap handles an index that ends before the next segment, or before a high watermark
+// that was seen earlier.
 func (r *Reader) gap(src *source) error {
 	if left, err := r.leaveMoved(src, r.next); left || err != nil {
-		return err // what was missing is back, or cannot be looked for
+		return err // the missing data was restored, or the check failed
 	}
 	if fresh, err := r.log.store.Fresh(src.Handle); err != nil || !fresh {
 		return errors.Join(err, r.renew(r.next))
@@ -71,8 +71,8 @@ func (r *Reader) gap(src *source) error {
 	return err
 }
 
-// leaveMoved looks at the names again, and leaves the source where offset lies
-// in another segment by them, or this one ends elsewhere.
+// leaveMoved refreshes the layout. It leaves src if offset now belongs to another
+// segment, or if the end of this segment has changed.
 func (r *Reader) leaveMoved(src *source, offset uint64) (left bool, err error) {
 	ly, err := r.log.refresh()
 	if err != nil {
@@ -92,15 +92,15 @@ func (r *Reader) lost(err error, records uint64) error {
 	if corrupt {
 		e.Records = records
 	}
-	if corrupt || isAway(err) {
+	if corrupt || isMissingSegment(err) {
 		r.bad = badRange{set: true, records: records}
 	}
 	return err
 }
 
-// gapError tells a missing segment from an index that lost its end: the
-// records of a segment that is whole end where its index does, after n of them.
-// offset is that of the first record that is missed.
+// gapError distinguishes a missing segment from a truncated index. If the n indexed
+// records fill the records file, src is intact and the next segment is missing. offset
+// is the first unavailable record.
 func (r *Reader) gapError(src *source, n, offset uint64) error {
 	size, err := src.size()
 	if err != nil {
@@ -113,7 +113,7 @@ func (r *Reader) gapError(src *source, n, offset uint64) error {
 		}
 	}
 	if n > 0 && end == size && r.srcEnd != math.MaxUint64 {
-		return r.log.awayError(src.Base + n)
+		return r.log.missingSegment(src.Base + n)
 	}
 	switch {
 	case src.Idx == nil && r.srcEnd != math.MaxUint64:
@@ -124,7 +124,7 @@ func (r *Reader) gapError(src *source, n, offset uint64) error {
 	return r.indexError(src, offset, mismatch("the index is truncated"))
 }
 
-// atLiveEnd tells the end of the log from an offset beyond it.
+// atLiveEnd distinguishes the end of the log from an offset past it.
 func (r *Reader) atLiveEnd() error {
 	next := r.log.live.Next()
 	switch {
@@ -137,8 +137,7 @@ func (r *Reader) atLiveEnd() error {
 	return nil
 }
 
-// atEnd looks whether another process has published more, under other names
-// too.
+// atEnd checks whether another process has published more records or segments.
 func (r *Reader) atEnd() error {
 	_, next, err := r.log.watermark()
 	switch {
@@ -175,8 +174,8 @@ func (r *Reader) compareNames(src *source) error {
 	if src.compared.Swap(true) || n == want {
 		return nil
 	}
-	if n < want && isAway(r.gapError(src, n, src.Base+n)) {
-		return nil // the index is whole, and a segment after it is not there
+	if n < want && isMissingSegment(r.gapError(src, n, src.Base+n)) {
+		return nil // the index is complete, but a later segment is missing
 	}
 	r.log.log.Warn("index record count does not match the segment file names; reading only records that pass validation",
 		"path", src.Index, "reason", fmt.Sprintf("the index has %s, but the next segment starts after %s", segment.Plural(n, "record"), segment.Plural(want, "record")))

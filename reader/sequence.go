@@ -44,9 +44,8 @@ func (r *Reader) records(err error, yield func(Record, error) bool) {
 	}
 }
 
-// yieldBlock yields what is left of the block. It keeps what changes from one to
-// the next in registers, which is a third of the cost of a short record; the
-// Reader itself moves once.
+// yieldBlock yields the rest of the block. It keeps the loop state in local variables
+// and updates the Reader once, which saves a third of the cost of a short record.
 func (r *Reader) yieldBlock(yield func(Record, error) bool) bool {
 	b, first := &r.block, r.i
 	if first >= b.n {

@@ -36,7 +36,7 @@ type source struct {
 	inLog, inCache *list.Element
 }
 
-// openSource opens the files that the names of s denote now.
+// openSource opens the files that are currently at the paths of s.
 func (l *Log) openSource(s *slot) (*source, error) {
 	h, err := l.store.Open(s.Pair)
 	if l.place.Bare && errors.Is(err, fs.ErrPermission) {
@@ -84,7 +84,7 @@ func (l *Log) judgeIndex(src *source) error {
 // trust returns n if a sample of the index matches the file. Otherwise it disables
 // the index and returns 0.
 func (l *Log) trust(src *source, n uint64) (uint64, error) {
-	// The size is asked for after the count: a writer may be at work.
+	// Get the size after the count, because a writer may be appending.
 	size, err := src.size()
 	if err != nil {
 		return 0, err
@@ -103,9 +103,9 @@ func (l *Log) trust(src *source, n uint64) (uint64, error) {
 	return 0, nil
 }
 
-// holds reports whether a plain file still has the lines up to where its index
-// ended when it was opened: whoever empties a file in place, as copytruncate
-// does, leaves the index as it was. It is looked at where the size changed.
+// holds reports whether a plain file still contains the lines that were indexed when it
+// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
+// runs only if the size has changed.
 func (s *source) holds() (bool, error) {
 	end := s.lines.first.pos
 	if !s.believed || end == 0 {
@@ -122,21 +122,21 @@ func (s *source) holds() (bool, error) {
 	return ok, err
 }
 
-// size is the present size of the records file.
+// size returns the current size of the records file.
 func (s *source) size() (int64, error) {
 	info, err := s.Rec.Stat()
 	return info.Size, err
 }
 
-// readAt reads records from position at on, as many as there are. That the
-// file ends is not an error.
+// readAt reads the records file at position at. A short read at its end is not an
+// error.
 func (s *source) readAt(p []byte, at int64) (int, error) {
 	n, err := s.Rec.ReadAt(p, at)
 	s.counts.disk.count(n)
 	return n, ignoreEOF(err)
 }
 
-// corrupt makes an error about the records from offset on.
+// corrupt returns a CorruptError for the records starting at offset.
 func (s *source) corrupt(offset uint64, position, end int64, err error) error {
 	return &segment.CorruptError{Path: s.Records, Offset: offset, Position: position, End: max(end, 0), Err: err}
 }

@@ -9,15 +9,14 @@ import (
 // In the writer's process, recent lines are read from its tail cache. They need no
 // validation: the writer checked them, and they cannot change while they are held.
 
-// hold keeps the lines in memory among which record offset is, where it may be
-// read from there: it is below the watermark and, by that layout, was not
-// dropped. What the layout says of the lines is then to be asked of the same
-// one: the next may begin after them.
+// hold pins the cached lines that include offset, if offset is retained in ly and is
+// below the high watermark. The caller must keep using ly for these lines, because a
+// newer layout may start after them.
 func (l *Log) hold(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
 	}
-	// The watermark moves after the lines are there.
+	// The watermark advances only after the lines are cached.
 	next = l.live.Next()
 	if offset >= next || offset < ly.start || l.alive() != nil {
 		return h, next, false
@@ -26,7 +25,7 @@ func (l *Log) hold(ly *layout, offset uint64) (h segment.Held, next uint64, ok b
 	return h, next, ok
 }
 
-// loadRecent makes lines from r.next on the block, where they are in memory.
+// loadRecent loads the block that starts at r.next from the tail cache, if it is there.
 func (r *Reader) loadRecent() (done bool, err error) {
 	if r.next >= r.limit {
 		return false, nil
@@ -50,9 +49,8 @@ func (r *Reader) loadRecent() (done bool, err error) {
 	return true, nil
 }
 
-// endRecent returns io.EOF where the reader stands at the watermark that was
-// seen: what has come since is found in memory by the next call, not in the
-// files by this one.
+// endRecent returns io.EOF if the reader is at the high watermark next. The next call
+// then reads any newer records from the cache instead of from the files.
 func (r *Reader) endRecent(next uint64) error {
 	if r.log.live == nil || r.next != next || r.log.alive() != nil {
 		return nil
@@ -84,13 +82,13 @@ func (r *Reader) loadRecentBack() (done bool, err error) {
 	return true, nil
 }
 
-// tooLarge is checkLimit for a line that is held.
+// tooLarge is checkLimit for a cached line.
 func (r *Reader) tooLarge(h segment.Held, offset uint64) error {
 	start := h.Position(offset)
 	return r.checkLimit(r.log.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
 }
 
-// take makes lines that are held the block.
+// take copies the cached lines [from, to) into the current block.
 func (r *Reader) take(h segment.Held, from, to uint64) {
 	size, position := h.Size(from, to), h.Position(from)
 	posts := r.fences(int(to-from) + 1)
@@ -98,19 +96,19 @@ func (r *Reader) take(h segment.Held, from, to uint64) {
 	h.Copy(buf, posts, from)
 	r.block = block{n: int(to - from), posts: posts, buf: buf, at: position}
 	if src := r.lease.src; src != nil && src.Base != h.Base() {
-		r.leaveSource() // the lines lie in another one
+		r.leaveSource() // the lines belong to another segment
 	}
 	r.log.countRecent(from, size)
 }
 
-// countRecent counts what was read from memory, from offset on.
+// countRecent adds a tail cache read to the statistics of the segment of offset.
 func (l *Log) countRecent(offset uint64, bytes int) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
 		s.counted().tail.count(bytes)
 	}
 }
 
-// recent reads record offset from memory into that of dst.
+// recent appends the record at offset to dst, if the tail cache can serve it.
 func (l *Log) recent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
 	h, _, ok := l.hold(ly, offset)

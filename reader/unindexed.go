@@ -10,8 +10,8 @@ import (
 // BehindLimit is the maximum number of bytes that [Log.Behind] reads.
 const BehindLimit = 64 << 20
 
-// settle is how long lines must lie after the index to count: several times
-// the two milliseconds for which a writer may defer publishing them.
+// settle is how long lines must remain unindexed to be counted. It is well above the 2
+// ms for which a writer may defer publishing them.
 const settle = 20 * time.Millisecond
 
 // Behind returns the number and total size of the complete lines after the end of
@@ -25,7 +25,7 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 	if l.place.Bare || l.live != nil {
 		return 0, 0, nil
 	}
-	if _, _, err := l.watermark(); err != nil && !isAway(err) {
+	if _, _, err := l.watermark(); err != nil && !isMissingSegment(err) {
 		return 0, 0, err
 	}
 	s := l.layout.Load().last()
@@ -85,7 +85,7 @@ func (l *Log) Unindexed() (bool, error) {
 	return err == nil && end < ly.synced.Position, err
 }
 
-// indexEnd returns the last entry: where published data ends.
+// indexEnd returns the last index entry, which is the end of the published data.
 func (s *source) indexEnd() (int64, error) {
 	n, err := s.recount()
 	if err != nil || n == 0 {

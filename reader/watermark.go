@@ -7,8 +7,8 @@ import (
 	"io/fs"
 )
 
-// watermark returns the bounds of a log that is read through its index: a
-// partition, or any log of this process's writer.
+// watermark returns the bounds of a log that is read through its index: a partition, or
+// any log that this process writes.
 func (l *Log) watermark() (start, next uint64, err error) {
 	if err := l.alive(); err != nil {
 		return 0, 0, err
@@ -32,12 +32,12 @@ func (l *Log) watermark() (start, next uint64, err error) {
 	return 0, 0, l.restless()
 }
 
-// edge returns where the last segment of ly ends. more says that the layout
-// is out of date: a segment follows, or the last one is gone.
+// edge returns the end offset of the last segment of ly. more reports that ly is stale,
+// because a segment was added or the last one was removed.
 func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	if ly.away != nil {
 		if _, err := l.store.Stat(l.store.Pair(ly.away.Base)); err == nil {
-			return 0, true, nil // it is back
+			return 0, true, nil // the segment was restored
 		}
 		return ly.away.Base, false, ly.away
 	}
@@ -48,9 +48,9 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	}
 	src, err := l.acquireFresh(s)
 	if errors.Is(err, fs.ErrNotExist) {
-		nowhere, err := l.leadsNowhere(s)
+		nowhere, err := l.danglingLink(s)
 		if err == nil && nowhere {
-			err = l.awayError(s.Base)
+			err = l.missingSegment(s.Base)
 		}
 		return s.Base, err == nil, err
 	}
@@ -64,16 +64,14 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	}
 	next = s.Base + n
 	if src.Idx == nil {
-		// It looks like one that holds nothing yet, also where it is sealed by
-		// now and its index is missing.
+		// A sealed segment whose index is missing also appears empty.
 		pairs, err := l.store.Pairs()
 		if err != nil || len(pairs) > 0 && pairs[len(pairs)-1].Base > s.Base {
 			return next, err == nil, err
 		}
 	}
 	if n == 0 && len(ly.slots) > 1 {
-		// A roll that failed half-way takes back the segment that it made, or
-		// leaves it behind.
+		// A failed roll may or may not have removed its new segment.
 		if more, err := l.gone(s); more || err != nil {
 			return next, more, err
 		}
@@ -114,20 +112,20 @@ func (l *Log) continued(s *slot, next uint64) (bool, error) {
 	if err != nil || known && max(meta.Synced.Base, meta.Start) > s.Base {
 		return err == nil, err
 	}
-	seen := info // info is on the stack where nothing is stored
+	seen := info // the copy keeps info on the stack in the other paths
 	l.metaSeen.Store(&seen)
 	return false, nil
 }
 
-// gone reports whether the name of a segment is no longer there.
+// gone reports whether the segment's directory entry no longer exists.
 func (l *Log) gone(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
 
-// leadsNowhere reports whether the name of a segment is a link to nothing, such
-// as one into cold storage that is not mounted.
-func (l *Log) leadsNowhere(s *slot) (bool, error) {
+// danglingLink reports whether the segment is a symbolic link to a missing file, for
+// example in cold storage that is not mounted.
+func (l *Log) danglingLink(s *slot) (bool, error) {
 	info, err := l.store.Lstat(s.Pair)
 	if err != nil || info.Mode.Type() != fs.ModeSymlink {
 		return false, ignoreMissing(err)
@@ -143,8 +141,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// indexed reports whether the log ends where its index says: always, but for
-// plain files that this process does not write.
+// indexed reports whether the index determines the end of the log. It is false only for
+// a plain file that this process does not write.
 func (l *Log) indexed() bool { return !l.place.Bare || l.live != nil }
 
 // Bounds returns the first retained offset and the offset of the next append.
@@ -166,7 +164,8 @@ func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 	return 0, next, err
 }
 
-// bareEnd returns the source of a plain file, retained, and its size now.
+// bareEnd returns the source of a plain file and its current size. The caller releases
+// the source.
 func (l *Log) bareEnd() (*source, int64, error) {
 	if !l.place.Bare {
 		return nil, 0, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.place.Path)

@@ -38,7 +38,7 @@ func (e *PartitionError) Error() string {
 // Is reports whether target is [fs.ErrNotExist].
 func (e *PartitionError) Is(target error) bool { return target == fs.ErrNotExist }
 
-// corrupt is an error about topic.json as a whole.
+// corrupt returns a CorruptError for the whole of topic.json.
 func corrupt(path string, err error) error {
 	return &segment.CorruptError{Path: path, Offset: segment.UnknownOffset, Err: err}
 }

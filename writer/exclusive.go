@@ -38,7 +38,7 @@ func (w *Writer) fit(data [][]byte) int {
 	return len(data)
 }
 
-// appendPart stores one batch for the caller that has the turn, and holds mu.
+// appendPart stores one batch. The caller has called takeTurn and holds mu.
 func (w *Writer) appendPart(data [][]byte) result {
 	if err := w.admit(true); err != nil {
 		return result{err: err}

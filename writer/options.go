@@ -118,7 +118,7 @@ type Options struct {
 	SegmentAge     time.Duration
 }
 
-// minBatch is the least bound on the bytes of one batch.
+// minBatch is the default batch size limit in bytes.
 const minBatch = 4 << 20
 
 // BatchBytes returns the effective batch size limit: the larger of Batch and

@@ -34,12 +34,11 @@ type SegmentStats struct {
 	Batches uint64 `json:"batches"`
 }
 
-// maxSealed is how many sealed segments the writer has figures of.
+// maxSealed is the number of sealed segments whose statistics are kept.
 const maxSealed = 64
 
-// counts is what Stats is made from. The caller of its methods holds mu: the
-// counts are plain because an atomic addition costs as much as the rest of a
-// record.
+// counts holds the counters for Stats. They are guarded by mu, because an atomic
+// addition would double the cost of a record.
 type counts struct {
 	batchRecords Histogram
 	batchBytes   Histogram
@@ -51,8 +50,8 @@ type counts struct {
 	rollsPutOff  uint64
 	rollError    string
 
-	// What was appended to the active segment is what was appended less what
-	// had been when it began, so that it costs nothing to know.
+	// before holds the totals when the active segment was started. Its statistics are
+	// derived by subtraction, so appends need no extra counters.
 	before SegmentStats
 	sealed []SegmentStats
 }
@@ -63,7 +62,7 @@ func (c *counts) batch(records, bytes int) {
 	c.batchBytes.Observe(uint64(bytes))
 }
 
-// segment is what was appended to the active segment, which has that base.
+// segment returns the statistics of the active segment, which starts at base.
 func (c *counts) segment(base uint64) SegmentStats {
 	return SegmentStats{
 		Base:    base,
@@ -73,7 +72,7 @@ func (c *counts) segment(base uint64) SegmentStats {
 	}
 }
 
-// seal is called when the active segment, which has that base, is sealed.
+// seal saves the statistics of the segment at base when it is sealed.
 func (c *counts) seal(base uint64) {
 	if len(c.sealed) == maxSealed {
 		c.sealed = slices.Delete(c.sealed, 0, 1)
@@ -82,13 +81,13 @@ func (c *counts) seal(base uint64) {
 	c.before = SegmentStats{Records: c.batchRecords.Sum, Bytes: c.batchBytes.Sum, Batches: c.batchRecords.Count}
 }
 
-// rolled counts a roll that came about.
+// rolled counts a successful roll.
 func (c *counts) rolled() {
 	c.rolls++
 	c.rollError = ""
 }
 
-// putOff counts a roll that did not.
+// putOff counts a deferred roll.
 func (c *counts) putOff(err error) {
 	c.rollsPutOff++
 	c.rollError = err.Error()

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// streamBytes is the size of each of the two buffers of a stream. With
-	// a quarter of it, handing over takes as long as the rest.
+	// streamBytes is the size of each of a stream's two buffers. At a quarter of this
+	// size, handoffs take half of the time.
 	streamBytes = 1 << 20
-	// streamRead is the least room that a stream is read into.
+	// streamRead is the minimum buffer space for a read.
 	streamRead = 64 << 10
-	// emptyReads is how many reads in a row may give nothing.
+	// emptyReads limits consecutive reads that return no data.
 	emptyReads = 100
-	// shownBytes is how much of a line that is too large is told.
+	// shownBytes limits LineError.Data for an oversized line.
 	shownBytes = 1 << 10
 )
 
@@ -57,7 +57,7 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	s.moved = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {
-		err = s.failure // of lines before those of err
+		err = s.failure // it concerns earlier lines than err
 	}
 	if err == nil {
 		return s.read, nil
@@ -69,34 +69,34 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	return s.read, out
 }
 
-// stream is one call of ReadFrom. Its caller reads and checks; one goroutine,
-// which ends with the call, stores whatever is ready. So neither waits for the
-// other to hand something over, and a stream that pauses keeps nothing back.
+// stream is the state of one ReadFrom call. The calling goroutine reads and validates,
+// while a second one stores the lines that are ready. Handoffs do not block, and no
+// complete line is held back when the input pauses.
 type stream struct {
 	w     *Writer
 	r     io.Reader
 	read  int64  // bytes
-	line  uint64 // the number of the line that comes next
+	line  uint64 // number of the next line
 	split jsonl.Splitter
 
-	buf   []byte   // lines that were handed over, then what was read behind them
-	at    int      // where the line begins that is not whole
+	buf   []byte   // lines already handed over, followed by newer input
+	at    int      // start of the incomplete line in buf
 	fresh [][]byte // lines that are being handed over
-	other []byte   // the buffer before this one, used in turn
-	left  int      // how many lines had been handed over when it was left
+	other []byte   // the previous buffer; the two alternate
+	left  int      // value of handed at the last buffer swap
 
 	mu      sync.Mutex
-	moved   *sync.Cond // something below has changed
-	ready   [][]byte   // good lines, to be stored
-	handed  int        // how many ever were
-	done    int        // of these, how many need their memory no more
-	ended   bool       // no more will come
+	moved   *sync.Cond // signals a change to the fields below
+	ready   [][]byte   // valid lines waiting to be stored
+	handed  int        // total lines handed over
+	done    int        // lines whose memory can be reused
+	ended   bool       // the input has ended
 	first   uint64
 	stored  int
 	failure error
 }
 
-// run returns when the goroutine that stores has ended, also when r panics.
+// run reads the input and waits for the storing goroutine, even if r panics.
 func (s *stream) run() error {
 	var storer sync.WaitGroup
 	storer.Go(s.storeAll)
@@ -110,8 +110,8 @@ func (s *stream) run() error {
 	return s.readAll()
 }
 
-// storeAll stores what is ready: all of it at once, so that under SyncAlways
-// what comes during an fsync shares the next.
+// storeAll stores all ready lines together, so with SyncAlways the lines that arrive
+// during one fsync share the next.
 func (s *stream) storeAll() {
 	var batch [][]byte
 	s.mu.Lock()
@@ -135,7 +135,7 @@ func (s *stream) storeAll() {
 	}
 }
 
-// outcome notes what became of n lines. The caller holds mu.
+// outcome records the result of storing n lines. The caller holds mu.
 func (s *stream) outcome(n int, first uint64, err error) {
 	if s.failure = err; err != nil {
 		n = 0
@@ -149,11 +149,11 @@ func (s *stream) outcome(n int, first uint64, err error) {
 	s.stored += n
 }
 
-// readAll reads, cuts and checks until r ends or something cannot be stored.
+// readAll reads, splits and validates lines until r ends or an error occurs.
 func (s *stream) readAll() error {
 	for empty := 0; ; {
 		if !s.makeRoom() {
-			return nil // the failure says more
+			return nil // the caller reports s.failure
 		}
 		n, err := s.r.Read(s.buf[len(s.buf):cap(s.buf)])
 		s.buf = s.buf[:len(s.buf)+n]
@@ -174,9 +174,8 @@ func (s *stream) readAll() error {
 	}
 }
 
-// makeRoom sees to it that there is room to read into, and reports whether to
-// go on. A full buffer is left to the goroutine that stores, which needs the
-// other one no more by then.
+// makeRoom ensures buffer space for a read and reports whether to continue. If the
+// buffer is full, it waits until the other one is stored and swaps them.
 func (s *stream) makeRoom() (goOn bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -195,7 +194,7 @@ func (s *stream) makeRoom() (goOn bool) {
 	return s.failure == nil
 }
 
-// handOver gives the fresh lines to the goroutine that stores.
+// handOver passes the fresh lines to the storing goroutine.
 func (s *stream) handOver() {
 	if len(s.fresh) == 0 {
 		return

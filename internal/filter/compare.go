@@ -22,8 +22,7 @@ const (
 	kindObject
 )
 
-// kindOf returns the kind of a value by its first byte. One that is missing is
-// null.
+// kindOf returns the kind of a value from its first byte. A missing value is null.
 func kindOf(raw []byte) kind {
 	if len(raw) == 0 {
 		return kindNull
@@ -45,11 +44,11 @@ func kindOf(raw []byte) kind {
 	return kindNumber
 }
 
-// inside is the spelling of a string without its quotes.
+// inside returns a raw JSON string without its quotes.
 func inside(raw []byte) []byte { return raw[1:max(len(raw)-1, 1)] }
 
-// compareValues compares two JSON values, which were checked. Nesting is bounded
-// by that check.
+// compareValues compares two validated JSON values. Validation has bounded the
+// recursion depth.
 func compareValues(a, b []byte) int {
 	k := kindOf(a)
 	if c := cmp.Compare(k, kindOf(b)); c != 0 {
@@ -68,8 +67,8 @@ func compareValues(a, b []byte) int {
 	return 0
 }
 
-// compareStrings compares by what the spellings stand for. The order of UTF-8
-// is that of code points.
+// compareStrings compares two strings after unescaping them. In UTF-8, byte order
+// equals code point order.
 func compareStrings(a, b []byte) int {
 	if bytes.IndexByte(a, '\\') < 0 && bytes.IndexByte(b, '\\') < 0 {
 		return bytes.Compare(a, b)

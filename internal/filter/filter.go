@@ -12,7 +12,7 @@ import (
 type Filter struct {
 	text     string
 	root     *expr
-	tree     node // of all paths
+	tree     node // all paths that the filter reads
 	slots    int
 	required []literal // required literals; nil disables the prefilter
 }
@@ -36,7 +36,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	return f, nil
 }
 
-// String is the expression.
+// String returns the source text of the expression.
 func (f *Filter) String() string { return f.text }
 
 // Match reports whether line matches the filter. line has no newline and is not
@@ -84,7 +84,7 @@ func (f *Filter) decide(line []byte, plain bool) (bool, error) {
 	return ok, nil
 }
 
-// broken says what is wrong with a line that could not be read.
+// broken returns the error for a line that could not be parsed.
 func broken(line []byte) error {
 	if err := jsonl.CheckStrict(line, -1); err != nil {
 		return err

@@ -188,7 +188,7 @@ func (p *parser) badLiteral(err error) error {
 	if e, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
 		at, reason = p.pos+e.Position, e.Reason
 	}
-	if strings.HasSuffix(reason, "in an escape of a string") {
+	if strings.HasSuffix(reason, "in a string escape") {
 		reason += `; use \\ for a backslash`
 	}
 	return p.fail(min(at, len(p.src)), "%s", reason)

@@ -39,7 +39,7 @@ func TestCompileRefuses(t *testing.T) {
 		{`.a == 01`, `       ^`, `'1' after a leading zero`},
 		{`.a == 1x`, `       ^`, `'x' after the value`},
 		{`.a == "x`, `        ^`, `unexpected end in a string`},
-		{`.a =~ "\d"`, `        ^`, `'d' in an escape of a string; use \\ for a backslash`},
+		{`.a =~ "\d"`, `        ^`, `'d' in a string escape; use \\ for a backslash`},
 		{`.a =~ "("`, `      ^`, "missing closing ) in the regular expression: \"(\""},
 		{`.a =~ .b`, `      ^`, `expected a string in double quotes`},
 		{`"a" =~ "b"`, `^`, `the left side of =~ must be a path such as .a`},

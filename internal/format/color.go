@@ -6,7 +6,7 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// class is what kind of token stands in JSON.
+// class is a kind of token that has its own color.
 type class uint8
 
 const (
@@ -15,7 +15,7 @@ const (
 	stringText
 	numberText
 	wordText // true, false, null
-	metaText // offsets, ids, names of loggers
+	metaText // offsets, IDs and logger names
 	timeText
 	messageText
 	infoText
@@ -24,11 +24,10 @@ const (
 	colorOff
 )
 
-// Palette holds the control sequence that begins each class; an empty one
-// colours nothing.
+// Palette holds the control sequence that starts each class, or "" for no color.
 type Palette [colorOff + 1]string
 
-// Colors are readable on black and on white.
+// Colors is a palette that is readable on dark and light backgrounds.
 var Colors = Palette{
 	keyText:     "\x1b[34m",
 	stringText:  "\x1b[32m",
@@ -43,7 +42,7 @@ var Colors = Palette{
 	colorOff:    "\x1b[0m",
 }
 
-// off is what ends a class, where something began it.
+// off returns the sequence that ends class c, or "" if c has no color.
 func (p *Palette) off(c class) string {
 	if p[c] == "" {
 		return ""

@@ -14,9 +14,9 @@ import (
 type dfa struct {
 	m      *nfa
 	next   []int32 // transitions: the index of a row, or a mark
-	states []state // of each row
+	states []state // the state of each row
 	known  map[string]int32
-	first  int32 // at the beginning of a line
+	first  int32 // row of the start state
 	bytes  int   // memory used by the states
 	stateBuilder
 
@@ -48,7 +48,7 @@ func newDFA(m *nfa) *dfa {
 
 // reset discards all states except the start state.
 func (t *dfa) reset() {
-	t.next = append(t.next[:0], make([]int32, 1<<t.m.shift)...) // a row 0 would be unknown
+	t.next = append(t.next[:0], make([]int32, 1<<t.m.shift)...) // row 0 is reserved for unknown
 	t.states = append(t.states[:0], state{})
 	t.known, t.bytes, t.read = map[string]int32{}, 0, 0
 	t.first = t.row(t.begin())

@@ -36,19 +36,19 @@ func newStateBuilder(m *nfa) stateBuilder {
 	return stateBuilder{of: m, now: newSparseSet(n), then: newSparseSet(n)}
 }
 
-// begin is the state at the beginning of a line.
+// begin returns the state at the start of a line.
 func (k *stateBuilder) begin() (state, int32) {
 	k.then.clear()
 	if k.closure(&k.then, uint32(k.of.prog.Start), beginning) {
 		return state{}, matched
 	}
-	return k.made(true, false)
+	return k.build(true, false)
 }
 
 const beginning = syntax.EmptyBeginLine | syntax.EmptyBeginText
 
-// step is the state that s and a character of that class lead to, or a mark. The
-// state is valid until the next call.
+// step returns the state after s reads a character of the given class, or the mark
+// matched or dead. The state is valid until the next call.
 func (k *stateBuilder) step(s state, class uint8) (state, int32) {
 	insts := s.insts
 	if s.waits {
@@ -74,7 +74,7 @@ func (k *stateBuilder) step(s state, class uint8) (state, int32) {
 	if k.closure(&k.then, uint32(k.of.prog.Start), 0) {
 		return state{}, matched
 	}
-	return k.made(false, k.of.isWord[class])
+	return k.build(false, k.of.isWord[class])
 }
 
 // between returns the assertions that hold between s and a character of class.
@@ -117,8 +117,8 @@ func (k *stateBuilder) closure(set *sparseSet, pc uint32, is syntax.EmptyOp) boo
 	return false
 }
 
-// made is the state of the instructions in then.
-func (k *stateBuilder) made(first, isWord bool) (state, int32) {
+// build returns the state for the instructions in k.then.
+func (k *stateBuilder) build(first, isWord bool) (state, int32) {
 	s := state{insts: k.out[:0]}
 	for _, pc := range k.then.list {
 		switch inst := &k.of.prog.Inst[pc]; inst.Op {
@@ -149,7 +149,7 @@ func newSparseSet(n int) sparseSet { return sparseSet{pos: make([]uint32, n)} }
 
 func (m *sparseSet) clear() { m.list = m.list[:0] }
 
-// add reports whether n was not there.
+// add inserts n and reports whether it is new.
 func (m *sparseSet) add(n uint32) bool {
 	if at := m.pos[n]; int(at) < len(m.list) && m.list[at] == n {
 		return false

@@ -48,7 +48,7 @@ func requiredLiterals(re *syntax.Regexp) (sets [][]literal, whole bool) {
 	return sets[:min(len(sets), maxSets)], false
 }
 
-// maxSets bounds how many sets there are to choose from.
+// maxSets limits the number of candidate literal sets.
 const maxSets = 8
 
 // alternativeLiterals combines the longest required literals of each alternative.

@@ -12,17 +12,17 @@ import (
 type nfa struct {
 	prog      *syntax.Prog
 	ascii     [256]uint8 // the class of each byte; multibyte if it is not ASCII
-	bounds    []rune     // where classes change, ascending, from 0
+	bounds    []rune     // first rune of each range, ascending from 0
 	class     []uint8    // class[i] applies from bounds[i] on
-	isWord    []bool     // whether a class is of word characters, as \b sees them
+	isWord    []bool     // whether each class holds word characters, as defined by \b
 	shift     uint8      // a state's row in the table is 1<<shift long
-	multibyte uint8      // the class of bytes that are not ASCII; the last
+	multibyte uint8      // the last class, for non-ASCII bytes
 	member    []bool     // whether an instruction accepts a class: [pc<<shift + class]
 }
 
 const (
-	endOfLine  = 0   // its class
-	maxClasses = 250 // so that a class is a byte
+	endOfLine  = 0   // the class of a newline
+	maxClasses = 250 // a class must fit in a byte
 	maxProgram = 20_000
 	maxMembers = 1 << 22
 )

@@ -9,23 +9,23 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// document is a record as gojq's values, and where each of them stands.
+// document decodes a record into gojq values and tracks their byte ranges.
 type document struct {
-	data   []byte // the line, which was checked
-	text   string // a copy of it, of which strings and numbers are parts
+	data   []byte // the validated line
+	text   string // a copy of data that backs decoded strings and numbers
 	spaced bool   // there is white space between tokens
 
-	needs          *needs // of the members of the record
+	projection     *projection // top-level fields to decode
 	depth, deepest int
 
-	containers table // objects and arrays
-	escaped    table // strings that are spelt with escapes
+	containers spanTable // objects and arrays
+	escaped    spanTable // strings that contain escapes
 	names      []string
-	stack      []any // elements of arrays that are being read
+	stack      []any // elements of the arrays being decoded
 }
 
-// decode reads a line that passed the strict check. What it returns, and the
-// places, are good until the next line.
+// decode decodes a line that passed strict validation. The result and the recorded
+// spans are valid until the next call.
 func (d *document) decode(line []byte) any {
 	d.data, d.text, d.spaced, d.deepest = line, string(line), false, 0
 	d.containers.reset()
@@ -35,7 +35,7 @@ func (d *document) decode(line []byte) any {
 	return v
 }
 
-// space returns the first place from i on without white space.
+// space returns the first position at or after i that is not white space.
 func (d *document) space(i int) int {
 	if i >= len(d.data) || d.data[i] > ' ' {
 		return i
@@ -44,8 +44,8 @@ func (d *document) space(i int) int {
 	return jsonl.SkipSpace(d.data, i)
 }
 
-// value reads the value at i, and returns the place behind it. It goes as deep
-// as the strict check lets values be.
+// value decodes the value at i and returns the position after it. Strict validation has
+// bounded the recursion depth.
 func (d *document) value(i int) (v any, end int) {
 	switch d.data[i] {
 	case '{':
@@ -77,8 +77,8 @@ func (d *document) object(start int) (any, int) {
 	for d.data[i] != '}' {
 		var name string
 		name, i = d.string(i)
-		i = d.space(d.space(i) + 1) // behind the colon
-		if d.depth > 1 || d.needs.has(name) {
+		i = d.space(d.space(i) + 1) // skip the colon
+		if d.depth > 1 || d.projection.has(name) {
 			d.names = append(d.names, name)
 			m[name], i = d.value(i)
 		} else {
@@ -89,12 +89,12 @@ func (d *document) object(start int) (any, int) {
 		}
 	}
 	d.depth--
-	d.containers.add(place{mapAddress(m), 0, start, i + 1})
+	d.containers.add(span{mapAddress(m), 0, start, i + 1})
 	return m, i + 1
 }
 
-// skip passes over a value. White space in it is noticed, as the whole record may
-// be a result.
+// skip skips the value at i. It still detects white space, because the whole record may
+// be a result and then needs compacting.
 func (d *document) skip(i int) int {
 	end := jsonl.SkipValue(d.data, i)
 	if c := d.data[i]; c == '{' || c == '[' {
@@ -120,8 +120,8 @@ func (d *document) array(start int) (any, int) {
 	clear(d.stack[base:])
 	d.stack = d.stack[:base]
 	d.depth--
-	if len(a) > 0 { // empty ones are all at the same address
-		d.containers.add(place{unsafe.Pointer(unsafe.SliceData(a)), len(a), start, i + 1})
+	if len(a) > 0 { // all empty arrays share one address
+		d.containers.add(span{unsafe.Pointer(unsafe.SliceData(a)), len(a), start, i + 1})
 	}
 	return a, i + 1
 }
@@ -133,6 +133,6 @@ func (d *document) string(start int) (string, int) {
 		return s, end
 	}
 	s = string(jsonl.AppendUnescaped(nil, d.data[start+1:end-1]))
-	d.escaped.add(place{unsafe.Pointer(unsafe.StringData(s)), len(s), start, end})
+	d.escaped.add(span{unsafe.Pointer(unsafe.StringData(s)), len(s), start, end})
 	return s, end
 }

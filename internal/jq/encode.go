@@ -20,7 +20,7 @@ type encoder struct {
 	meter *meter // a small value with shared parts can have a huge text
 }
 
-// append appends v to dst. A Failure says that it cannot be a record.
+// append appends v to dst. It returns a [*Failure] if v is not a valid record.
 func (e *encoder) append(dst []byte, v any) (out []byte, err error) {
 	e.dst = dst
 	if err := e.value(v, 0); err != nil {
@@ -53,15 +53,15 @@ func (e *encoder) value(v any, depth int) error {
 	return nil
 }
 
-// other writes what the program made in gojq's spelling.
+// other encodes v with gojq's encoder.
 func (e *encoder) other(v any) error {
 	text, err := gojq.Marshal(v)
 	e.dst = append(e.dst, text...)
 	return err
 }
 
-// string writes a string as it stands in the record, if it does. A part of a
-// string without escapes needs none either.
+// string encodes s, reusing the stored bytes if s comes from the record. A substring of
+// a string without escapes needs no escaping.
 func (e *encoder) string(s string) {
 	if len(s) > 0 && within(s, e.doc.text) {
 		e.dst = append(append(append(e.dst, '"'), s...), '"')
@@ -120,9 +120,9 @@ func (e *encoder) object(m map[string]any, depth int) error {
 	return nil
 }
 
-// stored writes a value of the record as it stands there, and reports whether
-// it is one. Inside of what the program made it could get too deep: then it is
-// counted as it is written.
+// stored copies an unchanged container from the record and reports whether it did. It
+// declines if the result might exceed the depth limit, so that the caller encodes the
+// value and checks its exact depth.
 func (e *encoder) stored(address unsafe.Pointer, length, depth int) bool {
 	p, ok := e.doc.containers.find(address, length)
 	if !ok || depth-1+e.doc.deepest > jsonl.MaxDepth {

@@ -9,11 +9,11 @@ import (
 // Error reports where and why a program does not compile.
 type Error struct {
 	Text     string
-	Position int    // the byte of Text that is wrong; its length where more is wanted
+	Position int    // byte position in Text; len(Text) if the program is incomplete
 	Reason   string // one line
 }
 
-// Error is one line with the place, in lines and characters from 1.
+// Error returns the reason and its location. Lines and columns count from 1.
 func (e *Error) Error() string {
 	line, number, at := e.line()
 	where := fmt.Sprintf("column %d", utf8.RuneCountInString(line[:at])+1)
@@ -23,14 +23,15 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("jq: %s, %s", e.Reason, where)
 }
 
-// String is the error, the line of the program, and a caret under the spot.
+// String returns the error, the program line, and a caret under the position.
 func (e *Error) String() string {
 	line, _, at := e.line()
 	line = strings.ReplaceAll(line, "\t", " ")
 	return fmt.Sprintf("%s\n    %s\n    %s^", e.Error(), line, strings.Repeat(" ", utf8.RuneCountInString(line[:at])))
 }
 
-// line is the line of the program that is wrong, its number, and the place in it.
+// line returns the line that contains the error, its number, and the byte position of
+// the error in it.
 func (e *Error) line() (text string, number, at int) {
 	at = min(e.Position, len(e.Text))
 	start := strings.LastIndexByte(e.Text[:at], '\n') + 1
@@ -41,13 +42,13 @@ func (e *Error) line() (text string, number, at int) {
 // Failure reports that a program failed on a record.
 type Failure struct{ Reason string }
 
-// Error is the reason.
+// Error returns the reason.
 func (f *Failure) Error() string { return f.Reason }
 
 // LimitError reports that a program used too much memory. The caller should stop
 // running the program: other runners may return the same error for later records.
 type LimitError struct {
-	Record Record // that exceeded the limit, without its Data
+	Record Record // the record that exceeded the limit, without its Data
 	limit  string
 }
 

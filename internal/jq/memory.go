@@ -26,13 +26,13 @@ const (
 
 // budget is the memory limit that the runners of a program share.
 //
-// Go measures memory per process. So that runners are not charged for each other,
-// one that sees growth of a quarter of the limit continues only in its turn.
+// Go measures memory per process. To avoid charging runners for each other, a runner
+// that sees growth of a quarter of the limit must hold the token to continue.
 type budget struct {
 	bytes    int64
-	largest  atomic.Int64  // record so far, in bytes
-	turn     chan struct{} // full while a runner has the turn
-	exceeded *LimitError   // the last one; guarded by turn
+	largest  atomic.Int64  // size of the largest record so far, in bytes
+	token    chan struct{} // full while a runner holds the token
+	exceeded *LimitError   // the last limit error; guarded by token
 }
 
 func (b *budget) limit() int64 { return b.bytes + recordFactor*b.largest.Load() }
@@ -44,19 +44,19 @@ func (b *budget) String() string { return fmt.Sprintf("the memory limit of %d Mi
 // context. A timer asks for a measurement, and the next call of Done makes it.
 // The timer stops while the runner is idle.
 type meter struct {
-	context.Context // of the caller
+	context.Context // the caller's context
 
 	budget *budget
 	abort  *func(*LimitError) // Runner.Abort
 	due    atomic.Bool        // a measurement was requested and has not started
 
 	// These belong to the runner's goroutine.
-	err     error
-	fresh   bool  // nothing has run on this record yet
-	last    int64 // heap size at the last measurement
-	base    int64 // the part of the heap that is not charged to this record
-	slack   int64 // garbage that is tolerated before the next forced collection
-	hasTurn bool
+	err      error
+	fresh    bool  // nothing has run on this record yet
+	last     int64 // heap size at the last measurement
+	base     int64 // the part of the heap that is not charged to this record
+	slack    int64 // garbage that is tolerated before the next forced collection
+	hasToken bool
 
 	mu        sync.Mutex // guards the rest, which the timer uses
 	record    Record
@@ -96,19 +96,19 @@ func (m *meter) resume() {
 	m.err = context.Cause(m.Context)
 }
 
-// pause is called when the program stops running. It gives up the turn.
+// pause is called when the program stops running. It releases the token.
 func (m *meter) pause() {
 	m.mu.Lock()
 	m.running = false
 	m.mu.Unlock()
-	if !m.hasTurn {
+	if !m.hasToken {
 		return
 	}
 	if m.err != nil {
 		runtime.GC() // or the next runner would start on top of this one's garbage
 	}
-	m.hasTurn = false
-	<-m.budget.turn
+	m.hasToken = false
+	<-m.budget.token
 }
 
 var closed = func() chan struct{} {
@@ -141,15 +141,15 @@ func (m *meter) measure() error {
 	if m.last-m.base <= b.limit()/4 {
 		return context.Cause(m.Context)
 	}
-	if !m.hasTurn {
+	if !m.hasToken {
 		before := m.last
 		m.pause()
 		select {
-		case b.turn <- struct{}{}:
+		case b.token <- struct{}{}:
 		case <-m.Context.Done():
 			return context.Cause(m.Context)
 		}
-		m.hasTurn = true
+		m.hasToken = true
 		m.resume()
 		m.last, _ = memoryInUse()
 		m.base += max(0, m.last-before) // other runners allocated this

@@ -136,7 +136,7 @@ func TestLikeGojq(t *testing.T) {
 		results, failure := run(t, p.Runner(), record)
 
 		whole := *p
-		whole.needs, whole.path = &needs{all: true}, nil
+		whole.projection, whole.path = &projection{all: true}, nil
 		same, sameFailure := run(t, whole.Runner(), record)
 		require.Equal(t, same, results, "%s of %s", text, record)
 		require.Equal(t, sameFailure, failure, "%s of %s", text, record)
@@ -148,7 +148,7 @@ func TestLikeGojq(t *testing.T) {
 		require.Equal(t, want, results, "%s of %s", text, record)
 		require.Equal(t, wantFailure, failure, "%s of %s", text, record)
 
-		d := document{needs: &needs{all: true}}
+		d := document{projection: &projection{all: true}}
 		v := d.decode([]byte(record))
 		iter := p.code.Run(v)
 		for _, more := iter.Next(); more; {

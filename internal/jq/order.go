@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// order puts the names of objects that a program made into an order that a
-// reader expects. The names of nested objects lie behind one another in names.
+// order sorts the keys of objects that a program builds; see the package comment. names
+// is shared by nested objects, whose keys are stored consecutively.
 type order struct {
 	names []string
-	rank  map[string]int // of the names of the record and of the program
+	rank  map[string]int // sort rank of each key in the record or the program
 }
 
-// reset forgets the names of the record.
+// reset discards the keys of the previous record.
 func (o *order) reset() {
 	clear(o.names)
 	o.names, o.rank = o.names[:0], nil
 }
 
-// of returns the names of the members of m, in order.
+// of returns the keys of m in output order.
 func (o *order) of(m map[string]any, e *encoder) []string {
 	if names := shapeOf(m, e.uses.shapes); names != nil {
 		return names
@@ -35,8 +35,7 @@ func (o *order) of(m map[string]any, e *encoder) []string {
 	return names
 }
 
-// shapeOf returns the names of the object in the program that has just the
-// members of m, or nil.
+// shapeOf returns the keys of an object literal that has exactly the keys of m, or nil.
 func shapeOf(m map[string]any, shapes [][]string) []string {
 next:
 	for _, shape := range shapes {
@@ -64,7 +63,7 @@ func (o *order) sort(names []string, e *encoder) {
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(cmp.Compare(o.of1(a), o.of1(b)), strings.Compare(a, b))
+		return cmp.Or(cmp.Compare(o.rankOf(a), o.rankOf(b)), strings.Compare(a, b))
 	})
 }
 
@@ -74,8 +73,8 @@ func (o *order) add(name string) {
 	}
 }
 
-// of1 is the rank of a name; those that nothing is known of come last.
-func (o *order) of1(name string) int {
+// rankOf returns the rank of a key. Unknown keys sort last.
+func (o *order) rankOf(name string) int {
 	if rank, known := o.rank[name]; known {
 		return rank
 	}

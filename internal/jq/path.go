@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// pathOf is the path of a program that is nothing else, such as .user.id; nil
-// for others.
+// pathOf returns the keys of a program that is only a path, such as .user.id. It
+// returns nil for any other program.
 func pathOf(q *gojq.Query) (path []string) {
 	t := q.Term
 	if t == nil || len(q.FuncDefs) > 0 || len(q.Imports) > 0 || t.Type != gojq.TermTypeIndex || t.Index.Name == "" {
@@ -25,8 +25,8 @@ func pathOf(q *gojq.Query) (path []string) {
 	return path
 }
 
-// field is the result of such a program where every step of the path is there;
-// the rest is for gojq. The line passed the strict check.
+// field evaluates a path-only program on a validated line. It returns false if the path
+// does not exist, which leaves that case to gojq.
 func (r *Runner) field(line []byte) bool {
 	raw, ok := jsonl.Field(line, r.program.path...)
 	if !ok {

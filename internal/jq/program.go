@@ -10,16 +10,16 @@ import (
 
 // Program is a compiled program. It is safe for concurrent use.
 type Program struct {
-	text   string
-	query  *gojq.Query
-	code   *gojq.Code
-	uses   uses
-	needs  *needs
-	budget *budget
-	path   []string // of a program that is a path only
+	text       string
+	query      *gojq.Query
+	code       *gojq.Code
+	uses       uses
+	projection *projection
+	budget     *budget
+	path       []string // set if the program is only a path
 }
 
-// variables are those that a program is given, in the order of their values.
+// variables lists the predefined variables, in the order of their values.
 var variables = []string{"$offset", "$partition", "$id"}
 
 // Compile compiles a program that may use memory bytes per record; see the
@@ -32,11 +32,11 @@ func Compile(text string, memory int64) (*Program, error) {
 	if err != nil {
 		return nil, parseError(text, err)
 	}
-	p := &Program{text: text, query: query, uses: usesOf(query), needs: needsOf(query), path: pathOf(query)}
+	p := &Program{text: text, query: query, uses: usesOf(query), projection: projectionOf(query), path: pathOf(query)}
 	if err := p.uses.refused(text); err != nil {
 		return nil, err
 	}
-	p.budget = &budget{bytes: memory, turn: make(chan struct{}, 1)}
+	p.budget = &budget{bytes: memory, token: make(chan struct{}, 1)}
 	if err := addSizeChecks(query, p.uses.called); err != nil {
 		return nil, err
 	}
@@ -46,30 +46,30 @@ func Compile(text string, memory int64) (*Program, error) {
 	return p, nil
 }
 
-// String is the program.
+// String returns the source text of the program.
 func (p *Program) String() string { return p.text }
 
 // Speaks reports whether the program calls debug or stderr.
-func (p *Program) Speaks() bool { return p.uses.speaks }
+func (p *Program) Speaks() bool { return p.uses.logs }
 
-// Numbered reports whether the program asks which record it sees.
+// Numbered reports whether the program uses $offset or $id.
 func (p *Program) Numbered() bool {
 	return slices.Contains(p.uses.variables, "$offset") || slices.Contains(p.uses.variables, "$id")
 }
 
-// compile makes code whose debug and stderr tell note.
+// compile compiles the query so that debug and stderr call note.
 func (p *Program) compile(note func(kind string, v any)) (*gojq.Code, error) {
-	speak := func(kind string) gojq.CompilerOption {
+	logFunc := func(kind string) gojq.CompilerOption {
 		return gojq.WithFunction(kind, 0, 0, func(v any, _ []any) any {
 			note(kind, v)
 			return v
 		})
 	}
-	return gojq.Compile(p.query, gojq.WithVariables(p.uses.variables), speak("debug"), speak("stderr"),
+	return gojq.Compile(p.query, gojq.WithVariables(p.uses.variables), logFunc("debug"), logFunc("stderr"),
 		gojq.WithFunction("_check_path", 0, 0, p.budget.checkPath), gojq.WithFunction("_check_repeat", 1, 1, p.budget.checkRepeat))
 }
 
-// parseError finds the place of an error in the program's form.
+// parseError converts a gojq syntax error to an [*Error] with its position.
 func parseError(text string, err error) error {
 	wrong := &Error{Text: text, Position: len(text), Reason: err.Error()}
 	parse, ok := errors.AsType[*gojq.ParseError](err)
@@ -86,7 +86,7 @@ func parseError(text string, err error) error {
 	return wrong
 }
 
-// compileError finds the place of an error that names what is wrong.
+// compileError returns an [*Error] that points at the name that err mentions.
 func compileError(text string, err error) error {
 	reason := err.Error()
 	_, name, _ := strings.Cut(reason, ": ")

@@ -2,11 +2,11 @@ package jq
 
 import "unicode/utf8"
 
-// shortEscapes are those with a letter.
+// shortEscapes maps a byte to the second character of its two-character escape.
 var shortEscapes = [0x60]byte{'"': '"', '\\': '\\', '\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
 
-// appendQuoted appends a string in quotes: only what must be is escaped, and
-// DEL, as jq does. Invalid UTF-8 becomes U+FFFD.
+// appendQuoted appends s as a JSON string. Like jq, it escapes only DEL and the
+// characters that JSON requires. Invalid UTF-8 becomes U+FFFD.
 func appendQuoted(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')

@@ -12,23 +12,22 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// UnknownOffset is that of a record whose number is not known.
+// UnknownOffset marks a record whose offset is not known.
 const UnknownOffset = math.MaxUint64
 
-// Record is what a program is run on, and what its variables say of it.
+// Record holds the input of a program and the values of its variables.
 type Record struct {
 	Data      []byte // the line without its newline
-	Offset    uint64 // $offset, or UnknownOffset: null
-	Partition int    // $partition; negative: null
-	ID        string // $id; "": null
+	Offset    uint64 // $offset; UnknownOffset means null
+	Partition int    // $partition; a negative value means null
+	ID        string // $id; "" means null
 }
 
-// Runner runs a program on one record after the other. It is for one goroutine.
+// Runner runs a program on successive records. It is not safe for concurrent use.
 type Runner struct {
-	// Note is told what debug and stderr say. The text is JSON.
+	// Note receives the output of debug and stderr, as JSON.
 	Note func(kind, text string)
-	// Raw says that a result that is a string is printed as what it says, as by
-	// jq --raw-output.
+	// Raw returns string results without quotes and escapes, like jq --raw-output.
 	Raw bool
 	// Abort is called on another goroutine if the program exceeds a limit inside
 	// a built-in function, which cannot be interrupted. It should exit the
@@ -37,7 +36,7 @@ type Runner struct {
 
 	program *Program
 	code    *gojq.Code
-	read    int // bytes, since the code was compiled
+	read    int // bytes read since code was compiled
 	doc     document
 	encoder encoder
 	result  []byte
@@ -45,23 +44,23 @@ type Runner struct {
 
 	meter   meter
 	results gojq.Iter
-	direct  bool // the result is there without
+	direct  bool // result was computed without gojq
 }
 
-// Runner returns a new one.
+// Runner returns a new Runner for p.
 func (p *Program) Runner() *Runner {
 	r := &Runner{program: p, code: p.code}
-	r.doc.needs = p.needs
+	r.doc.projection = p.projection
 	r.encoder = encoder{doc: &r.doc, uses: &p.uses, meter: &r.meter}
 	r.meter.budget, r.meter.abort = p.budget, &r.Abort
-	if p.uses.speaks || p.uses.patterns {
+	if p.uses.logs || p.uses.patterns {
 		r.code = nil
 	}
 	return r
 }
 
-// patternBytes is how much is read by code that keeps the regular expressions
-// that it met in it.
+// patternBytes is the amount of input after which a program with dynamic regular
+// expressions is recompiled. This bounds gojq's cache of them.
 const patternBytes = 16 << 20
 
 // Run runs the program on a record and yields each result, as Start and Next
@@ -78,8 +77,8 @@ func (r *Runner) Run(ctx context.Context, rec Record, yield func(result []byte) 
 	}
 }
 
-// Start begins with a record, which must stay as it is until the last Next. The
-// error is that of [jsonl.CheckStrict] where the record is not JSON.
+// Start starts the program on rec, whose Data must not change until the last call to
+// Next. If rec is not valid JSON, it returns the error of [jsonl.CheckStrict].
 func (r *Runner) Start(ctx context.Context, rec Record) error {
 	line := jsonl.SkipBOM(rec.Data)
 	if err := jsonl.CheckStrict(line, -1); err != nil {
@@ -98,10 +97,9 @@ func (r *Runner) Start(ctx context.Context, rec Record) error {
 	return nil
 }
 
-// Next returns the next result, compact and without a newline, and valid until
-// Next or Start is called again; nil when there are no more. An error is the last
-// that comes of a record: a [*Failure], a [*Halt], a [*LimitError], or the cause
-// of the context.
+// Next returns the next result, compact and without a newline, or nil after the last.
+// The result is valid until the next call to Next or Start. An error ends the record's
+// results. It is a [*Failure], a [*Halt], a [*LimitError], or the context's cause.
 func (r *Runner) Next() (result []byte, err error) {
 	if r.results == nil {
 		if r.direct {
@@ -129,13 +127,13 @@ func (r *Runner) Next() (result []byte, err error) {
 	} else if r.result, err = r.encoder.append(r.result[:0], v); err != nil {
 		return nil, err
 	}
-	if r.result == nil { // "" of Raw is a result too
+	if r.result == nil { // an empty raw string is still a result
 		r.result = []byte{}
 	}
 	return r.result, nil
 }
 
-// prepare compiles the code where it is the runner's own.
+// prepare compiles the runner's private copy of the code, if it needs a new one.
 func (r *Runner) prepare(size int) error {
 	if r.read += size; r.program.uses.patterns && r.read > patternBytes {
 		r.code, r.read = nil, 0
@@ -159,7 +157,7 @@ func (r *Runner) note(kind string, v any) {
 	r.Note(kind, string(text))
 }
 
-// variables are the values of those that the program uses.
+// variables returns the values of the variables that the program uses.
 func (r *Runner) variables(rec Record) []any {
 	r.values = r.values[:0]
 	for _, name := range r.program.uses.variables {
@@ -177,7 +175,7 @@ func (r *Runner) variables(rec Record) []any {
 	return r.values
 }
 
-// number is n as gojq holds it.
+// number converts n to a gojq number.
 func number(n uint64) any {
 	if n <= math.MaxInt {
 		return int(n)
@@ -185,7 +183,7 @@ func number(n uint64) any {
 	return new(big.Int).SetUint64(n)
 }
 
-// failure is what an error of gojq means.
+// failure converts a gojq error to one of the errors that Next documents.
 func (r *Runner) failure(err error) error {
 	if r.meter.err != nil {
 		return r.meter.err
@@ -209,8 +207,8 @@ func (r *Runner) failure(err error) error {
 	return h
 }
 
-// longestReason is how many bytes are shown of what a program has to say about
-// why it failed, which may be all of a record.
+// longestReason limits a failure message, in bytes. The message could otherwise contain
+// a whole record.
 const longestReason = 1 << 10
 
 func brief(reason string) string {

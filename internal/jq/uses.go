@@ -10,53 +10,53 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// uses is what a look at a program finds out about it.
+// uses is the result of a static analysis of a program.
 type uses struct {
-	variables []string   // of those that it is given
-	shapes    [][]string // the names of each object that it makes, where they are known
-	names     []string   // all names of members, in the order of the text
-	speaks    bool       // it calls debug or stderr
-	patterns  bool       // it makes regular expressions of values
+	variables []string   // predefined variables that it uses
+	shapes    [][]string // constant keys of each object literal
+	names     []string   // all keys, in source order
+	logs      bool       // it calls debug or stderr
+	patterns  bool       // it builds regular expressions at run time
 
-	called  map[string]bool // functions and variables, also those of its own
+	called  map[string]bool // functions and variables used, including its own
 	defined map[string]bool
 	formats []string
-	imports string // the word that asks for a module
+	imports string // the keyword that loads a module, if any
 }
 
 func usesOf(query *gojq.Query) uses {
 	u := uses{called: map[string]bool{}, defined: map[string]bool{}}
-	visit(reflect.ValueOf(query), u.look)
+	visit(reflect.ValueOf(query), u.fn)
 	u.names = unique(u.names)
 	for _, name := range variables {
 		if u.called[name] && !u.defined[name] {
 			u.variables = append(u.variables, name)
 		}
 	}
-	u.speaks = u.called["debug"] || u.called["stderr"]
+	u.logs = u.called["debug"] || u.called["stderr"]
 	return u
 }
 
-// visit calls look for everything in a query, in the order of the text.
-func visit(v reflect.Value, look func(any)) {
+// visit calls fn for every node of a query, in source order.
+func visit(v reflect.Value, fn func(any)) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			look(v.Interface())
-			visit(v.Elem(), look)
+			fn(v.Interface())
+			visit(v.Elem(), fn)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			visit(v.Field(i), look)
+			visit(v.Field(i), fn)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			visit(v.Index(i), look)
+			visit(v.Index(i), fn)
 		}
 	}
 }
 
-func (u *uses) look(node any) {
+func (u *uses) fn(node any) {
 	switch n := node.(type) {
 	case *gojq.Import:
 		u.imports = "import"
@@ -90,7 +90,7 @@ func (u *uses) name(name string) {
 	}
 }
 
-// object takes the names of an object that the program makes.
+// object records the constant keys of an object literal.
 func (u *uses) object(o *gojq.Object) {
 	var shape []string
 	for _, kv := range o.KeyVals {
@@ -105,7 +105,7 @@ func (u *uses) object(o *gojq.Object) {
 	}
 }
 
-// plainString is what a string says in which nothing is put in.
+// plainString returns the value of s, or "" if s is nil or has interpolations.
 func plainString(s *gojq.String) string {
 	if s == nil || s.Queries != nil {
 		return ""
@@ -113,8 +113,8 @@ func plainString(s *gojq.String) string {
 	return s.Str
 }
 
-// matching are the functions that compile regular expressions, which gojq keeps
-// for as long as the code lives.
+// matching holds the functions that compile regular expressions. gojq caches those for
+// the lifetime of the code.
 var matching = map[string]bool{
 	"test": true, "match": true, "capture": true, "scan": true, "split": true, "splits": true, "sub": true, "gsub": true,
 }
@@ -134,8 +134,8 @@ func unique(names []string) (once []string) {
 	return once
 }
 
-// withheld are what jq has and a program here does not, and why.
-var withheld = []struct{ name, reason string }{
+// unsupported lists the jq features that programs cannot use, with the reasons.
+var unsupported = []struct{ name, reason string }{
 	{"env", "environment variables are not available"},
 	{"$ENV", "environment variables are not available"},
 	{"input", "a program can read only the current record"},
@@ -145,7 +145,7 @@ var withheld = []struct{ name, reason string }{
 	{"get_search_list", "modules are not supported"},
 }
 
-// refused returns an [*Error] about what a program may not do.
+// refused returns an [*Error] if the program uses an unsupported feature.
 func (u *uses) refused(text string) error {
 	if u.imports != "" {
 		return &Error{Text: text, Position: wordAt(text, u.imports), Reason: u.imports + ": modules are not supported"}
@@ -155,7 +155,7 @@ func (u *uses) refused(text string) error {
 			return compileError(text, err)
 		}
 	}
-	for _, w := range withheld {
+	for _, w := range unsupported {
 		if u.called[w.name] && !u.defined[w.name] {
 			return &Error{Text: text, Position: wordAt(text, w.name), Reason: w.name + ": " + w.reason}
 		}
@@ -163,8 +163,8 @@ func (u *uses) refused(text string) error {
 	return nil
 }
 
-// unknownFormat says that there is no such format as @text is one, which gojq
-// finds out only when it is used.
+// unknownFormat returns an error unless name is a format such as @text. gojq itself
+// detects this only at run time.
 func unknownFormat(name string) error {
 	query, err := gojq.Parse(`"" | try ` + name + ` catch .`)
 	if err != nil {
@@ -176,8 +176,8 @@ func unknownFormat(name string) error {
 	return nil
 }
 
-// wordAt is the first place of a name outside of strings and comments, else the
-// first at all, else 0.
+// wordAt returns the first position of name outside strings and comments. It falls back
+// to the first position inside one, and then to 0.
 func wordAt(text, name string) int {
 	if name == "" {
 		return 0
@@ -189,7 +189,7 @@ func wordAt(text, name string) int {
 			break
 		}
 		at += i
-		// Behind . it is a field, behind $ a variable.
+		// After . the word is a field, and after $ a variable.
 		if at > 0 && (inWord(text, at-1) || strings.IndexByte(".$", text[at-1]) >= 0) || inWord(text, at+len(name)) {
 			continue
 		}
@@ -203,7 +203,7 @@ func wordAt(text, name string) int {
 	return max(first, 0)
 }
 
-// inWord reports whether text[i] is a letter of a name.
+// inWord reports whether text[i] is an identifier character.
 func inWord(text string, i int) bool {
 	if i < 0 || i >= len(text) {
 		return false
@@ -212,7 +212,7 @@ func inWord(text string, i int) bool {
 	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }
 
-// quoted reports whether what stands behind text is in a string or a comment.
+// quoted reports whether text ends inside a string or a comment.
 func quoted(text string) bool {
 	in := byte(0)
 	for i := 0; i < len(text); i++ {

@@ -46,7 +46,7 @@ func member(obj []byte, name string) (raw []byte, ok bool) {
 // StringIs reports whether raw, the contents of a JSON string, decodes to name.
 func StringIs(raw []byte, name string) bool {
 	if len(raw) <= len(name) {
-		// An escape is longer than what it stands for, so there is none here.
+		// Unescaping shortens a string, so a match of equal length has no escapes.
 		return string(raw) == name && !strings.Contains(name, `\`)
 	}
 	if bytes.IndexByte(raw, '\\') < 0 {
@@ -76,7 +76,7 @@ func AppendUnescaped(dst, raw []byte) []byte {
 	}
 }
 
-// unescapeByte is what a backslash and c stand for.
+// unescapeByte decodes the escape that consists of a backslash and c.
 func unescapeByte(c byte) byte {
 	switch c {
 	case 'b':
@@ -93,8 +93,8 @@ func unescapeByte(c byte) byte {
 	return c
 }
 
-// unescapeRune returns the character that raw, which begins with \u, stands
-// for and the length of its spelling: 12 for a pair of surrogates, else 6.
+// unescapeRune decodes the \u escape at the start of raw and returns its length: 12 for
+// a surrogate pair, and otherwise 6.
 func unescapeRune(raw []byte) (rune, int) {
 	r := hex4(raw)
 	if !utf16.IsSurrogate(r) {
@@ -108,7 +108,7 @@ func unescapeRune(raw []byte) (rune, int) {
 	return utf8.RuneError, min(6, len(raw))
 }
 
-// hex4 is the number in the four digits of an escape such as \u00e9.
+// hex4 parses the four digits of an escape such as \u00e9.
 func hex4(esc []byte) (r rune) {
 	for i := 2; i < 6; i++ {
 		if i >= len(esc) || !isHex(esc[i]) {

@@ -21,7 +21,7 @@ func scanString(d []byte, i int) (int, string) {
 		case c == '\\':
 			n, ok := scanEscape(d, i)
 			if !ok {
-				return n, "in an escape of a string"
+				return n, "in a string escape"
 			}
 			i = n
 		case c < ' ':

@@ -65,7 +65,7 @@ func DecodeFlat(data []byte) ([]Flat, error) {
 	return all, nil
 }
 
-// flat reads what belongs to key: a number, or one for each partition.
+// flat decodes the value of key: one offset, or an object of offsets by partition.
 func (d decoder) flat(key string) (found []Flat, err error) {
 	t, err := d.Token()
 	if err != nil {
@@ -158,7 +158,8 @@ func Import(fsys vfs.FS, p Place, perm fs.FileMode, all []Flat, check func(parti
 	})
 }
 
-// importable makes entries under names of this system.
+// importable converts imported offsets to entries, by local group name and partition
+// key.
 func importable(p Place, all []Flat, check func(partition int, next uint64) (string, error)) (map[string]map[string]Entry, error) {
 	entries, was := map[string]map[string]Entry{}, map[string]string{}
 	for _, one := range all {

@@ -25,7 +25,7 @@ type Place struct {
 	Dir       string // the directory that contains File
 	File      string // offsets.json
 	Lock      string // the file whose lock guards File
-	Groups    string // directory of the groups' own directories
+	Groups    string // parent of each group's lock directory
 	Dead      string // directory of the dead letters
 	Topic     string // the topic's name; "" outside a topic
 	Partition int    // the selected partition; -1 for a whole topic
@@ -103,9 +103,9 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 	return dirAt(path, "", 0), nil
 }
 
-// locateBare is Locate for a bare file. Where a person, or an older version, left
-// offsets beside a link to it, nobody knows whether they or those beside the file
-// count: to leave them out would begin a group anew without a word.
+// locateBare is Locate for a plain file. It fails if there is a separate offsets file
+// next to a symbolic link, left by a user or an older version. Either file could be
+// current, and ignoring one could silently restart a group.
 func locateBare(fsys vfs.FS, path string) (Place, error) {
 	target, err := followed(fsys, path)
 	if err != nil {
@@ -146,9 +146,8 @@ func bareAt(path string) Place {
 	}
 }
 
-// inTopic finds the topic that a partition directory lies in, by its name or,
-// where that is a symbolic link, by what it leads to: whoever trims a
-// partition under another name must not miss who still needs it.
+// inTopic finds the topic that contains a partition directory. It also follows a
+// symbolic link, so that a trim through the link sees the topic's consumer groups.
 func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
 	place, ok, err := partitionOf(fsys, path)
 	if err != nil || ok {
@@ -170,8 +169,8 @@ func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
 	return partitionOf(fsys, target)
 }
 
-// followed is what path denotes where it is a symbolic link, else path itself.
-// Links in front of its last element lead to the same directory in any case.
+// followed returns the target of path if it is a symbolic link, and path otherwise.
+// Links in earlier elements need no resolving, because they reach the same directory.
 func followed(fsys vfs.FS, path string) (string, error) {
 	info, err := fsys.Lstat(path)
 	if err != nil || info.Mode&fs.ModeSymlink == 0 {
@@ -180,7 +179,7 @@ func followed(fsys vfs.FS, path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-// partitionOf takes path for DIR/NUMBER where DIR is a topic.
+// partitionOf locates path if it has the form DIR/NUMBER and DIR is a topic.
 func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
 	number, ok := ParsePartition(filepath.Base(path))
 	if !ok {
@@ -194,8 +193,7 @@ func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
 	return dirAt(dir, topic, number), true, nil
 }
 
-// readTopic returns the name in the topic.json of dir; ok is false where there
-// is none.
+// readTopic returns the name in dir's topic.json. ok is false if the file is missing.
 func readTopic(fsys vfs.FS, dir string) (name string, ok bool, err error) {
 	path := filepath.Join(dir, topicName)
 	data, err := vfs.ReadFile(fsys, path, maxTopicBytes)
@@ -211,7 +209,7 @@ func readTopic(fsys vfs.FS, dir string) (name string, ok bool, err error) {
 	return name, true, nil
 }
 
-// parseTopic reads what this package needs of a topic.json.
+// parseTopic checks the format of a topic.json and returns the topic name.
 func parseTopic(data []byte) (string, error) {
 	var version struct {
 		Format int `json:"format"`

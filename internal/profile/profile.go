@@ -24,7 +24,7 @@ const MaxPathBytes = 1 << 10
 // [Profile.Merge].
 type Profile struct {
 	records  uint64
-	most     int // paths
+	most     int // maximum number of paths
 	used     int // paths that were seen since Reset
 	kept     int // nodes, seen or not
 	unpathed uint64
@@ -141,7 +141,7 @@ func (p *Profile) array(n *node, d []byte, i int) int {
 			i = jsonl.SkipSpace(d, i+1)
 		}
 		if i == begin {
-			return len(d) // not JSON, after all
+			return len(d) // invalid JSON
 		}
 	}
 	n.length(count)
@@ -183,5 +183,5 @@ func (p *Profile) merge(n, m *node) {
 	}
 }
 
-// room reports whether there may be one more path.
+// room reports whether another path can be added.
 func (p *Profile) room() bool { return p.used < p.most }

@@ -10,7 +10,7 @@ import (
 // offset, so a longer log or a subrange selects the same records.
 type Share struct {
 	seed  uint64
-	below uint64 // hashes below it are taken
+	below uint64 // offsets with a lower hash are selected
 	all   bool
 }
 
@@ -20,7 +20,7 @@ func NewShare(p float64, seed uint64) Share {
 	return Share{seed: mix(seed), below: uint64(math.Ldexp(min(p, 1-1e-16), 64)), all: p >= 1}
 }
 
-// Takes reports whether an offset is taken.
+// Takes reports whether offset is in the sample.
 func (s Share) Takes(offset uint64) bool {
 	return s.all || mix(offset^s.seed) < s.below
 }
@@ -33,7 +33,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// ParseProbability reads 0.01, 1% or 1e-3.
+// ParseProbability parses a probability such as 0.01, 1% or 1e-3.
 func ParseProbability(text string) (float64, error) {
 	digits, scale := text, 1.0
 	if n := len(text) - 1; n > 0 && text[n] == '%' {

@@ -9,16 +9,15 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// TakeIn takes over what another writer appended and published through other
-// handles of the same two files, while a did not hold the locks; records is how
-// many. ok is false, and a is as it was, where the files are others by now, or
-// where the records do not end where the index says: then a writer died or
-// failed on its way, or somebody wrote without the lock, and the segment must be
-// recovered as at opening. The caller holds the writer's locks.
+// TakeIn adopts the records that other writers published while a did not hold the
+// locks, and returns their number. The caller holds the writer's locks.
 //
-// Every entry up to the end is one that a writer published: entries follow their
-// records, and the last one is that of the last line. So no line has to be looked
-// at.
+// If the files were replaced, or the records do not end at the last index entry, ok is
+// false and a is unchanged. A writer then crashed, failed or wrote without the lock,
+// and the segment needs recovery.
+//
+// No lines are scanned. Entries are written after their records, so if the last entry
+// matches the end of the file, all entries were published.
 func (a *Active) TakeIn() (records uint64, ok bool, err error) {
 	rec, same, err := a.sameFile(a.Records, a.recInfo)
 	if err != nil || !same {
@@ -43,7 +42,7 @@ func (a *Active) TakeIn() (records uint64, ok bool, err error) {
 	return records, true, nil
 }
 
-// sameFile reports whether name still denotes the open file.
+// sameFile reports whether name still refers to the open file.
 func (a *Active) sameFile(name string, opened vfs.Info) (now vfs.Info, same bool, err error) {
 	now, err = a.fsys.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -52,8 +51,8 @@ func (a *Active) sameFile(name string, opened vfs.Info) (now vfs.Info, same bool
 	return now, err == nil && now.Same(opened), err
 }
 
-// joins reports whether files of these sizes go on where a ends and end at the
-// same line.
+// joins reports whether files of these sizes continue from the end of a, and both end
+// at the same line.
 func (a *Active) joins(recSize, idxSize int64) (bool, error) {
 	for _, e := range []struct{ idxEnd, position int64 }{{a.idxEnd, a.end}, {idxSize, recSize}} {
 		var entry [index.EntrySize]byte
@@ -71,9 +70,8 @@ func (a *Active) joins(recSize, idxSize int64) (bool, error) {
 	return newline[0] == '\n', nil
 }
 
-// Begun reports whether there is a file of the segment that would begin at
-// offset next beside a: a roll was broken off, or not taken back. The index is
-// the first file that a roll makes and the last that it removes.
+// Begun reports whether an unfinished roll left files for the segment at offset next.
+// It checks the index, which a roll creates first and removes last.
 func (a *Active) Begun(dir string, next uint64) (bool, error) {
 	return exists(a.fsys, PairAt(dir, next).Index)
 }

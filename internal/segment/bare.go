@@ -74,7 +74,7 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 		return 0, 0, err
 	}
 	defer f.Close()
-	from = vouched(fsys, f, pair.Index)
+	from = markedPosition(fsys, f, pair.Index)
 	last, err := lastLine(f, info.Size, opts.MaxLine)
 	if err != nil {
 		return 0, 0, err
@@ -93,7 +93,7 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 	if err := f.Sync(); err != nil {
 		return 0, 0, err
 	}
-	from = unvouched(from, end, opts.MaxLine)
+	from = recheckFrom(from, end, opts.MaxLine)
 	err = settle(fsys, f, from, end)
 	if !errors.Is(err, syscall.EIO) {
 		return end, from, err

@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Files says which files of a segment there are.
+// Files records which files of a segment exist.
 type Files struct {
 	Pair
 	HasRecords bool
 	HasIndex   bool
 }
 
-// WithRecords are the pairs of which the records file exists.
+// WithRecords returns the pairs whose records file exists.
 func WithRecords(found []Files) []Pair {
 	pairs := make([]Pair, 0, len(found))
 	for i := range found {
@@ -24,8 +24,7 @@ func WithRecords(found []Files) []Pair {
 	return pairs
 }
 
-// Kept leaves out the segments that lie below start: they have been dropped,
-// and only their names are still there.
+// Kept omits the segments below start, which are trimmed but not yet removed.
 func Kept(pairs []Pair, start uint64) []Pair {
 	for len(pairs) > 1 && pairs[1].Base <= start {
 		pairs = pairs[1:]
@@ -33,14 +32,14 @@ func Kept(pairs []Pair, start uint64) []Pair {
 	return pairs
 }
 
-// stemOf is what the names of the segments of dir have in common.
+// stemOf returns the common path prefix of the segments in dir.
 func stemOf(dir string) string {
 	name := filepath.Join(dir, recordsExt)
 	return name[:len(name)-len(recordsExt)]
 }
 
-// pairOf names a segment. A log may have tens of thousands of them, so both names are
-// cut from one string.
+// pairOf returns the paths of a segment. Both share one string, because a log may have
+// tens of thousands of segments.
 func pairOf(stem string, base uint64) Pair {
 	var digits [baseDigits]byte
 	for i, rest := baseDigits-1, base; i >= 0; i, rest = i-1, rest/10 {
@@ -54,8 +53,8 @@ func pairOf(stem string, base uint64) Pair {
 	return Pair{Base: base, Records: names[:records], Index: names[records:]}
 }
 
-// FindBase returns where in found, which is ordered, the segment that begins
-// at base is, or would be.
+// FindBase returns the index of the segment with the given base in the sorted slice
+// found, or its insertion point.
 func FindBase(found []Files, base uint64) (i int, ok bool) {
 	return slices.BinarySearchFunc(found, base, func(f Files, base uint64) int { return cmp.Compare(f.Base, base) })
 }

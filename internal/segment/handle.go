@@ -13,7 +13,7 @@ import (
 type Handle struct {
 	Pair
 	Rec     Blob
-	Idx     vfs.File // nil where there is no index file
+	Idx     vfs.File // nil if there is no index file
 	RecInfo vfs.Info // as it was when opened
 	IdxInfo vfs.Info
 }
@@ -25,8 +25,7 @@ type Blob interface {
 	Stat() (vfs.Info, error)
 }
 
-// Published returns how many records the index describes at this moment; 0
-// where there is no index.
+// Published returns the current number of indexed records, or 0 without an index.
 func (h *Handle) Published() (uint64, error) {
 	if h.Idx == nil {
 		return 0, nil

@@ -19,7 +19,7 @@ type Live struct {
 	next      atomic.Uint64
 	published atomic.Uint64
 	written   atomic.Uint64
-	ring      ring
+	tailCache tailCache
 	tail      tail
 	wake      wake
 }
@@ -41,7 +41,7 @@ func NewLive(base, next uint64, end int64) *Live {
 	l.tail.first = next
 	l.written.Store(next)
 	l.tail.positions = []int64{end}
-	l.ring.init(DefaultTail)
+	l.tailCache.init(DefaultTail)
 	return l
 }
 
@@ -52,7 +52,7 @@ func (l *Live) Base() uint64 { return l.base.Load() }
 
 // KeepTail says how many bytes of memory the lines that were appended last may
 // take. It comes before there are any.
-func (l *Live) KeepTail(bytes int) { l.ring.init(int64(bytes)) }
+func (l *Live) KeepTail(bytes int) { l.tailCache.init(int64(bytes)) }
 
 // Next is the high watermark: every record below it can be read, from the
 // files or from the tail.
@@ -81,7 +81,7 @@ func (l *Live) Written() uint64 { return l.written.Load() }
 // Hold keeps lines that are in memory there, record offset among them. ok is
 // false where that is not. It may be beyond the watermark for a moment.
 func (l *Live) Hold(offset uint64) (h Held, ok bool) {
-	c := l.ring.hold(offset)
+	c := l.tailCache.hold(offset)
 	if c == nil {
 		return Held{}, false
 	}
@@ -105,15 +105,15 @@ func (l *Live) recent() []byte {
 }
 
 // Tail is how many bytes of memory the ring takes, and how many it may.
-func (l *Live) Tail() (bytes, most int64) { return l.ring.memory.Load(), l.ring.bound }
+func (l *Live) Tail() (bytes, most int64) { return l.tailCache.memory.Load(), l.tailCache.bound }
 
 // Room returns memory for the next lines, so many bytes of them, of length 0.
 // Lines that are encoded there need not be copied to be kept. It returns nil
 // where they are too large, or where lines that are not written yet would have
 // to go for them.
 func (l *Live) Room(size int64, lines int) []byte {
-	l.ring.follow(l.base.Load(), l.next.Load(), l.end())
-	c := l.ring.room(size, lines)
+	l.tailCache.follow(l.base.Load(), l.next.Load(), l.end())
+	c := l.tailCache.room(size, lines)
 	if c == nil {
 		return nil
 	}
@@ -132,10 +132,10 @@ func (l *Live) Extend(ends []int64, lines []byte) {
 // Buffer makes records visible in the process that are not in the file yet.
 // Their lines were encoded in what Room returned.
 func (l *Live) Buffer(ends []int64, lines []byte) {
-	c := l.ring.open
+	c := l.tailCache.open
 	from := c.used
 	l.extend(ends, lines)
-	l.ring.buffer(c, from)
+	l.tailCache.buffer(c, from)
 	l.advance(l.next.Load() + uint64(len(ends)))
 }
 
@@ -148,7 +148,7 @@ func (l *Live) extend(ends []int64, lines []byte) {
 	if len(ends) == 0 {
 		return
 	}
-	l.ring.add(l.base.Load(), l.next.Load(), ends, lines)
+	l.tailCache.add(l.base.Load(), l.next.Load(), ends, lines)
 }
 
 func (l *Live) advance(next uint64) {
@@ -163,13 +163,13 @@ func (l *Live) end() int64 { return l.tail.positions[len(l.tail.positions)-1] }
 
 // Buffered returns lines that are not written yet, the first that have to be;
 // none where all are. They do not change.
-func (l *Live) Buffered() []byte { return l.ring.next() }
+func (l *Live) Buffered() []byte { return l.tailCache.next() }
 
 // Unwritten is how many bytes are not written yet.
-func (l *Live) Unwritten() int { return l.ring.waiting }
+func (l *Live) Unwritten() int { return l.tailCache.waiting }
 
 // Flushed says that the file has what Buffered returned.
-func (l *Live) Flushed() { l.written.Store(l.ring.flushed()) }
+func (l *Live) Flushed() { l.written.Store(l.tailCache.flushed()) }
 
 // Pending returns the ends of the unpublished records: the entries to write.
 // They are valid until the next call of a method that changes the tail.

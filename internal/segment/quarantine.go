@@ -16,15 +16,15 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// Bytes that are cut off a records file, or overwritten in it, are kept in a
-// file beside it, named after the records file and the position they were at:
-// 00000000000000000000.torn-8192, or app.jsonl.torn-8192 of a bare file. A
-// name that is taken by other bytes gets the next free "-n" behind it.
+// Before bytes of a records file are truncated or overwritten, they are copied to a
+// quarantine file that is named for their position: 00000000000000000000.torn-8192, or
+// app.jsonl.torn-8192 for a plain file. If that file exists with other content, the
+// name gets the next free suffix "-n".
 
-// tornStem is what the names of such files begin with.
+// tornStem returns the path prefix of the segment's quarantine files.
 func (p Pair) tornStem() string { return p.stem() + tornInfix }
 
-// stem is the path to which the files that belong to a segment add their suffix.
+// stem returns the path prefix of the segment's auxiliary files.
 func (p Pair) stem() string {
 	stem := p.Records
 	if base, ext, ok := ParseName(filepath.Base(stem)); ok && base == p.Base && ext == recordsExt {
@@ -33,12 +33,12 @@ func (p Pair) stem() string {
 	return stem
 }
 
-// QuarantinePath is the name for the bytes at position.
+// QuarantinePath returns the path of the quarantine file for the bytes at position.
 func (p Pair) QuarantinePath(position int64) string { return p.tornStem() + fmt.Sprint(position) }
 
-// Quarantine copies the bytes [start, end) of the records file to a file of
-// their own and makes it durable. Only after that may they be cut or
-// overwritten. A copy that a crash left is used again.
+// Quarantine durably copies the bytes [start, end) of the records file to a quarantine
+// file and returns its path. It must succeed before those bytes are truncated or
+// overwritten. An identical copy left by a crash is reused.
 func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm fs.FileMode) (string, error) {
 	return saveCopy(fsys, pair.Records, pair.QuarantinePath(start), io.NewSectionReader(rec, start, end-start), perm)
 }
@@ -61,8 +61,7 @@ func saveCopy(fsys vfs.FS, model, stem string, src *io.SectionReader, perm fs.Fi
 	}
 }
 
-// saveAs writes a copy of src to name. done is false where name is taken by a
-// file of other content.
+// saveAs copies src to name. done is false if name exists and cannot be reused.
 func saveAs(fsys vfs.FS, model, name string, src *io.SectionReader, perm fs.FileMode) (done bool, err error) {
 	f, err := vfs.Like(fsys, model).Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
 	if errors.Is(err, fs.ErrExist) {
@@ -72,15 +71,15 @@ func saveAs(fsys vfs.FS, model, name string, src *io.SectionReader, perm fs.File
 		return false, err
 	}
 	if err := copySparse(f, src); err != nil {
-		// A half copy would keep its name from the whole one.
+		// A partial copy would occupy the name on the next attempt.
 		return false, errors.Join(err, f.Close(), fsys.Remove(name))
 	}
 	return true, f.Close()
 }
 
-// reuse reports whether name holds exactly the bytes of src, and makes sure
-// that it is on the disk. What a link leads to is somebody else's to change or
-// remove, so it keeps nothing.
+// reuse reports whether name holds exactly the bytes of src, and makes it durable if
+// so. It rejects links, because their content can be changed or removed through another
+// name.
 func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	entry, err := fsys.Lstat(name)
 	if err != nil || !entry.Mode.IsRegular() || entry.Links > 1 {
@@ -102,17 +101,17 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	if err := f.Sync(); err != nil {
 		return false, err
 	}
-	// The sync may have failed when the copy was made, and succeed now.
+	// A successful sync does not rule out a failed one when the copy was made.
 	return settled(fsys, f, 0, info.Size)
 }
 
-// Aside is a range of bytes of a records file that was set aside.
+// Aside is a quarantined byte range of a records file.
 type Aside struct {
 	Path       string
 	Start, End int64
 }
 
-// Asides are the ranges of one records file that were set aside.
+// Asides lists the quarantined ranges of one records file.
 type Asides []Aside
 
 // FindAsides lists the quarantine files of a segment, by position.
@@ -141,7 +140,7 @@ func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) {
 	return found, nil
 }
 
-// tornPosition is the position in the name of a file that Quarantine made.
+// tornPosition parses the position from the name of a quarantine file.
 func tornPosition(name, stem string) (position int64, ok bool) {
 	rest, ok := strings.CutPrefix(name, stem)
 	if !ok {
@@ -158,11 +157,10 @@ func tornPosition(name, stem string) (position int64, ok bool) {
 	return position, err == nil
 }
 
-// Gap returns the file that holds what the line [start, end) lost, when data,
-// its bytes without the newline, is blank and they were set aside: repair
-// leaves such a line in the place of a lost record. It returns "" for every
-// other line. Of several files it is the one that begins nearest, and of those
-// the youngest.
+// Gap returns the quarantine file for the line [start, end) if repair left that line in
+// place of a lost record, and "" otherwise. Such a line is blank and lies in a
+// quarantined range. data is the line without its newline. If several files cover it,
+// Gap picks the nearest start, and then the newest file.
 func (a Asides) Gap(data []byte, start, end int64) string {
 	if len(a) == 0 || len(bytes.Trim(data, " ")) > 0 {
 		return ""

@@ -167,7 +167,7 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 // table.
 func (r *recovery) mend() error {
 	r.tell()
-	steps := []func() error{r.cutTail, r.writeAgain, r.mendIndex, r.promise}
+	steps := []func() error{r.cutTail, r.writeAgain, r.repairIndex, r.promise}
 	if r.sealed {
 		steps[3] = r.syncEarlierCut
 	}

@@ -10,10 +10,10 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// mendIndex brings the index to exactly the entries of the good records.
-// Entries that were wrong are never overwritten: a reader in another process
-// may have read them, so a rebuilt index comes under a new inode, by rename.
-func (r *recovery) mendIndex() error {
+// repairIndex makes the index match the valid records exactly. It never overwrites
+// wrong entries, because another process may have read them. A rebuilt index is renamed
+// into place, so it has a new inode.
+func (r *recovery) repairIndex() error {
 	f := &r.found
 	if f.rebuild != "" || !f.hasIdx {
 		return r.replaceIndex()
@@ -29,9 +29,9 @@ func (r *recovery) mendIndex() error {
 	return settleIndex(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm)
 }
 
-// syncIndex makes the index durable before partition.json says that the
-// records it describes are: the next recovery begins from that entry. It
-// reports whether that was said already.
+// syncIndex makes the index durable before partition.json marks its records as synced,
+// because the next recovery starts at that entry. It reports whether they were already
+// marked.
 func (r *recovery) syncIndex() (before bool, err error) {
 	if m := r.opts.Meta; m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos}) {
 		return true, nil
@@ -43,8 +43,8 @@ func (r *recovery) syncIndex() (before bool, err error) {
 	return false, errors.Join(idx.Sync(), idx.Close())
 }
 
-// extendIndex drops what lies behind the entries that agree with the records
-// (partial entries, entries past the end) and appends the missing ones.
+// extendIndex truncates the index after the last entry that matches the records, which
+// removes partial and excess entries. It then appends the missing ones.
 func (r *recovery) extendIndex() error {
 	f := &r.found
 	idx, _, err := openAppend(r.fsys, r.pair.Index)
@@ -62,8 +62,7 @@ func (r *recovery) extendIndex() error {
 		}
 	}
 	if err := r.derive(idx, keep == 0); err != nil {
-		// What was derived so far is right; a partial entry is dropped by
-		// the next recovery.
+		// The entries written so far are correct. The next recovery drops a partial one.
 		return err
 	}
 	return idx.Sync()
@@ -78,8 +77,7 @@ func (r *recovery) replaceIndex() error {
 	})
 }
 
-// copyAgreed begins a new index with the entries of the old one that the
-// records confirm.
+// copyAgreed copies to w the leading index entries that match the records.
 func (r *recovery) copyAgreed(w io.Writer) error {
 	if r.found.agreed.n == 0 {
 		return nil
@@ -93,7 +91,7 @@ func (r *recovery) copyAgreed(w io.Writer) error {
 	return err
 }
 
-// derive writes the entries of the good records behind the agreed ones.
+// derive writes entries for the valid records after the last matching entry.
 func (r *recovery) derive(w io.Writer, withFirst bool) error {
 	rec, err := r.openRecords(os.O_RDONLY, r.found.end.pos)
 	if err != nil {

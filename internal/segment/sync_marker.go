@@ -15,9 +15,9 @@ import (
 // of the bytes before it. A lost or invalid marker only costs time: recovery then
 // checks as much as a writer can have left unsynced.
 
-// vouchTail is how many bytes before the position the checksum covers. They tell
-// a file that was cut and has grown again from the one that was synced.
-const vouchTail = 4096
+// markerTail is the number of bytes before the position that the checksum covers. The
+// checksum detects a file that was truncated and has grown again.
+const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -31,35 +31,35 @@ func (a *Active) Vouch(position int64) {
 	}
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
-	if text, err := vouchText(a.rec, a.recInfo, position); err == nil {
+	if text, err := markerText(a.rec, a.recInfo, position); err == nil {
 		_ = labeler.SetLabel(text)
 	}
 }
 
-func vouchText(rec vfs.File, info vfs.Info, position int64) (string, error) {
-	tail := make([]byte, min(position, vouchTail))
+func markerText(rec vfs.File, info vfs.Info, position int64) (string, error) {
+	tail := make([]byte, min(position, markerTail))
 	if err := readFull(rec, tail, position-int64(len(tail))); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("synced %d of %d, %08x", position, info.Ino, crc32.Checksum(tail, castagnoli)), nil
 }
 
-// vouched returns the position in a plain file's sync marker, or 0 if the marker is
+// markedPosition returns the position in a plain file's sync marker, or 0 if the marker is
 // missing or belongs to another file.
-func vouched(fsys vfs.FS, rec vfs.File, indexPath string) int64 {
+func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) int64 {
 	idx, _, err := vfs.OpenRegular(fsys, indexPath)
 	if err != nil {
-		return 0 // whoever needs the index tells what is wrong with it
+		return 0 // the error is reported when the index itself is read
 	}
 	defer idx.Close()
 	info, err := rec.Stat()
 	if err != nil {
 		return 0
 	}
-	return vouchedBy(idx, rec, info)
+	return readMarker(idx, rec, info)
 }
 
-func vouchedBy(idx, rec vfs.File, info vfs.Info) int64 {
+func readMarker(idx, rec vfs.File, info vfs.Info) int64 {
 	labeler, ok := idx.(vfs.Labeler)
 	if !ok {
 		return 0
@@ -72,21 +72,21 @@ func vouchedBy(idx, rec vfs.File, info vfs.Info) int64 {
 	if _, err := fmt.Sscanf(text, "synced %d", &position); err != nil || position < 0 || position > info.Size {
 		return 0
 	}
-	if want, err := vouchText(rec, info, position); err != nil || want != text {
+	if want, err := markerText(rec, info, position); err != nil || want != text {
 		return 0
 	}
 	return position
 }
 
-// unvouched returns the position from which recovery checks a plain file on disk: at
+// recheckFrom returns the position from which recovery checks a plain file on disk: at
 // least the page that the next record shares, at most what a writer can leave
 // unsynced.
-func unvouched(vouched, end int64, maxLine int) int64 {
-	return max(min(vouched, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
+func recheckFrom(marked, end int64, maxLine int) int64 {
+	return max(min(marked, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
 }
 
-// firstEntry is the number of the first of n+1 entries that is not below
-// position; n+1 where all are.
+// firstEntry returns the number of the first of n+1 entries that is at least position,
+// or n+1 if there is none.
 func firstEntry(fsys vfs.FS, name string, n uint64, position int64) (uint64, error) {
 	f, _, err := vfs.OpenRegular(fsys, name)
 	if err != nil {

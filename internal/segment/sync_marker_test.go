@@ -39,7 +39,7 @@ func recoverBare(t *testing.T, fsys vfs.FS, pair Pair) *Active {
 }
 
 func TestUnvouched(t *testing.T) {
-	for _, c := range []struct{ vouched, end, want int64 }{
+	for _, c := range []struct{ marked, end, want int64 }{
 		{0, 0, 0},
 		{100, 100, 0},
 		{4096, 4096, 0},
@@ -48,9 +48,9 @@ func TestUnvouched(t *testing.T) {
 		{20_000, 20_000, 16_384},
 		{0, 1 << 40, 1<<40 - MaxUnsynced - defaultBatch},
 	} {
-		require.Equal(t, c.want, unvouched(c.vouched, c.end, 1<<10), "%+v", c)
+		require.Equal(t, c.want, recheckFrom(c.marked, c.end, 1<<10), "%+v", c)
 	}
-	require.Equal(t, int64(1<<40-MaxUnsynced-1<<30-1), unvouched(0, 1<<40, 1<<30), "a batch may be one large record")
+	require.Equal(t, int64(1<<40-MaxUnsynced-1<<30-1), recheckFrom(0, 1<<40, 1<<30), "a batch may be one large record")
 }
 
 // TestVouched: what a writer vouched for is not looked at again, and so opening
@@ -105,7 +105,7 @@ func TestVouchedForAnother(t *testing.T) {
 			if name == "the same" {
 				want = int64(len(longBare))
 			}
-			require.Equal(t, want, vouched(fsys, rec, pair.Index))
+			require.Equal(t, want, markedPosition(fsys, rec, pair.Index))
 		})
 	}
 }

@@ -7,58 +7,53 @@ import (
 )
 
 const (
-	// DefaultTail is how much memory the lines that were appended last take
-	// unless an option says otherwise: some milliseconds of the fastest
-	// appending, which is longer than a follower that was woken waits for a
-	// processor, and little enough that the memory which is written anew all the
-	// time stays in the processor's cache.
+	// DefaultTail is the default size of the tail cache in bytes. It holds a few
+	// milliseconds of appends at full speed, which covers a follower's scheduling delay.
+	// It is also small enough to stay in the CPU cache.
 	DefaultTail = 2 << 20
 
-	// ringSlots is the most chunks that there are.
-	ringSlots = 16
+	// cacheSlots is the maximum number of chunks.
+	cacheSlots = 16
 
-	// chunkBytes is the memory for lines of one chunk when the ring has its full
-	// size. The first ones are smaller, so that a log that gets few records
-	// takes little memory.
+	// chunkBytes is the line capacity of a full-size chunk. The first chunks are smaller,
+	// so a log with few appends uses little memory.
 	chunkBytes      = 256 << 10
 	firstChunkBytes = 4 << 10
 
-	// lineBytes is the length of a line for which a chunk has as many ends as
-	// lines. Where they are shorter, it is full before its bytes are.
+	// lineBytes is the line length assumed when sizing a chunk's ends. With shorter lines,
+	// a chunk runs out of ends before it runs out of bytes.
 	lineBytes = 16
 )
 
-// ring keeps the lines that were appended last, for readers in the process: so
-// those that follow read no file. It holds accepted lines only, which no
-// writer takes back. It is bounded in bytes, and lines of which one is larger
-// than that are not kept.
+// tailCache is a ring of chunks that holds the most recent lines, so that followers in
+// this process read no files. It holds only accepted lines, which are never rolled
+// back. A line larger than its memory limit is not cached.
 //
-// The writer encodes a batch where it will lie in the ring (room) and makes it
-// visible there when it is accepted (add), so keeping it costs no copy.
-type ring struct {
-	bound  int64         // bytes of memory
-	newest atomic.Uint64 // number of the newest chunk; 0: there is none yet
-	oldest atomic.Uint64 // no record before this one is held
+// The writer encodes a batch directly into a chunk (room) and publishes it once it is
+// accepted (add), so caching needs no copy.
+type tailCache struct {
+	bound  int64         // memory limit in bytes
+	newest atomic.Uint64 // number of the newest chunk, or 0 if there is none
+	oldest atomic.Uint64 // lower bound of the cached offsets
 	memory atomic.Int64
-	slots  [ringSlots]atomic.Pointer[chunk] // by number modulo their number
+	slots  [cacheSlots]atomic.Pointer[chunk] // indexed by chunk number modulo cacheSlots
 
-	// The writer's own.
-	open      *chunk // what comes next goes there; it may not have a number yet
-	eldest    uint64 // number of the oldest chunk
-	size      int64  // of the chunk that was made last
-	unwritten []run
-	waiting   int // bytes in them
+	// Only the writer uses these fields.
+	open        *chunk // receives the next lines; may not have a number yet
+	oldestChunk uint64 // number of the oldest chunk
+	size        int64  // size of the last chunk allocated
+	unwritten   []run
+	waiting     int // bytes in unwritten
 }
 
-func (r *ring) init(bound int64) {
-	r.bound, r.eldest = bound, 1
+func (r *tailCache) init(bound int64) {
+	r.bound, r.oldestChunk = bound, 1
 	r.oldest.Store(math.MaxUint64)
 }
 
-// room returns a chunk that has memory for so many bytes and lines behind
-// those it holds, or nil where that is more than the ring may take, or where
-// lines that are not written yet would have to go for it.
-func (r *ring) room(size int64, lines int) *chunk {
+// room returns a chunk with free space for the given bytes and lines. It returns nil if
+// that would exceed the memory limit or evict unwritten lines.
+func (r *tailCache) room(size int64, lines int) *chunk {
 	if r.open != nil && r.open.fits(size, lines) {
 		return r.open
 	}
@@ -81,12 +76,12 @@ func (r *ring) room(size int64, lines int) *chunk {
 	return c
 }
 
-// space takes old chunks out of the ring until there is space for one more. c
-// is one of them where it can be used again.
-func (r *ring) space(bytes, ends int64) (c *chunk, ok bool) {
-	for r.memory.Load()+bytes+4*ends > r.bound || r.newest.Load()+1-r.eldest == ringSlots {
-		c := r.slots[r.eldest%ringSlots].Load()
-		if r.eldest > r.newest.Load() || len(r.unwritten) > 0 && r.unwritten[0].c == c {
+// space evicts old chunks until a new one fits. c is an evicted chunk that can be
+// reused, or nil.
+func (r *tailCache) space(bytes, ends int64) (c *chunk, ok bool) {
+	for r.memory.Load()+bytes+4*ends > r.bound || r.newest.Load()+1-r.oldestChunk == cacheSlots {
+		c := r.slots[r.oldestChunk%cacheSlots].Load()
+		if r.oldestChunk > r.newest.Load() || len(r.unwritten) > 0 && r.unwritten[0].c == c {
 			return nil, false
 		}
 		free := r.evict(c)
@@ -100,12 +95,12 @@ func (r *ring) space(bytes, ends int64) (c *chunk, ok bool) {
 	return nil, true
 }
 
-// evict takes the oldest chunk out of the ring. free says that nobody reads it.
-func (r *ring) evict(c *chunk) (free bool) {
-	r.eldest++
+// evict removes the oldest chunk, c. free reports that no reader has it pinned.
+func (r *tailCache) evict(c *chunk) (free bool) {
+	r.oldestChunk++
 	oldest := uint64(math.MaxUint64)
-	if r.eldest <= r.newest.Load() {
-		oldest = r.slots[r.eldest%ringSlots].Load().first
+	if r.oldestChunk <= r.newest.Load() {
+		oldest = r.slots[r.oldestChunk%cacheSlots].Load().first
 	}
 	r.oldest.Store(oldest)
 	r.memory.Add(-c.memory())
@@ -113,10 +108,10 @@ func (r *ring) evict(c *chunk) (free bool) {
 	return c.pins.Load() == 0
 }
 
-// add makes lines visible in the ring. ends are the positions behind their
-// newlines in the segment with that base; the first has offset first. They are
-// copied, unless they were encoded where room said.
-func (r *ring) add(base, first uint64, ends []int64, lines []byte) {
+// add publishes lines, starting at offset first. ends holds the position after each
+// newline in the segment with the given base. The lines are copied unless they were
+// encoded in the chunk that room returned.
+func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	start := ends[len(ends)-1] - int64(len(lines))
 	r.follow(base, first, start)
 	if r.open == nil || !r.open.encoded(lines) {
@@ -138,26 +133,26 @@ func (r *ring) add(base, first uint64, ends []int64, lines []byte) {
 	r.publish(c)
 }
 
-// follow seals the open chunk where what comes next does not lie behind its
-// lines: it is in another segment, or what came before it is not kept.
-func (r *ring) follow(base, first uint64, position int64) {
+// follow seals the open chunk unless the next lines directly follow its own. They do
+// not after a roll, or after lines that were not cached.
+func (r *tailCache) follow(base, first uint64, position int64) {
 	if r.open != nil && !r.open.joins(base, first, position) {
 		r.seal()
 	}
 }
 
-// seal lets nothing more come behind the lines of the open chunk. One that has
-// none is given up.
-func (r *ring) seal() {
+// seal closes the open chunk to further lines, and discards it if it is empty.
+func (r *tailCache) seal() {
 	if r.open != nil && r.open.number.Load() == 0 {
 		r.memory.Add(-r.open.memory())
 	}
 	r.open = nil
 }
 
-// kept finds room for the lines from number k on, at the end of a batch: all
-// of them, or those that a chunk holds, or just the last, or none.
-func (r *ring) kept(ends []int64, start int64) (k int) {
+// kept reserves space for a suffix of a batch and returns the index of its first line.
+// It tries the whole batch, one chunk's worth, and the last line. It returns len(ends)
+// if none fits.
+func (r *tailCache) kept(ends []int64, start int64) (k int) {
 	n := len(ends)
 	end := ends[n-1]
 	if r.room(end-start, n) != nil {
@@ -175,28 +170,28 @@ func (r *ring) kept(ends []int64, start int64) (k int) {
 }
 
 // publish gives a chunk its number once it has lines.
-func (r *ring) publish(c *chunk) {
+func (r *tailCache) publish(c *chunk) {
 	if c.number.Load() != 0 {
 		return
 	}
 	number := r.newest.Load() + 1
 	c.number.Store(number)
-	r.slots[number%ringSlots].Store(c)
+	r.slots[number%cacheSlots].Store(c)
 	r.newest.Store(number)
-	if number == r.eldest {
+	if number == r.oldestChunk {
 		r.oldest.Store(c.first)
 	}
 }
 
-// hold pins the chunk that has record offset, or returns nil.
-func (r *ring) hold(offset uint64) *chunk {
+// hold pins the chunk that contains offset, or returns nil.
+func (r *tailCache) hold(offset uint64) *chunk {
 	if offset < r.oldest.Load() {
 		return nil
 	}
 	for number := r.newest.Load(); number > 0; number-- {
-		c := r.slots[number%ringSlots].Load()
+		c := r.slots[number%cacheSlots].Load()
 		if !c.pin(number) {
-			return nil // it has left the ring, and so have those before it
+			return nil // this chunk and all older ones were evicted
 		}
 		if offset >= c.first && offset-c.first < uint64(c.lines.Load()) {
 			return c

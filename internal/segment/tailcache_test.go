@@ -262,8 +262,8 @@ func TestRingHeld(t *testing.T) {
 func TestRingPinLate(t *testing.T) {
 	m := newRingModel(64 << 10)
 	m.extend([]int{100}, true)
-	number := m.live.ring.newest.Load()
-	c := m.live.ring.slots[number%ringSlots].Load()
+	number := m.live.tailCache.newest.Load()
+	c := m.live.tailCache.slots[number%cacheSlots].Load()
 	require.True(t, c.pin(number))
 	c.pins.Add(-1)
 	for m.check(t, 0) {

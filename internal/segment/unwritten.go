@@ -12,7 +12,7 @@ type run struct {
 
 // buffer remembers that the bytes of c from one place on are still to be
 // written.
-func (r *ring) buffer(c *chunk, from int) {
+func (r *tailCache) buffer(c *chunk, from int) {
 	next := c.first + uint64(c.lines.Load())
 	r.waiting += c.used - from
 	if n := len(r.unwritten); n > 0 && r.unwritten[n-1].c == c {
@@ -23,7 +23,7 @@ func (r *ring) buffer(c *chunk, from int) {
 }
 
 // next returns the bytes of the first run.
-func (r *ring) next() []byte {
+func (r *tailCache) next() []byte {
 	if len(r.unwritten) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (r *ring) next() []byte {
 }
 
 // flushed drops the first run and returns the offset behind it.
-func (r *ring) flushed() (next uint64) {
+func (r *tailCache) flushed() (next uint64) {
 	first := r.unwritten[0]
 	r.waiting -= first.to - first.from
 	r.unwritten = append(r.unwritten[:0], r.unwritten[1:]...)

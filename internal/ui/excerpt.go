@@ -16,7 +16,7 @@ type Spot struct {
 	Line   int // newlines before it
 	Column int // characters before it in its line, plus 1
 	text   []byte
-	at     int // byte within text, its line
+	at     int // byte position in text
 }
 
 // Locate returns the spot at byte pos of raw, clamped to its length. The spot refers to raw.
@@ -78,6 +78,5 @@ func (s Spot) window() (from int, cut bool) {
 		}
 		from -= size
 	}
-	// Without the cut the whole beginning must fit before the spot.
 	return from, from > 0
 }

@@ -35,7 +35,7 @@ func record(dir, command string) ([]byte, error) {
 	}
 	failed := &exec.ExitError{}
 	if ended := cmd.Wait(); err == nil && !errors.As(ended, &failed) {
-		err = ended // a status is part of the session
+		err = ended // a nonzero exit status is not a recording error
 	}
 	return shown, err
 }

@@ -15,7 +15,7 @@ type shot struct {
 	lines   []screenLine
 }
 
-// Sizes, in the pixels of the picture.
+// Sizes in pixels.
 const (
 	letterWidth = 8.4
 	lineHeight  = 19

@@ -46,7 +46,7 @@ func (s *shop) cart() (items []item, amount cents) {
 	return items, amount
 }
 
-// trace is the id of a request.
+// trace returns a random request ID.
 func (s *shop) trace() string { return fmt.Sprintf("%016x", s.chance.Uint64()) }
 
 // latency picks a duration with the given median and a long tail.

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// record is a line of the log. The order of its fields is that of the line.
+// record is one line of the log. Fields are encoded in this order.
 type record struct {
-	arrives time.Time // in the log; what a service says of the time is TS
+	arrives time.Time // when it reaches the log; TS is the service's own timestamp
 
 	TS      stamp  `json:"ts"`
 	Level   string `json:"level"`
@@ -79,7 +79,7 @@ func (t tenths) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(nil, "%d.%d", t/10, t%10), nil
 }
 
-// stamp is a time as services write it, in milliseconds.
+// stamp is a timestamp that is encoded with millisecond precision.
 type stamp time.Time
 
 func (s stamp) MarshalJSON() ([]byte, error) {

@@ -10,7 +10,7 @@ import (
 // records is the length of the log.
 const records = 3000
 
-// firstOrder is 2^53+1, the first whole number that a float64 does not hold.
+// firstOrder is the smallest positive integer that a float64 cannot represent.
 const firstOrder = 1<<53 + 1
 
 // shop simulates a web shop and collects the records of its services.
@@ -47,7 +47,7 @@ func (s *shop) open() []*record {
 	return s.log[:records]
 }
 
-// write adds a record that a service writes at a time.
+// write adds a record from service with the timestamp at.
 func (s *shop) write(at time.Time, service, level, msg string) *record {
 	r := &record{arrives: at, TS: stamp(at), Service: service, Level: level, Msg: msg}
 	s.log = append(s.log, r)
@@ -70,7 +70,7 @@ func (s *shop) page() {
 	}
 }
 
-// sale is an order, its payment, and the mail about it.
+// sale logs an order, its payment and the confirmation mail.
 func (s *shop) sale() {
 	who := s.customer()
 	placed := s.write(s.now, "checkout", "info", "order placed")

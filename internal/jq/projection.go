@@ -8,27 +8,27 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// needs is what a program looks at in a record. Most name a few members of it;
-// then the others are not decoded.
-type needs struct {
+// projection is the set of top-level fields that a program reads. Most programs read
+// only a few, and the rest are not decoded.
+type projection struct {
 	all   bool
 	names []string
 }
 
-// needsOf finds out what a program looks at. The record itself may be a result
-// too: it is known by its place, whatever is decoded of it.
-func needsOf(query *gojq.Query) *needs {
-	n := &needs{}
+// projectionOf returns the fields that a program reads. Printing the whole record
+// requires none, because its stored bytes are copied.
+func projectionOf(query *gojq.Query) *projection {
+	n := &projection{}
 	n.query(query, true)
 	n.names = unique(n.names)
 	return n
 }
 
-func (n *needs) has(name string) bool { return n.all || slices.Contains(n.names, name) }
+func (n *projection) has(name string) bool { return n.all || slices.Contains(n.names, name) }
 
-// query looks at a query that is asked of the record. result says that what comes
-// of it is only printed.
-func (n *needs) query(q *gojq.Query, result bool) {
+// query analyzes a query whose input is the record. result means that its output is
+// only printed.
+func (n *projection) query(q *gojq.Query, result bool) {
 	switch {
 	case q == nil:
 	case len(q.FuncDefs) > 0 || len(q.Imports) > 0:
@@ -42,7 +42,7 @@ func (n *needs) query(q *gojq.Query, result bool) {
 	}
 }
 
-func (n *needs) operator(q *gojq.Query, result bool) {
+func (n *projection) operator(q *gojq.Query, result bool) {
 	switch q.Op {
 	case gojq.OpPipe:
 		n.pipe(q, result)
@@ -58,8 +58,8 @@ func (n *needs) operator(q *gojq.Query, result bool) {
 	}
 }
 
-// pipe looks at left | right, and at left as $x | right.
-func (n *needs) pipe(q *gojq.Query, result bool) {
+// pipe analyzes "left | right" and "left as $x | right".
+func (n *projection) pipe(q *gojq.Query, result bool) {
 	if f := selection(q.Left); f != nil && len(q.Patterns) == 0 {
 		n.query(f, false)
 		n.query(q.Right, result)
@@ -71,7 +71,7 @@ func (n *needs) pipe(q *gojq.Query, result bool) {
 	}
 }
 
-// selection is the condition of select(f); nil where q is something else.
+// selection returns f if q is select(f), and nil otherwise.
 func selection(q *gojq.Query) *gojq.Query {
 	if q.Term == nil || len(q.FuncDefs) > 0 || q.Term.Func == nil || q.Term.Func.Name != "select" || len(q.Term.Func.Args) != 1 || len(q.Term.SuffixList) > 0 {
 		return nil
@@ -79,7 +79,7 @@ func selection(q *gojq.Query) *gojq.Query {
 	return q.Term.Func.Args[0]
 }
 
-func (n *needs) term(t *gojq.Term, result bool) {
+func (n *projection) term(t *gojq.Term, result bool) {
 	if len(t.SuffixList) > 0 {
 		result = false
 	}
@@ -115,8 +115,8 @@ func (n *needs) term(t *gojq.Term, result bool) {
 	}
 }
 
-// identity looks at a dot, alone or with an index behind it, as in ."a".
-func (n *needs) identity(t *gojq.Term, result bool) {
+// identity analyzes a dot, alone or followed by an index as in ."a".
+func (n *projection) identity(t *gojq.Term, result bool) {
 	if len(t.SuffixList) > 0 && t.SuffixList[0].Index != nil {
 		n.index(t.SuffixList[0].Index)
 		return
@@ -124,8 +124,8 @@ func (n *needs) identity(t *gojq.Term, result bool) {
 	n.all = n.all || !result
 }
 
-// index looks at an index into the record.
-func (n *needs) index(i *gojq.Index) {
+// index analyzes an index into the record.
+func (n *projection) index(i *gojq.Index) {
 	name := cmp.Or(i.Name, plainString(i.Str))
 	if name == "" {
 		n.all = true
@@ -134,9 +134,9 @@ func (n *needs) index(i *gojq.Index) {
 	n.names = append(n.names, name)
 }
 
-// suffix looks at an index into something else; what is in its brackets is
-// asked of the record.
-func (n *needs) suffix(i *gojq.Index) {
+// suffix analyzes an index into another value. The expressions in its brackets still
+// take the record as input.
+func (n *projection) suffix(i *gojq.Index) {
 	n.query(i.Start, false)
 	n.query(i.End, false)
 	if i.Str != nil {
@@ -144,10 +144,10 @@ func (n *needs) suffix(i *gojq.Index) {
 	}
 }
 
-// text looks at what is put into a string.
-func (n *needs) text(s *gojq.String) {
+// text analyzes the interpolations of a string.
+func (n *projection) text(s *gojq.String) {
 	if s == nil {
-		n.all = true // @text and the like alone
+		n.all = true // a format such as @text reads its whole input
 		return
 	}
 	for _, q := range s.Queries {
@@ -155,7 +155,7 @@ func (n *needs) text(s *gojq.String) {
 	}
 }
 
-func (n *needs) call(f *gojq.Func, result bool) {
+func (n *projection) call(f *gojq.Func, result bool) {
 	switch {
 	case strings.HasPrefix(f.Name, "$") && len(f.Args) == 0, f.Name == "empty" && len(f.Args) == 0:
 	case f.Name == "select" && len(f.Args) == 1 && result:
@@ -165,7 +165,7 @@ func (n *needs) call(f *gojq.Func, result bool) {
 	}
 }
 
-func (n *needs) member(kv *gojq.ObjectKeyVal) {
+func (n *projection) member(kv *gojq.ObjectKeyVal) {
 	n.query(kv.KeyQuery, false)
 	n.query(kv.Val, false)
 	if kv.KeyString != nil {
@@ -178,7 +178,7 @@ func (n *needs) member(kv *gojq.ObjectKeyVal) {
 	}
 }
 
-func (n *needs) branches(i *gojq.If, result bool) {
+func (n *projection) branches(i *gojq.If, result bool) {
 	n.query(i.Cond, false)
 	n.query(i.Then, result)
 	for _, e := range i.Elif {
