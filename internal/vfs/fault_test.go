@@ -59,26 +59,26 @@ func TestFaultSeesEverything(t *testing.T) {
 		return errs
 	}
 	want := []vfstest.Op{
-		{1, vfstest.OpMkdir, "/d", "", 0, 0},
-		{2, vfstest.OpOpen, "/d/f", "", 0, 0},
-		{3, vfstest.OpOpen, "/d/f", "", 0, 0},
-		{4, vfstest.OpWriteAt, "/d/f", "", 1, 3},
-		{5, vfstest.OpWrite, "/d/f", "", 0, 1},
-		{6, vfstest.OpReadAt, "/d/f", "", 1, 3},
-		{7, vfstest.OpTruncate, "/d/f", "", 2, 0},
-		{8, vfstest.OpSync, "/d/f", "", 0, 0},
-		{9, vfstest.OpStat, "/d/f", "", 0, 0},
-		{10, vfstest.OpClose, "/d/f", "", 0, 0},
-		{11, vfstest.OpClose, "/d/f", "", 0, 0},
-		{12, vfstest.OpLink, "/d/f", "/d/l", 0, 0},
-		{13, vfstest.OpRename, "/d/f", "/d/g", 0, 0},
-		{14, vfstest.OpSyncDir, "/d", "", 0, 0},
-		{15, vfstest.OpStat, "/d/l", "", 0, 0},
-		{16, vfstest.OpStat, "/d/l", "", 0, 0},
-		{17, vfstest.OpList, "/d", "", 0, 0},
-		{18, vfstest.OpLock, "/d", "", 0, 0},
-		{19, vfstest.OpClose, "/d", "", 0, 0},
-		{20, vfstest.OpRemove, "/d/l", "", 0, 0},
+		{N: 1, Kind: vfstest.OpMkdir, Path: "/d"},
+		{N: 2, Kind: vfstest.OpOpen, Path: "/d/f"},
+		{N: 3, Kind: vfstest.OpOpen, Path: "/d/f"},
+		{N: 4, Kind: vfstest.OpWriteAt, Path: "/d/f", Off: 1, Size: 3},
+		{N: 5, Kind: vfstest.OpWrite, Path: "/d/f", Size: 1},
+		{N: 6, Kind: vfstest.OpReadAt, Path: "/d/f", Off: 1, Size: 3},
+		{N: 7, Kind: vfstest.OpTruncate, Path: "/d/f", Off: 2},
+		{N: 8, Kind: vfstest.OpSync, Path: "/d/f"},
+		{N: 9, Kind: vfstest.OpStat, Path: "/d/f"},
+		{N: 10, Kind: vfstest.OpClose, Path: "/d/f"},
+		{N: 11, Kind: vfstest.OpClose, Path: "/d/f"},
+		{N: 12, Kind: vfstest.OpLink, Path: "/d/f", To: "/d/l"},
+		{N: 13, Kind: vfstest.OpRename, Path: "/d/f", To: "/d/g"},
+		{N: 14, Kind: vfstest.OpSyncDir, Path: "/d"},
+		{N: 15, Kind: vfstest.OpStat, Path: "/d/l"},
+		{N: 16, Kind: vfstest.OpStat, Path: "/d/l"},
+		{N: 17, Kind: vfstest.OpList, Path: "/d"},
+		{N: 18, Kind: vfstest.OpLock, Path: "/d"},
+		{N: 19, Kind: vfstest.OpClose, Path: "/d"},
+		{N: 20, Kind: vfstest.OpRemove, Path: "/d/l"},
 	}
 	var given []vfstest.Op
 	f := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error { given = append(given, op); return nil })
@@ -151,7 +151,7 @@ func TestShortWrite(t *testing.T) {
 		m, _ := aged(t, []byte("old"))
 		f := vfstest.NewFault(m, func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt {
-				return vfstest.ShortWrite{tt.n, syscall.ENOSPC}
+				return vfstest.ShortWrite{N: tt.n, Err: syscall.ENOSPC}
 			}
 			return nil
 		})
@@ -167,7 +167,7 @@ func TestShortWrite(t *testing.T) {
 		n, err = at.WriteAt([]byte("NEW"), 3)
 		require.ErrorIs(t, err, syscall.ENOSPC)
 		require.Equal(t, len(tt.want)-3, n)
-		require.ErrorIs(t, vfstest.ShortWrite{1, syscall.EIO}, syscall.EIO)
+		require.ErrorIs(t, vfstest.ShortWrite{N: 1, Err: syscall.EIO}, syscall.EIO)
 	}
 }
 

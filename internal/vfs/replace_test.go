@@ -128,7 +128,7 @@ func TestReplaceDoesNotFollowLinks(t *testing.T) {
 
 // TestReplaceFailing fails each operation in turn.
 func TestReplaceFailing(t *testing.T) {
-	injected := []error{syscall.EIO, vfstest.ShortWrite{1, syscall.ENOSPC}}
+	injected := []error{syscall.EIO, vfstest.ShortWrite{N: 1, Err: syscall.ENOSPC}}
 	steps := len(replaceOps(t))
 	require.Equal(t, 7, steps)
 	for n := 1; n <= steps; n++ {
