@@ -24,16 +24,30 @@ import (
 // truncated or rewritten, and waits if the file is removed. These events are
 // reported to Options.Logger.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) { r.startAt(from) })
+	return l.follow(ctx, func(r *Reader) error { r.startAt(from); return nil })
 }
 
 // FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
 // unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) { r.tail = &n })
+	return l.follow(ctx, func(r *Reader) error { r.tail = &n; return nil })
 }
 
-func (l *Log) follow(ctx context.Context, start func(*Reader)) iter.Seq2[Record, error] {
+// FollowAt is like [Log.Follow] for a plain file, but starts with the line that holds
+// the byte at position, or at the end of a shorter file. Records have [UnknownOffset].
+func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, error] {
+	return l.follow(ctx, func(r *Reader) error {
+		src, size, err := l.bareEnd()
+		if err != nil {
+			return err
+		}
+		r.hold(src, UnknownOffset)
+		r.step, r.next = 0, UnknownOffset
+		return r.standAtEnd(min(position, size))
+	})
+}
+
+func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -49,7 +63,10 @@ func (l *Log) follow(ctx context.Context, start func(*Reader)) iter.Seq2[Record,
 			f.r.giveBack()
 		}()
 		f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
-		start(f.r)
+		if err := start(f.r); err != nil {
+			yield(Record{}, err)
+			return
+		}
 		for ctx.Err() == nil {
 			rec, err := f.read()
 			if err == nil && !yield(rec, nil) {

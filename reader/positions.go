@@ -3,6 +3,8 @@ package reader
 import (
 	"io"
 	"iter"
+	"math"
+	"slices"
 )
 
 // This file reads a plain file by byte position, so that any part of a very large file
@@ -93,19 +95,37 @@ func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 }
 
 // LastAt narrows parts, which must be in ascending order, to their last n records.
+// Records that are too large to read count too.
 func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
-	for i := len(parts) - 1; i >= 0 && n > 0; i-- {
-		for rec, err := range l.quiet().BackwardAt(parts[i]) {
-			if err != nil {
-				return nil, err
-			}
-			if n--; n == 0 {
-				return append([]Stretch{{rec.Position, parts[i].To}}, parts[i+1:]...), nil
-			}
-		}
-	}
-	if n == 0 {
+	if n == 0 || len(parts) == 0 {
 		return nil, nil
+	}
+	src, size, err := l.bareEnd()
+	if err != nil {
+		return nil, err
+	}
+	defer src.release()
+	n = min(n, math.MaxInt64)
+	for i, part := range slices.Backward(parts) {
+		end := min(part.To, size)
+		last, err := l.lineStart(src, end, part.From, 1)
+		if err != nil {
+			return nil, err
+		}
+		if unterminated, err := l.complete(src, last, end); err != nil {
+			return nil, err
+		} else if unterminated && !l.opts.WholeLines {
+			n--
+		}
+		// The newline before the first line of a part lies outside the part.
+		start, missing, err := l.countBack(src, last, part.From, n+1)
+		if err != nil {
+			return nil, err
+		}
+		if missing <= 1 {
+			return append([]Stretch{{start, part.To}}, parts[i+1:]...), nil
+		}
+		n = missing - 1
 	}
 	return parts, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 
 	"example.com/jlq/index"
@@ -171,13 +172,33 @@ func (r *Reader) compareNames(src *source) error {
 			return err
 		}
 	}
-	if src.compared.Swap(true) || n == want {
+	if src.compared.Swap(true) {
 		return nil
+	}
+	if n == want {
+		return r.compareSize(src, n)
 	}
 	if n < want && isMissingSegment(r.gapError(src, n, src.Base+n)) {
 		return nil // the index is complete, but a later segment is missing
 	}
 	r.log.log.Warn("index record count does not match the segment file names; reading only records that pass validation",
 		"path", src.Index, "reason", fmt.Sprintf("the index has %s, but the next segment starts after %s", segment.Plural(n, "record"), segment.Plural(want, "record")))
+	return nil
+}
+
+// compareSize warns if a sealed segment of n records does not end where its index says.
+// After an edit, the entries of some records can match other lines by chance.
+func (r *Reader) compareSize(src *source, n uint64) error {
+	if n == 0 || !r.log.log.Enabled(r.ctx, slog.LevelWarn) {
+		return nil
+	}
+	size, err := src.size()
+	if err != nil {
+		return err
+	}
+	// An unreadable entry is reported by the read that needs it.
+	if end, err := index.Entry(src.Idx, n); err == nil && end != size {
+		r.log.log.Warn("file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", "path", src.Records)
+	}
 	return nil
 }

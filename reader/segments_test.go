@@ -522,7 +522,7 @@ func TestCountComparedWithNames(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				hundreds(t, d, 0, 100, 200)
 				d.write(t, indexName, c.index)
-				d.write(t, recordsName, text(numbered(0, 101)...))
+				d.write(t, recordsName, text(numbered(0, max(100, c.records))...))
 				var told bytes.Buffer
 				log := d.open(t, "", Options{Logger: slog.New(slog.NewTextHandler(&told, nil))})
 				for range 3 {

@@ -127,27 +127,33 @@ func (r *Reader) backLines(n uint64) error {
 // lineStart returns the position after the n-th newline before position end,
 // counted from there, or floor where there are fewer above it.
 func (l *Log) lineStart(src *source, end, floor int64, n uint64) (int64, error) {
+	position, _, err := l.countBack(src, end, floor, n)
+	return position, err
+}
+
+// countBack is like lineStart, but also returns how many of the n newlines it did not find.
+func (l *Log) countBack(src *source, end, floor int64, n uint64) (int64, uint64, error) {
 	buf := scanBuffers.Get().(*[blockBytes]byte)
 	defer scanBuffers.Put(buf)
 	for end > floor && n > 0 {
 		if err := l.alive(); err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		at := max(floor, end-blockBytes)
 		p := buf[:end-at]
 		got, err := src.readAt(p, at)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if got < len(p) {
-			return 0, src.corrupt(UnknownOffset, at, 0, ErrChanged)
+			return 0, 0, src.corrupt(UnknownOffset, at, 0, ErrChanged)
 		}
 		lines := uint64(bytes.Count(p, newline))
 		if lines >= n {
-			return at + int64(nthNewline(p, lines-n+1)) + 1, nil
+			return at + int64(nthNewline(p, lines-n+1)) + 1, 0, nil
 		}
 		n -= lines
 		end = at
 	}
-	return floor, nil
+	return floor, n, nil
 }

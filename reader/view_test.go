@@ -53,6 +53,7 @@ func TestViewStops(t *testing.T) {
 	log, err := Open(path, nil)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
 	view, cause := log.View(ctx, ViewOptions{}), errors.New("stop")
 	for _, err = range view.Follow(t.Context(), 1) {
 		cancel(cause)

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -43,19 +44,25 @@ func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, o ReadOptions,
 		return err
 	}
 	for i, s := range o.Spans {
-		o.Spans[i] = Span{max(s.From, next[i]), s.To}
-		next[i] = max(s.To, next[i])
+		if from, known := next[i]; known && from < s.From && o.Dropped != nil {
+			o.Dropped(i, &partition.RangeError{Offset: from, Start: s.From, Next: s.To})
+		}
+		next[i] = max(s.From, next[i])
+		o.Spans[i] = Span{next[i], s.To}
 	}
 	for rec, err := range t.Records(&o) {
-		if err == nil {
-			err = context.Cause(ctx)
+		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Gone() > 0 && o.Dropped != nil {
+			return t.catchUp(ctx, next, o, yield)
 		}
-		if err != nil {
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
-		if !yield(rec, nil) {
+		if next[rec.ID.Partition] = rec.Offset + 1; !yield(rec, nil) {
 			return errStopped
 		}
+	}
+	for i, s := range o.Spans {
+		next[i] = max(s.To, next[i])
 	}
 	return nil
 }
