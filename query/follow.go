@@ -14,19 +14,11 @@ import (
 
 // followLog plans a query that follows a single log.
 func (r *run) followLog(in *input) (stream, error) {
-	from, err := r.followStart(in)
+	live, err := r.followStart(in)
 	if err != nil {
 		return nil, err
 	}
 	in.spans = nil // offsets restart if the file is replaced
-	var live records
-	if from.Kind == BeforeEnd && r.OptionalOffsets {
-		live = in.log.FollowTail(r.ctx, from.N)
-	} else if offset, err := in.offset(from); err != nil {
-		return nil, err
-	} else {
-		live = in.log.Follow(r.ctx, offset)
-	}
 	return r.follow(func(yield func(topic.Record, error) bool) {
 		for resume := true; resume; {
 			resume = false
@@ -42,8 +34,16 @@ func (r *run) followLog(in *input) (stream, error) {
 	}), nil
 }
 
-// followStart returns the position from which to follow a single log.
-func (r *run) followStart(in *input) (Bound, error) {
+// followStart finds the position from which to follow a single log. It does so before
+// following begins, because the search must not count as idle time.
+func (r *run) followStart(in *input) (records, error) {
+	from := r.Range.From
+	search := r.Take.kind == takeLast && r.Take.n > 0 && r.searchesLast()
+	if from.Kind == AtEnd || r.Take.kind == takeLast && !search {
+		if from = (Bound{Kind: BeforeEnd}); r.Take.kind == takeLast {
+			from.N = r.Take.n
+		}
+	}
 	switch {
 	case r.timed():
 		// The end is fixed first, so that a record appended during the search is not lost.
@@ -51,37 +51,46 @@ func (r *run) followStart(in *input) (Bound, error) {
 		if errors.Is(err, reader.ErrNoTime) {
 			err = nil // later records may have timestamps
 		}
-		return Bound{Kind: AtOffset, N: in.firstOffset()}, err
-	case r.Range.From.Kind == AtEnd:
-		return Bound{Kind: BeforeEnd}, nil
-	case r.Take.kind != takeLast:
-		return r.Range.From, nil
-	case r.Take.n == 0 || !r.searchesLast():
-		return Bound{Kind: BeforeEnd, N: r.Take.n}, nil
+		return in.log.Follow(r.ctx, in.firstOffset()), err
+	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
+		offset, err := in.offset(from)
+		if r.source.plain {
+			_, _, _, _ = in.log.Locate(offset) // counts the lines before it; Follow repeats any error
+		}
+		return in.log.Follow(r.ctx, offset), err
 	}
 
-	// Start at the earliest of the last matches, so that context continues into the
-	// new records.
-	if err := in.resolve(needEnd); err != nil {
-		return Bound{}, err
+	// Start some records before the end or, so that context continues into the new
+	// records, before the earliest of the last matches.
+	before := from.N
+	if err := in.selectAll(); err != nil {
+		return nil, err
 	}
-	r.quiet.Store(true)
-	before := cmp.Or(r.Context, &Context{}).Before
-	from := Bound{Kind: AtOffset, N: in.next}
+	offset, position := in.next, int64(0)
 	if in.byteRanges != nil {
-		from = Bound{Kind: BeforeEnd}
+		position = in.byteRanges[0].To
 	}
-	var seen uint64
-	counted := func(emit func(*row) error) error {
-		return r.backward(func(row *row) error { seen++; return emit(row) })
-	}
-	err := r.searchBackward(counted, nil)(func(row *row) error {
-		if from.N = seen + before; from.Kind == AtOffset {
-			from.N = row.ID.Offset - min(before, row.ID.Offset-in.start)
+	if search {
+		r.quiet.Store(true)
+		err := r.searchBackward(r.backward, nil)(func(row *row) error {
+			offset, position, before = row.ID.Offset, row.Position, cmp.Or(r.Context, &Context{}).Before
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
-		return nil
-	})
-	return from, err
+	}
+	switch {
+	case in.byteRanges != nil:
+		parts, err := in.log.LastAt([]reader.Stretch{{To: position}}, before)
+		if len(parts) > 0 {
+			position = parts[0].From
+		}
+		return in.log.FollowAt(r.ctx, position), err
+	case search:
+		return in.log.Follow(r.ctx, offset-min(before, offset-in.start)), nil
+	}
+	return in.log.FollowTail(r.ctx, before), nil
 }
 
 // firstOffset returns the start of the resolved range, or the end of the log if the
@@ -95,15 +104,22 @@ func (in *input) firstOffset() uint64 {
 
 // followTopic follows all partitions of a topic, including those added later.
 func (r *run) followTopic(emit func(*row) error) error {
+	from := map[int]uint64{}
+	caughtUp := false
 	if r.Take.kind == takeLast {
-		if err := r.last(emit); err != nil {
+		err := r.last(func(row *row) error {
+			from[row.ID.Partition] = row.ID.Offset + 1
+			return emit(row)
+		})
+		// After a trim, following reports the loss and delivers the remaining records.
+		if caughtUp = err == nil; !caughtUp && (trimmed(err) == nil || len(from) == 0) {
 			return err
 		}
 	}
-	from := map[int]uint64{}
 	for _, in := range r.inputs {
-		if from[in.id.Partition] = in.next; r.Take.kind != takeLast {
-			from[in.id.Partition] = in.firstOffset()
+		i := in.id.Partition
+		if from[i] = max(from[i], in.firstOffset()); caughtUp {
+			from[i] = in.next
 		}
 	}
 	t := r.source.topic

@@ -16,7 +16,11 @@ import (
 // slack of Times. If the record is damaged or too large, the result still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
-	if s, err = s.narrow(q.Range); err != nil {
+	position := q.Range
+	if err := position.normalize(); err != nil {
+		return rec, err
+	}
+	if s, err = s.narrow(position); err != nil {
 		return rec, err
 	}
 	if s.topic != nil {
@@ -24,7 +28,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	rec = Record{ID: s.log.ID, Position: -1}
 	rec.ID.Offset = reader.UnknownOffset
-	log, at := s.log.Log, q.Range.From
+	log, at := s.log.Log, position.From
 	if s.plain {
 		log = log.View(ctx, reader.ViewOptions{}) // counting lines can take long
 	}

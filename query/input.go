@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sort"
 
@@ -101,21 +100,19 @@ func (r *run) resolve(n need) error {
 func (in *input) resolve(n need) (err error) {
 	r, from, to := in.run, in.run.Range.From, in.run.Range.To
 
-	byTime := r.timed() && from.Kind == AtStart
-	fromEnd := !r.timed() && (from.Kind == BeforeEnd || from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast))
-	if n != needOffsets && r.OptionalOffsets && to.Kind == AtEnd && (byTime || fromEnd) {
+	if n != needOffsets && r.OptionalOffsets && r.source.plain && to.Kind == AtEnd {
 		switch uncounted, err := in.log.Uncounted(); {
 		case err != nil:
 			return err
-		case uncounted && byTime:
+		case !uncounted:
+		case r.timed() && from.Kind == AtStart:
 			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
 			return err
-		case uncounted:
-			in.byteRanges = []reader.Stretch{{To: math.MaxInt64}}
-			if from.Kind == BeforeEnd {
-				return in.keepLast(from.N)
-			}
-			return nil
+		case r.timed(), r.countOnly && !r.matches():
+		case from.Kind == BeforeEnd:
+			return cmp.Or(in.selectAll(), in.keepLast(from.N))
+		case from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast):
+			return in.selectAll()
 		}
 	}
 
@@ -145,6 +142,33 @@ func (in *input) resolve(n need) (err error) {
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
 	}
 	in.clip(span)
+	return err
+}
+
+// selectAll selects the log up to its current end, by bytes if that saves counting lines.
+func (in *input) selectAll() error {
+	uncounted, err := in.log.Uncounted()
+	if uncounted && in.run.OptionalOffsets {
+		if files := in.log.Info().Segments; len(files) > 0 && files[0].Bytes > 0 {
+			in.byteRanges = []reader.Stretch{{To: files[0].Bytes}}
+			return nil
+		}
+	}
+	err = cmp.Or(err, in.loadBounds())
+	in.spans = []reader.Span{{From: in.start, To: in.next}}
+	return err
+}
+
+// checkRetained fails if a trim has removed the start of a span other than the first.
+// The reader would clamp the span and leave a hole in the results.
+func (in *input) checkRetained(s reader.Span) error {
+	if in.run.source.plain || s.From == in.spans[0].From {
+		return nil
+	}
+	start, next, err := in.log.Bounds(in.ctx)
+	if err == nil && start > s.From {
+		return &partition.RangeError{Offset: s.From, Start: start, Next: next}
+	}
 	return err
 }
 

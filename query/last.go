@@ -125,8 +125,8 @@ func (r *run) lastRecords(emit func(*row) error) error {
 	})
 }
 
-// addDamagedEnd extends the tail of a whole partition over index entries that match no
-// record. They do not count as records, but reading them reports the damage.
+// addDamagedEnd makes a tail report damage at the end of a partition. Index entries
+// without a record lie beyond the bounds of the log, so it adds a span that reads them.
 func (r *run) addDamagedEnd() error {
 	if r.source.topic != nil || r.source.plain || r.timed() || r.Range.From.Kind != AtStart || r.Range.To.Kind != AtEnd {
 		return nil

@@ -12,7 +12,7 @@
 //
 // The parts of a query apply in this order:
 //
-//	Range, Times → Order, Reverse → Filter, Grep → Context → Step → Take → JQ
+//	Range, Times → Order, Reverse → Filter, Grep → Take, Context, Step → JQ
 //
 // The engine picks the cheapest way to read: index arithmetic, point reads, a
 // block copy, or a block scan on all cores. Unless it follows the log, a query
@@ -23,10 +23,10 @@
 // promptly when its context ends and returns the context's cause. No goroutine
 // outlives it.
 //
-// Retention may trim a log during a query. A range that starts before the first
-// retained record starts at that record. If records disappear after reading has
-// begun, the query fails with a *partition.RangeError. A query that follows the
-// log reports a [Trimmed] event instead and continues.
+// Retention may trim a log during a query. Each partition is read from the first
+// record that is retained when the query reaches it, and a reverse query ends there.
+// If a trim overtakes a forward read, the query fails with a *partition.RangeError.
+// A query that follows the log reports a [Trimmed] event instead and continues.
 package query
 
 import (
@@ -56,8 +56,9 @@ type Query struct {
 	// Reverse reads the last record first. Of the Take values it allows only [First].
 	Reverse bool
 
-	// Follow waits for new records until the context ends. It starts at the start
-	// of a range that has no end, or at the [Last] records of the whole log.
+	// Follow waits for new records until the context ends. By default it starts at the
+	// first retained record. To start later, set Range.From, Times.Since, or Take to [Last].
+	// The range must not have an end.
 	Follow bool
 
 	// IdleTimeout, if positive, ends a following query without an error when no record,
@@ -72,7 +73,8 @@ type Query struct {
 	// Grep, context records match Filter too.
 	Context *Context
 
-	// Step keeps the first of every Step records. 0 and 1 keep all.
+	// Step keeps the first of every Step records. 0 and 1 keep all. It applies
+	// after Take and Context, except that [First] without Context counts the kept records.
 	Step uint64
 
 	// Take limits the number of matches. The zero value takes all.
@@ -120,7 +122,7 @@ const (
 )
 
 // Context is the number of records to add before and after each match, in reading
-// order. Before records are held in memory, or After records with [Last].
+// order. The query holds up to the larger of the two numbers in memory.
 type Context struct{ Before, After uint64 }
 
 // BadPolicy is a way to handle records that cannot be read or parsed. Only a query
@@ -159,19 +161,19 @@ const (
 func First(n uint64) Take { return Take{kind: takeFirst, n: n} }
 
 // Last takes the last n matches, counted as for [First], and returns them in
-// forward order. Query.Step applies after it. In a topic with out-of-order timestamps,
+// forward order. In a topic with out-of-order timestamps,
 // the interleaving of the partitions is unspecified.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
 // Sample takes n matches, chosen uniformly at random. The same seed chooses the
 // same records of the same range. With Filter or Grep, the query reads the whole
-// range and holds n records in memory. Otherwise it chooses offsets first, and does
-// not replace records that [Skip] omits. Query.Step applies after it.
+// range and holds n records in memory. Otherwise it chooses offsets first, using up to
+// 8 bytes for each, and does not replace records that [Skip] omits.
 func Sample(n, seed uint64) Take { return Take{kind: takeSample, n: n, seed: seed} }
 
 // Fraction takes each record with probability p, from 0 to 1, before matching. The
 // choice depends only on the seed, partition and offset, so it is stable as the log
-// grows. Query.Step applies after it.
+// grows.
 func Fraction(p float64, seed uint64) Take {
 	return Take{kind: takeFraction, fraction: p, seed: seed}
 }
@@ -195,7 +197,7 @@ type Record struct {
 
 // Stats counts the work of a query, including one that failed.
 type Stats struct {
-	Matched uint64 // records selected, excluding context
+	Matched uint64 // records selected, excluding context; may run ahead of JQ
 	Results uint64 // results delivered, including context and each result of JQ
 	Skipped uint64 // records skipped under Query.OnBad
 	Failed  uint64 // records on which JQ failed

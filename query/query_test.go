@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -197,11 +198,73 @@ func TestFollowContinuesAfterTheLastMatches(t *testing.T) {
 func TestInvalidQueries(t *testing.T) {
 	s := open(t, writeFile(t, "1\n"))
 	for _, q := range []Query{
-		{Reverse: true, Follow: true}, {Reverse: true, Take: Last(1)}, {Shuffle: true}, {Take: Fraction(math.NaN(), 0)},
+		{Reverse: true, Follow: true}, {Reverse: true, Take: Last(1)}, {Shuffle: true}, {Range: Range{From: Bound{N: 1}}},
+		{Take: Fraction(math.NaN(), 0)},
 		{Follow: true, Take: Sample(1, 0)}, {Follow: true, Range: must(ParseRange(":1", noon))},
 		{Follow: true, Take: Last(1), Range: must(ParseRange("1", noon))},
 	} {
 		_, err := s.Copy(t.Context(), &q, io.Discard)
 		require.ErrorContains(t, err, "query: ", "%+v", q)
+	}
+}
+
+// A large unindexed file is read from its end by byte position.
+func TestEndOfALargeUnindexedFile(t *testing.T) {
+	path := writeFile(t, "")
+	require.NoError(t, os.Truncate(path, 65<<20))
+	file := must(os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0))
+	must(file.WriteString("\n{\"n\":1}\n" + strings.Repeat("{\"n\":99}\n", progressBytes/8) + strings.Repeat("1", 200) + "\n{\"n\":2}\n"))
+	s := must(Open(path, &Options{MaxRecordBytes: 100}))
+	defer func() { require.NoError(t, errors.Join(s.Close(), file.Close())) }()
+
+	var tail strings.Builder
+	stats := must(s.Copy(t.Context(), &Query{Take: Last(3), OnBad: Skip}, &tail))
+	require.Equal(t, "{\"n\":99}\n{\"n\":2}\n", tail.String())
+	require.EqualValues(t, 1, stats.Skipped, "the oversized record is one of the last three")
+
+	// The first event comes during the search for the last matches.
+	grow := sync.OnceFunc(func() { must(file.WriteString("{\"n\":3}\n")) })
+	q := &Query{Follow: true, Filter: below40, Take: Last(2), OptionalOffsets: true, Notify: func(Event) { grow() }}
+	got := ""
+	for rec, err := range s.Records(t.Context(), q) {
+		require.NoError(t, err)
+		if got += string(rec.Data); strings.Contains(got, "3") {
+			break
+		}
+	}
+	require.Equal(t, `{"n":1}{"n":2}{"n":3}`, got)
+}
+
+func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
+	var lines [][]byte
+	for i := range 100 {
+		lines = append(lines, fmt.Appendf(nil, `{"ts":%d}`, at(i*min(i%10, 1)).Unix()))
+	}
+	for _, q := range []Query{{Follow: true}, {Follow: true, Take: Last(100)}, {Times: reader.TimeRange{Since: at(1)}}} {
+		dir := filepath.Join(t.TempDir(), "log")
+		require.NoError(t, topic.Create(dir, 1, nil))
+		tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 10}}))
+		for _, line := range lines {
+			must(tp.Append(nil, line))
+		}
+		trim := sync.OnceFunc(func() { must(must(tp.Partition(0)).ApplyTrim(partition.TrimPolicy{Before: 80})) })
+		var lost uint64
+		q.Notify = func(e Event) { lost += e.Records }
+		stats, err := FromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
+			if trim(); rec.ID.Offset == 99 {
+				return io.EOF
+			}
+			return nil
+		})
+		if q.Follow {
+			require.Equal(t, io.EOF, err)
+			require.Positive(t, lost)
+			require.EqualValues(t, 100, lost+stats.Results)
+		} else {
+			require.NotNil(t, trimmed(err), "%v", err)
+		}
+		fromEarliest := Range{From: Bound{Kind: AtOffset, N: partition.Earliest}}
+		require.EqualValues(t, 20, must(FromTopic(tp).Count(t.Context(), &Query{Range: fromEarliest})))
+		require.NoError(t, tp.Close())
 	}
 }

@@ -52,6 +52,21 @@ const (
 	AtTime                         // the first record at or after Time
 )
 
+// normalize gives both bounds an explicit kind.
+func (r *Range) normalize() error {
+	for i, b := range [...]*Bound{&r.From, &r.To} {
+		switch {
+		case *b == Bound{}:
+			b.Kind = [...]BoundKind{AtStart, AtEnd}[i]
+		case b.Kind < AtStart || b.Kind > AtTime:
+			return errors.New("query: a Bound with N or Time requires a Kind, such as AtOffset")
+		case b.Kind == AtOffset && b.N == reader.Earliest:
+			*b = Bound{Kind: AtStart}
+		}
+	}
+	return nil
+}
+
 // HasOffset reports whether a bound is AtOffset or BeforeEnd. In a topic, such a range
 // requires a partition.
 func (r Range) HasOffset() bool {
@@ -62,7 +77,9 @@ func (r Range) HasOffset() bool {
 // It ignores r.Partition. times supplies the timestamp field and slack for [AtTime].
 func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRange) (reader.Span, error) {
 	bounds := resolver{ctx: ctx, log: log, times: times}
-	r.To.Kind = cmp.Or(r.To.Kind, AtEnd)
+	if err := r.normalize(); err != nil {
+		return reader.Span{}, err
+	}
 	from, fromErr := bounds.offset(r.From)
 	to, toErr := bounds.offset(r.To)
 	if err := cmp.Or(fromErr, toErr, bounds.loadBounds()); err != nil {
@@ -137,6 +154,8 @@ func parseBound(text string) (Bound, error) {
 		return Bound{}, errors.New(expected)
 	case negative:
 		return Bound{Kind: BeforeEnd, N: n}, nil
+	case n == reader.Earliest:
+		n++ // a typed number is never that constant; both lie beyond any log
 	}
 	return Bound{Kind: AtOffset, N: n}, nil
 }
@@ -198,9 +217,6 @@ func (r *resolver) loadBounds() (err error) {
 func (r *resolver) offset(b Bound) (uint64, error) {
 	switch b.Kind {
 	case AtOffset:
-		if b.N == reader.Earliest {
-			return unlimited, nil // as an offset it lies beyond the end
-		}
 		return b.N, nil
 	case BeforeEnd:
 		err := r.loadBounds()

@@ -27,6 +27,10 @@ func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], 
 			}
 		}
 		for _, s := range in.readSpans() {
+			if err := in.checkRetained(s); err != nil {
+				yield(*new(T), err)
+				return
+			}
 			for item, err := range byOffset(s.From, s.To) {
 				if !yield(item, err) {
 					return

@@ -15,7 +15,7 @@ func (s *Source) Run(ctx context.Context, q *Query, each func(*Record) error) (S
 }
 
 // Records returns an iterator over the results of q. Each range over it runs the
-// query again. An error is the last pair.
+// query again. Iteration ends after an error.
 func (s *Source) Records(ctx context.Context, q *Query) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		errBreak := errors.New("loop ended")

@@ -73,8 +73,6 @@ type run struct {
 
 func newRun(q *Query) *run {
 	r := &run{Query: *cmp.Or(q, &Query{}), first: unlimited}
-	r.Range.From.Kind = cmp.Or(r.Range.From.Kind, AtStart)
-	r.Range.To.Kind = cmp.Or(r.Range.To.Kind, AtEnd)
 	if r.Take.kind == takeFirst {
 		r.first = r.Take.n
 	}
@@ -86,7 +84,7 @@ func newRun(q *Query) *run {
 
 // execute plans the query, builds its pipeline and passes the results to deliver.
 func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
-	if err := cmp.Or(r.validate(), context.Cause(ctx)); err != nil {
+	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
 		return Stats{}, err
 	}
 	if r.source, err = s.narrow(r.Range); err != nil {
@@ -165,13 +163,13 @@ func (r *run) plan() (stream, error) {
 }
 
 // maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
-// about 1 MiB.
-const maxReadAhead = 64
+// up to about 2 MiB.
+const maxReadAhead = 16
 
 // forward reads the resolved range of every input.
 func (r *run) forward(emit func(*row) error) error {
-	// A head or tail of unfiltered records is too short to repay reading ahead.
-	if r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && (r.matches() || r.Take.kind == takeAll) {
+	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
+	if r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short {
 		slots := make(chan struct{}, r.Workers)
 		return r.combine(func(in *input) stream { return in.scan(in.readAhead(slots)) }, false, emit)
 	}

@@ -110,7 +110,11 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	numbers := sample.Distinct(0, r.size(), r.Take.n, r.Take.seed)
 	var all []uint64
 	if len(r.inputs) > 1 {
-		all = slices.Collect(numbers)
+		for n := range numbers {
+			if all = append(all, n); r.ctx.Err() != nil {
+				break
+			}
+		}
 	}
 	var next uint64
 	for _, in := range r.inputs {

@@ -77,16 +77,20 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 // parallel scans one input on all workers.
 func (in *input) parallel() iter.Seq[*task] {
 	r := in.run
-	var parts []iter.Seq[reader.Piece]
-	for _, s := range in.byteRanges {
-		parts = append(parts, in.log.PiecesAt(s))
-	}
-	for _, s := range in.spans {
-		parts = append(parts, in.log.Pieces(in.ctx, s.From, s.To))
-	}
 	pieces := func(yield func(reader.Piece) bool) {
-		for _, part := range parts {
-			for piece := range part {
+		for _, s := range in.byteRanges {
+			for piece := range in.log.PiecesAt(s) {
+				if !yield(piece) {
+					return
+				}
+			}
+		}
+		for _, s := range in.spans {
+			if err := in.checkRetained(s); err != nil {
+				yield(func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) })
+				return
+			}
+			for piece := range in.log.Pieces(in.ctx, s.From, s.To) {
 				if !yield(piece) {
 					return
 				}
@@ -137,7 +141,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 				slots <- struct{}{}
 				t.add(lines)
 				<-slots
-				if t.scanned >= progressBytes/2 && !send() {
+				if (t.scanned >= progressBytes/2 || len(t.entries) >= 1024) && !send() {
 					return
 				}
 			}

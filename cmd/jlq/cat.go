@@ -9,8 +9,8 @@ func (a *app) catCmd() *cobra.Command {
 		Short: "print records",
 		Long: `cat prints the records of a log or of a range. It stops at the end that the log had when
 the command started, and never waits for a writer. A range that starts before the first
-retained record starts at that record. If retention removes records before cat reaches
-them, cat reports their offsets and exits with code 1.
+retained record starts at that record. If retention overtakes cat within a partition,
+cat reports the lost offsets and exits with code 1.
 
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
 it skips damaged records and blank lines, reports the total and exits with code 0.

@@ -93,8 +93,8 @@ func (f *formatFlags) add(cmd *cobra.Command) {
 	flags.VarP(&f.format, "format", "F", "the output format: raw, json, pretty, log, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
 	flags.Var(&f.fields, "fields", "print only these `FIELDS`, such as ts,user.id; they are also the columns of csv and tsv (repeatable)")
 	flags.BoolVar(&f.rawCells, "raw-cells", false, "with csv and tsv, keep strings exact, even those that a spreadsheet would run as formulas")
-	flags.BoolVar(&f.offsets, "offsets", false, "print the offset and a tab before each record")
-	flags.BoolVar(&f.ids, "ids", false, "print the record ID, such as orders-0@42, and a tab before each record")
+	flags.BoolVar(&f.offsets, "offsets", false, "print the offset before each record")
+	flags.BoolVar(&f.ids, "ids", false, "print the record ID, such as orders-0@42, before each record")
 	flags.Var(&f.color, "color", "when to use color; auto means on a terminal, unless NO_COLOR is set")
 }
 

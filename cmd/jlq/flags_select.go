@@ -59,7 +59,8 @@ func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
 	f.onBad = newChoice("fail", "skip")
 	flags := cmd.Flags()
-	flags.Var(&f.onBad, "on-bad", "stop at damaged or missing records, or skip them and blank lines and report the total")
+	flags.Var(&f.onBad, "on-bad", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but skip and report invalid JSON)")
+	flags.Lookup("on-bad").DefValue = ""
 	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
 	flags.Var(&f.until, "until", "select records before TIME")
 }

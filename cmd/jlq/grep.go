@@ -26,8 +26,8 @@ which reads backward. Unlike in other commands, -f reads patterns from a file, -
 fixed strings (use --format), and -n prints line numbers (use -m N to stop after N).
 
 --offsets and --ids start each line with the offset or record ID, followed by ":" for a
-match or "-" for context. A topic always uses IDs. With several LOGs, each line starts with
-the path. --order, --where, --jq and ranges work as in 'jlq cat'.
+match or "-" for context. In a topic, both print IDs. With several LOGs, each line starts
+with the path. --order, --where, --jq and ranges work as in 'jlq cat'.
 
 -n prints the line of each record in its file, counted from 1. For a partition or topic it
 also prints the segment file, unless -h is given. Line numbers are derived from offsets, so

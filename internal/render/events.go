@@ -144,7 +144,7 @@ func (s *skipped) summary() string {
 		details, label = append(details, text), ""
 	}
 	if s.moreRuns > 0 {
-		details = append(details, fmt.Sprintf("and %d more", s.moreRuns))
+		details = append(details, fmt.Sprintf("and %s", ui.Count(s.moreRuns, "more range")))
 	}
 	if s.bytes > 0 {
 		details = append(details, ui.Count(s.bytes, "byte"))

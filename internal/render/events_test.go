@@ -26,7 +26,7 @@ func TestSkippedRecordsAreSummarized(t *testing.T) {
 	events.Notify(query.Event{Kind: query.Blank, Path: "log", ID: topic.ID{Offset: reader.UnknownOffset}, Records: 1})
 	require.Empty(t, stderr.String())
 	events.Finish()
-	require.Equal(t, `jlq: log: skipped 7 records (offsets 22, 24, 26, 28, 30 to 31, and 1 more, 21 bytes) that are damaged
+	require.Equal(t, `jlq: log: skipped 7 records (offsets 22, 24, 26, 28, 30 to 31, and 1 more range, 21 bytes) that are damaged
 jlq: log: skipped 1 record that is blank
 `, stderr.String())
 }
