@@ -25,8 +25,6 @@ const randomSeed = "JLQ_CRASH_SEED"
 //
 //	JLQ_CRASH_SEED=4711 go test -run TestCrashRandom ./partition
 func TestCrashRandom(t *testing.T) {
-	// The seeds are fixed because of a known failure outside this range: with
-	// 775958, Open wrongly reports that acknowledged records are missing.
 	first, runs := 0, testplan.Count(500, 10_000)
 	if text := os.Getenv(randomSeed); text != "" {
 		seed, err := strconv.Atoi(text)
@@ -45,6 +43,12 @@ func TestCrashRandom(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A killed recovery leaves its truncation of the index unsynced. The removed
+// entries must not return after a power loss and pass for acknowledged records.
+func TestCrashAfterUnsyncedIndexTruncation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { crashRandomly(t, trackOpened(t), 775958) })
 }
 
 // crashRandomly is the life of one log.

@@ -33,14 +33,18 @@ func (r *recovery) repairIndex() error {
 // because the next recovery starts at that entry. It reports whether they were already
 // marked.
 func (r *recovery) syncIndex() (before bool, err error) {
-	if m := r.opts.Meta; m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos}) {
+	m := r.opts.Meta
+	before = m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos})
+	// In the other modes the index can be ahead of the records, and a recovery
+	// that was killed may have truncated it without syncing.
+	if before && m.Sync == SyncAlwaysName {
 		return true, nil
 	}
 	idx, err := r.fsys.Open(r.pair.Index, os.O_RDWR, 0)
 	if err != nil {
 		return false, err
 	}
-	return false, errors.Join(idx.Sync(), idx.Close())
+	return before, errors.Join(idx.Sync(), idx.Close())
 }
 
 // extendIndex truncates the index after the last entry that matches the records, which
