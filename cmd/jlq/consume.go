@@ -41,6 +41,7 @@ last line of the command's stderr.
 Commands run one at a time, in offset order within each partition. --parallel N runs up
 to N at once, in any order. To limit a command's run time, use "timeout 10 CMD". During a
 rebalance, a partition is handed over when its command ends, or after 30 seconds.
+--timeout and --idle-timeout count only the time during which no command runs.
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is

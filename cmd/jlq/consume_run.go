@@ -58,7 +58,7 @@ func (c *consumeCommand) run(parent context.Context) error {
 
 	var dead uint64
 	if c.exec != "" {
-		pool := shell.Pool{Runner: c.groupRunner(c.exec, c.path, c.group), Parallel: c.parallel, Limit: int64(c.limit)}
+		pool := shell.Pool{Runner: c.groupRunner(c.exec, c.path, c.group), Parallel: c.parallel, Limit: int64(c.limit), Idle: c.idle}
 		dead, err = pool.Consume(ctx, c.member, c.messages)
 	} else if c.limit != 0 {
 		err = c.print(ctx)
@@ -111,11 +111,7 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 	}
 	return func(yield func(*group.Message, error) bool) {
 		source(ctx)(func(msg *group.Message, err error) bool {
-			if err == nil {
-				if c.idle != nil {
-					c.idle.Start()
-				}
-			} else if hasType[*group.PartitionError](err) {
+			if err != nil && hasType[*group.PartitionError](err) {
 				c.report("%v", c.explain(err))
 				if code := exitCode(err); code != exitUsage || c.code == exitOK {
 					c.code = code
@@ -139,6 +135,9 @@ func (c *consumeCommand) print(ctx context.Context) error {
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
 			return err
+		}
+		if c.idle != nil {
+			c.idle.Start()
 		}
 		rec = query.Record{Data: msg.Data, Position: msg.Position, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
 		switch err = c.printer.PrintJQ(ctx, c.runner, &rec); {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/idle"
 )
 
 // retryPause is the delay after a pass that made no progress, which happens while
@@ -21,8 +22,9 @@ const retryPause = 100 * time.Millisecond
 // message and any other nacks it. A Pool is for one call of Consume.
 type Pool struct {
 	Runner   *Runner
-	Parallel int   // maximum number of concurrent commands, at least 1
-	Limit    int64 // records to finish; negative means no limit
+	Parallel int         // maximum number of concurrent commands, at least 1
+	Limit    int64       // records to finish; negative means no limit
+	Idle     *idle.Timer // optional; stopped while any command runs
 
 	mu         sync.Mutex
 	exited     sync.Cond // signaled when a command exits
@@ -30,6 +32,7 @@ type Pool struct {
 	finished   int64 // acked or dead-lettered
 	dead       uint64
 	unfinished map[recordID]bool // running, or waiting for a retry
+	cannotRun  error             // the last ErrCannotRun
 }
 
 type recordID struct {
@@ -55,7 +58,9 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 				break
 			}
 			p.mu.Lock()
-			p.running++
+			if p.running++; p.Idle != nil {
+				p.Idle.Stop()
+			}
 			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
 			p.mu.Unlock()
 			if p.Parallel == 1 {
@@ -85,7 +90,11 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 			}
 		}
 	}
-	return p.dead, context.Cause(ctx)
+	// The timer can expire just before a command starts, which must not hide its failure.
+	if err = context.Cause(ctx); p.cannotRun != nil && errors.Is(err, idle.ErrTimeout) {
+		err = p.cannotRun
+	}
+	return p.dead, err
 }
 
 // process runs the command for msg and acks or nacks it.
@@ -107,7 +116,12 @@ func (p *Pool) process(msg *group.Message, stop context.CancelCauseFunc) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running--
+	if p.running--; p.running == 0 && p.Idle != nil {
+		p.Idle.Start()
+	}
+	if errors.Is(err, ErrCannotRun) {
+		p.cannotRun = err
+	}
 	if dead {
 		p.dead++
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/idle"
 )
 
 // join returns a member of a group on a new plain file with n records.
@@ -77,4 +78,41 @@ func TestPoolReleasesRecordsIfTheCommandCannotRun(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 3, lags[0].Lag)
 	require.False(t, lags[0].Held)
+}
+
+func TestTimeoutDoesNotHideThatTheCommandCannotRun(t *testing.T) {
+	_, m := join(t, 1, group.Options{})
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 1, Limit: -1}
+	_, err := p.Consume(ctx, m, func(ctx context.Context) iter.Seq2[*group.Message, error] {
+		return func(yield func(*group.Message, error) bool) {
+			m.MessagesToEnd(ctx)(func(msg *group.Message, err error) bool {
+				cancel(idle.ErrTimeout)
+				return yield(msg, err)
+			})
+		}
+	})
+	require.ErrorIs(t, err, ErrCannotRun)
+	require.NoError(t, m.Close())
+}
+
+func TestIdleTimerRunsOnlyBetweenCommands(t *testing.T) {
+	_, m := join(t, 3, group.Options{})
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	// The first command ends long before the others. The marker holds it until all have started.
+	const command = `touch "$DIR/$JLQ_OFFSET"; until [ -e "$DIR/2" ]; do sleep .01; done; sleep .$((2 * JLQ_OFFSET))`
+	p := Pool{Runner: &Runner{Command: command, Env: []string{"DIR=" + t.TempDir()}, Stderr: io.Discard}, Parallel: 8, Limit: -1}
+	var finished int64
+	p.Idle = idle.NewTimer(time.Millisecond, func(cause error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		finished = p.finished
+		cancel(cause)
+	})
+	_, err := p.Consume(ctx, m, m.Messages)
+	require.ErrorIs(t, err, idle.ErrTimeout)
+	require.EqualValues(t, 3, finished)
+	require.NoError(t, m.Close())
 }
