@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/segment"
@@ -17,6 +18,10 @@ type RepairOptions struct {
 	// Renumber allows a repair that may change the offsets of records. That happens if
 	// lines were inserted or deleted, or if the number of lost records is unknown.
 	// Without Renumber, such a log is left unchanged.
+	//
+	// There is one exception. If a segment ends with lines of equal length, deleting one
+	// of them can look like a truncation, and inserting one like an append. Repair then
+	// proceeds without Renumber. For a possible deletion, it logs a warning.
 	Renumber bool
 
 	// AddChecksums computes checksums for the records of a partition that have
@@ -101,6 +106,9 @@ func (a RepairAction) String() string {
 	records, write := check.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
 	save := fmt.Sprintf("%s from position %d: %s; %s the bytes in %s and ",
 		segment.Plural(uint64(a.Length), "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
+	if a.Length == 0 {
+		save = fmt.Sprintf("position %d: %s; %s the loss with %s and ", a.Position, a.Reason, tense("mark", "marked"), filepath.Base(a.Saved))
+	}
 	lost := fmt.Sprintf("; %s lost, and the next append reuses offset %d", segment.Plural(a.Lost, "record"), a.Offset)
 	var text string
 	switch a.Action {
@@ -125,7 +133,10 @@ func (a RepairAction) String() string {
 	case ActionMeta:
 		text = fmt.Sprintf("%s; %s the file to %s and %s a new one", a.Reason, tense("rename", "renamed"), filepath.Base(a.Saved), write)
 	default:
-		text = fmt.Sprintf("%s; set the start offset to %d and the synced position to %d", a.Reason, a.Offset, a.Position)
+		text = fmt.Sprintf("%s; set the synced position to %d", a.Reason, a.Position)
+		if strings.HasPrefix(a.Reason, check.BadStart) {
+			text += fmt.Sprintf(" and the start offset to %d", a.Offset)
+		}
 	}
 	return a.Path + ": " + text
 }

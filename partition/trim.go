@@ -13,7 +13,8 @@ import (
 
 // Trim drops every segment whose records are all below offset before, so the log
 // may still start below that offset. The remaining records keep their offsets. If
-// before is the next offset, Trim seals and drops the active segment too.
+// before is the next offset, Trim seals and drops the active segment too. If it is
+// greater, Trim drops nothing and returns a [*RangeError].
 //
 // Trim keeps held records: by default, those that a registered consumer group has
 // not consumed. See [Retention.Hold]. Its errors are those of [Partition.ApplyTrim].

@@ -49,18 +49,11 @@ func (p *Partition) trimLog() (trimLog, error) {
 	if err != nil {
 		return trimLog{}, err
 	}
-	// An orphan index marks a missing segment, unless it was left by a crash during
-	// a trim (below start) or a roll (no entries).
-	var orphans []uint64
+	var orphans []uint64 // missing segments whose index remains
 	for _, f := range found {
-		if f.HasRecords || f.Base < start {
-			continue
-		}
-		info, err := p.store().StatIndex(f.Pair)
-		if ignoreMissing(err) != nil {
+		if n, err := p.store().OrphanRecords(f, start); err != nil {
 			return trimLog{}, err
-		}
-		if err == nil && index.Count(info.Size) > 0 {
+		} else if n > 0 {
 			orphans = append(orphans, f.Base)
 		}
 	}

@@ -87,7 +87,7 @@ func TestVerifySegments(t *testing.T) {
 		"lines deleted and edited below what was synced": {func(fs files) { fs[third+".jsonl"] = fs[third+".jsonl"][8:192] + "[1]\n" + fs[third+".jsonl"][200:] },
 			[]brief{{KindShift, 223, 27, 184, 204, false}}, "an edit deleted 1 line (12 bytes) at record 223"},
 		"line deleted that was like the others": {func(fs files) { fs[third+".jsonl"] = fs[third+".jsonl"][8:] },
-			[]brief{{KindMeta, 249, 1, 392, 8, false}}, "it lacks record 249, or an edit deleted 1 line of the same length at or after record 200; the file ends at position 392 but was synced up to 400; restore"},
+			[]brief{{KindMeta, 249, 1, 392, 8, false}}, "it lacks record 249, or an edit deleted 1 line (8 bytes) at or after record 200; the file ends at position 392 but was synced up to 400; restore"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := files{}

@@ -26,6 +26,12 @@ bytes and an incomplete last line count as damage.
 
 Offsets can change if lines were inserted or deleted, or if the index does not show how
 many records were lost. repair then names the affected offsets and requires --renumber.
+There is one exception. If a segment ends with lines of equal length, deleting one of them
+can look like a truncation, and inserting one like an append. repair then proceeds without
+--renumber. For a possible deletion, it warns that offsets may have changed.
+
+If a line was deleted from a sealed segment, insert a blank line in its place and run
+repair again. The later records then keep their offsets.
 
 Records that are valid but do not match their checksum were changed after they were
 written. repair cannot restore the original: it accepts the current content and
@@ -148,16 +154,22 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			c.hint(hint)
 		}
 	}
+	loss := ", " + ui.Records(lost) + " lost"
+	if len(r.Shifts) > 0 { // the actions do not count deleted lines
+		if loss = ""; lost > 0 {
+			loss = ", at least " + ui.Records(lost) + " lost"
+		}
+	}
 	switch {
 	case n == 0 && len(r.Left) == 0 && len(r.Shifts) == 0:
 		c.report("%s: nothing to repair", path)
 		return nil
 	case r.Done && n > 0:
-		c.report("%s: %s done, %s lost", path, ui.Count(n, "repair"), ui.Records(lost))
+		c.report("%s: %s done%s", path, ui.Count(n, "repair"), loss)
 	case len(r.Shifts) > 0 && !c.how.Renumber:
 		c.report("%s: nothing was changed; run 'jlq repair %s %s' to accept the new offsets", path, flags, path)
 	case n > 0:
-		c.report("%s: %s planned, %s lost; nothing was changed; run 'jlq repair %s %s' to apply the plan", path, ui.Count(n, "repair"), ui.Records(lost), flags, path)
+		c.report("%s: %s planned%s; nothing was changed; run 'jlq repair %s %s' to apply the plan", path, ui.Count(n, "repair"), loss, flags, path)
 	}
 	if r.Done && len(r.Left) == 0 {
 		return nil

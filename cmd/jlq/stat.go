@@ -27,17 +27,18 @@ sampled above 16 million records. A file without an index is scanned. A segment 
 lines are not indexed) or damaged. Its last append is the modification time of its file.
 
 If the log is damaged, stat prints what it can, reports the problems and exits with code 4.
-Only 'jlq verify' checks every byte.
+If an index does not match, stat scans its segment for the cause. It does so for the active
+segment and up to three sealed ones per partition. Only 'jlq verify' checks every byte.
 
 --fields reads all records, or those selected by -o and --where, and describes each field:
 how many records have it, its types, and its number of distinct values. From 256 values on,
 that number is an estimate with an error of about 6%. If there are few values they are
 listed; otherwise the minimum and maximum are shown. Numbers are compared exactly and
-strings by a prefix. If all strings of a field are timestamps, they are compared as times.
-Different spellings of a value count separately. The path .a.b[] stands for the elements
-of an array. Lines that are not JSON are skipped and counted, and the exit code is then 4.
-To bound memory, stat shows the first 10,000 fields with paths of up to 1,024 bytes, and
-counts the values that it skips.
+strings by their first 64 bytes. If all strings of a field are timestamps, they are compared
+as times. Different spellings of a value count separately. The path .a.b[] stands for the
+elements of an array. Lines that are not JSON are skipped and counted, and the exit code is
+then 4. To bound memory, stat shows the first 10,000 fields with paths of up to 1,024 bytes,
+and counts the values that it skips.
 
 --watch prints a row for each segment that grew in the interval: records and bytes per
 second, next offset, size, and time since the last append. It shows the last segment if

@@ -41,7 +41,11 @@ func statusText(s *inspect.Status, abridge bool) string {
 	} else {
 		l := s.Partitions[0].Log
 		line("log", "%s (%s)", l.Path, l.Kind)
-		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
+		caveat := ""
+		if l.Ahead > 0 {
+			caveat = "; may be wrong, because the index is damaged"
+		}
+		line("records", "%d, offsets %d to %d (next)%s", l.Records, l.Start, l.Next, caveat)
 		line("bytes", "%s", size)
 		if z := l.Sizes; z != nil && z.Sampled {
 			line("sizes", "about p50 %d, p99 %d, max %d bytes (sampled)", z.P50, z.P99, z.Max)
@@ -77,7 +81,7 @@ func statusText(s *inspect.Status, abridge bool) string {
 func indexStateText(l *inspect.Log) string {
 	switch {
 	case l.Ahead > 0:
-		return "damaged: it ends with entries for " + ui.Count(l.Ahead, "missing record")
+		return "damaged: " + cmp.Or(l.Diagnosis, "it does not match the records")
 	case l.Index == "incomplete":
 		return "incomplete: the index of a sealed segment is missing, behind or damaged"
 	case l.Behind > 0 && l.Kind == inspect.KindPartition:
@@ -87,7 +91,7 @@ func indexStateText(l *inspect.Log) string {
 	case l.Index == "none" && l.Kind == inspect.KindFile:
 		return "none; run 'jlq index " + l.Path + "' to build it"
 	case l.Index == check.IndexForeign:
-		return "unreadable, or built for another file; run 'jlq index " + l.Path + "' to rebuild it"
+		return "not used: " + cmp.Or(l.Diagnosis, "it is unreadable, or was built for another file") + "; " + check.RebuildAdvice(l.Path)
 	}
 	return l.Index
 }

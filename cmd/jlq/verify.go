@@ -45,8 +45,9 @@ have no checksum: the latest records of a running writer, or those of an earlier
 of jlq (see 'jlq repair --add-checksums'). A plain file has no checksums.
 
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
-records, position, length and reason. A note also has "note":true. For a gap, saved names
-the file that holds the damaged bytes.`,
+records, position, length and reason. A note also has "note":true. The blank lines that
+repair left have the kind "gap" and one more key, "saved": the path of the file to which
+repair copied the damaged bytes.`,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c`,
 		Args: wantArgs(1, 1, "one LOG"),

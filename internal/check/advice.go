@@ -21,6 +21,11 @@ func (l *Log) repairAdvice() string {
 	return "run 'jlq repair " + l.Place.Path + "' to preview a repair"
 }
 
+// RebuildAdvice says how to replace the index of the edited plain file at path.
+func RebuildAdvice(path string) string {
+	return "run 'jlq index " + path + "' to rebuild the index; offsets shift after any inserted or deleted line"
+}
+
 // indexAdvice says how to fix an index whose end is wrong. recovery is what the next
 // writer does about it, if anything. Other mismatches need repairAdvice, because
 // 'jlq index' checks only a sample of the entries.

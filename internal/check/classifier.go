@@ -29,6 +29,8 @@ type finding struct {
 	index     bool
 	renumbers bool   // later lines may no longer have their original numbers
 	earlier   uint64 // how many records before Offset the cause may be
+	deleted   uint64 // how many lines an edit deleted
+	exact     bool   // the edit deleted only the line at Offset
 }
 
 // classifier finds the problems of one segment.
@@ -258,7 +260,7 @@ func (c *classifier) compareChecksums(position int64) {
 func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum.Blocks {
 	damaged, changed := c.sums.Changed.Ranges(isDamaged)
 	for _, b := range damaged {
-		c.Warn("checksum mismatch in " + RecordRange(c.h.Base+b.First, b.Next-b.First) + ": the damage may hide other changes there, which repair would accept")
+		c.Warn("checksum mismatch in " + RecordRange(c.h.Base+b.First, b.Next-b.First) + ", which include a damaged record; repair accepts any other change in that range")
 	}
 	return changed
 }

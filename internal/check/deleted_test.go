@@ -61,7 +61,7 @@ func TestDeletedLineHasOneDiagnosis(t *testing.T) {
 	varied := func(i int) int { return 900 + i }
 	growing := func(i int) int { return 1024 + i/250 }
 	const truncated = "the file has 1 record fewer than the index: it lacks record 299"
-	const ambiguous = truncated + ", or an edit deleted 1 line of the same length at or after record 256"
+	const ambiguous = truncated + ", or an edit deleted 1 line (1024 bytes) at or after record 256"
 	for _, c := range []struct {
 		name   string
 		length func(int) int

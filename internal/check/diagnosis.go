@@ -93,7 +93,14 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 // edit describes a change of the file's size, which invalidates all later entries.
 func (c *classifier) edit(m *mismatch) finding {
 	f := finding{Problem: Problem{Kind: kindShift, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start},
-		index: true, renumbers: m.lines != 0 || m.to.line != m.line, advice: c.indexAdvice("")}
+		index: true, renumbers: m.lines != 0 || m.to.line != m.line, deleted: uint64(max(-m.lines, 0)), advice: c.indexAdvice("")}
+	if c.Place.Bare && f.renumbers {
+		f.advice = RebuildAdvice(c.Place.Path)
+	}
+	later := uint64(0) // records after the first that the edit changed
+	if m.explained {
+		later = c.offset(min(m.to.line, m.line+m.to.entry-m.entry)) - f.Offset
+	}
 	where := fmt.Sprintf("at record %d", f.Offset)
 	// Among lines of equal length, the index shows an edit only where the length
 	// changes. The checksums show the block in which it was made.
@@ -102,8 +109,10 @@ func (c *classifier) edit(m *mismatch) finding {
 	if b, ok := c.sums.Resized(shift, c.align.shift, m.start-shift); ok && m.lines != 0 {
 		f.Offset, f.Position = c.h.Base+b.First, min(max(b.Start+shift, 0), m.start)
 		where = "within " + RecordRange(f.Offset, b.Next-b.First)
-	} else if f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base); f.earlier > 0 {
-		where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1)
+	} else if f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base); f.earlier+later > 0 {
+		where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1+later)
+	} else {
+		f.exact = f.deleted == 1 && m.value == uint64(m.start-c.align.shift)
 	}
 	f.Records, f.Length = c.indexedFrom(f.Offset), c.size-f.Position
 
@@ -171,7 +180,8 @@ func (c *classifier) compareEnds() {
 	default:
 		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", segment.Plural(surplus, "record"), RecordRange(f.Offset, surplus))
 		if n := min(c.equalBefore(a.next, m.lines, m.bytes), f.Offset-c.h.Base); n > 0 && c.pos == c.size {
-			f.Reason += fmt.Sprintf(", or an edit deleted %s of the same length at or after record %d", segment.Plural(surplus, "line"), f.Offset-n)
+			f.earlier = n
+			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", segment.Plural(surplus, "line"), bytesText(-m.bytes), f.Offset-n)
 		}
 		if f.advice = c.indexAdvice("removes the extra entries and reports the loss"); c.syncsAlways() {
 			f.advice = c.repairAdvice()

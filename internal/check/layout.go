@@ -3,12 +3,10 @@ package check
 import (
 	"cmp"
 	"errors"
-	"io/fs"
 	"math"
 	"path/filepath"
 	"slices"
 
-	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
 )
 
@@ -48,13 +46,14 @@ func (l *Log) readLayout() (*layout, error) {
 }
 
 func (ly *layout) readPartition() error {
+	var start uint64
 	meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
 	if corrupt, is := errors.AsType[*segment.CorruptError](err); is {
 		ly.badMeta = corrupt.Err
 	} else if err != nil {
 		return err
 	} else if ok {
-		ly.meta = &meta
+		ly.meta, start = &meta, meta.Start
 	}
 	if ly.files, err = ly.List(); err != nil {
 		return err
@@ -70,18 +69,9 @@ func (ly *layout) readPartition() error {
 		}
 		if f.HasRecords {
 			ly.pairs = append(ly.pairs, f.Pair)
-			continue
-		}
-		// A crash during a trim leaves an index below the start, and one during a
-		// roll leaves an empty index. Neither means that records are lost.
-		if ly.meta != nil && f.Base < meta.Start {
-			continue
-		}
-		info, err := ly.StatIndex(f.Pair)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		} else if n, err := ly.OrphanRecords(f, start); err != nil {
 			return err
-		}
-		if n := index.Count(info.Size); n > 0 {
+		} else if n > 0 {
 			ly.orphans = append(ly.orphans, orphan{f.Base, n})
 		}
 	}

@@ -68,6 +68,7 @@ type plan struct {
 
 	renumber     string // why offsets may change; empty if none does
 	renumberFrom uint64 // within the segment
+	ambiguous    string // warns that what looks like a truncation may be a deleted line
 	unrepairable string // if set, the segment is left unchanged
 	missingNext  uint64 // base of a missing segment that would explain unrepairable, or 0
 }
@@ -182,7 +183,9 @@ func (p *planner) takeFinding(f finding) error {
 	case f.Kind == kindEntry && f.Records > 1 && p.breaks == 0:
 		f.renumbers = true // the index looks intact, so it is the lines that changed
 	case f.Kind == kindAhead, f.Kind == kindMeta && f.index:
-		p.endReason = f.Reason
+		if p.endReason = f.Reason; f.earlier > 0 {
+			p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", f.Offset-f.earlier, p.Base)
+		}
 	}
 	// Two lines with new lengths cannot be told from a deletion and an insertion.
 	p.moved = p.moved || f.renumbers || p.edits > 1

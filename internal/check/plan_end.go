@@ -73,6 +73,12 @@ func (p *planner) giveUp(count uint64, detail string) {
 	}
 	p.unrepairable = fmt.Sprintf("%s; the segment holds %s%s, but the next segment starts at offset %d instead of %d; restore %s from a copy",
 		cause, segment.Plural(p.records, "record"), detail, p.Base+count, p.Base+p.records, restore)
+	if p.cause.deleted > 0 && p.records < count {
+		p.unrepairable += ", or keep the later offsets: insert a blank line in place of each deleted line and repair again"
+		if p.cause.exact && p.edits == 1 && p.records+1 == count {
+			p.unrepairable += fmt.Sprintf(` (sed -i '%di\ ' %s)`, p.cause.Offset-p.Base+1, p.Records)
+		}
+	}
 }
 
 // distribute tries to reach count records by dividing the missing ones, in proportion

@@ -14,6 +14,9 @@ import (
 // badSuffix marks a damaged partition.json. If the name is taken, "-n" is appended.
 const badSuffix = ".bad"
 
+// BadStart begins the Reason of an action that changes the start offset.
+const BadStart = "no segment begins at the start offset"
+
 // RepairOptions is documented as partition.RepairOptions, to which it converts.
 type RepairOptions struct{ Execute, Renumber, AddChecksums bool }
 
@@ -102,6 +105,9 @@ func (r *repairer) planLog() error {
 		if err != nil {
 			return err
 		}
+		if p.ambiguous != "" && p.unrepairable == "" {
+			r.Warn(p.ambiguous)
+		}
 		r.plans, r.done = append(r.plans, p), r.done+p.info.Size
 	}
 	return nil
@@ -181,7 +187,7 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 		m.Unchecked = m.Unchecked.UpTo(m.Synced)
 	}
 	if m.Start > last.Base && m.Start > synced.Base {
-		reason = fmt.Sprintf("no segment begins at the start offset, %d", m.Start)
+		reason = fmt.Sprintf("%s, %d", BadStart, m.Start)
 		m.Start = r.plans[0].Base
 	}
 	return m, reason

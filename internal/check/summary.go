@@ -15,6 +15,9 @@ import (
 // IndexForeign is the Summary.Index of a plain file whose index readers do not use.
 const IndexForeign = "unreadable, or not that of this file"
 
+// maxScans limits the sealed segments that Summarize reads for a diagnosis.
+const maxScans = 3
+
 // Summary is the state of a log's files. Its strings appear in JSON output.
 type Summary struct {
 	Index    string // complete, incomplete, behind, damaged, none or IndexForeign
@@ -25,6 +28,11 @@ type Summary struct {
 	Outside  segment.Outside
 	Segments []SegmentSummary // including the missing ones
 	Problems []error          // *segment.CorruptError, *segment.SegmentAwayError or I/O errors
+
+	// Diagnosis is why the index of the last segment does not match, if that is known.
+	Diagnosis string
+
+	scans int // of sealed segments
 }
 
 // SegmentSummary is the state of one segment.
@@ -47,6 +55,11 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
 		s.readMeta(ly)
+	} else if s.Index == IndexForeign {
+		// Readers do without this index, so neither a mismatch nor a read error is a problem.
+		if f, err := ly.diagnose(ctx, 0); err == nil && f.index {
+			s.Diagnosis = f.Reason
+		}
 	}
 	addMissing := func(base, offsets uint64) {
 		s.add(ly.missingError(base))
@@ -77,9 +90,9 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		case err != nil && !errors.Is(err, segment.ErrIndexMismatch):
 			row.IndexState = "unknown"
 		case err != nil, !sealed && s.Ahead > 0, sealed && (index.Count(seg.IndexBytes) > n || end > seg.Bytes):
-			row.IndexState, err = "damaged", ly.diagnose(ctx, seg.Base)
+			row.IndexState, err = "damaged", s.mismatch(ctx, ly, seg, sealed)
 		case sealed && end < seg.Bytes:
-			if row.IndexState, err = "behind", ly.diagnose(ctx, seg.Base); seg.IndexBytes < index.EntrySize {
+			if row.IndexState, err = "behind", s.mismatch(ctx, ly, seg, sealed); seg.IndexBytes < index.EntrySize {
 				row.IndexState = "missing"
 			}
 		case sealed:
@@ -153,20 +166,38 @@ func (s *Summary) add(err error) {
 	}
 }
 
-// diagnose returns the reason why the index of the segment at base does not match: the
-// first finding about the index, or else the last damaged line.
-func (ly *layout) diagnose(ctx context.Context, base uint64) error {
-	h, err := ly.Open(ly.Pair(base))
+// mismatch returns the error for a segment whose index does not match.
+func (s *Summary) mismatch(ctx context.Context, ly *layout, seg reader.SegmentInfo, sealed bool) error {
+	if sealed && seg.IndexBytes >= index.EntrySize { // a missing index needs no scan
+		if s.scans++; s.scans > maxScans {
+			return &segment.CorruptError{Path: seg.Index, Offset: seg.Base, Records: index.Count(seg.IndexBytes), End: seg.Bytes,
+				Err: errors.New("the index does not match the records; run 'jlq verify " + ly.Place.Path + "' for the cause")}
+		}
+	}
+	f, err := ly.diagnose(ctx, seg.Base)
 	if err != nil {
 		return err
 	}
+	if !sealed {
+		s.Diagnosis = f.Reason
+	}
+	return &segment.CorruptError{Path: f.Path, Offset: f.Offset, Records: f.Records, Position: f.Position, End: f.Position + f.Length, Err: errors.New(f.Reason)}
+}
+
+// diagnose returns the reason why the index of the segment at base does not match: the
+// first finding about the index, or else the last damaged line.
+func (ly *layout) diagnose(ctx context.Context, base uint64) (cause finding, err error) {
+	h, err := ly.Open(ly.Pair(base))
+	if err != nil {
+		return cause, err
+	}
 	defer h.Close() // it was only read
 	// If the two files agree, they disagree with the name of the next segment.
-	p := Problem{Path: h.Index, Offset: base, Reason: "the number of records does not match the offsets of the segment"}
+	cause.Problem = Problem{Path: h.Index, Offset: base, Reason: "the number of records does not match the offsets of the segment"}
 	c := ly.newClassifier(ctx, h, false)
 	c.onFinding = func(f finding) error {
 		if !f.Note {
-			p = f.Problem
+			cause = f
 		}
 		if f.index {
 			return errStopped
@@ -174,7 +205,7 @@ func (ly *layout) diagnose(ctx context.Context, base uint64) error {
 		return nil
 	}
 	if err := c.run(); err != nil && err != errStopped {
-		return err
+		return cause, err
 	}
-	return &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, End: p.Position + p.Length, Err: errors.New(p.Reason)}
+	return cause, nil
 }

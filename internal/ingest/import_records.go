@@ -152,7 +152,7 @@ func (s *source) checkRecords(ctx context.Context) error {
 	case first != nil:
 		return fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, segment.Plural(total, "record"))
 	case tail > 0:
-		notice(&s.Log, "%s: skipped the last %d bytes, which have no newline; a writer may have crashed", s.path, tail)
+		notice(&s.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", s.path, segment.Plural(uint64(tail), "byte"))
 	}
 	return nil
 }

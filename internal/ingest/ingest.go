@@ -19,6 +19,7 @@ import (
 
 	"example.com/jlq/internal/compress"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -116,7 +117,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		}
 		if err != nil {
 			if n := len(s.buf) - s.pos; n > 0 {
-				notice(&a.Options, "%s:%d: the incomplete last record (%d bytes) was not stored", name, s.line, n)
+				notice(&a.Options, "%s:%d: the incomplete last record (%s) was not stored", name, s.line, segment.Plural(uint64(n), "byte"))
 			}
 			if errors.Is(err, io.ErrUnexpectedEOF) {
 				err = fmt.Errorf("the input is truncated (%w)", err)

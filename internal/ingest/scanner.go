@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/segment"
 )
 
 const (
@@ -116,7 +117,7 @@ func (s *scanner) add(raw []byte, more bool) {
 	s.items = append(s.items, item{data: data, raw: raw, line: s.line, continued: s.oversized, more: more})
 	it := &s.items[len(s.items)-1]
 	if more || s.oversized {
-		it.err = fmt.Errorf("%w: longer than %d bytes", jsonl.ErrTooLarge, s.limit)
+		it.err = fmt.Errorf("%w: longer than %s", jsonl.ErrTooLarge, segment.Plural(uint64(s.limit), "byte"))
 	} else if s.split.Values {
 		var out []byte
 		if out, it.err = jsonl.Compact(s.compacted, raw); it.err == nil {

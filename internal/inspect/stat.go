@@ -71,6 +71,7 @@ type Log struct {
 	Problems   []Problem     `json:"problems,omitempty"`
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
+	Diagnosis  string          `json:"-"` // see [check.Summary]
 	MetaErr    error           `json:"-"` // why partition.json is unusable
 	Outside    segment.Outside `json:"-"` // segments restored below Start
 }
@@ -205,6 +206,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	l := &Log{
 		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
 		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
+		Diagnosis: sum.Diagnosis,
 	}
 	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
 	if info.Bare {

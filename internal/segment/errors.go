@@ -94,16 +94,17 @@ func (e *RangeError) Gone() uint64 {
 
 // Error implements error.
 func (e *RangeError) Error() string {
-	switch {
-	case e.Start == e.Next && e.Gone() > 0:
-		return fmt.Sprintf("offset %d was trimmed (%s removed from that offset on): the log is empty and the next offset is %d", e.Offset, Plural(e.Gone(), "record"), e.Next)
-	case e.Start == e.Next:
-		return fmt.Sprintf("offset %d does not exist: the log is empty and the next offset is %d", e.Offset, e.Next)
-	case e.Gone() > 0:
-		return fmt.Sprintf("offset %d was trimmed (%s removed from that offset on): the log holds %d to %d", e.Offset, Plural(e.Gone(), "record"), e.Start, e.Next-1)
-	default:
-		return fmt.Sprintf("offset %d does not exist yet: the log holds %d to %d", e.Offset, e.Start, e.Next-1)
+	holds := fmt.Sprintf("the log holds %d to %d", e.Start, e.Next-1)
+	if e.Start == e.Next {
+		holds = fmt.Sprintf("the log is empty and the next offset is %d", e.Next)
 	}
+	switch {
+	case e.Gone() > 0:
+		return fmt.Sprintf("offset %d was trimmed (as were all offsets below %d): %s", e.Offset, e.Start, holds)
+	case e.Start == e.Next:
+		return fmt.Sprintf("offset %d does not exist: %s", e.Offset, holds)
+	}
+	return fmt.Sprintf("offset %d does not exist yet: %s", e.Offset, holds)
 }
 
 // SegmentAwayError reports a segment that was moved or lost rather than trimmed.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -73,6 +74,20 @@ func (s Store) Lstat(p Pair) (vfs.Info, error) { return s.FS.Lstat(p.Records) }
 
 // StatIndex describes a segment's index file.
 func (s Store) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
+
+// OrphanRecords returns the number of records in an index whose records file is
+// missing, in a log that starts at offset start. It returns 0 if f shows no loss: a
+// crash during a trim leaves an index below start, and one during a roll an empty index.
+func (s Store) OrphanRecords(f Files, start uint64) (uint64, error) {
+	if f.HasRecords || f.Base < start {
+		return 0, nil
+	}
+	info, err := s.StatIndex(f.Pair)
+	if err != nil {
+		return 0, ignoreMissing(err)
+	}
+	return index.Count(info.Size), nil
+}
 
 // Open opens a segment for reading. A missing index is not an error.
 func (s Store) Open(p Pair) (*Handle, error) {
