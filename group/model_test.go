@@ -23,6 +23,7 @@ type groupModel struct {
 	g       *Group
 	members []*modelMember
 	parts   []modelPartition
+	crashes int
 }
 
 // modelMember is one of them, with the messages that it has not answered.
@@ -143,7 +144,10 @@ func (m *groupModel) leave(t *rapid.T) {
 }
 
 // kill ends a member as it is. The message that its loop is at is in hands.
-func (m *groupModel) kill(t *rapid.T) { m.one(t, true).die(t) }
+func (m *groupModel) kill(t *rapid.T) {
+	m.one(t, true).die(t)
+	m.crashes++
+}
 
 func (x *modelMember) die(t *rapid.T) {
 	x.end(errMemberClosed)
@@ -185,7 +189,8 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	require.False(t, p.acked.has(msg.Offset), "a committed ack is delivered again")
 	require.Less(t, msg.Offset, p.next)
 	require.Equal(t, fmt.Sprintf(`{"n":%d}`, msg.Offset), string(msg.Data))
-	require.LessOrEqual(t, msg.Attempts, modelAttempts)
+	// One crash does not dead-letter a record, even during its last attempt.
+	require.LessOrEqual(t, msg.Attempts, modelAttempts+min(m.crashes, 1))
 	x.unacked = append(x.unacked, msg)
 	return true
 }

@@ -51,6 +51,7 @@ type Options struct {
 	// MaxAttempts is the number of deliveries after which a failing record becomes a
 	// dead letter. The default is 5; a negative value means no limit. A consumer
 	// crash counts as an attempt. The count is committed, so it survives a restart.
+	// If the first crash happens during the last attempt, the record gets one more.
 	MaxAttempts int
 
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
