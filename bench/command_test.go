@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -194,6 +195,7 @@ func shortLog(dir string, n int) error {
 // TestCommandMemory bounds the memory of the commands on a log of a million
 // records, 35 MB of them and 8 MB of index: reading it into memory would show.
 func TestCommandMemory(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() || raceEnabled {
 		t.Skip("builds jlq and writes 120 MB")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -231,6 +232,7 @@ func childFollowFile(dir string, n int) error {
 
 // What is measured must be all of the records, in order, and by both floors.
 func TestFollowersInOtherProcesses(t *testing.T) {
+	testplan.Slow(t)
 	for job, open := range map[string]sender{
 		"follow-pipe": sendPipe, "follow-file": sendFile, "follow": sendJLQ(partition.SyncOS),
 	} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -34,6 +35,9 @@ func TestGuard(t *testing.T) {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}
 	for _, guards := range [][]guard{appendGuards(), readGuards(), openGuards(), groupGuards()} {
+		if testplan.Quick() {
+			guards = testplan.Sample(t, guards, 3)
+		}
 		for _, g := range guards {
 			t.Run(g.name, func(t *testing.T) { g.check(t) })
 		}

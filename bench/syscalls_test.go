@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // traced are the system calls that the work consists of, under all the names
@@ -25,6 +27,7 @@ const traced = "read,pread64,readv,preadv,write,pwrite64,writev,pwritev,fsync,fd
 // runtime wakes its poller now and then, and grows with the time too: saving
 // checksums takes up to 20 calls every 100 ms.
 func TestSystemCalls(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of another process")
 	}

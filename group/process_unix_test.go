@@ -190,6 +190,7 @@ func TestPoisonIsCounted(t *testing.T) {
 // A stopped process keeps its claim. Its successor, which gets it only when the
 // locks are removed, is not undone by what the old one commits when it goes on.
 func TestStoppedProcessIsFenced(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	path := t.TempDir() + "/log"
 	fill(t, vfs.OS, path, 5)

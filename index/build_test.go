@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -342,6 +343,7 @@ func TestBuildFileProgress(t *testing.T) {
 
 // A hole is read like any line, in the memory that any other file costs.
 func TestBuildFileHole(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("reads 1 GiB of zeros, twice")
 	}
@@ -405,6 +407,7 @@ func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 // Every JSON-lines file that the project tries things on gives the index that
 // the plainest program gives.
 func TestBuildFileSamples(t *testing.T) {
+	testplan.Slow(t)
 	root := filepath.Join("..", "..", "shared", "data")
 	if _, err := os.Stat(root); err != nil {
 		t.Skip("the sample data is not here")

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -332,6 +333,7 @@ func TestRetentionByFileTime(t *testing.T) {
 // Offsets never change, and every reader gets a run of records, or is told how
 // many are gone.
 func TestRetentionBesideAppends(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "p")

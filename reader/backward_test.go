@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/testplan"
 )
 
 // skipping reads a log in one direction and leaves out what Options.Skip is
@@ -87,6 +88,7 @@ func TestSkipLineEnd(t *testing.T) {
 
 // TestBackwardTooLargeUnknown: the same where the offsets are not known.
 func TestBackwardTooLargeUnknown(t *testing.T) {
+	testplan.Slow(t)
 	d := osDisk(t)
 	large := strings.Repeat("x", countAhead)
 	d.write(t, "app.jsonl", text("a", large, "b"))

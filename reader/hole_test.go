@@ -183,6 +183,7 @@ func TestNULStays(t *testing.T) {
 // TestHugeHole passes 100 MB of NUL under 800,000 clean index entries, which a
 // power loss in a weak mode leaves: one error, at once, in little memory.
 func TestHugeHole(t *testing.T) {
+	testplan.Slow(t)
 	const n, size = 800_000, 125
 	line := strings.Repeat("x", size-1) + "\n"
 	d := osDisk(t)

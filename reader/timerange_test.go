@@ -162,6 +162,7 @@ func TestBetweenRandom(t *testing.T) {
 
 // A file without index is halved by its bytes, and no line is counted.
 func TestBetweenPositionsCost(t *testing.T) {
+	testplan.Slow(t)
 	records, times := stampedRecords(40_000, func(int) (int, bool) { return 0, true })
 	for i := range records {
 		records[i] = fmt.Sprintf(`{"pad":%q,%s`, strings.Repeat("x", 1000), records[i][1:])

@@ -9,12 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/ui"
 )
 
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record
 // and the names of the files create the file M if a shell evaluates them.
 func TestCompletionRunsNothing(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("short: starts four shells")

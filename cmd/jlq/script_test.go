@@ -51,8 +51,12 @@ func TestMain(m *testing.M) {
 // scripts that start background processes run.
 func TestScripts(t *testing.T) {
 	t.Parallel()
+	files := scripts(t)
+	if testplan.Quick() {
+		files = testplan.Sample(t, files, 40)
+	}
 	testscript.Run(t, testscript.Params{
-		Files:               scripts(t),
+		Files:               files,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {

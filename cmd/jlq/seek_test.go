@@ -14,11 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/testplan"
 )
 
 // TestPlacedByPosition prints the same of a large file without an index, of which
 // no line is counted, as of one that has an index.
 func TestPlacedByPosition(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: a file of 66 MiB")
 	}

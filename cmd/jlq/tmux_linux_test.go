@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // realTerminal is a shell on a real terminal, which tmux draws.
@@ -81,6 +83,7 @@ func (r *realTerminal) await(pattern string) string {
 
 // TestTmux: how jlq behaves for who sits before a terminal.
 func TestTmux(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	var many strings.Builder

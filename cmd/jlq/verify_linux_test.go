@@ -11,11 +11,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // TestVerifyOnTerminal: problems appear at once with control characters escaped, and a
 // long run shows its progress.
 func TestVerifyOnTerminal(t *testing.T) {
+	testplan.Slow(t)
 	path := filepath.Join(t.TempDir(), "evil\x1b[31m.jsonl")
 	f, err := os.Create(path)
 	require.NoError(t, err)

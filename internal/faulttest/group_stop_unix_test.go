@@ -15,12 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/testplan"
 )
 
 // TestStoppedConsumer stops one of two members for longer than a rebalance
 // takes. What it has is nobody else's; then it goes on, and no record came
 // twice.
 func TestStoppedConsumer(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	w := beginWork(t, "member")
 	a, b := w.start(t), w.start(t)

@@ -62,6 +62,7 @@ func TestHandEdits(t *testing.T) {
 // nothing more and says why; all that it acknowledged before is there, and so
 // is the line by hand.
 func TestHandEditsBeside(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		edit func(testing.TB, string)
@@ -95,6 +96,7 @@ func TestHandEditsBeside(t *testing.T) {
 // TestCopyTruncate: what log rotation by copytruncate does to a live writer is
 // noticed, and what was acknowledged is in the copy.
 func TestCopyTruncate(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
@@ -137,6 +139,7 @@ func TestRenamedDirectory(t *testing.T) {
 // TestSecondWriterAfterSave: an editor's save gives the name to another file,
 // and no second writer a way in, as long as the first one lives.
 func TestSecondWriterAfterSave(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)

@@ -152,6 +152,7 @@ func TestReadOnlyWhileOpen(t *testing.T) {
 // TestReadOnlyMedia: all that reads works on media that cannot be written to,
 // also on a log that was never closed; all that writes says why it cannot.
 func TestReadOnlyMedia(t *testing.T) {
+	testplan.Slow(t)
 	for _, name := range []string{"p", "f.jsonl"} {
 		home := tmpfs(t, "size=1m")
 		path := filepath.Join(home, name)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -21,6 +22,7 @@ var ofOthers = map[string]bool{"epoll_ctl": true, "execve": true, "readlinkat": 
 // TestCallsKnown compares the calls that the tracer knows with those that
 // strace sees: what the tracer did not know, it could not fail.
 func TestCallsKnown(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	if out, err := exec.Command("strace", "-f", "true").CombinedOutput(); err != nil {
 		needs(t, "strace cannot be used: %v: %s", err, out)

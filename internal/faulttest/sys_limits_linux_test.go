@@ -67,6 +67,7 @@ func requireFits(t testing.TB, path string, limit int) {
 // TestDescriptorLimit runs every command with each small number of descriptors
 // (EMFILE): it works or says why not, and nothing is changed.
 func TestDescriptorLimit(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		worked, failed := 0, 0

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 const serviceUID, serviceGID, readersGID = 61001, 61002, 61003
@@ -42,6 +44,7 @@ func sharedLogs(t *testing.T) (dir string, run func(user *syscall.Credential, sc
 }
 
 func TestOwnerGroupAndModeKept(t *testing.T) {
+	testplan.Slow(t)
 	steps := []string{
 		`for log in p t f.jsonl; do echo 4 | jlq append $log; done`,
 		`printf '{"torn' >>p/00000000000000000000.jsonl; echo 5 | jlq append p; ls p/*.torn-*`,

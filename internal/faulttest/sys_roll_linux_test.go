@@ -82,6 +82,7 @@ func leaveFiles(n int) (undo func()) {
 // TestRollDescriptorLimit: a roll that cannot open its files is put off
 // (EMFILE). Appends go on, and once there are descriptors again, it rolls.
 func TestRollDescriptorLimit(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	putOff := 0
 	for free := range 6 {
@@ -148,6 +149,7 @@ func TestRollFullDisk(t *testing.T) {
 // no append. A roll that comes as far as partition.json is put off as well, and
 // leaves nothing behind.
 func TestRollWithoutNames(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	for spare := range 4 {
 		dir := tmpfs(t, "size=1m,nr_inodes=64")

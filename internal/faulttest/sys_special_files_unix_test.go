@@ -40,6 +40,7 @@ var places = map[string][]string{
 // has work for recovery. Nothing blocks, nothing is written through, and what
 // is refused is named.
 func TestStrangers(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	for log, names := range places {
 		for _, place := range testplan.Sample(t, names, 1) {

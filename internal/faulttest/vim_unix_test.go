@@ -18,6 +18,7 @@ import (
 
 // TestVimSavesALiveLog saves a stale buffer with real vim, in both of its ways.
 func TestVimSavesALiveLog(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
 		needs(t, "vim is not installed")

@@ -26,6 +26,20 @@ func Full() bool {
 	return os.Getenv("TESTPLAN_FULL") == "1" && !(flag.Parsed() && testing.Short())
 }
 
+// Quick reports whether slow tests may be left out. They may not with TESTPLAN_FULL=1,
+// or when -run selects tests.
+func Quick() bool {
+	return os.Getenv("TESTPLAN_FULL") != "1" && flag.Lookup("test.run").Value.String() == ""
+}
+
+// Slow skips, in a [Quick] run, an expensive test that has no cases to sample.
+func Slow(t testing.TB) {
+	t.Helper()
+	if Quick() {
+		t.Skip("slow; set TESTPLAN_FULL=1 or select it with -run")
+	}
+}
+
 // Count returns full in a full run and quick otherwise.
 func Count[T any](quick, full T) T {
 	if Full() {

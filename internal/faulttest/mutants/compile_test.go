@@ -25,6 +25,7 @@ import (
 // nothing uses any more, or else it kills nothing and only looks broken on the
 // day it is run.
 func TestListCompiles(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: one goroutine checks the types of all mutants")
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 // fake is a module with one line that matters.
@@ -56,6 +58,7 @@ func fakeModule(t *testing.T) string {
 }
 
 func TestRun(t *testing.T) {
+	testplan.Slow(t)
 	const line = "\tn *= 2\n"
 	list := []struct {
 		name, old, new, run string
