@@ -33,15 +33,28 @@ func (r *run) last(emit func(*row) error) error {
 		bytes   reader.Stretch
 	}
 	extents := map[int]*extent{}
-	var kept []Record
-	room := lastBuffer
-	err := r.searchBackward(r.backward, r.Context)(func(row *row) error {
+	extend := func(row *row) {
 		e := extents[row.ID.Partition]
 		if e == nil {
 			e = &extent{reader.Span{To: row.ID.Offset + 1}, reader.Stretch{To: row.Position + int64(len(row.Data)) + 1}}
 			extents[row.ID.Partition] = e
 		}
 		e.offsets.From, e.bytes.From = row.ID.Offset, row.Position
+	}
+	rows := func(emit func(*row) error) error {
+		return r.backward(func(row *row) error {
+			if row.kind == candidate {
+				extend(row) // even if it is no result, it determines which records are adjacent
+			}
+			return emit(row)
+		})
+	}
+	var kept []Record
+	room := lastBuffer
+	err := r.searchBackward(rows, r.Context)(func(row *row) error {
+		if !row.Context {
+			extend(row)
+		}
 		if room = max(-1, room-len(row.Data)-recordOverhead); room >= 0 {
 			kept = append(kept, row.clone())
 		}
