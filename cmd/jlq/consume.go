@@ -199,7 +199,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 			return badUsage(cmd, "-o: %w", err)
 		}
 	}
-	if c.where != "" {
+	if c.where.given() {
 		f, err := c.where.compile(cmd)
 		if err != nil {
 			return err

@@ -48,9 +48,9 @@ count. For a topic it prints a record ID for each partition, including hidden on
 
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
-	case c.next && (c.ranged() || c.where != ""):
+	case c.next && (c.ranged() || c.where.given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until or --where")
-	case c.where == "" && cmd.Flags().Changed("on-bad"):
+	case !c.where.given() && cmd.Flags().Changed("on-bad"):
 		return usagef("count: --on-bad requires --where")
 	}
 	q, err := c.query(cmd)

@@ -46,7 +46,7 @@ func (a *app) filterCmd() *cobra.Command {
   jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[0] == "lamp"'`,
 		Args: wantArgs(2, 2, "a LOG and an EXPR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.where = whereFlag(args[1])
+			f.where.expr = args[1]
 			if _, err := f.where.compile(cmd); err != nil && exists(args[1]) && !exists(args[0]) {
 				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + args[1] + " EXPR"}
 			} else if err != nil {

@@ -4,22 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
-const (
-	offsetsHelp   = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
-	timeFieldHelp = "the `FIELD` that holds the timestamp (default: the first valid one of ts, time, timestamp, @timestamp)"
-)
+const offsetsHelp = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 
 // readFlags are the flags of every command that reads records.
 type readFlags struct {
@@ -65,23 +60,6 @@ func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	flags.Var(&f.until, "until", "select records before TIME")
 }
 
-// addTimeSearch registers the flags that a search by time needs.
-func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
-	f.readFlags.add(cmd)
-	f.field.add(cmd, "time-field", timeFieldHelp)
-	new(zoneFlag).add(cmd)
-	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
-		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {
-			f.slack = reader.TimeRange{Slack: n}
-		} else if d, err := jsonl.ParseAge(text); err == nil && d > 0 {
-			f.slack = reader.TimeRange{SlackTime: d}
-		} else {
-			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)
-		}
-		return nil
-	}), "slack", "how far records may be out of time order, in records or time; see 'jlq seek --check' (default 2048)")
-}
-
 func (f *selectFlags) ranged() bool {
 	return f.offsets.given || f.since.text != "" || f.until.text != ""
 }
@@ -99,7 +77,7 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	} else if cmd.Flags().Changed("on-bad") {
 		q.OnBad = query.Fail
 	}
-	if f.where != "" {
+	if f.where.given() {
 		q.Filter, err = f.where.compile(cmd)
 	}
 	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {
@@ -131,26 +109,6 @@ func (f *rangeFlag) inZone(now time.Time) (err error) {
 func (f *rangeFlag) add(cmd *cobra.Command, usage string) {
 	f.From.Kind, f.To.Kind = query.AtStart, query.AtEnd
 	cmd.Flags().VarP(f, "offset", "o", usage)
-}
-
-// whereFlag is a filter expression.
-type whereFlag string
-
-func (f *whereFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(parsed("EXPR", func(text string) error {
-		if *f = whereFlag(text); text == "" {
-			return errors.New("expected an expression")
-		}
-		return nil
-	}), "where", `select records that match EXPR, such as '.level == "error" && .user.id > 100' (see 'jlq help filter')`)
-}
-
-func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
-	compiled, err := query.CompileFilter(string(f), zoneOf(cmd).now())
-	if e, ok := errors.AsType[*filter.Error](err); ok {
-		return nil, &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help filter' for the syntax"}}
-	}
-	return compiled, err
 }
 
 // fieldFlag names a field, such as user.id. A leading dot, as in filters, is optional.

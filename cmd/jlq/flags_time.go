@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/reader"
 )
 
 // momentFlag is a TIME. The @ of the offset syntax is optional.
@@ -90,3 +92,22 @@ func timeFieldOf(cmd *cobra.Command) string { return cmd.Flags().Lookup("time-fi
 
 // stamp formats a time for a message.
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// addTimeSearch registers the flags that a search by time needs.
+func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
+	f.readFlags.add(cmd)
+	f.field.add(cmd, "time-field", timeFieldHelp)
+	new(zoneFlag).add(cmd)
+	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
+		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {
+			f.slack = reader.TimeRange{Slack: n}
+		} else if d, err := jsonl.ParseAge(text); err == nil && d > 0 {
+			f.slack = reader.TimeRange{SlackTime: d}
+		} else {
+			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)
+		}
+		return nil
+	}), "slack", "how far records may be out of time order, in records or time; see 'jlq seek --check' (default 2048)")
+}
+
+const timeFieldHelp = "the `FIELD` that holds the timestamp (default: the first valid one of ts, time, timestamp, @timestamp)"

@@ -31,8 +31,8 @@ func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
 
 // showFields implements stat --fields.
 func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
-	filtered := c.where != ""
-	c.where = cmp.Or(c.where, "true") // a filter validates the records, which a profile requires
+	filtered := c.where.given()
+	c.where.expr = cmp.Or(c.where.expr, "true") // a filter validates the records, which a profile requires
 	q, err := c.query(cmd)
 	if err != nil {
 		return err
