@@ -21,6 +21,8 @@ type Log struct {
 	opts   Options
 	ctx    context.Context // life, or the context of a view
 	isView bool
+
+	unordered func(reason error) error // ViewOptions.Unordered
 }
 
 // shared is the state that a Log shares with its views.

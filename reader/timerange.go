@@ -27,6 +27,9 @@ type TimeRange struct {
 	// SlackTime, if nonzero, replaces Slack. It is the most by which a record may
 	// be older than any record before it.
 	SlackTime time.Duration
+
+	// Scan tests every record instead of searching. The result is exact in any order.
+	Scan bool
 }
 
 // Holds reports whether t is in the range.

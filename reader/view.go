@@ -2,13 +2,19 @@ package reader
 
 import "context"
 
-// ViewOptions holds the settings that can differ between views of one log. Each
-// field replaces the [Options] field of the same name, even if it is zero.
+// ViewOptions holds the settings that can differ between views of one log. A
+// field replaces any [Options] field of the same name, even if it is zero.
 type ViewOptions struct {
 	Skip      func(Damage) error
 	SkipLarge func(Damage) error
 	RejectNUL bool
 	Checksums bool
+
+	// Unordered is called when a search by time finds that a large log is not in time
+	// order, before it scans the log instead. The reason is a message for the user and
+	// starts with the log's path. If Unordered returns an error, the search stops and
+	// returns it. If Unordered is nil, the reason goes to Options.Logger as a warning.
+	Unordered func(reason error) error
 }
 
 // View returns a Log that shares the open files, caches and statistics of l but has
@@ -18,7 +24,7 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true}
+	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
 	return v
