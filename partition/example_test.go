@@ -101,7 +101,7 @@ func ExamplePartition_AppendBatch() {
 	first, err = p.AppendBatch([][]byte{[]byte(`{"id":3}`), []byte(`{"id":4}`)})
 	fmt.Println(first, err)
 	// Output:
-	// record 1: invalid record at byte 7: unexpected end where a comma or } should be
+	// record 1: invalid record at byte 7: unexpected end where a comma or } should be (the record is truncated)
 	// stored: 0
 	// 3 <nil>
 }
@@ -128,7 +128,7 @@ func ExamplePartition_ReadFrom() {
 	}
 	fmt.Println("read:", n)
 	// Output:
-	// line 3, "{\"id\":": invalid record at byte 6: unexpected end where a value should be
+	// line 3, "{\"id\":": invalid record at byte 6: unexpected end where a value should be (the record is truncated)
 	// stored: 2 from offset 3
 	// read: 34
 }

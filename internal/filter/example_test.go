@@ -26,7 +26,7 @@ func Example() {
 	// true <nil>
 	// true <nil>
 	// false <nil>
-	// false invalid record at byte 17: unexpected end where a key should be
+	// false invalid record at byte 17: unexpected end where a key should be (the record is truncated)
 }
 
 func ExampleError() {
@@ -50,6 +50,6 @@ func ExampleFilter_Scan() {
 	})
 	// Output:
 	// {"n":2} <nil>
-	// text invalid record at byte 1: 'e' in the word true
+	// text invalid record at byte 1: 'e' in the word true (plain text)
 	// {"n":3} <nil>
 }

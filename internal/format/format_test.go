@@ -69,7 +69,7 @@ func TestColumns(t *testing.T) {
 	opts := Options{Format: "csv", Extra: func(text string) { told = append(told, text) }}
 	got := layOut(t, opts, `{"a":1,"b":2,"a":3}`, `{"b":4,"a":5}`, `{"\u0062":6}`, `{"c":1,"d":2}`, `{"e":1}`, `17`, `{"a":`)
 	require.Equal(t, "a,b\n3,2\n5,4\n,6\n,\n,\n"+
-		"! is not an object, so it has no column names\n! invalid record at byte 5: unexpected end where a value should be\n", got)
+		"! is not an object, so it has no column names\n! invalid record at byte 5: unexpected end where a value should be (the record is truncated)\n", got)
 	require.Len(t, told, 1)
 	require.Contains(t, told[0], "c, d of record 3 are omitted")
 

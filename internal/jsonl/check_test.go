@@ -23,7 +23,7 @@ func TestCheckStrictRefuses(t *testing.T) {
 		err := CheckStrict([]byte(c.rec), 0)
 		e, ok := errors.AsType[*SyntaxError](err)
 		require.True(t, ok, "%.60q: %v", c.rec, err)
-		require.Equal(t, c.reason, e.Reason, "%.60q", c.rec)
+		require.Contains(t, e.Reason, c.reason, "%.60q", c.rec)
 		require.Equal(t, c.position, e.Position, "%.60q: %v", c.rec, err)
 		require.Equal(t, c.err, e.Err, "%.60q: %v", c.rec, err)
 		if c.err != nil {
@@ -46,7 +46,7 @@ func TestCheckStrictPositionsMove(t *testing.T) {
 			e, ok := errors.AsType[*SyntaxError](err)
 			require.True(t, ok, "%.60q", prefix+c.rec)
 			require.Equal(t, pad+c.position, e.Position, "%.60q", prefix+c.rec)
-			require.Equal(t, c.reason, e.Reason)
+			require.Contains(t, e.Reason, c.reason)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestCheckStrictEveryByte(t *testing.T) {
 
 func TestSyntaxErrorText(t *testing.T) {
 	err := CheckStrict([]byte(`{"a":1,}`), 0)
-	require.EqualError(t, err, `invalid record at byte 7: '}' where a key should be`)
+	require.EqualError(t, err, `invalid record at byte 7: '}' where a key should be (trailing comma)`)
 }
 
 func TestCheckFrame(t *testing.T) {

@@ -52,14 +52,19 @@ func syntaxError(d []byte, pos int, reason string) *SyntaxError {
 		return &SyntaxError{pos, "byte order mark", nil}
 	case len(bytes.Trim(d, " \t\r\n")) == 0:
 		return &SyntaxError{pos, "no value", ErrEmpty}
-	case pos == len(d):
-		return &SyntaxError{pos, "unexpected end " + reason, nil}
 	}
-	return found(d, pos, reason)
+	err := found(d, pos, reason)
+	if cause := likelyCause(d, pos, reason); cause != "" {
+		err.Reason += " (" + cause + ")"
+	}
+	return err
 }
 
-// found makes an error that names the byte or character at pos < len(d).
+// found makes an error that names the byte or character at pos, or the end of d.
 func found(d []byte, pos int, reason string) *SyntaxError {
+	if pos == len(d) {
+		return &SyntaxError{pos, "unexpected end " + reason, nil}
+	}
 	c := d[pos]
 	if c < ' ' {
 		return &SyntaxError{pos, fmt.Sprintf("raw control byte 0x%02x %s", c, reason), nil}

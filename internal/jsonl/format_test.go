@@ -66,7 +66,7 @@ func TestFormatRefuses(t *testing.T) {
 		require.ErrorIs(t, err, ErrEmpty)
 	}
 	_, err := Compact(nil, []byte("\"a\nb\""))
-	require.EqualError(t, err, "invalid record at byte 2: raw control byte 0x0a in a string")
+	require.EqualError(t, err, "invalid record at byte 2: raw control byte 0x0a in a string (control characters must be escaped)")
 }
 
 // A small record can ask for gigabytes of indentation.

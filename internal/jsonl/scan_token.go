@@ -6,7 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-const inString = "in a string"
+const (
+	inString = "in a string"
+	inEscape = "in a string escape"
+)
 
 // scanString checks the string whose opening quote is just before i and
 // returns the place behind its closing quote, or where and why it is none.
@@ -21,7 +24,7 @@ func scanString(d []byte, i int) (int, string) {
 		case c == '\\':
 			n, ok := scanEscape(d, i)
 			if !ok {
-				return n, "in a string escape"
+				return n, inEscape
 			}
 			i = n
 		case c < ' ':

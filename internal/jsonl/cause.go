@@ -1,0 +1,119 @@
+package jsonl
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Causes that another way of splitting the input would remove.
+const (
+	causeSeveral  = "several values on one line"
+	causeCR       = "lines that end in CR instead of a newline"
+	causeSequence = "an RFC 7464 record separator"
+	causeIndented = "part of a value that spans several lines"
+	causeArray    = "the start of an array that spans several lines"
+	causePrefix   = "a prefix precedes the JSON"
+	causeCRI      = "a CRI prefix precedes the JSON"
+)
+
+var inputForCause = map[string]string{
+	causeSeveral: "values", causeSequence: "values", causeIndented: "values",
+	causeCR: "cr", causeArray: "array", causePrefix: "prefixed", causeCRI: "cri",
+}
+
+// SuggestInput returns the kind of input, as named by the --input flag, that would
+// read the line that caused err. It returns "" if there is none, or if err does not
+// wrap a [*SyntaxError].
+func SuggestInput(err error) string {
+	if syntax, ok := errors.AsType[*SyntaxError](err); ok {
+		for cause, kind := range inputForCause {
+			if strings.HasSuffix(syntax.Reason, "("+cause+")") {
+				return kind
+			}
+		}
+	}
+	return ""
+}
+
+// likelyCause names the usual reason for the failure that scan reported, or returns "".
+// d is not blank. The result quotes only known words, so it is safe to print.
+func likelyCause(d []byte, pos int, reason string) string {
+	const space = " \t\r\n"
+	line, before, rest := bytes.Trim(d, space), bytes.Trim(d[:pos], space), d[pos:]
+	afterValue := reason == wantEnd.where(false)
+	switch {
+	case string(line) == "[":
+		return causeArray
+	case string(line) == "{", len(bytes.Trim(line, "]},")) == 0 && line[0] != ',':
+		return causeIndented
+	case len(rest) == 0, reason == inString && (!utf8.FullRune(rest) || string(rest) == "\r"):
+		if line[0] == '{' || line[0] == '[' {
+			return "the record is truncated"
+		}
+		return ""
+	case reason == inString && rest[0] < ' ':
+		return "control characters must be escaped"
+	case reason == inEscape:
+		return `a literal backslash must be written as \\`
+	case reason == inString:
+		return ""
+	case line[0] == 0x1e:
+		return causeSequence
+	case bytes.HasPrefix(rest, []byte(BOM)):
+		return "a byte order mark is allowed only at the start of a file"
+	case bytes.HasPrefix(rest, []byte("//")), bytes.HasPrefix(rest, []byte("/*")), rest[0] == '#':
+		return "JSON has no comments"
+	case afterValue && line[0] == '"' && rest[0] == ':':
+		return causeIndented
+	case afterValue && string(bytes.Trim(rest, space)) == ",",
+		bytes.HasSuffix(before, []byte(",")) && (rest[0] == '}' || rest[0] == ']'):
+		return "trailing comma"
+	case afterValue && line[0] == rest[0] && strings.IndexByte(`{["`, rest[0]) >= 0:
+		if d[pos-1] == '\r' {
+			return causeCR
+		}
+		return causeSeveral
+	case afterValue && line[0] == '{':
+		return "text follows the JSON"
+	}
+
+	// Lines of text often start with a bracket, as in "[INFO] ready".
+	container := line[0] == '{' || line[0] == '[' && line[len(line)-1] == ']'
+	// scan fails inside a word that starts like a valid one, such as nan or -Infinity.
+	word := d[len(bytes.TrimRightFunc(d[:pos], inWord)) : len(d)-len(bytes.TrimLeftFunc(rest, inWord))]
+	if container || len(word) == len(line) {
+		switch {
+		case rest[0] == '\'':
+			return "JSON strings need double quotes, not single quotes"
+		case reason == wantKey.where(true) && len(word) > 0:
+			return "unquoted key"
+		}
+		switch word := string(word); word {
+		case "NaN", "nan", "-nan", "Infinity", "-Infinity", "+Infinity", "Inf", "-Inf", "+Inf", "inf", "-inf", "undefined", "nil":
+			return word + " is not valid JSON"
+		case "True", "False", "None":
+			return "Python's " + word + " is not valid JSON"
+		}
+	}
+	if container {
+		return ""
+	}
+	if i := bytes.IndexByte(line, '{'); i > 0 && Complete(line[i:]) {
+		if f := bytes.Fields(line[:i]); len(f) == 3 && (string(f[1]) == "stdout" || string(f[1]) == "stderr") {
+			return causeCRI
+		}
+		return causePrefix
+	}
+	first, _ := utf8.DecodeRune(line)
+	if (unicode.IsLetter(first) || bytes.ContainsAny(line, " \t")) && !bytes.Contains(line, []byte(`":`)) && utf8.Valid(line) {
+		return "plain text"
+	}
+	return ""
+}
+
+func inWord(r rune) bool {
+	return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("+-_$@", r)
+}
