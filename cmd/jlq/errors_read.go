@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/jq"
-	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -37,18 +36,12 @@ func (s *source) explain(err error) error {
 	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
 	_, corrupt := errors.AsType[*partition.CorruptError](err)
 	switch {
-	case missing != nil && s.Topic() == nil:
+	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
 	case missing != nil || corrupt && !skippable:
 		skippable = true
 		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", s.path)}
-	case errors.Is(err, reader.ErrNoTime):
-		hints = []string{"use --time-field FIELD to name the timestamp field"}
-		log := s.inputs[0].Log
-		if first, err := log.Get(log.Info().Start); err == nil && len(jsonl.LikelyTimes(first)) > 0 {
-			hints[0] = "try --time-field " + strings.Join(jsonl.LikelyTimes(first), " or --time-field ")
-		}
 	}
 	if skippable && s.canSkip {
 		hints = slices.Insert(hints, 0, "use --on-bad skip to skip such records")

@@ -2,7 +2,6 @@ package format
 
 import (
 	"bytes"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/jsonl"
@@ -13,23 +12,22 @@ import (
 //	2026-11-30 10:00:00.123Z ERROR db: connection lost host=db-1 attempt=3 @db/pool.go:17
 //
 // Strings of several lines, such as stack traces, stand below, indented. A
-// record that has neither a level nor a message is compact JSON.
+// record that has neither a level nor a message is compact JSON. A line that is
+// not JSON is shown as it is.
 type logView struct {
-	opts   *Options
-	chosen bool // by the records, or by the user
-	alone  bool // the user chose it
-	roles  [roles][]byte
-	rank   [roles]uint8
-	level  level
-	at     time.Time
-	name   []byte // of the field at hand, with dots
-	out    []byte // the line
-	lines  []byte // what stands below
-	plain  []byte // a string without its escapes
-	buf    []byte
+	opts    *Options
+	chosen  bool // by the records, or by the user
+	entry   jsonl.Entry
+	rawTime []byte // nil if the record has no time
+	at      time.Time
+	name    []byte // of the field at hand, with dots
+	out     []byte // the line
+	lines   []byte // what stands below
+	plain   []byte // a string without its escapes
+	buf     []byte
 }
 
-func newLog(o *Options) *logView { return &logView{opts: o, chosen: true, alone: true} }
+func newLog(o *Options) *logView { return &logView{opts: o, chosen: true} }
 
 // newLogIf is the view that is used where records look like it.
 func newLogIf(o *Options) *logView {
@@ -47,51 +45,31 @@ func (v *logView) decide(rec *Record) bool {
 		return v.chosen
 	}
 	v.look(rec)
-	v.chosen = v.roles[timeRole] != nil && (v.roles[levelRole] != nil || v.roles[messageRole] != nil)
+	v.chosen = v.rawTime != nil && (v.entry.Level != 0 || v.entry.Message != nil)
 	return true
 }
 
-// look finds the fields that have a place of their own.
+// look finds the fields that are not shown as pairs.
 func (v *logView) look(rec *Record) {
-	clear(v.roles[:])
-	v.level = noLevel
-	raw, _ := jsonl.Field(rec.json())
-	v.name = v.name[:0]
-	v.walk(raw, false)
-	if v.opts.TimeField != "" {
-		v.timeFrom(rec)
-	}
+	v.entry = jsonl.Detect(rec.json())
+	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
 }
 
-// timeFrom takes the time from where the user says that it is.
-func (v *logView) timeFrom(rec *Record) {
-	v.roles[timeRole] = nil
-	if at, ok := jsonl.Time(rec.json(), v.opts.TimeField); ok {
-		raw, ok := jsonl.Field(rec.json(), v.opts.TimeField)
-		if !ok {
-			raw, _ = jsonl.Field(rec.json(), strings.Split(v.opts.TimeField, ".")...)
-		}
-		v.roles[timeRole], v.at = raw, at
-	}
-}
-
-// walk visits the fields of an object, and instead of an object in it the fields
-// of that; v.name is the name of the one that is visited. Where show says so, it
-// appends them to v.out, or else it takes the places that they have.
-func (v *logView) walk(obj []byte, show bool) {
+// appendPairs appends the remaining fields of obj. Nested fields get names with dots.
+func (v *logView) appendPairs(obj []byte) {
 	begin := len(v.name)
 	jsonl.Members(obj, func(key, value []byte) {
+		if v.placed(value) {
+			return
+		}
 		v.name = v.name[:begin]
 		if begin > 0 {
 			v.name = append(v.name, '.')
 		}
 		v.name = jsonl.AppendUnescaped(v.name, key)
-		switch {
-		case value[0] == '{' && len(value) > 2:
-			v.walk(value, show)
-		case !show:
-			v.role(value)
-		case !v.placed(value):
+		if value[0] == '{' && len(value) > 2 {
+			v.appendPairs(value)
+		} else {
 			v.appendPair(value)
 		}
 	})
@@ -99,14 +77,11 @@ func (v *logView) walk(obj []byte, show bool) {
 }
 
 func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
-	if err := rec.check(); err != nil {
-		if v.alone {
-			return dst, err
-		}
-		return AppendVisible(dst, rec.Data), nil // nobody asked for a format
+	if rec.check() != nil {
+		return v.opts.appendShown(dst, bytes.TrimSuffix(rec.json(), []byte("\r"))), nil
 	}
 	v.look(rec)
-	if v.roles[levelRole] == nil && v.roles[messageRole] == nil {
+	if v.entry.Level == 0 && v.entry.Message == nil {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
 		return v.shown(dst, v.buf), nil
 	}
@@ -114,8 +89,8 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	v.appendHead()
 	v.appendMessage()
 	raw, _ := jsonl.Field(rec.json())
-	v.walk(raw, true)
-	if caller := v.roles[callerRole]; caller != nil {
+	v.appendPairs(raw)
+	if caller := v.entry.Caller; caller != nil {
 		v.gap()
 		v.buf = append(append(v.buf[:0], '@'), v.text(caller)...)
 		v.out = v.colored(v.out, metaText, v.buf)
@@ -130,18 +105,32 @@ func (v *logView) gap() {
 	}
 }
 
+// levelStyles has labels of equal width, so that messages line up.
+var levelStyles = [...]struct {
+	label string
+	class class
+}{
+	jsonl.LevelTrace:  {"TRACE", metaText},
+	jsonl.LevelDebug:  {"DEBUG", metaText},
+	jsonl.LevelInfo:   {"INFO ", infoText},
+	jsonl.LevelNotice: {"NOTE ", infoText},
+	jsonl.LevelWarn:   {"WARN ", warnText},
+	jsonl.LevelError:  {"ERROR", errorText},
+	jsonl.LevelFatal:  {"FATAL", errorText},
+}
+
 // appendHead appends time, level and logger.
 func (v *logView) appendHead() {
-	if v.roles[timeRole] != nil {
+	if v.rawTime != nil {
 		v.buf = v.at.In(v.opts.Zone).AppendFormat(v.buf[:0], "2006-01-02 15:04:05.000Z07:00")
 		v.out = v.colored(v.out, timeText, v.buf)
 	}
-	if v.roles[levelRole] != nil {
+	if v.entry.Level != 0 {
 		v.gap()
-		v.buf = append(v.buf[:0], v.level.text()...)
-		v.out = v.colored(v.out, v.level.class(), v.buf)
+		v.buf = append(v.buf[:0], levelStyles[v.entry.Level].label...)
+		v.out = v.colored(v.out, levelStyles[v.entry.Level].class, v.buf)
 	}
-	if logger := v.roles[loggerRole]; logger != nil {
+	if logger := v.entry.Logger; logger != nil {
 		v.gap()
 		v.buf = append(append(v.buf[:0], v.text(logger)...), ':')
 		v.out = v.colored(v.out, metaText, v.buf)
@@ -150,7 +139,7 @@ func (v *logView) appendHead() {
 
 // appendMessage appends the message; what is behind its first line stands below.
 func (v *logView) appendMessage() {
-	raw := v.roles[messageRole]
+	raw := v.entry.Message
 	if raw == nil {
 		return
 	}
@@ -168,12 +157,8 @@ func (v *logView) appendMessage() {
 // placed reports whether value, which shares memory with the record, is one that
 // has a place of its own.
 func (v *logView) placed(value []byte) bool {
-	for _, raw := range v.roles {
-		if len(raw) > 0 && &raw[0] == &value[0] {
-			return true
-		}
-	}
-	return false
+	is := func(raw []byte) bool { return len(raw) > 0 && &raw[0] == &value[0] }
+	return is(v.rawTime) || is(v.entry.RawLevel) || is(v.entry.Message) || is(v.entry.Logger) || is(v.entry.Caller)
 }
 
 // appendPair appends name=value, and a value of several lines below.

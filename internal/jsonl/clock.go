@@ -1,6 +1,8 @@
 package jsonl
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 	"time"
 )
@@ -14,12 +16,73 @@ type clock struct {
 	bad  bool
 }
 
-// parseClock reads a date, alone or with a time of day and a zone. Without a zone
-// it is in UTC.
-func parseClock(text []byte) (time.Time, bool) { return parseClockIn(text, time.UTC) }
+// parseUTC is the fast path for the most common format, 2006-01-02T15:04:05.999Z.
+// It leaves everything else to parseClockIn, including February 29.
+func parseUTC(s []byte) (time.Time, bool) {
+	if len(s) < 20 || s[len(s)-1] != 'Z' || s[4] != '-' || s[7] != '-' || s[10] != 'T' || s[13] != ':' || s[16] != ':' {
+		return time.Time{}, false
+	}
+	two := func(i int) int {
+		if a, b := s[i]-'0', s[i+1]-'0'; a <= 9 && b <= 9 {
+			return int(a*10 + b)
+		}
+		return 10000 // out of every range
+	}
+	year, month, day, hour, minute, second := two(0)*100+two(2), two(5), two(8), two(11), two(14), two(17)
+	if year > 9999 || month > 12 || day < 1 || day > monthDays[month] || hour > 23 || minute > 59 || second > 59 {
+		return time.Time{}, false
+	}
+	nanos := 0
+	if len(s) > 20 {
+		fraction := s[20 : len(s)-1]
+		var ok bool
+		if nanos, ok = atoi(fraction); !ok || s[19] != '.' || len(fraction) > 9 {
+			return time.Time{}, false
+		}
+		for range 9 - len(fraction) {
+			nanos *= 10
+		}
+	}
+	return time.Date(year, time.Month(month), day, hour, minute, second, nanos, time.UTC), true
+}
 
-// parseClockIn is parseClock where a time without zone is one of loc.
+var monthDays = [...]int{0, 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
+
+// parseBasic reads a date without separators in the years 1900 to 2099, such as
+// 20260302, 202603020800 or 20260302T080000Z. It rejects 10, 13, 16 and 19 digits,
+// which are the lengths of Unix times.
+func parseBasic(s []byte, loc *time.Location) (time.Time, bool) {
+	n := digits(s, 0)
+	if n != 8 && n != 12 && n != 14 || !isYear(string(s[:4])) || n < 14 && n < len(s) && s[n] == '.' {
+		return time.Time{}, false
+	}
+	var buf [64]byte
+	text := append(buf[:0], s[0], s[1], s[2], s[3], '-', s[4], s[5], '-', s[6], s[7])
+	if s = s[8:]; len(s) > 0 {
+		text = append(text, 'T')
+		if strings.IndexByte("Tt _-", s[0]) >= 0 {
+			s = s[1:]
+		}
+		if len(s) == 2 {
+			return parseClockIn(append(text, s[0], s[1], ':', '0', '0'), loc)
+		}
+		for ; digits(s, 0) > 2; s = s[2:] {
+			text = append(text, s[0], s[1], ':')
+		}
+	}
+	return parseClockIn(append(text, s...), loc)
+}
+
+// parseClockIn reads a date with an optional time of day and zone. The default zone is loc.
 func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
+	if n := len(text); n >= len(time.ANSIC) && text[3] == ' ' && text[7] == ' ' && text[n-5] == ' ' {
+		// Reorder "Mon Jan  2 15:04:05 MST 2006" to "02 Jan 2006 15:04:05 MST".
+		day := []byte{text[8], text[9]}
+		if day[0] == ' ' {
+			day[0] = '0'
+		}
+		text = slices.Concat(day, text[3:7], text[n-5:], text[10:n-5])
+	}
 	c := clock{text: text}
 	day, ok := c.date()
 	if !ok {
@@ -32,7 +95,7 @@ func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
 	if c.end() {
 		return wallTime(wall, loc), !c.bad
 	}
-	t := wall.Add(-c.zone())
+	t := wall.Add(-c.zone(wall, loc))
 	return t, !c.bad && c.end()
 }
 
@@ -135,11 +198,13 @@ func (c *clock) number(n, lo, hi int) int {
 
 // take takes one byte of set, if the next is one.
 func (c *clock) take(set string) bool {
-	if c.end() || strings.IndexByte(set, c.text[c.pos]) < 0 {
-		return false
+	for i := 0; i < len(set) && !c.end(); i++ {
+		if set[i] == c.text[c.pos] {
+			c.pos++
+			return true
+		}
 	}
-	c.pos++
-	return true
+	return false
 }
 
 // must takes one byte of set.
@@ -186,21 +251,33 @@ func (c *clock) fraction() (d time.Duration) {
 	return d
 }
 
-// zone takes a zone and returns how far it is ahead of UTC. The name that may
-// follow an offset, as in +0100 CET, adds nothing.
-func (c *clock) zone() (ahead time.Duration) {
+// zone reads the zone of the wall-clock time wall and returns its UTC offset. loc
+// resolves an ambiguous abbreviation.
+func (c *clock) zone(wall time.Time, loc *time.Location) (ahead time.Duration) {
+	if i := bytes.IndexByte(c.text[c.pos:], '['); i > 0 && c.text[len(c.text)-1] == ']' && c.text[c.pos+i-1] != ' ' {
+		c.text = c.text[:c.pos+i] // Java repeats the zone: +01:00[Europe/Paris]
+	}
 	c.takeAll(" ")
 	west := !c.end() && c.text[c.pos] == '-'
 	if !c.take("+-") {
-		c.utc()
-		return 0
+		start := c.pos
+		for !c.end() && isLetter(c.text[c.pos]) {
+			c.pos++
+		}
+		ahead, ok := abbreviationOffset(c.text[start:c.pos], wall, loc)
+		c.bad = c.bad || !ok
+		return ahead
 	}
 	ahead = time.Duration(c.number(2, 0, 23)) * time.Hour
 	if c.take(":") || !c.end() && isDigit(c.text[c.pos]) {
 		ahead += time.Duration(c.number(2, 0, 59)) * time.Minute
 	}
 	if c.take(" ") {
-		c.takeAll("ABCDEFGHIJKLMNOPQRSTUVWXYZ")
+		// Go adds the zone's name and the monotonic clock: +0100 CET m=+0.5
+		c.takeAll("ABCDEFGHIJKLMNOPQRSTUVWXYZ+-0123456789")
+		if bytes.HasPrefix(c.text[c.pos:], []byte(" m=")) {
+			c.pos = len(c.text)
+		}
 	}
 	if west {
 		return -ahead
@@ -211,15 +288,5 @@ func (c *clock) zone() (ahead time.Duration) {
 // takeAll takes bytes of set while there are any.
 func (c *clock) takeAll(set string) {
 	for c.take(set) {
-	}
-}
-
-// utc takes a name of UTC, or nothing.
-func (c *clock) utc() {
-	switch string(c.text[c.pos:]) {
-	case "", "Z", "z", "UTC", "GMT":
-		c.pos = len(c.text)
-	default:
-		c.bad = true
 	}
 }

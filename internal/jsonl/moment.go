@@ -29,7 +29,13 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[text]; ok {
 		return wallTime(midnight(now).AddDate(0, 0, days), now.Location()), nil
 	}
+	if t, ok := parseBasic([]byte(text), now.Location()); ok {
+		return t, nil
+	}
 	if t, ok := parseUnix([]byte(text)); ok {
+		if resemblesDate(text, t, now) {
+			return time.Time{}, fmt.Errorf("%q looks like an incomplete or invalid date; use a form such as 2026-01-02T15:04, or %s.0 for the unix time", text, text)
+		}
 		return t, nil
 	}
 	if t, ok := parseClockIn([]byte(text), now.Location()); ok {
@@ -55,6 +61,25 @@ func midnight(now time.Time) time.Time {
 // be within the first hour of 1970, which nobody means.
 func isYear(text string) bool {
 	return len(text) == 4 && strings.Trim(text, "0123456789") == "" && (text[:2] == "19" || text[:2] == "20")
+}
+
+// resemblesDate reports whether a number that parseBasic rejects, such as 202603 or
+// 20260230, was probably meant as a date. unix is its value as a Unix time.
+func resemblesDate(text string, unix, now time.Time) bool {
+	if len(text) < 6 || digits([]byte(text), 0) < len(text) || !isYear(text[:4]) || text[4:6] == "00" {
+		return false
+	}
+	switch len(text) {
+	case 6, 17:
+		return text[4:6] <= "12"
+	case 8, 12, 14:
+		return true
+	case 10:
+		// 2026030310 is also a second in 2034, which is the likelier meaning by then.
+		_, ok := parseBasic([]byte(text+"00"), time.UTC)
+		return ok && text[0] == '2' && unix.After(now.AddDate(1, 0, 0))
+	}
+	return false
 }
 
 // parseAgo reads a duration; beside Go's units there are d (24 h) and w (7 d),

@@ -152,6 +152,11 @@ func Elements(d []byte) iter.Seq[[]byte] {
 // its quotes. It reports whether obj is one complete object. obj must have no
 // white space around it.
 func Members(obj []byte, visit func(key, value []byte)) bool {
+	return membersUntil(obj, new(bool), visit)
+}
+
+// membersUntil is like [Members], but returns true as soon as visit sets *done.
+func membersUntil(obj []byte, done *bool, visit func(key, value []byte)) bool {
 	if len(obj) < 2 || obj[0] != '{' {
 		return false
 	}
@@ -178,6 +183,9 @@ func Members(obj []byte, visit func(key, value []byte)) bool {
 		visit(key, obj[start:end:end])
 		if obj[i] != ',' {
 			return obj[i] == '}' && i == len(obj)-1
+		}
+		if *done {
+			return true
 		}
 	}
 	return false

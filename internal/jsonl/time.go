@@ -2,88 +2,126 @@ package jsonl
 
 import (
 	"bytes"
-	"slices"
-	"strings"
 	"time"
 )
 
-// timeFields are the fields that hold the time of a record, the likeliest
-// first.
-var timeFields = [...]string{"ts", "time", "timestamp", "@timestamp"}
+// timeKind says how certain it is that a value is a time.
+type timeKind uint8
 
-// Time returns the time in a field of rec, in UTC. field names a member of the
-// object; where there is none of that name, its dots lead to nested ones.
-// Without a field it is the first of ts, time, timestamp and @timestamp that
-// holds a time.
+const (
+	notTime   timeKind = iota
+	anyNumber          // readable as a time, but more likely a duration, a counter or unset
+	timestamp
+)
+
+// ValueTime parses a raw JSON value as a time, and returns it in UTC. It accepts:
 //
-// A time is a string in the format of RFC 3339, or like it: with a space or a
-// small t in place of the T, without seconds, without a zone (which is UTC),
-// with a zone like +0100, +01 or UTC, or a date alone, which may be written with
-// slashes or as Apache (02/Jan/2026:15:04:05 -0700) and HTTP (Fri, 02 Jan 2026
-// 15:04:05 GMT) do. Or it is a number, also
-// in a string, of seconds, milliseconds, microseconds or nanoseconds since
-// 1970: below 10^11 it counts seconds, below 10^14 milliseconds, below 10^17
-// microseconds. Fractions are exact to the nanosecond.
-func Time(rec []byte, field string) (time.Time, bool) {
-	if field == "" {
-		return firstTime(rec)
+//   - RFC 3339, also with slashes, with a space for the T, without separators, or
+//     without the seconds, time of day or zone. The default zone is UTC.
+//   - the formats of Apache, HTTP, date(1) and [time.Time.String]
+//   - a number, also in a string, of units since 1970: seconds below 10^11,
+//     milliseconds below 10^14, microseconds below 10^17, and otherwise
+//     nanoseconds. Fractions are exact to the nanosecond.
+//   - the date objects of MongoDB, PHP, Protocol Buffers and Log4j
+func ValueTime(raw []byte) (time.Time, bool) {
+	t, kind := valueTime(raw, time.UTC)
+	return t, kind != notTime
+}
+
+// valueTime is ValueTime with loc as the default zone.
+func valueTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
+	if len(raw) > 0 && raw[0] == '{' {
+		return objectTime(raw)
 	}
-	raw, ok := Field(rec, field)
-	if !ok && strings.Contains(field, ".") {
-		raw, ok = Field(rec, strings.Split(field, ".")...)
-	}
+	return scalarTime(raw, loc)
+}
+
+func scalarTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
+	text := unquote(raw)
+	t, ok := parseUTC(text)
 	if !ok {
-		return time.Time{}, false
-	}
-	return ValueTime(raw)
-}
-
-// firstTime returns the first time in timeFields.
-func firstTime(rec []byte) (time.Time, bool) {
-	obj, _ := soleValue(SkipBOM(rec))
-	var raws [len(timeFields)][]byte
-	whole := Members(obj, func(key, value []byte) {
-		if i := timeField(key); i >= 0 {
-			raws[i] = value
+		var buf [64]byte
+		quoted := len(text) < len(raw)
+		if quoted {
+			if len(text) > 6*len(buf) {
+				return time.Time{}, notTime
+			}
+			text = bytes.TrimSpace(AppendUnescaped(buf[:0], text))
 		}
-	})
-	for _, raw := range raws {
-		if t, ok := ValueTime(raw); ok && whole {
-			return t, true
-		}
-	}
-	return time.Time{}, false
-}
-
-// timeField is the place in timeFields of the key that is spelled so, or −1.
-// Merging a topic asks it of every key of every record; nearly none has an
-// escape.
-func timeField(key []byte) int {
-	if bytes.IndexByte(key, '\\') < 0 {
-		for i, name := range timeFields {
-			if string(key) == name {
-				return i
+		// As Unix milliseconds, a 14-digit date would be after the year 2500.
+		if quoted || len(text) == len("20060102150405") {
+			if t, ok := parseBasic(text, loc); ok {
+				return t, timestamp
 			}
 		}
-		return -1
+		if t, ok := parseUnix(text); ok {
+			return t, unixKind(t)
+		}
+		t, ok = parseClockIn(text, loc)
 	}
-	return slices.IndexFunc(timeFields[:], func(name string) bool { return StringIs(key, name) })
+	switch {
+	case !ok:
+		return time.Time{}, notTime
+	case t.IsZero(): // an unset time in Go or .NET
+		return t, anyNumber
+	}
+	return t, timestamp
 }
 
-// ValueTime parses a raw JSON value as a timestamp, in the formats of [Time].
-func ValueTime(raw []byte) (time.Time, bool) {
-	var buf [64]byte
-	text := raw
-	if len(raw) > 1 && raw[0] == '"' {
-		if raw = raw[1 : len(raw)-1]; len(raw) > 6*len(buf) {
-			return time.Time{}, false
+// unixKind classifies a time that was written as a number.
+func unixKind(t time.Time) timeKind {
+	const year1990, year2100 = 631152000, 4102444800
+	if s := t.Unix(); s < year1990 || s >= year2100 {
+		return anyNumber
+	}
+	return timestamp
+}
+
+// objectTime parses a time that is written as an object.
+func objectTime(obj []byte) (time.Time, timeKind) {
+	var mongo, date, zone, seconds, nanos []byte
+	Members(obj, func(key, value []byte) {
+		switch string(key) {
+		case "$date":
+			mongo = value
+		case "date":
+			date = value
+		case "timezone":
+			zone = value
+		case "seconds", "epochSecond":
+			seconds = value
+		case "nanos", "nanoOfSecond":
+			nanos = value
 		}
-		text = bytes.TrimSpace(AppendUnescaped(buf[:0], raw))
+	})
+	switch {
+	case mongo != nil:
+		if long, ok := member(mongo, "$numberLong"); ok {
+			mongo = unquote(long)
+		}
+		if d, ok := parseDecimal(mongo); ok && d.point <= 15 {
+			return d.unix(d.point - 3), timestamp // always milliseconds
+		}
+		return scalarTime(mongo, time.UTC)
+	case date != nil:
+		if loc := loadZone(string(AppendUnescaped(nil, unquote(zone)))); loc != nil {
+			return scalarTime(date, loc)
+		}
+	case seconds != nil:
+		// A Protocol Buffers duration has the same fields.
+		if t, ok := parseUnix(unquote(seconds)); ok && unixKind(t) == timestamp {
+			return t.Add(nanoseconds(nanos)), timestamp
+		}
 	}
-	if t, ok := parseUnix(text); ok {
-		return t, true
+	return time.Time{}, notTime
+}
+
+// nanoseconds reads the optional sub-second field of a time.
+func nanoseconds(raw []byte) time.Duration {
+	if n, ok := atoi(raw); ok && len(raw) <= 9 {
+		return time.Duration(n)
 	}
-	return parseClock(text)
+	return 0
 }
 
 // A decimal is a number in decimal digits: 0.d[0]d[1]…d[n-1] × 10^point. Times
@@ -191,11 +229,16 @@ func parseUnix(s []byte) (time.Time, bool) {
 	case d.point > 11:
 		seconds -= 3
 	}
+	return d.unix(seconds), true
+}
+
+// unix converts d to a time, given how many of its digits count whole seconds.
+func (d *decimal) unix(seconds int) time.Time {
 	sec, nsec := d.number(0, seconds), d.number(seconds, 9)
 	if d.negative {
 		sec, nsec = -sec, -nsec
 	}
-	return time.Unix(sec, nsec).UTC(), true
+	return time.Unix(sec, nsec).UTC()
 }
 
 // atoi reads a number of decimal digits and nothing else. What it is given is

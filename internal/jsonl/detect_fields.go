@@ -1,0 +1,160 @@
+package jsonl
+
+import (
+	"bytes"
+	"strings"
+)
+
+// The tables in this file list the fields that loggers write. If a record has
+// several fields with the same role, the one listed first wins. A name with dots
+// matches both a key with dots and a path through objects and arrays.
+
+// standardTimes are the only time fields in which any number is a time.
+var standardTimes = [...]string{"ts", "time", "timestamp", "@timestamp"}
+
+const (
+	otlpLog    = "resourceLogs.scopeLogs.logRecords."
+	otlpMetric = "resourceMetrics.scopeMetrics.metrics."
+)
+
+var timeFields = newFieldTree([]fieldRow{
+	{names: strings.Join(standardTimes[:], " ")},
+	{names: "@t Timestamp"},                                                        // Serilog, .NET
+	{names: "t T"},                                                                 // MongoDB, zap in development
+	{names: "datetime asctime record.time.timestamp"},                              // Monolog, Python, Loguru
+	{names: "instant timeMillis"},                                                  // Log4j
+	{names: "__REALTIME_TIMESTAMP"},                                                // journald
+	{names: "msec time_iso8601 time_local"},                                        // nginx
+	{names: "eventTime"},                                                           // CloudTrail
+	{names: "stageTimestamp requestReceivedTimestamp"},                             // Kubernetes audit, which is written in stage order
+	{names: "timestampSeconds receiveTimestamp"},                                   // Google Cloud
+	{names: "timeStamp eventTimestamp event_timestamp TimeGenerated CreationTime"}, // Azure
+	{names: "EdgeStartTimestamp StartUTC"},                                         // Cloudflare, Traefik
+	{names: "timeUnixNano time_unix_nano observedTimeUnixNano observed_timestamp ObservedTimestamp"}, // OpenTelemetry
+	{under: otlpLog, names: "timeUnixNano observedTimeUnixNano"},
+	{names: "resourceSpans.scopeSpans.spans.startTimeUnixNano"},
+	{under: otlpMetric, names: `sum.dataPoints.timeUnixNano gauge.dataPoints.timeUnixNano summary.dataPoints.timeUnixNano
+		histogram.dataPoints.timeUnixNano exponentialHistogram.dataPoints.timeUnixNano`},
+	{names: "Time TimeStamp DateTime dateTime date_time _time @time event_time log_time logged_at"},
+	{role: fallbackTimeRole, names: "date Date created created_at createdAt CreationDate event.created properties.time"},
+})
+
+var entryFields = newFieldTree([]fieldRow{
+	{role: levelRole, names: "@l levelname level_name"}, // Serilog, Python, Monolog
+	{role: levelRole, names: "levelno", scale: pythonScale},
+	{role: levelRole, names: "level lvl", scale: defaultScale},
+	{role: levelRole, names: "severity", scale: googleScale},
+	{role: levelRole, names: "log.level loglevel logLevel log_level @level Level", scale: defaultScale},
+	{role: levelRole, names: "LogLevel", scale: dotnetScale},
+	{role: levelRole, names: "error_severity record.level.name"}, // PostgreSQL, Loguru
+	{role: levelRole, names: "severityText SeverityText severity_text severityNumber SeverityNumber severity_number Severity", scale: otelScale},
+	{role: levelRole, under: otlpLog, names: "severityText severityNumber", scale: otelScale},
+	{role: levelRole, names: "severityLevel SeverityLevel", scale: fiveStepScale}, // Application Insights
+	{role: levelRole, names: "level_value", scale: logbackScale},
+	{role: levelRole, names: "s L"}, // MongoDB, zap in development
+	{role: levelRole, names: "PRIORITY log.syslog.severity.code", scale: syslogScale},
+	{role: levelRole, names: "@fields.level @fields.lvl jsonPayload.level", scale: defaultScale},
+
+	// These fields identify a logger whose "level" has its own scale.
+	{role: scaleRole, names: "asctime lineno funcName", scale: pythonScale},
+	{role: scaleRole, names: "facility", scale: syslogScale},
+	{role: scaleRole, names: "reqId", scale: fiveStepScale}, // Nextcloud
+	{role: serilogRole, names: "@t"},
+
+	{role: messageRole, names: "formattedMessage msg message @message MESSAGE @m"},
+	{role: messageRole, names: "short_message", scale: syslogScale}, // GELF
+	{role: messageRole, names: "event fields.message @mt RenderedMessage Message MessageTemplate M record.message text"},
+	{role: messageRole, names: "body Body body.stringValue Body.Value " + otlpLog + "body.stringValue"},            // OpenTelemetry
+	{role: messageRole, names: "log @fields.message @fields.msg"},                                                  // Docker, Logstash
+	{role: messageRole, names: "textPayload jsonPayload.message jsonPayload.msg protoPayload.methodName"},          // Google Cloud
+	{role: messageRole, names: "resultDescription properties.message operationName operationName.value Operation"}, // Azure
+	{role: messageRole, names: "eventName requestURI request"},                                                     // CloudTrail, Kubernetes audit, nginx
+
+	{role: loggerRole, names: "logger logger_name log.logger target loggerName SourceContext Properties.SourceContext Category"},
+	{role: callerRole, names: "caller source"},
+})
+
+// role is the meaning of a field.
+type role uint8
+
+const (
+	timeRole         role = iota
+	fallbackTimeRole      // a time that may belong to the subject of the record, not to the event
+	levelRole
+	scaleRole
+	serilogRole // marks Serilog's compact format, which omits the level Information
+	messageRole
+	loggerRole
+	callerRole
+	parentRole // only contains other fields
+	roles
+)
+
+type fieldRow struct {
+	role  role
+	under string // a prefix of every name
+	names string // separated by white space
+	scale scale  // of numbers in a level field; in any other field, the scale that its presence implies
+}
+
+// knownField is a node in a tree of field names.
+type knownField struct {
+	key   string
+	role  role
+	rank  int // the position in the table
+	scale scale
+	// Every key of every record is looked up, and most are unknown. They
+	// are rejected by their length, which is much cheaper than a map lookup.
+	children *[64][]*knownField
+}
+
+func newFieldTree(rows []fieldRow) *knownField {
+	root, rank := &knownField{}, 0
+	for _, row := range rows {
+		for name := range strings.FieldsSeq(row.names) {
+			nested := root
+			for key := range strings.SplitSeq(row.under+name, ".") {
+				nested = nested.add(key)
+			}
+			for _, f := range []*knownField{nested, root.add(row.under + name)} {
+				f.role, f.rank, f.scale = row.role, rank, row.scale
+			}
+			rank++
+		}
+	}
+	return root
+}
+
+// add returns the child with the given key, creating it if necessary.
+func (f *knownField) add(key string) *knownField {
+	if f.children == nil {
+		f.children = new([64][]*knownField)
+	}
+	child := f.child([]byte(key))
+	if child == nil {
+		child = &knownField{key: key, role: parentRole}
+		i := bucket([]byte(key))
+		f.children[i] = append(f.children[i], child)
+	}
+	return child
+}
+
+// child looks up a key, which may contain escapes. It returns nil for an unknown key.
+func (f *knownField) child(key []byte) *knownField {
+	if len(key) == 0 {
+		return nil
+	}
+	// A known key needs no escapes, so it can only have the six-byte kind.
+	if len(key) >= 6 && bytes.IndexByte(key, '\\') >= 0 {
+		var buf [64]byte
+		key = AppendUnescaped(buf[:0], key)
+	}
+	for _, c := range f.children[bucket(key)] {
+		if c.key == string(key) {
+			return c
+		}
+	}
+	return nil
+}
+
+func bucket(key []byte) int { return (len(key) + 5*int(key[0]) + 3*int(key[len(key)-1])) & 63 }

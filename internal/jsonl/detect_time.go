@@ -1,0 +1,184 @@
+package jsonl
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/bits"
+	"strings"
+	"time"
+)
+
+// Time returns the time of rec in UTC. See [ValueTime] for the formats. Time does
+// not validate rec, and may stop reading once it has found the time.
+//
+// field is a key or, if there is no such key, a path with dots. A suffix such as
+// @Asia/Kolkata or @+05:30 gives the zone of values that have no zone or an
+// ambiguous abbreviation. If field is empty, Time uses the first of these:
+//
+//  1. a timestamp in a field that a known logger writes
+//  2. the only timestamp in a field whose name ends in "time" or "timestamp"
+//  3. any number in ts, time, timestamp or @timestamp
+//
+// A number counts as a timestamp if it falls in the years 1990 to 2099. Of
+// duplicate keys, the first with a timestamp wins, or else the last.
+func Time(rec []byte, field string) (time.Time, bool) {
+	t, raw := FindTime(rec, field)
+	return t, raw != nil
+}
+
+// FindTime is like [Time], but also returns the raw value, which shares memory
+// with rec. The value is nil if rec has no time.
+func FindTime(rec []byte, field string) (time.Time, []byte) {
+	obj, ok := soleValue(SkipBOM(rec))
+	if !ok || obj[len(obj)-1] != '}' {
+		return time.Time{}, nil
+	}
+	if field != "" {
+		if t, raw, kind := namedTime(obj, field); kind != notTime {
+			return t, raw
+		}
+		return time.Time{}, nil
+	}
+	var d timeDetector
+	switch {
+	case !d.walk(obj, timeFields):
+	case d.known.raw != nil && d.known.role == timeRole:
+		return d.known.time, d.known.raw
+	case d.unreadable:
+		// The record has a timestamp, so a substitute would be silently wrong.
+	case d.known.raw != nil:
+		return d.known.time, d.known.raw
+	case d.guesses == 1:
+		return d.guess.time, d.guess.raw
+	default:
+		return d.number.time, d.number.raw
+	}
+	return time.Time{}, nil
+}
+
+// namedTime reads the field that the user named. raw is nil if the field is missing.
+func namedTime(obj []byte, field string) (t time.Time, raw []byte, kind timeKind) {
+	field, loc := cutZone(field)
+	done := false
+	visit := func(key, value []byte) {
+		if StringIs(key, field) {
+			t, kind = fieldTime(key, value, loc)
+			raw, done = value, kind == timestamp
+		}
+	}
+	ok := membersUntil(obj, &done, visit)
+	for ok && raw == nil {
+		var parent string
+		if parent, field, ok = strings.Cut(field, "."); ok {
+			obj, _ = member(obj, parent)
+			ok = membersUntil(obj, &done, visit)
+		}
+	}
+	if !ok {
+		return time.Time{}, nil, notTime
+	}
+	return t, raw, kind
+}
+
+// fieldTime parses the value of a key. Only the key can tell whether the number
+// 20260302 is a date or a counter.
+func fieldTime(key, value []byte, loc *time.Location) (time.Time, timeKind) {
+	if len(value) == len("20060102") && (hasSuffixFold(key, "date") || hasSuffixFold(key, "day")) {
+		if t, ok := parseBasic(value, loc); ok {
+			return t, timestamp
+		}
+	}
+	return valueTime(value, loc)
+}
+
+type timeCandidate struct {
+	candidate
+	time time.Time
+}
+
+// timeDetector keeps the best candidate for each of the three rules of [Time].
+type timeDetector struct {
+	known, guess, number timeCandidate
+	guesses              int
+	unreadable           bool // a logger's time field has a time of day in an unknown format
+	done                 bool // no later field can win
+}
+
+// walk collects the times in obj. It returns false if it finds that obj is not an object.
+func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
+	return membersUntil(obj, &d.done, func(key, value []byte) {
+		f := parent.child(key)
+		switch {
+		case f == nil:
+			if d.known.raw == nil && len(value) > 8 && (hasSuffixFold(key, "time") || hasSuffixFold(key, "timestamp")) {
+				// A ten-digit response_time is likely to be a duration in nanoseconds.
+				duration := len(unquote(value)) <= 10 && hasSuffixFold(key, "time")
+				if t, kind := valueTime(value, time.UTC); kind == timestamp && !duration {
+					d.guess = timeCandidate{candidate{raw: value}, t}
+					d.guesses++
+				}
+			}
+		case f.role == parentRole:
+			if value[0] != '[' {
+				d.walk(value, f)
+				return
+			}
+			for element := range Elements(value) {
+				if d.known.raw != nil {
+					break
+				}
+				d.walk(element, f)
+			}
+		case d.known.losesTo(f):
+			t, kind := fieldTime(key, value, time.UTC)
+			standard := f.rank < len(standardTimes)
+			switch {
+			case kind == timestamp:
+				if f.key == "timestampSeconds" {
+					nanos, _ := member(obj, "timestampNanos")
+					t = t.Add(nanoseconds(nanos))
+				}
+				d.known = timeCandidate{candidate{f, value}, t}
+				d.done = f.rank == 0 || standard && !mayHaveTimeKey(obj, standardTimes[:f.rank])
+			case kind == anyNumber && standard && (d.number.raw == nil || f.rank <= d.number.rank):
+				d.number = timeCandidate{candidate{f, value}, t}
+			case kind == notTime && f.role == timeRole && value[0] == '"' && bytes.IndexByte(value, ':') >= 0:
+				d.unreadable = true
+			}
+		}
+	})
+}
+
+// mayHaveTimeKey returns false only if obj has none of keys, which all start with
+// t. It tests eight bytes at a time, which is faster than visiting the members.
+func mayHaveTimeKey(obj []byte, keys []string) bool {
+	// A long record tends to have long strings, which are skipped faster still.
+	if len(obj) > 1024 || len(obj) < 9 || bytes.IndexByte(obj, '\\') >= 0 {
+		return true
+	}
+	const lo, hi = 0x0101010101010101, 0x8080808080808080
+	for i := 0; i < len(obj)-1; i += 8 {
+		i = min(i, len(obj)-9)
+		b := obj[i : i+9 : i+9]
+		w := (binary.LittleEndian.Uint64(b) ^ lo*'"') | (binary.LittleEndian.Uint64(b[1:]) ^ lo*'t')
+		for m := (w - lo) &^ w & hi; m != 0; m &= m - 1 {
+			rest := obj[i+1+bits.TrailingZeros64(m)/8:]
+			for _, key := range keys {
+				if n := len(key); len(rest) > n && rest[n] == '"' && string(rest[:n]) == key {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// hasSuffixFold reports whether key ends in suffix, a lower-case word, in any case.
+func hasSuffixFold(key []byte, suffix string) bool {
+	for i := 1; i <= len(suffix); i++ {
+		if i > len(key) || key[len(key)-i]|0x20 != suffix[len(suffix)-i] {
+			return false
+		}
+	}
+	return true
+}

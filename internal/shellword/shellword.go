@@ -1,0 +1,14 @@
+// Package shellword quotes the arguments of commands that messages suggest.
+package shellword
+
+import "strings"
+
+// Quote returns s as one word for a POSIX shell. It adds quotes only if they are
+// needed. It does not escape control characters.
+func Quote(s string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
+	if s != "" && strings.Trim(s, safe) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
