@@ -46,6 +46,8 @@ func TestMain(m *testing.M) {
 //	eventually RE PROG ARGS…   rerun PROG until its stdout or stderr matches; with !, until neither does
 //	nobody N PROG ARGS…        like code, as a user who owns no files
 //
+// $INPUTS is the repository's testdata/inputs. Copy a file before writing to it.
+//
 // The extra conditions are [root], [nobody] if that user is available, and [full]
 // in a full run (see testplan). With -short, as under the race detector, only the
 // scripts that start background processes run.
@@ -55,12 +57,15 @@ func TestScripts(t *testing.T) {
 	if testplan.Quick() {
 		files = testplan.Sample(t, files, 40)
 	}
+	inputs, err := filepath.Abs(filepath.Join("..", "..", "testdata", "inputs"))
+	require.NoError(t, err)
 	testscript.Run(t, testscript.Params{
 		Files:               files,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			env.Values[started{}] = map[string]*exec.Cmd{}
+			env.Setenv("INPUTS", inputs)
 			env.Setenv("NO_COLOR", "1")
 			env.Setenv("GORACE", os.Getenv("GORACE"))
 			return nil
