@@ -16,10 +16,10 @@ type clock struct {
 	bad  bool
 }
 
-// parseUTC is the fast path for the most common format, 2006-01-02T15:04:05.999Z.
-// It leaves everything else to parseClockIn, including February 29.
-func parseUTC(s []byte) (time.Time, bool) {
-	if len(s) < 20 || s[len(s)-1] != 'Z' || s[4] != '-' || s[7] != '-' || s[10] != 'T' || s[13] != ':' || s[16] != ':' {
+// parseRFC3339 is the fast path for the most common format. It leaves everything
+// else to parseClockIn, including February 29.
+func parseRFC3339(s []byte) (time.Time, bool) {
+	if len(s) < 20 || s[4] != '-' || s[7] != '-' || s[10] != 'T' || s[13] != ':' || s[16] != ':' {
 		return time.Time{}, false
 	}
 	two := func(i int) int {
@@ -32,9 +32,21 @@ func parseUTC(s []byte) (time.Time, bool) {
 	if year > 9999 || month > 12 || day < 1 || day > monthDays[month] || hour > 23 || minute > 59 || second > 59 {
 		return time.Time{}, false
 	}
+	end := len(s) - 1 // of the fraction
+	if s[end] != 'Z' {
+		end -= 5
+		h, m := two(end+1), two(end+4)
+		if end < 19 || s[end] != '+' && s[end] != '-' || s[end+3] != ':' || h > 23 || m > 59 {
+			return time.Time{}, false
+		}
+		if s[end] == '-' {
+			h, m = -h, -m
+		}
+		hour, minute = hour-h, minute-m
+	}
 	nanos := 0
-	if len(s) > 20 {
-		fraction := s[20 : len(s)-1]
+	if end > 19 {
+		fraction := s[20:end]
 		var ok bool
 		if nanos, ok = atoi(fraction); !ok || s[19] != '.' || len(fraction) > 9 {
 			return time.Time{}, false

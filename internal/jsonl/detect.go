@@ -15,7 +15,7 @@ type Entry struct {
 func Detect(rec []byte) Entry {
 	obj, _ := soleValue(SkipBOM(rec))
 	var d detector
-	if !d.walk(obj, entryFields) {
+	if !d.walk(obj, entryFields()) {
 		return Entry{}
 	}
 	name, message := d.best[levelRole], d.best[messageRole]

@@ -1,8 +1,9 @@
 package jsonl
 
 import (
-	"bytes"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // The tables in this file list the fields that loggers write. If a record has
@@ -17,7 +18,7 @@ const (
 	otlpMetric = "resourceMetrics.scopeMetrics.metrics."
 )
 
-var timeFields = newFieldTree([]fieldRow{
+var timeFields = lazyFieldTree([]fieldRow{
 	{names: strings.Join(standardTimes[:], " ")},
 	{names: "@t Timestamp"},                                                        // Serilog, .NET
 	{names: "t T"},                                                                 // MongoDB, zap in development
@@ -32,14 +33,14 @@ var timeFields = newFieldTree([]fieldRow{
 	{names: "EdgeStartTimestamp StartUTC"},                                         // Cloudflare, Traefik
 	{names: "timeUnixNano time_unix_nano observedTimeUnixNano observed_timestamp ObservedTimestamp"}, // OpenTelemetry
 	{under: otlpLog, names: "timeUnixNano observedTimeUnixNano"},
-	{names: "resourceSpans.scopeSpans.spans.startTimeUnixNano"},
+	{under: "resourceSpans.scopeSpans.spans.", names: "startTimeUnixNano events.timeUnixNano"},
 	{under: otlpMetric, names: `sum.dataPoints.timeUnixNano gauge.dataPoints.timeUnixNano summary.dataPoints.timeUnixNano
 		histogram.dataPoints.timeUnixNano exponentialHistogram.dataPoints.timeUnixNano`},
 	{names: "Time TimeStamp DateTime dateTime date_time _time @time event_time log_time logged_at"},
-	{role: fallbackTimeRole, names: "date Date created created_at createdAt CreationDate event.created properties.time"},
+	{role: fallbackTimeRole, names: "created created_at createdAt CreationDate event.created properties.time date Date"},
 })
 
-var entryFields = newFieldTree([]fieldRow{
+var entryFields = lazyFieldTree([]fieldRow{
 	{role: levelRole, names: "@l levelname level_name"}, // Serilog, Python, Monolog
 	{role: levelRole, names: "levelno", scale: pythonScale},
 	{role: levelRole, names: "level lvl", scale: defaultScale},
@@ -56,7 +57,7 @@ var entryFields = newFieldTree([]fieldRow{
 	{role: levelRole, names: "@fields.level @fields.lvl jsonPayload.level", scale: defaultScale},
 
 	// These fields identify a logger whose "level" has its own scale.
-	{role: scaleRole, names: "asctime lineno funcName", scale: pythonScale},
+	{role: scaleRole, names: "asctime funcName", scale: pythonScale},
 	{role: scaleRole, names: "facility", scale: syslogScale},
 	{role: scaleRole, names: "reqId", scale: fiveStepScale}, // Nextcloud
 	{role: serilogRole, names: "@t"},
@@ -103,9 +104,14 @@ type knownField struct {
 	role  role
 	rank  int // the position in the table
 	scale scale
-	// Every key of every record is looked up, and most are unknown. They
-	// are rejected by their length, which is much cheaper than a map lookup.
-	children *[64][]*knownField
+	// Every key of every record is looked up, and a map is too slow for that.
+	children *[256]*knownField // a hash table
+	next     *knownField       // in the same bucket
+}
+
+// lazyFieldTree builds the tree on first use, so that it does not delay startup.
+func lazyFieldTree(rows []fieldRow) func() *knownField {
+	return sync.OnceValue(func() *knownField { return newFieldTree(rows) })
 }
 
 func newFieldTree(rows []fieldRow) *knownField {
@@ -128,13 +134,13 @@ func newFieldTree(rows []fieldRow) *knownField {
 // add returns the child with the given key, creating it if necessary.
 func (f *knownField) add(key string) *knownField {
 	if f.children == nil {
-		f.children = new([64][]*knownField)
+		f.children = new([256]*knownField)
 	}
 	child := f.child([]byte(key))
 	if child == nil {
 		child = &knownField{key: key, role: parentRole}
 		i := bucket([]byte(key))
-		f.children[i] = append(f.children[i], child)
+		child.next, f.children[i] = f.children[i], child
 	}
 	return child
 }
@@ -145,11 +151,11 @@ func (f *knownField) child(key []byte) *knownField {
 		return nil
 	}
 	// A known key needs no escapes, so it can only have the six-byte kind.
-	if len(key) >= 6 && bytes.IndexByte(key, '\\') >= 0 {
+	if len(key) >= 6 && slices.Contains(key[:len(key)-5], '\\') {
 		var buf [64]byte
 		key = AppendUnescaped(buf[:0], key)
 	}
-	for _, c := range f.children[bucket(key)] {
+	for c := f.children[bucket(key)]; c != nil; c = c.next {
 		if c.key == string(key) {
 			return c
 		}
@@ -157,4 +163,4 @@ func (f *knownField) child(key []byte) *knownField {
 	return nil
 }
 
-func bucket(key []byte) int { return (len(key) + 5*int(key[0]) + 3*int(key[len(key)-1])) & 63 }
+func bucket(key []byte) byte { return byte(len(key))*17 + key[0]*5 + key[len(key)-1] }

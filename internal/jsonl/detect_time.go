@@ -41,12 +41,13 @@ func FindTime(rec []byte, field string) (time.Time, []byte) {
 	}
 	var d timeDetector
 	switch {
-	case !d.walk(obj, timeFields):
+	case !d.walk(obj, timeFields()):
 	case d.known.raw != nil && d.known.role == timeRole:
-		return d.known.time, d.known.raw
-	case d.unreadable:
-		// The record has a timestamp, so a substitute would be silently wrong.
-	case d.known.raw != nil:
+		return refineTime(obj, &d.known)
+	case d.unreadable != nil && (d.number.raw == nil || len(d.unreadable) > len(`"15:04:05.000"`)):
+		// The record has a timestamp, so a substitute would be silently wrong. A
+		// value too short to include a date is no better than a number.
+	case d.known.raw != nil && (d.guesses != 1 || !strings.EqualFold(d.known.key, "date")): // a date may lack the time of day
 		return d.known.time, d.known.raw
 	case d.guesses == 1:
 		return d.guess.time, d.guess.raw
@@ -54,6 +55,26 @@ func FindTime(rec []byte, field string) (time.Time, []byte) {
 		return d.number.time, d.number.raw
 	}
 	return time.Time{}, nil
+}
+
+// refineTime handles the time fields whose meaning depends on another member of obj.
+func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
+	switch {
+	case c.key == "timestampSeconds":
+		nanos, _ := member(obj, "timestampNanos")
+		return c.time.Add(nanoseconds(nanos)), c.raw
+	case c.key == "asctime":
+		// Python's asctime is local time without a zone, and created is the same instant.
+		if t, raw, kind := namedTime(obj, "created"); kind == timestamp && t.Sub(c.time).Abs() < 15*time.Hour && t.Second() == c.time.Second() {
+			return t, raw
+		}
+	case c.key == "time" && len(c.raw) <= 10 && isDigit(c.raw[0]) && bytes.Contains(obj, []byte("@timestamp")):
+		// A few seconds in nanoseconds look like a Unix time, but one far from @timestamp.
+		if t, raw, kind := namedTime(obj, "@timestamp"); kind == timestamp && t.Sub(c.time).Abs() > 30*24*time.Hour {
+			return t, raw
+		}
+	}
+	return c.time, c.raw
 }
 
 // namedTime reads the field that the user named. raw is nil if the field is missing.
@@ -99,18 +120,23 @@ type timeCandidate struct {
 // timeDetector keeps the best candidate for each of the three rules of [Time].
 type timeDetector struct {
 	known, guess, number timeCandidate
+	visited              int // keys so far
 	guesses              int
-	unreadable           bool // a logger's time field has a time of day in an unknown format
-	done                 bool // no later field can win
+	unreadable           []byte // a value in a logger's time field that has a time of day but cannot be parsed
+	done                 bool   // no later field can win
 }
+
+// After this many keys, visiting the rest is usually cheaper than mayHaveTimeKey.
+const leadingKeys = 3
 
 // walk collects the times in obj. It returns false if it finds that obj is not an object.
 func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 	return membersUntil(obj, &d.done, func(key, value []byte) {
+		d.visited++
 		f := parent.child(key)
 		switch {
 		case f == nil:
-			if d.known.raw == nil && len(value) > 8 && (hasSuffixFold(key, "time") || hasSuffixFold(key, "timestamp")) {
+			if len(value) > 8 && (hasSuffixFold(key, "time") || hasSuffixFold(key, "timestamp")) {
 				// A ten-digit response_time is likely to be a duration in nanoseconds.
 				duration := len(unquote(value)) <= 10 && hasSuffixFold(key, "time")
 				if t, kind := valueTime(value, time.UTC); kind == timestamp && !duration {
@@ -119,34 +145,40 @@ func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 				}
 			}
 		case f.role == parentRole:
-			if value[0] != '[' {
-				d.walk(value, f)
-				return
-			}
-			for element := range Elements(value) {
-				if d.known.raw != nil {
-					break
-				}
-				d.walk(element, f)
-			}
+			d.descend(value, f)
 		case d.known.losesTo(f):
 			t, kind := fieldTime(key, value, time.UTC)
 			standard := f.rank < len(standardTimes)
 			switch {
 			case kind == timestamp:
-				if f.key == "timestampSeconds" {
-					nanos, _ := member(obj, "timestampNanos")
-					t = t.Add(nanoseconds(nanos))
-				}
 				d.known = timeCandidate{candidate{f, value}, t}
-				d.done = f.rank == 0 || standard && !mayHaveTimeKey(obj, standardTimes[:f.rank])
+				d.done = f.rank == 0 || standard && d.visited <= leadingKeys && !mayHaveTimeKey(obj, standardTimes[:f.rank])
 			case kind == anyNumber && standard && (d.number.raw == nil || f.rank <= d.number.rank):
 				d.number = timeCandidate{candidate{f, value}, t}
-			case kind == notTime && f.role == timeRole && value[0] == '"' && bytes.IndexByte(value, ':') >= 0:
-				d.unreadable = true
+			case kind == notTime && f.role == timeRole && value[0] == '"':
+				if i := bytes.IndexByte(value, ':'); i > 0 && isDigit(value[i-1]) {
+					d.unreadable = value
+				}
 			}
 		}
 	})
+}
+
+// descend walks an object, or the objects in an array up to the first with a time.
+// Inlined into walk's callback, its loop would move every detector to the heap.
+//
+//go:noinline
+func (d *timeDetector) descend(value []byte, f *knownField) {
+	if value[0] != '[' {
+		d.walk(value, f)
+		return
+	}
+	for element := range Elements(value) {
+		if d.known.raw != nil {
+			return
+		}
+		d.walk(element, f)
+	}
 }
 
 // mayHaveTimeKey returns false only if obj has none of keys, which all start with

@@ -27,7 +27,7 @@ func ExplainNoTime(sample []byte, field string) string {
 	search = func(obj []byte, prefix string, depth int) {
 		Members(obj, func(key, value []byte) {
 			name := prefix + string(AppendUnescaped(nil, key))
-			known := timeFields.child([]byte(name))
+			known := timeFields().child([]byte(name))
 			isKnown := known != nil && known.role != parentRole
 			_, isNumber := parseUnix(unquote(value))
 			switch _, kind := fieldTime(key, value, time.UTC); {

@@ -76,6 +76,9 @@ func namedLevel(text []byte) Level {
 	if len(text) == 1 || len(text) == 2 && text[0] == 'D' && isDigit(text[1]) {
 		return [...]Level{0, LevelTrace, LevelDebug, LevelInfo, LevelWarn, LevelError, LevelFatal}[strings.IndexByte("TDIWEF", text[0])+1]
 	}
+	if string(text) == "Verbose" {
+		return LevelTrace // in Serilog; winston's "verbose" is not below debug
+	}
 	return levelByName[string(word[:n])]
 }
 

@@ -38,7 +38,7 @@ func valueTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
 
 func scalarTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
 	text := unquote(raw)
-	t, ok := parseUTC(text)
+	t, ok := parseRFC3339(text)
 	if !ok {
 		var buf [64]byte
 		quoted := len(text) < len(raw)
@@ -216,6 +216,16 @@ func parseExponent(s []byte) (int, bool) {
 
 // parseUnix reads a number of seconds or smaller units since 1970.
 func parseUnix(s []byte) (time.Time, bool) {
+	if len(s) > 0 && len(s) <= 14 && digits(s, 0) == len(s) { // whole seconds or milliseconds
+		var n int64
+		for _, c := range s {
+			n = n*10 + int64(c-'0')
+		}
+		if n < 1e11 {
+			n *= 1000
+		}
+		return time.UnixMilli(n).UTC(), true
+	}
 	d, ok := parseDecimal(s)
 	if !ok || d.point > 19 {
 		return time.Time{}, false
