@@ -73,7 +73,8 @@ func noLog(path string, err error) error {
 	isStream := statErr == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice|fs.ModeSocket) != 0
 	switch {
 	case path == "-" && errors.Is(err, fs.ErrNotExist), isStream:
-		return &usageError{err, throughPipe}
+		// Read commands open streams, so only commands such as verify get here.
+		return &usageError{err, "this command needs a stored log; store it first: … | jlq append NEW.jsonl"}
 	case similar != "":
 		return &usageError{err, "did you mean " + similar + "?"}
 	}
