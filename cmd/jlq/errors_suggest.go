@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/shellword"
 	"example.com/jlq/query"
 )
 
@@ -52,10 +53,18 @@ func flagError(cmd *cobra.Command, err error) error {
 		case (name == "follow" || name == "f") && takes(cmd, "offset"):
 			hint = "use 'jlq tail -f' to follow a log"
 		case slices.Contains([]string{"by", "group", "group-by"}, name) && takes(cmd, "where"):
-			hint = `run 'jlq stat --fields LOG' for each field's top values; to count all values of one field: jlq cat -F '%{FIELD}\n' LOG | sort | uniq -c`
+			hint = "use 'jlq count --by FIELD LOG' to count the records for each value of a field"
 		case near != "":
 			hint = "did you mean --" + near + "?"
 		}
+	}
+	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok && isTailFormat(cmd, e.GetFlag()) {
+		value := e.GetValue()
+		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || help.Nearest(value, format.Names) == "") {
+			hint = followHint(value)
+		}
+	} else if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && isTailFormat(cmd, e.GetFlag()) {
+		hint = followHint(cmd.Flags().Arg(0))
 	}
 	if cmd.HasParent() {
 		err = fmt.Errorf("%s: %w", cmd.Name(), err)
@@ -63,15 +72,29 @@ func flagError(cmd *cobra.Command, err error) error {
 	return &usageError{err, hint}
 }
 
+func isTailFormat(cmd *cobra.Command, f *pflag.Flag) bool {
+	return cmd.Name() == "tail" && f.Name == "format"
+}
+
+// followHint gives the equivalent of "tail -F log" in coreutils. log may be empty or a flag.
+func followHint(log string) string {
+	if log == "" || log[0] == '-' {
+		log = "LOG"
+	}
+	return "-F sets the output format; to follow a log across rotation, run: jlq tail -f --retry " + shellword.Quote(log)
+}
+
 // argsHint returns the hint for a wrong number of arguments.
 func argsHint(cmd *cobra.Command, args []string) string {
 	switch {
 	case cmd.Name() == "filter" && len(args) == 1 && !exists(args[0]):
-		return "use 'jlq filter LOG EXPR', where LOG is a file or directory; " + throughPipe
+		return "use 'jlq filter LOG EXPR', where LOG is a file or directory, or pipe the records to stdin"
+	case cmd.Name() == "tail" && len(args) == 0 && exists(cmd.Flag("format").Value.String()):
+		return followHint(cmd.Flag("format").Value.String())
 	case !strings.Contains(cmd.Use, " LOG") || len(args) < 2 || !takes(cmd, "offset"):
 		return seeHelp(cmd)
 	case !slices.ContainsFunc(args, func(arg string) bool { return !exists(arg) }):
-		return fmt.Sprintf("run 'jlq append NEW %s' to combine them, or use 'jlq grep', which accepts several logs", strings.Join(args, " "))
+		return "to read several logs as one, pipe 'jlq cat --order time LOG…' into this command"
 	case len(args) > 2:
 		return seeHelp(cmd)
 	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):

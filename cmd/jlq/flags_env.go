@@ -20,7 +20,7 @@ const envPrefix = "JLQ_"
 // move data or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-network", "before", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "offset", "partition", "partitions", "regexp", "renumber",
+	"file", "force", "input", "level", "offset", "partition", "partitions", "regexp", "renumber",
 }
 
 // execVariables are passed to the command of --exec and set no flag.

@@ -75,6 +75,6 @@ func TestGuardNegatives(t *testing.T) {
 		{{"-1"}, {"-1"}},
 		{{}, {}},
 	} {
-		require.Equal(t, test[1], guardNegatives(root, test[0]))
+		require.Equal(t, test[1], rewriteArgs(root, test[0]))
 	}
 }

@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/jlq/internal/grep"
+	"example.com/jlq/internal/shellword"
+	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
 
@@ -21,6 +26,7 @@ type grepCommand struct {
 	patterns                         []string
 	count, quiet, with, without      bool // -c, -q, -l, -L
 	only, names, noNames, lineNumber bool
+	noMessages, lineBuffered         bool
 }
 
 // otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
@@ -56,6 +62,8 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags.BoolVarP(&c.with, "files-with-matches", "l", false, "print the paths of the LOGs that have a match")
 	flags.BoolVarP(&c.without, "files-without-match", "L", false, "print the paths of the LOGs that have no match")
 	flags.BoolVarP(&c.quiet, "quiet", "q", false, "print nothing and exit at the first match")
+	flags.BoolVarP(&c.noMessages, "no-messages", "s", false, "do not report missing or unreadable LOGs; the exit code is still 2")
+	flags.BoolVar(&c.lineBuffered, "line-buffered", false, "print matches as they are found (always on when reading a pipe)")
 	flags.BoolVar(&c.only, "only-matching", false, "print only the matching text, one match per line")
 	flags.BoolVarP(&c.names, "with-filename", "H", false, "start each line with the path of its LOG")
 	flags.BoolVarP(&c.noNames, "no-filename", "h", false, "do not start lines with a path")
@@ -96,6 +104,30 @@ func rejectGrepFlags(cmd *cobra.Command) error {
 		}
 	}
 	return nil
+}
+
+// suppress applies -s to the error from searching a log. Damage is still reported.
+func (c *grepCommand) suppress(err error) error {
+	unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
+		errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
+	if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
+		return silent(exitUsage)
+	}
+	return err
+}
+
+// syntaxHint corrects the first pattern that seems to use the syntax of GNU grep. It
+// returns "" if there is none.
+func (c *grepCommand) syntaxHint(cmd *cobra.Command) string {
+	if c.options.Fixed || c.quiet {
+		return ""
+	}
+	for _, pattern := range c.patterns {
+		if translated, escape := grep.FromGNU(pattern, cmd.Flags().Changed("extended-regexp")); escape != "" {
+			return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; did you mean %s?", escape, escape[1:], shellword.Quote(translated))
+		}
+	}
+	return ""
 }
 
 func (c *grepCommand) readPatterns(path string) error {

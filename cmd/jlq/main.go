@@ -43,7 +43,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		enableCompletion(root)
 	} else {
-		args = guardNegatives(root, args)
+		args = rewriteArgs(root, args)
 	}
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)

@@ -26,7 +26,8 @@ const rootLong = `jlq appends to, queries, follows and verifies logs. A log is s
 an index of their byte positions.
 
 LOG is a partition directory, a topic directory (see 'jlq help topic'), a record ID such as
-orders-0@42, or any JSON-lines file. Records are numbered from 0. An OFFSET or RANGE is start,
+orders-0@42, or any JSON-lines file. Read commands also accept compressed files, and - or no
+LOG for stdin (see 'jlq help input'). Records are numbered from 0. An OFFSET or RANGE is start,
 end, N, -N (the last N), A:B, @TIME or @T1:T2 (see 'jlq help offsets').
 
 Sizes in flags are in bytes, or have the suffix K, M, G or T (powers of 1,024). Sizes in output

@@ -35,7 +35,7 @@ const (
 // flagKinds maps flag names to the kind of their value; see candidates.
 var flagKinds = map[string]string{
 	"offset": "OFFSET", "before": "OFFSET", "where": "EXPR", "group": "GROUP",
-	"fields": "FIELDS", "time-field": "FIELDS", "key": "FIELDS", "tag-field": "FIELDS",
+	"fields": "FIELDS", "time-field": "FIELDS", "key": "FIELDS", "tag-field": "FIELDS", "by": "FIELDS", "stats": "FIELDS",
 	"since": "TIME", "until": "TIME", "zone": "ZONE",
 }
 
@@ -91,7 +91,8 @@ func argKinds(use string) (kinds []string) {
 func candidates(ctx context.Context, root *cobra.Command, kind string, args []string, typed string) (offers []string, _ cobra.ShellCompDirective) {
 	switch kind {
 	case "LOG", "LOG…", "FILE":
-		return help.LogExtensions(), cobra.ShellCompDirectiveFilterFileExt
+		rotated := strings.Fields("gz zst bz2 xz 1 2 3 4 5 6 7 8 9")
+		return append(help.LogExtensions(), rotated...), cobra.ShellCompDirectiveFilterFileExt
 	case "FILE…", "FROM":
 		return nil, cobra.ShellCompDirectiveDefault
 	case "TOPIC", "DIR":

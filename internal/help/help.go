@@ -33,17 +33,19 @@ var (
 	}
 	flagCategories = []category{
 		{"Matching", "regexp file fixed-strings ignore-case smart-case invert-match word-regexp line-regexp"},
-		{"Selection", "offset number where since until slack time-field zone reverse step order tag tag-field " +
+		{"Selection", "offset number where level since until slack scan time-field zone reverse step order tag tag-field " +
 			"before-context after-context context max-count seed share shuffle"},
+		{"Grouping", "by every top stats"},
 		{"Output", "format jq raw-output jq-memory raw-cells fields offsets ids color pager no-newline json count " +
-			"line-number vimgrep ack only-matching quiet with-filename no-filename files-with-matches files-without-match"},
+			"line-number line-buffered vimgrep ack only-matching quiet no-messages " +
+			"with-filename no-filename files-with-matches files-without-match"},
 		{"Following", "follow timeout idle-timeout exit-at-end retry"},
 		{"Consumer group", "group commit-every no-commit no-wait"},
 		{"Running a command", "exec parallel max-attempts retry-delay"},
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
 		{"Segments and retention", "segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},
-		{"Bad records", "on-bad max-record"},
+		{"Input and bad records", "input on-bad max-record"},
 		{"Other", ""},
 	}
 )

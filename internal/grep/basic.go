@@ -1,0 +1,53 @@
+package grep
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// gnuToken matches quoted text, a bracket expression, an interval, an escape or one character.
+var gnuToken = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\?\{(?:\d+,?\d*|,\d+)\\?\}|\\?.`)
+})
+
+// FromGNU translates a pattern that seems to be written for GNU grep into RE2. It
+// also returns the first escape that is an operator only in GNU grep. Both results are
+// empty if there is no such escape or no valid translation. extended means that the
+// pattern is known not to be a basic regular expression, as with grep -E.
+func FromGNU(pattern string, extended bool) (translated, escape string) {
+	if !strings.Contains(pattern, `\`) {
+		return "", ""
+	}
+	tokens := gnuToken().FindAllString(pattern, -1)
+	isOperator := func(t string) bool {
+		return len(t) == 1 && strings.Contains("()|+?", t) || len(t) > 1 && t[0] == '{'
+	}
+	// A pattern with bare operators escapes the others on purpose. The exception is a
+	// list of literal alternatives, such as main()\|init().
+	alternatives := slices.Contains(tokens, `\|`) && !slices.Contains(tokens, "|")
+	basic := !extended && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
+	for i, t := range tokens {
+		switch {
+		case t == `\<` || t == `\>`:
+			tokens[i] = `\b`
+		case basic && t[0] == '\\' && isOperator(t[1:]):
+			tokens[i] = strings.NewReplacer(`\`, "", "{,", "{0,").Replace(t)
+		case basic && isOperator(t):
+			tokens[i] = `\` + t
+		}
+		if escape == "" && t[0] == '\\' && tokens[i] != t {
+			escape = t[:2]
+		}
+	}
+	if escape == "" {
+		return "", ""
+	}
+	translated = strings.Join(tokens, "")
+	// A translation that matches empty text, such as | for \|, would select every line.
+	if re, err := regexp.Compile(translated); err != nil || re.MatchString("") && re.MatchString("\x00") {
+		return "", ""
+	}
+	return translated, escape
+}
