@@ -34,7 +34,10 @@ var (
 	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
 )
 
-const root = "../.."
+const (
+	root   = "../.."
+	latest = "e52b43f" // the newest release
+)
 
 // difference is one incompatibility. Release files refer to it by name.
 type difference struct{ name, detail string }
@@ -45,7 +48,7 @@ func TestReleases(t *testing.T) {
 	}
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
-	require.NotEmpty(t, files)
+	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
 	current, api := build(t, root), exportAPI(t, root)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
@@ -55,7 +58,8 @@ func TestReleases(t *testing.T) {
 
 			found := compareAPI(t, tree, api)
 			found = append(found, compareFlags(t, old, current)...)
-			output, neverSucceeded := compareOutput(t, old, current, commands)
+			// Results on logs that the working tree wrote are the same in every round.
+			output, neverSucceeded := compareOutput(t, old, current, commands, release == latest)
 			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
 			found = append(found, output...)
 			for _, problem := range unexplained(found, intended(t, release)) {
@@ -76,7 +80,7 @@ func TestBinary(t *testing.T) {
 	require.NoError(t, err)
 	selected := slices.DeleteFunc(slices.Clone(commands), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
-	found, _ := compareOutput(t, *earlier, build(t, root), selected)
+	found, _ := compareOutput(t, *earlier, build(t, root), selected, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}

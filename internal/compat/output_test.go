@@ -40,8 +40,8 @@ func run(t *testing.T, binary, dir string, args []string) result {
 
 // compareOutput runs every command on every fixture. The old binary on a log of
 // its own gives the expected result. The current binary must give that result
-// both on a log that the old one wrote and on a log that it wrote itself.
-func compareOutput(t *testing.T, old, current string, commands []string) (found []difference, neverSucceeded []string) {
+// on a log that the old one wrote and, with ownLogs, on a log that it wrote itself.
+func compareOutput(t *testing.T, old, current string, commands []string, ownLogs bool) (found []difference, neverSucceeded []string) {
 	var mu sync.Mutex
 	succeeded := map[string]bool{}
 	t.Run("output", func(t *testing.T) {
@@ -50,7 +50,7 @@ func compareOutput(t *testing.T, old, current string, commands []string) (found 
 				t.Parallel()
 				reference := f.create(t, old)
 				dirs := map[string]string{"old": f.create(t, old)}
-				if len(f.setup) > 0 { // otherwise neither binary wrote the log
+				if ownLogs && len(f.setup) > 0 { // without setup, neither binary wrote the log
 					dirs["new"] = f.create(t, current)
 				}
 				for _, command := range commands {
