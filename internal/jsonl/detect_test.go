@@ -261,7 +261,7 @@ func TestTimeInSharedData(t *testing.T) {
 	if len(paths) == 0 {
 		t.Skip("the shared data is not present")
 	}
-	stamp := regexp.MustCompile(`^("\d{4}-\d\d-\d\d[T ]\d\d:[^"]*"|"?1[3-7]\d{8}(\d{3}){0,3}(\.\d+)?"?)$`)
+	stamp := regexp.MustCompile(`^("\d{4}-\d\d-\d\d[T ]\d\d:[^"]*"|"?1[3-7]\d{8}(\d{3}){0,3}(\.\d+)?"?|"[1-9]\d{15,16}000")$`)
 	timed := 0
 	for _, path := range paths {
 		data, err := os.ReadFile(path)

@@ -109,6 +109,11 @@ func fieldTime(key, value []byte, loc *time.Location) (time.Time, timeKind) {
 			return t, timestamp
 		}
 	}
+	if hasSuffixFold(key, "unixnano") { // OpenTelemetry's uint64, in which 0 means unset
+		if d, ok := parseDecimal(unquote(value)); ok && d.n > 0 && d.point >= 19 && d.point <= 20 {
+			return d.unix(d.point - 9), timestamp
+		}
+	}
 	return valueTime(value, loc)
 }
 

@@ -29,6 +29,9 @@
 // on invalid input. [Field] and [Time] use it to find one value without decoding
 // the rest. [Compact] and [Indent] change only white space.
 //
+// [Time] and [Detect] know the fields of common loggers. To support another logger,
+// extend the tables in detect_fields.go.
+//
 // The scanners do not recurse, and validation allocates only when it fails. All
 // functions are safe for concurrent use, and none retains its arguments.
 //
