@@ -1,37 +1,30 @@
-// Package compress detects and decompresses gzip and zstd streams.
+// Package compress detects and decompresses gzip, zstd, bzip2 and xz streams.
 package compress
 
 import (
-	"bytes"
+	"bufio"
+	"compress/bzip2"
 	"errors"
+	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"example.com/jlq/internal/frame"
 )
 
-// No JSON text begins with one of these magic numbers.
-const (
-	gzipMagic = "\x1f\x8b"
-	zstdMagic = "\x28\xb5\x2f\xfd"
+// maxWindow bounds the history, in bytes, that a stream can make its decoder allocate.
+// The highest presets need 64 MiB (xz -9) and 128 MiB (zstd --ultra -22).
+const maxWindow = 512 << 20
+
+var (
+	errWindow   = errors.New("window too large")
+	errTrailing = errors.New("other data follows the last member")
 )
 
-// format returns the name of the format whose magic number begins head, or "".
-func format(head string) string {
-	switch {
-	case strings.HasPrefix(head, gzipMagic):
-		return "gzip"
-	case strings.HasPrefix(head, zstdMagic):
-		return "zstd"
-	}
-	return ""
-}
-
-// FileFormat returns "gzip" or "zstd" if path is a regular file in that format.
-// It returns "" for anything else, including a file that cannot be read: the
-// caller gets that error when it opens the file.
+// FileFormat names the compression of the regular file at path, or returns "".
 func FileFormat(path string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return ""
@@ -41,60 +34,135 @@ func FileFormat(path string) string {
 		return ""
 	}
 	defer f.Close()
-	head := make([]byte, len(zstdMagic))
-	n, _ := io.ReadFull(f, head)
-	return format(string(head[:n]))
+	format, _ := frame.Detect(f, 16)
+	return format.Compression
 }
 
-// NewReader returns a reader that decompresses r if it is a gzip or zstd stream
-// and passes it through otherwise. Concatenated members are read as one stream.
-// A truncated stream ends with [io.ErrUnexpectedEOF].
+// NewReader returns a reader that decompresses r if it is compressed, and passes it
+// through otherwise. Concatenated members are read as one stream.
+//
+// Damaged data yields what was decoded and then an error that matches
+// [frame.ErrMalformed]. For truncated data it also matches [io.ErrUnexpectedEOF].
+// Errors of r are returned unchanged.
 //
 // The format is detected by the first Read. The reader starts no goroutine and
 // needs no Close.
-func NewReader(r io.Reader) io.Reader { return &reader{raw: r} }
+func NewReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}} }
 
 type reader struct {
-	raw, decoded io.Reader
-	err          error // from detection; sticky, because detection consumes input
+	raw     source
+	format  string
+	decoded io.Reader
+	err     error
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if r.decoded == nil && r.err == nil {
-		if r.decoded, r.err = detect(r.raw); errors.Is(r.err, io.EOF) {
-			r.err = io.ErrUnexpectedEOF
-		}
-	}
+func (r *reader) Read(p []byte) (n int, err error) {
 	if r.err != nil {
 		return 0, r.err
 	}
-	return r.decoded.Read(p)
+	if r.decoded == nil {
+		if r.decoded, err = r.open(); err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	if err == nil {
+		n, err = r.decoded.Read(p)
+	}
+	switch {
+	case err == nil:
+	case r.raw.err != nil && r.raw.err != io.EOF:
+		r.err = r.raw.err
+	case err == io.EOF:
+		r.err = err
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		r.err = fmt.Errorf("%w: the %s data is truncated (%w)", frame.ErrMalformed, r.format, err)
+	case errors.Is(err, errWindow), errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		r.err = fmt.Errorf("%w: the %s data needs more than %d MiB of memory; decompress it with %[2]s first", frame.ErrMalformed, r.format, maxWindow>>20)
+	default:
+		r.err = fmt.Errorf("%w: the %s data is corrupt (%w)", frame.ErrMalformed, r.format, err)
+	}
+	return n, r.err
 }
 
-// detect reads only while the input could still become a magic number, so that
-// a pipe whose first line is "1" does not block.
-func detect(r io.Reader) (io.Reader, error) {
-	buf := make([]byte, 4<<10)
-	var n int
-	var err error
-	for err == nil && (strings.HasPrefix(gzipMagic, string(buf[:n])) || strings.HasPrefix(zstdMagic, string(buf[:n]))) {
-		var more int
-		more, err = r.Read(buf[n:])
-		n += more
+// open reads only while the input could still become a magic number, so that a pipe
+// whose first line is "1" does not block.
+func (r *reader) open() (io.Reader, error) {
+	in := bufio.NewReader(&r.raw)
+	for n, more := 1, true; more; n++ {
+		head, err := in.Peek(n)
+		if err != nil {
+			break // the source repeats it
+		}
+		r.format, more = frame.Compression(head)
 	}
-	switch err {
-	case nil:
-		r = io.MultiReader(bytes.NewReader(buf[:n]), r)
-	case io.EOF: // A terminal reports the end only once.
-		r = bytes.NewReader(buf[:n])
-	default:
-		return nil, err
-	}
-	switch format(string(buf[:n])) {
+	switch r.format {
 	case "gzip":
-		return gzip.NewReader(r)
+		member, err := gzip.NewReader(in)
+		return &gzipReader{in: in, member: member}, err
 	case "zstd":
-		return zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
+		return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
+	case "bzip2":
+		return bzip2.NewReader(in), nil
+	case "xz":
+		return newXZReader(in)
 	}
-	return r, nil
+	return in, nil
+}
+
+// source keeps the first error of r. That distinguishes a failed read from damaged
+// data, and a terminal reports its end only once.
+type source struct {
+	r   io.Reader
+	err error
+}
+
+func (s *source) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(p)
+	}
+	return n, s.err
+}
+
+// gzipReader joins members. Unlike the library's multistream mode, it skips zero padding
+// and delivers the end of one member without waiting for the next.
+type gzipReader struct {
+	in     *bufio.Reader
+	member *gzip.Reader
+	ended  bool
+}
+
+func (g *gzipReader) Read(p []byte) (n int, err error) {
+	for n == 0 && err == nil && len(p) > 0 {
+		if g.ended {
+			if err := g.nextMember(); err != nil {
+				return 0, err
+			}
+		}
+		g.member.Multistream(false)
+		n, err = g.member.Read(p)
+		if g.ended = err == io.EOF; g.ended {
+			err = nil
+		}
+	}
+	return n, err
+}
+
+func (g *gzipReader) nextMember() error {
+	c, err := g.in.ReadByte()
+	for err == nil && c == 0 {
+		c, err = g.in.ReadByte()
+	}
+	if err != nil {
+		return err
+	}
+	if c != 0x1f {
+		return errTrailing
+	}
+	if err := g.in.UnreadByte(); err != nil {
+		return err
+	}
+	if err := g.member.Reset(g.in); err != io.EOF {
+		return err
+	}
+	return io.ErrUnexpectedEOF
 }

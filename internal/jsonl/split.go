@@ -3,7 +3,11 @@ package jsonl
 import (
 	"bytes"
 	"strings"
+	"unicode/utf8"
 )
+
+// RS is the record separator that precedes each value in an RFC 7464 sequence.
+const RS = '\x1e'
 
 // Splitter finds record boundaries in a stream that arrives in pieces. It scans
 // each byte once, holds no data and validates nothing. The zero value splits at
@@ -21,10 +25,8 @@ type Splitter struct {
 type partialRecord struct {
 	open    bool
 	scanned int // bytes
-	depth   int
-	quoted  bool // inside a string
-	escaped bool // after a backslash
-	scalar  bool // inside a top-level number or literal
+	Brackets
+	scalar bool // inside a top-level number or literal
 }
 
 // Next returns the first record of data as data[start:end]. A line includes its
@@ -43,7 +45,9 @@ func (s *Splitter) Next(data []byte, atEOF bool) (start, end int, ok bool) {
 	}
 	p := &s.partial
 	if s.Values && !p.open {
-		start = SkipSpace(data, start)
+		for start < len(data) && (IsSpace(data[start]) || data[start] == RS) {
+			start++
+		}
 	}
 	from := start + p.scanned
 	var n int
@@ -74,30 +78,63 @@ func (s *Splitter) Discard() { s.started, s.partial.open, s.partial.scanned = tr
 func (p *partialRecord) valueEnd(data []byte) (n int, ok bool) {
 	for i, c := range data {
 		switch {
-		case p.quoted:
-			p.quoted = p.escaped || c != '"'
-			p.escaped = !p.escaped && c == '\\'
-			if c == '\n' || !p.quoted && p.depth == 0 {
-				return i + 1, true
-			}
 		case p.scalar:
-			if strings.IndexByte(" \t\r\n{}[]\",", c) >= 0 {
+			if strings.IndexByte(" \t\r\n\x1e{}[]\",", c) >= 0 {
 				return i, true
 			}
-		case c == '"':
-			p.quoted = true
-		case c == '{' || c == '[':
-			p.depth++
-		case c == '}' || c == ']':
-			if p.depth--; p.depth <= 0 {
-				return i + 1, true
-			}
-		case p.depth > 0:
-		case c == ',' || c == ':':
+		case p.Closed() && strings.IndexByte(`{}[]",:`, c) < 0:
+			p.scalar = true
+		case c == RS:
+			return i, true
+		case c == '\n' && p.Quoted:
 			return i + 1, true
 		default:
-			p.scalar = true
+			if p.Step(c); p.Closed() {
+				return i + 1, true
+			}
 		}
 	}
 	return 0, false
+}
+
+// Brackets tracks the open strings, arrays and objects of text that may be invalid JSON.
+type Brackets struct {
+	Quoted  bool // inside a string
+	escaped bool // after a backslash
+	depth   int
+}
+
+// Step advances over c. A newline ends a string.
+func (b *Brackets) Step(c byte) {
+	switch {
+	case b.Quoted:
+		b.Quoted = c != '\n' && (b.escaped || c != '"')
+		b.escaped = !b.escaped && c == '\\'
+	case c == '"':
+		b.Quoted = true
+	case c == '{' || c == '[':
+		b.depth++
+	case c == '}' || c == ']':
+		b.depth--
+	}
+}
+
+// Closed reports whether nothing is open.
+func (b *Brackets) Closed() bool { return b.depth <= 0 && !b.Quoted }
+
+// FirstValue validates the value that begins data, which may span lines. If ok is true,
+// n is its end. Otherwise n is the position of the first invalid byte, or len(data) if
+// more input could complete the value.
+func FirstValue(data []byte) (n int, ok bool) {
+	n, reason := scan(data, true)
+	switch {
+	case reason == "" || reason == wantEnd.where(false):
+		for IsSpace(data[n-1]) {
+			n--
+		}
+		return n, true
+	case reason == inString && !utf8.FullRune(data[n:]):
+		return len(data), false
+	}
+	return n, false
 }

@@ -1,0 +1,60 @@
+package compress
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
+)
+
+func newXZReader(in *bufio.Reader) (io.Reader, error) {
+	// The library raises DictCap to what each block declares.
+	return xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(&xzInput{in: in})
+}
+
+// xzInput adds two checks that the library lacks. It would accept a stream that is cut
+// at a block header as complete, and allocate any dictionary up to 4 GiB.
+type xzInput struct {
+	in     *bufio.Reader
+	last   byte
+	footer bool // the input so far ends in the footer's magic number and optional padding
+}
+
+func (x *xzInput) Read(p []byte) (int, error) {
+	// The library reads a block header's size byte, and then the rest in one call.
+	if x.last > 0 && len(p) == 4*int(x.last)+3 {
+		if header, err := x.in.Peek(len(p)); err == nil && dictionarySize(x.last, header) > maxWindow {
+			return 0, errWindow
+		}
+	}
+	n, err := x.in.Read(p)
+	for _, c := range p[:n] {
+		x.footer, x.last = x.last == 'Y' && c == 'Z' || x.footer && c == 0, c
+	}
+	if err == io.EOF && !x.footer {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// dictionarySize returns the bytes that a block header declares, or 0 for other data.
+func dictionarySize(sizeByte byte, rest []byte) int64 {
+	fields, sum := rest[:len(rest)-4], rest[len(rest)-4:]
+	if crc32.ChecksumIEEE(append([]byte{sizeByte}, fields...)) != binary.LittleEndian.Uint32(sum) {
+		return 0
+	}
+	// The last filter is LZMA2: its ID, the length 1, and the encoded size.
+	i := bytes.LastIndex(fields[:len(fields)-1], []byte{0x21, 1})
+	if i < 0 {
+		return 0
+	}
+	size, err := lzma.DecodeDictCap(fields[i+2])
+	if err != nil {
+		return 0 // the library rejects the header
+	}
+	return size
+}

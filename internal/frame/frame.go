@@ -1,0 +1,77 @@
+// Package frame detects how records are encoded and delimited, and converts them to
+// UTF-8 with one record per line.
+//
+// [Detect] examines a file and [Reader] converts a stream. Both use the same detector,
+// which looks at no more than the first MiB. Valid JSON lines always pass through
+// unchanged. The package recognizes compressed data but imports no decompressor, so
+// that storage packages can use it.
+package frame
+
+import (
+	"errors"
+	"strings"
+)
+
+// ErrMalformed matches errors for input that cannot be decoded any further: truncated
+// or corrupt compressed data, an unfinished array, or an unsupported binary format.
+var ErrMalformed = errors.New("malformed input")
+
+// Kind is a way of delimiting records.
+type Kind string
+
+// The values are the arguments of --input.
+const (
+	Auto     Kind = ""         // detect the kind
+	Lines    Kind = "lines"    // one record per line
+	CR       Kind = "cr"       // lines that end in a carriage return
+	Values   Kind = "values"   // concatenated, indented or RFC 7464 values
+	Array    Kind = "array"    // the elements of a top-level array
+	Prefixed Kind = "prefixed" // lines with text before a JSON object
+	CRI      Kind = "cri"      // the log files of containerd and CRI-O
+)
+
+// Kinds lists the names of all kinds, beginning with "auto". It must not be modified.
+var Kinds = []string{"auto", string(Lines), string(CR), string(Values), string(Array), string(Prefixed), string(CRI)}
+
+// Format describes an input. The zero value is plain lines.
+type Format struct {
+	Compression string // "gzip", "zstd", "bzip2" or "xz"; the content is not examined
+	Encoding    string // such as "UTF-16LE"; empty for UTF-8
+	Kind        Kind   // Auto for compressed and binary input
+	Maybe       Kind   // the input is read as Lines, but may be of this kind
+	Binary      string // a format that cannot be read, such as "zip"
+}
+
+// Plain reports whether the stored lines are the records.
+func (f Format) Plain() bool {
+	return f.Compression == "" && f.Encoding == "" && f.Binary == "" && (f.Kind == Lines || f.Kind == Auto)
+}
+
+// String completes the sentence "the file is ...".
+func (f Format) String() string {
+	switch {
+	case f.Compression != "":
+		return "compressed with " + f.Compression
+	case f.Binary != "":
+		return "in " + f.Binary + " format"
+	case f.Plain():
+		return "JSON lines"
+	}
+	var parts []string
+	switch f.Kind {
+	case CR:
+		parts = append(parts, "JSON with CR line ends")
+	case Values:
+		parts = append(parts, "a sequence of JSON values that are not one per line")
+	case Array:
+		parts = append(parts, "one JSON array")
+	case Prefixed:
+		parts = append(parts, "JSON with a prefix on each line")
+	case CRI:
+		parts = append(parts, "a CRI container log")
+	}
+	if f.Encoding != "" {
+		parts = append(parts, "encoded in "+f.Encoding)
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,112 @@
+package frame
+
+import (
+	"cmp"
+	"io"
+	"time"
+)
+
+// window is the most input, in bytes, that any decision depends on. Longer lines and
+// values are converted piece by piece.
+const window = 1 << 20
+
+// converter consumes n bytes from the start of data and appends their conversion to dst.
+// It asks for more input by doing neither, which it may do only if canGrow is true or
+// data is empty.
+type converter func(dst, data []byte, atEOF bool) (out []byte, n int, err error)
+
+func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window }
+
+// pump is a reader that applies a converter. It reads its source only when it has no
+// output, so a blocked source never delays a record.
+type pump struct {
+	src     io.Reader
+	convert converter // nil copies the input
+
+	buf     []byte
+	in      []byte          // the part of buf that is not yet converted
+	err     error           // follows in
+	pending chan readResult // a read that outlasted its deadline
+
+	out  []byte
+	sent int // bytes of out
+}
+
+type readResult struct {
+	n   int
+	err error
+}
+
+func (p *pump) Read(b []byte) (int, error) {
+	for p.sent == len(p.out) && len(b) > 0 {
+		p.out, p.sent = p.out[:0], 0
+		if p.convert == nil && len(p.in) == 0 && p.err == nil && p.pending == nil {
+			return p.src.Read(b)
+		}
+		if p.drain(); len(p.out) > 0 {
+			break
+		}
+		if p.err != nil {
+			return 0, p.err
+		}
+		p.fill(nil)
+	}
+	n := copy(b, p.out[p.sent:])
+	p.sent += n
+	return n, nil
+}
+
+// peek returns up to a window of input.
+func (p *pump) peek() (data []byte, atEOF bool) {
+	return p.in[:min(len(p.in), window)], p.err == io.EOF && len(p.in) < window
+}
+
+// drain converts as much of the buffered input as possible.
+func (p *pump) drain() {
+	if p.convert == nil {
+		p.out, p.in = append(p.out, p.in...), p.in[len(p.in):]
+		return
+	}
+	for progress := true; progress; {
+		data, atEOF := p.peek()
+		out, n, err := p.convert(p.out, data, atEOF)
+		progress = n > 0 || len(out) > len(p.out)
+		if p.out, p.in = out, p.in[n:]; err != nil {
+			p.convert, p.in, p.err = nil, nil, err
+			return
+		}
+	}
+}
+
+// fill reads once. It returns false if deadline, which may be nil, comes first. The
+// next call then waits for the same read.
+func (p *pump) fill(deadline <-chan time.Time) bool {
+	if p.pending == nil {
+		if len(p.in) == cap(p.in) {
+			// The first read is small, because it is all that Detect usually needs.
+			if len(p.buf) < max(64<<10, 2*len(p.in)) {
+				p.buf = make([]byte, cmp.Or(4*len(p.buf), 4<<10))
+			}
+			p.in = p.buf[:copy(p.buf, p.in)]
+		}
+		src, free := p.src, p.in[len(p.in):cap(p.in)]
+		if deadline == nil {
+			n, err := src.Read(free)
+			p.in, p.err = p.in[:len(p.in)+n], err
+			return true
+		}
+		done := make(chan readResult, 1)
+		p.pending = done
+		go func() {
+			n, err := src.Read(free)
+			done <- readResult{n, err}
+		}()
+	}
+	select {
+	case r := <-p.pending:
+		p.in, p.err, p.pending = p.in[:len(p.in)+r.n], r.err, nil
+		return true
+	case <-deadline:
+		return false
+	}
+}
