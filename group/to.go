@@ -14,8 +14,7 @@ type To struct {
 	kind   toKind
 	offset uint64
 	by     int64
-	time   time.Time
-	field  string
+	times  reader.TimeRange
 }
 
 type toKind int
@@ -40,7 +39,12 @@ func ToOffset(offset uint64) To { return To{kind: toOffset, offset: offset} }
 
 // ToTime selects the first record whose timestamp is t or later. field names the
 // timestamp field; if it is empty, the field is detected.
-func ToTime(t time.Time, field string) To { return To{kind: toTime, time: t, field: field} }
+func ToTime(t time.Time, field string) To { return ToSince(reader.TimeRange{Since: t, Field: field}) }
+
+// ToSince is like [ToTime] for r.Since, with the field, slack and Scan setting of r. It
+// ignores r.Until. If older records follow the selected one, the group receives them too,
+// and the log's Logger receives a warning.
+func ToSince(r reader.TimeRange) To { return To{kind: toTime, times: r} }
 
 // ToBy selects the committed offset plus n, clamped to the bounds of the log. n
 // may be negative.
@@ -58,7 +62,7 @@ func (to To) String() string {
 	case toOffset:
 		return fmt.Sprintf("offset %d", to.offset)
 	case toTime:
-		return to.time.Format(time.RFC3339Nano)
+		return to.times.Since.Format(time.RFC3339Nano)
 	case toBy:
 		return fmt.Sprintf("%+d records", to.by)
 	case toLast:
@@ -79,7 +83,7 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 	case toEnd:
 		return next, nil
 	case toTime:
-		return log.OffsetAt(ctx, to.time, to.field)
+		return log.OffsetSince(ctx, to.times)
 	case toOffset:
 		if to.offset < start || to.offset > next {
 			return 0, &RangeError{Offset: to.offset, Start: start, Next: next}

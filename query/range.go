@@ -74,7 +74,7 @@ func (r Range) HasOffset() bool {
 }
 
 // Resolve returns the offsets that r covers in log, clamped to the retained records.
-// It ignores r.Partition. times supplies the timestamp field and slack for [AtTime].
+// It ignores r.Partition. times supplies the field, slack and Scan setting for [AtTime].
 func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRange) (reader.Span, error) {
 	bounds := resolver{ctx: ctx, log: log, times: times}
 	if err := r.normalize(); err != nil {
@@ -222,17 +222,9 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		err := r.loadBounds()
 		return r.next - min(b.N, r.next-r.start), err
 	case AtTime:
-		if r.times.Slack == 0 && r.times.SlackTime == 0 {
-			return r.log.OffsetAt(r.ctx, b.Time, r.times.Field)
-		}
-		since := r.times
-		since.Since, since.Until = b.Time, time.Time{}
-		if found, err := r.log.Between(r.ctx, &since); err != nil {
-			return 0, err
-		} else if len(found) > 0 {
-			return found[0].From, nil
-		}
-		fallthrough
+		times := r.times
+		times.Since = b.Time
+		return r.log.OffsetSince(r.ctx, times)
 	case AtEnd:
 		err := r.loadBounds()
 		return r.next, err

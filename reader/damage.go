@@ -62,6 +62,19 @@ func (o *Options) skip() func(Damage) error {
 	return onlyLarge(o.SkipLarge)
 }
 
+// quietSkip skips the same records as skip without reporting them. A search visits
+// records that the caller did not ask for, often more than once.
+func (o *Options) quietSkip() func(Damage) error {
+	ignore := func(Damage) error { return nil }
+	switch {
+	case o.Skip != nil:
+		return ignore
+	case o.SkipLarge != nil:
+		return onlyLarge(ignore)
+	}
+	return nil
+}
+
 // onlyLarge restricts skip to oversized records.
 func onlyLarge(skip func(Damage) error) func(Damage) error {
 	return func(d Damage) error {

@@ -243,3 +243,25 @@ func ExampleLog_Pieces() {
 	// Output:
 	// 3
 }
+
+// In a log that is not in time order, Between selects each record by its own timestamp.
+// An offset can only mark the first of them.
+func ExampleTimeRange_unsorted() {
+	path, remove := sample(threeLines + threeLines)
+	defer remove()
+	log, err := reader.Open(path, nil)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer log.Close()
+	ctx := context.Background()
+	r := reader.TimeRange{Since: time.Date(2024, 5, 1, 10, 0, 5, 0, time.UTC), Scan: true}
+	fmt.Println(log.Between(ctx, &r))
+	fmt.Println(log.OffsetSince(ctx, r))
+	fmt.Println(log.TrimOffset(ctx, r))
+	// Output:
+	// [{1 3} {4 6}] <nil>
+	// 1 <nil>
+	// 1 <nil>
+}

@@ -142,6 +142,9 @@ func (r *Reader) loadLines() error {
 // firstRead is how many bytes are read at first: few where few lines are
 // wanted.
 func (r *Reader) firstRead() int64 {
+	if r.brief {
+		return 4 * smallRead
+	}
 	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {
 		return smallRead * int64(r.limit-r.next)
 	}

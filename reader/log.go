@@ -42,6 +42,9 @@ type shared struct {
 	metaPath  string                   // "" in the writer's process
 	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that mentioned no segment after the last
 
+	ordered    atomic.Pointer[checkedOrder] // saved by the last search by time
+	smallBytes int64                        // smallLogBytes, except in tests
+
 	// life is canceled by Close, which wakes followers and stops long scans.
 	life  context.Context
 	end   context.CancelCauseFunc
@@ -70,7 +73,7 @@ func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts 
 }
 
 func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	s := &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger}
+	s := &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
 	if live == nil {

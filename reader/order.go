@@ -64,7 +64,7 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 		}
 	}
 	if o.Records > 0 && o.Timeless == o.Records {
-		return o.Order, l.noTime(field)
+		return o.Order, l.newTimeSearch(ctx, &TimeRange{Field: field}, nil, start, next).noTime()
 	}
 	return o.Order, nil
 }
@@ -96,7 +96,7 @@ func (o *orderChecker) take(st stamp) {
 		return
 	}
 	o.Late++
-	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: o.behind(st)}
+	late := LateRecord{Offset: st.offset, Time: st.time, Latest: o.Last, Behind: st.offset - o.firstAfter(st.time).offset}
 	o.MostRecords = max(o.MostRecords, late.Behind)
 	o.MostTime = max(o.MostTime, o.Last.Sub(st.time))
 	if len(o.Places) < lateShown {
@@ -115,8 +115,7 @@ func (o *orderChecker) thin() {
 	o.peaks = append(kept, o.peaks[half&^1:]...)
 }
 
-// behind returns the distance from the first record with a later timestamp to st.
-func (o *orderChecker) behind(st stamp) uint64 {
-	i := sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(st.time) })
-	return st.offset - o.peaks[i].offset
+// firstAfter returns the first record that is later than t, which must be before o.Last.
+func (o *orderChecker) firstAfter(t time.Time) stamp {
+	return o.peaks[sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(t) })]
 }

@@ -71,7 +71,7 @@ func TestCheckOrderForgets(t *testing.T) {
 	require.LessOrEqual(t, len(o.peaks), maxPeaks)
 	for _, at := range []int{0, 1, 2, 1000, 1001, n / 2, n/2 + 1, n - 5, n - 2} {
 		real := uint64(n - at - 1)
-		got := o.behind(stamp{uint64(n), epoch.Add(time.Duration(at) * time.Second)})
+		got := uint64(n) - o.firstAfter(second(at)).offset
 		require.GreaterOrEqual(t, got, real, at)
 		require.LessOrEqual(t, got, real+real/100+8, at)
 	}

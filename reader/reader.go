@@ -51,6 +51,7 @@ type Reader struct {
 	retries   int  // left for a save in progress; see fill
 	checksums bool // it sets Lines.Valid
 	single    bool // it reads one record, and is asked where that lies
+	brief     bool // it will probably stop after a few lines
 	ranging   bool // it belongs to a range over the log: what it reads may be read again
 }
 

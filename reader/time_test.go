@@ -65,7 +65,7 @@ func TestOffsetAt(t *testing.T) {
 					d.pair(t, 0, text(records...))
 				}
 				d.write(t, "app.jsonl", text(records...))
-				log := d.open(t, name, Options{})
+				log := withoutScan(t, d.open(t, name, Options{}))
 				for _, s := range []int{-5, 0, 1, c.n / 3, c.n / 2, c.n - 1, c.n, c.n + 9999, rng.IntN(c.n), rng.IntN(c.n)} {
 					at := epoch.Add(time.Duration(s) * time.Second)
 					got, err := log.OffsetAt(t.Context(), at, "")
@@ -75,6 +75,11 @@ func TestOffsetAt(t *testing.T) {
 			})
 		}
 	}
+}
+
+// withoutScan returns a view in which a search fails if it cannot use binary search.
+func withoutScan(t *testing.T, log *Log) *Log {
+	return log.View(t.Context(), ViewOptions{Unordered: func(reason error) error { return reason }})
 }
 
 func firstAt(times []time.Time, at time.Time) uint64 {
@@ -114,7 +119,7 @@ func TestOffsetAtField(t *testing.T) {
 	none := d.open(t, "none.jsonl", Options{})
 	_, err = none.OffsetAt(t.Context(), epoch, "")
 	require.ErrorIs(t, err, ErrNoTime)
-	require.ErrorContains(t, err, "ts, time, timestamp, @timestamp")
+	require.ErrorContains(t, err, "--time-field")
 	require.Less(t, none.Stats().Bytes, uint64(4<<20))
 
 	d.write(t, "empty.jsonl", nil)
@@ -186,6 +191,8 @@ func TestOffsetAtSegments(t *testing.T) {
 	stampedSegments(t, d, n, multiples(each, n/each)...)
 	line := uint64(len(text(`{"n":99999,"ts":"2024-05-01T00:00:00Z"}`)))
 	log := d.open(t, "", Options{})
+	_, err := log.OffsetAt(t.Context(), epoch, "") // only the first search samples the whole log
+	require.NoError(t, err)
 	for at := 0; at <= n; at += each {
 		for _, want := range []int{at - 1, at, at + 1} {
 			if want < 0 || want > n {
@@ -197,9 +204,9 @@ func TestOffsetAtSegments(t *testing.T) {
 			require.EqualValues(t, want, got)
 			after := log.Stats()
 			read := (after.Bytes - before.Bytes) / line
-			// 17 halvings find one in 100,000; the first block says that there are times.
-			require.LessOrEqual(t, read, uint64(17+neighbours+maxLate+1), "second %d", want)
-			require.LessOrEqual(t, after.Blocks-before.Blocks, uint64(17+1+1+4), "second %d", want)
+			// 17 halvings find one in 100,000; up to 10 samples check the order around it.
+			require.LessOrEqual(t, read, uint64(17+10*sampleRecords+maxLate+2), "second %d", want)
+			require.LessOrEqual(t, after.Blocks-before.Blocks, uint64(17+10+2+4), "second %d", want)
 		}
 	}
 }

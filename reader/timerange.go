@@ -11,11 +11,18 @@ var ErrNoTime = errors.New("no record has a timestamp")
 
 // TimeRange selects the records with Since ≤ timestamp < Until. A zero time leaves
 // that end of the range open.
+//
+// A search first checks that no record is further out of order than the slack allows. It
+// then uses binary search, or scans the log if the check fails. In a log of up to 8 MiB
+// the check reads every record, so the result is always exact. In a larger log it reads
+// 1,024 records at each end, 64 evenly spaced samples, and more samples around each
+// boundary, and a failure is reported as [ViewOptions].Unordered describes. Misplaced
+// records that lie between the samples go unnoticed unless Scan is set. An open Log
+// remembers its last successful check.
 type TimeRange struct {
 	Since, Until time.Time
 
-	// Field names the timestamp field. The default is the first of ts, time,
-	// timestamp and @timestamp that holds a time.
+	// Field names the timestamp field. If it is empty, the field is detected in each record.
 	Field string
 
 	// Slack is the tolerance for out-of-order records: the greatest distance, in
@@ -43,57 +50,95 @@ type Span struct{ From, To uint64 }
 // OffsetAt returns the offset of the first record whose timestamp is t or later, or
 // the high watermark if there is none. field is interpreted as in [TimeRange].
 //
-// It runs a binary search and then checks the preceding 2,048 records, so the result
-// is exact if every record is within 1,024 records of its sorted position. It ignores
-// records without a timestamp and, if Options.Skip is set, unreadable records. It
-// returns [ErrNoTime] if a sample of the log has no timestamps. A missing segment is
-// an error only if the result could be in it or in the 2,048 records after it.
+// The search is that of a TimeRange with the default slack. If older records follow the
+// result, Options.Logger receives a warning; [Log.Between] excludes such records.
+//
+// OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
+// records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
+// segment is an error only if the result could be in it or within the slack after it.
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
+	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
+}
+
+// OffsetSince is like [Log.OffsetAt] for r.Since, with the field, slack and Scan setting
+// of r. It ignores r.Until.
+func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
+	return l.offsetSince(ctx, r, false)
+}
+
+// TrimOffset is like [Log.OffsetSince], but always tests every readable record before the
+// result. Use it to delete by time: whatever the order of the log, none of those records
+// is at or after r.Since. Unlike r.Scan, it does not read the rest of a sorted log.
+func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
+	return l.offsetSince(ctx, r, true)
+}
+
+func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64, error) {
 	start, next, err := l.Bounds(ctx)
+	if err != nil || start == next {
+		return next, err
+	}
+	r.Until = time.Time{}
+	s := l.newTimeSearch(ctx, &r, nil, start, next)
+	var offset uint64
+	err = s.tryBinary(func() (err error) {
+		offset, err = s.boundary(r.Since)
+		return err
+	})
+	if err == nil && (s.Scan || verify) {
+		if offset, err = next, s.scan(true); len(s.found) > 0 {
+			offset = s.found[0].From
+		}
+	}
 	if err != nil {
 		return 0, err
 	}
-	s, err := l.newTimeSearch(ctx, &TimeRange{Field: field}, nil, start, next)
-	if err != nil {
-		return 0, err
-	}
-	return s.boundary(t)
+	return offset, s.warnOfOlder(offset)
 }
 
 // Between returns the offsets of the records in r, in ascending order. A nil r is the
-// zero TimeRange. The result is a single span if timestamps ascend, and it is exact
-// if no record is further out of order than r allows.
+// zero TimeRange. The result is a single span if timestamps ascend.
 //
 // A record without a timestamp, or one that Options.Skip would skip, takes the timestamp
 // of its predecessor. Records before the first timestamp count as older than any time.
-// The search and its errors are those of [Log.OffsetAt].
+// The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more
+// than 4,194,304 spans, and warns Options.Logger of unreadable records that it omits.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s, err := l.newTimeSearch(ctx, r, nil, start, next)
-	if err != nil {
-		return nil, err
-	}
-	return s.spans()
+	return l.newTimeSearch(ctx, r, nil, start, next).spans()
 }
 
 // BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It
-// counts no lines, so it is fast even on a very large file without an index.
+// needs no offsets, so it is fast even on a very large file without an index.
 func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stretch, err error) {
 	src, size, err := l.bareEnd()
 	if err != nil {
 		return nil, err
 	}
 	defer src.release()
-	s, err := l.newTimeSearch(ctx, r, src, 0, uint64(size))
-	if err != nil {
-		return nil, err
-	}
+	s := l.newTimeSearch(ctx, r, src, 0, uint64(size))
+	s.Scan = s.Scan || size <= l.smallBytes // an exact check of the slack would need offsets
 	spans, err := s.spans()
 	for _, span := range spans {
 		parts = append(parts, Stretch{int64(span.From), int64(span.To)})
 	}
 	return parts, err
+}
+
+// spans returns the keys of the records in the range.
+func (s *timeSearch) spans() ([]Span, error) {
+	if s.start == s.end {
+		return nil, nil
+	}
+	err := s.tryBinary(s.search)
+	if err == nil && s.Scan {
+		err = s.scan(false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.found, nil
 }

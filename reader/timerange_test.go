@@ -67,7 +67,7 @@ func TestBetween(t *testing.T) {
 			records, times := stampedRecords(c.n, c.f)
 			d := osDisk(t)
 			d.write(t, "app.jsonl", text(records...))
-			log := d.open(t, "app.jsonl", Options{})
+			log := withoutScan(t, d.open(t, "app.jsonl", Options{}))
 			second := func() time.Time { return epoch.Add(time.Duration(rng.IntN(c.n+200)-100) * time.Second) }
 			for range testplan.Count(1, 5) {
 				for _, r := range []TimeRange{{Since: second()}, {Until: second()}, {Since: second(), Until: second()}, {}} {
@@ -142,7 +142,7 @@ func TestBetweenRandom(t *testing.T) {
 		}
 		d := osDisk(t)
 		d.write(t, "app.jsonl", text(records...))
-		log := d.open(t, "app.jsonl", Options{})
+		log := withoutScan(t, d.open(t, "app.jsonl", Options{}))
 		for range 6 {
 			from := rng.IntN(second+4) - 2
 			r := TimeRange{Since: epoch.Add(time.Duration(from) * time.Second), Until: epoch.Add(time.Duration(from+rng.IntN(second)) * time.Second), Slack: 1}

@@ -1,12 +1,13 @@
 package reader
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
+	"math"
 	"time"
 
 	"example.com/jlq/internal/jsonl"
@@ -16,7 +17,6 @@ import (
 const (
 	maxLate     = 2048     // default of TimeRange.Slack
 	neighbours  = 256      // records read at one place to find a timestamp
-	samples     = 64       // places read before concluding that a log has no timestamps
 	bisectBytes = 64 << 10 // a byte range of this size is read instead of being halved
 )
 
@@ -30,8 +30,13 @@ type timeSearch struct {
 	start, end uint64
 	grain      uint64 // the search stops halving at this many keys
 
-	inRange bool // the last timestamp that collect saw is in the range
-	found   []Span
+	skip  func(Damage) error // the damage policy of walk
+	small bool               // checkLog has read every record
+
+	unreadable unreadable
+	inRange    bool      // the last timestamp that collect saw is in the range
+	last       time.Time // that timestamp
+	found      []Span
 }
 
 // probe is the keys and the timestamp of one record.
@@ -39,60 +44,51 @@ type probe struct {
 	Span
 	time  time.Time
 	timed bool
+	data  []byte // valid only during the visit
 }
 
-// newTimeSearch prepares a search. It samples the log first, so that a misspelled
-// field fails at once instead of after a full scan.
-func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, start, end uint64) (timeSearch, error) {
-	s := timeSearch{log: l.quiet(), ctx: ctx, file: file, start: start, end: end}
+func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, start, end uint64) *timeSearch {
+	s := &timeSearch{log: l, ctx: ctx, file: file, start: start, end: end, skip: l.opts.quietSkip()}
 	if r != nil {
 		s.TimeRange = *r
 	}
 	if file != nil {
 		s.grain = bisectBytes
 	}
-	s.Slack = min(cmp.Or(s.Slack, maxLate), end-start)
-	if start == end {
-		return s, nil
-	}
-	var missing error
-	step := max(1, s.grain, (end-start)/samples)
-	for at, n := start, uint64(neighbours); at < end; at, n = at+step, min(step, neighbours/8) {
-		from, err := s.align(at, end)
-		if err != nil {
-			return s, err
-		}
-		timed := false
-		err = s.walk(from, s.reach(from, n), func(p probe) bool {
-			timed, n = p.timed, n-1
-			return !timed && n > 0
-		})
-		if gap, ok := s.gap(err); ok { // other segments may have timestamps
-			at, missing = max(at, gap.To-min(gap.To, step)), err
-		} else if timed || err != nil {
-			return s, err
-		}
-	}
-	return s, cmp.Or(missing, l.noTime(s.Field))
+	s.Slack = min(cmp.Or(s.Slack, maxLate), math.MaxInt64) // leaves room for additions
+	return s
 }
 
-// noTime returns ErrNoTime with the names of the fields that were tried.
-func (l *Log) noTime(field string) error {
-	names := "ts, time, timestamp, @timestamp"
-	if field != "" {
-		names = strconv.Quote(field)
-	}
-	return fmt.Errorf("%s: %w: looked for %s", l.place.Path, ErrNoTime, names)
+// noTime returns ErrNoTime with an explanation that is based on the first JSON object.
+func (s *timeSearch) noTime() error {
+	var object []byte
+	left := neighbours
+	err := s.walkReadable(s.start, s.reach(s.start, neighbours), func(p probe) bool {
+		if data := bytes.TrimSpace(bytes.TrimPrefix(p.data, bom)); bytes.HasPrefix(data, []byte("{")) {
+			object = bytes.Clone(data)
+		}
+		left--
+		return object == nil && left > 0
+	})
+	return cmp.Or(err, fmt.Errorf("%s: %w: %s", s.log.place.Path, ErrNoTime, jsonl.ExplainNoTime(object, s.Field)))
 }
 
 // walk calls visit for the records of [from, to) until it returns false.
 func (s *timeSearch) walk(from, to uint64, visit func(probe) bool) (err error) {
 	r := s.log.borrowRange(from, s.file == nil)
 	defer r.giveBack()
-	if s.file == nil {
-		err = r.bound(to)
-	} else {
+	r.skip = s.skip
+	switch {
+	case from >= to:
+		return nil
+	case s.file != nil:
+		r.brief = !s.Scan
 		err = r.boundAt(Stretch{int64(from), int64(to)}, false)
+	case s.log.indexed():
+		// The search knows the high watermark. Loading it again costs more than a probe.
+		r.to, r.limit, r.bounded = to, to, true
+	default:
+		err = r.bound(to)
 	}
 	var failed error
 	r.records(err, func(rec Record, err error) bool {
@@ -100,7 +96,7 @@ func (s *timeSearch) walk(from, to uint64, visit func(probe) bool) (err error) {
 			failed = cmp.Or(err, context.Cause(s.ctx))
 			return false
 		}
-		p := probe{Span: Span{rec.Offset, rec.Offset + 1}}
+		p := probe{Span: Span{rec.Offset, rec.Offset + 1}, data: rec.Data}
 		if at := uint64(rec.Position); s.file != nil {
 			p.Span = Span{at, min(at+uint64(len(rec.Data))+1, s.end)}
 		}
@@ -115,11 +111,41 @@ func (s *timeSearch) align(key, limit uint64) (uint64, error) {
 	if s.file == nil || key == 0 {
 		return key, nil
 	}
-	at, err := s.log.lineEnd(s.ctx, s.file, int64(key), int64(limit))
+	near := int64(min(key+smallRead, limit)) // most lines end before this
+	at, err := s.log.lineEnd(s.ctx, s.file, int64(key-1), near)
+	if err == io.EOF {
+		at, err = s.log.lineEnd(s.ctx, s.file, near, int64(limit))
+	}
 	if err == io.EOF {
 		return limit, nil
 	}
 	return uint64(at), err
+}
+
+// back returns the key n records before key, or the start of the log.
+func (s *timeSearch) back(key, n uint64) (uint64, error) {
+	if s.file == nil {
+		return key - min(n, key-s.start), nil
+	}
+	at, err := s.log.lineStart(s.file, int64(key), 0, n+1)
+	return uint64(at), err
+}
+
+// forward returns the key n records after key, or the end of the log. n is at least 1.
+func (s *timeSearch) forward(key, n uint64) (uint64, error) {
+	found := s.reach(key, n)
+	if s.file == nil {
+		return found, nil
+	}
+	err := s.log.scan(s.ctx, s.file, int64(key), int64(s.end), func(at int64, p []byte) bool {
+		if lines := uint64(bytes.Count(p, newline)); lines < n {
+			n -= lines
+			return true
+		}
+		found = uint64(at) + uint64(nthNewline(p, n)) + 1
+		return false
+	})
+	return found, err
 }
 
 // reach returns a key up to which to read in order to see n records from key.
@@ -195,55 +221,51 @@ func (s *timeSearch) gap(err error) (Span, bool) {
 	return Span{e.Base, s.end}, true
 }
 
-// boundary returns a key before which all records are older than t. Without
-// SlackTime it is the greatest such key.
+// boundary returns the key of the first record at or after t, or the end of the log. The
+// error may be an *unorderedError.
 func (s *timeSearch) boundary(t time.Time) (uint64, error) {
-	if s.SlackTime > 0 {
-		return s.bisect(t.Add(-s.SlackTime))
+	low, err := s.bisect(t.Add(-max(s.SlackTime, 0)))
+	from := low
+	if err == nil && s.SlackTime <= 0 {
+		// The record before low may be out of order, so go back from it by the slack.
+		from, err = s.back(low, s.Slack+1)
 	}
-	low, err := s.bisect(t)
 	if err != nil {
 		return 0, err
 	}
-	// The search may have ended at an out-of-order record, so go back by the slack.
-	from := max(s.start, low-min(low, s.Slack))
-	if s.file != nil {
-		at, err := s.log.lineStart(s.file, int64(low), 0, s.Slack+1)
-		if err != nil {
-			return 0, err
-		}
-		from = uint64(at)
-	}
 	p, err := s.first(from, s.end, low-from+1, &t)
-	if err == nil && !p.timed {
-		return s.end, nil
+	if err != nil {
+		return 0, err
 	}
-	return p.From, err
+	if !p.timed {
+		p.From = s.end
+	}
+	return p.From, s.checkBoundary(low, p.From)
 }
 
-// spans returns the keys of the records in the range. Only the records near its two
-// boundaries are read.
-func (s *timeSearch) spans() (_ []Span, err error) {
+// search sets s.found to the keys of the records in the range. Only the records near its
+// two boundaries are read.
+func (s *timeSearch) search() (err error) {
 	at := s.start
 	if s.inRange = s.Since.IsZero(); !s.inRange {
 		if at, err = s.boundary(s.Since); err != nil {
-			return nil, err
+			return err
 		}
 		if at, err = s.collect(s.Since, at, at); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if s.Until.IsZero() {
 		s.add(Span{at, s.end})
-		return s.found, nil
+		return nil
 	}
 	end, err := s.boundary(s.Until)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.add(Span{at, end})
 	_, err = s.collect(s.Until, end, max(at, end))
-	return s.found, err
+	return err
 }
 
 // collect tests each record from key at, for as long as records older than t can
@@ -253,22 +275,27 @@ func (s *timeSearch) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	if s.SlackTime <= 0 {
 		end = s.reach(boundary, left)
 	}
-	err := s.walk(at, end, func(p probe) bool {
+	test := func(p probe) bool {
 		if s.inRange {
 			s.add(Span{at, p.From}) // unreadable records, which the caller's read must report
 		}
 		if p.timed {
-			s.inRange = s.Holds(p.time)
+			s.inRange, s.last = s.Holds(p.time), p.time
 		}
 		if s.inRange {
 			s.add(p.Span)
 		}
-		at, left = p.To, left-1
+		at, left = p.To, left-min(left, 1)
 		if s.SlackTime > 0 {
 			return !p.timed || p.time.Before(settled)
 		}
-		return left > 0
-	})
+		return left > 0 || s.last.Before(t)
+	}
+	err := s.walk(at, end, test)
+	if left = 0; err == nil && end < s.end && s.last.Before(t) {
+		// Records without a timestamp may follow the last late record, and go with it.
+		err = s.walk(at, s.end, test)
+	}
 	return at, err
 }
 

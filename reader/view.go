@@ -29,19 +29,3 @@ func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
 	return v
 }
-
-// quiet returns a view that skips the same records as l without reporting them. A
-// search visits records that the caller did not ask for, often more than once.
-func (l *Log) quiet() *Log {
-	if l.opts.Skip == nil && l.opts.SkipLarge == nil {
-		return l
-	}
-	v, ignore := *l, func(Damage) error { return nil }
-	if v.opts.Skip != nil {
-		v.opts.Skip = ignore
-	}
-	if v.opts.SkipLarge != nil {
-		v.opts.SkipLarge = ignore
-	}
-	return &v
-}

@@ -40,8 +40,8 @@ type ReadOptions struct {
 	// ByPartition reads the partitions one after another, in numerical order.
 	ByPartition bool
 
-	// TimeField names the timestamp field. The default is the first of ts, time,
-	// timestamp and @timestamp that holds a time.
+	// TimeField names the timestamp field. If it is empty, the field is detected in each
+	// record.
 	TimeField string
 
 	// Backward reads the last record first.

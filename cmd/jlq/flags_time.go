@@ -86,6 +86,12 @@ func settleZone(cmd *cobra.Command) (err error) {
 func addTimeFlags(cmd *cobra.Command) {
 	new(fieldFlag).add(cmd, "time-field", timeFieldHelp)
 	new(zoneFlag).add(cmd)
+	cmd.Flags().Bool("scan", false, scanHelp)
+}
+
+// timeSearchOf returns the settings of the flags that addTimeFlags registers.
+func timeSearchOf(cmd *cobra.Command) reader.TimeRange {
+	return reader.TimeRange{Field: timeFieldOf(cmd), Scan: cmd.Flags().Lookup("scan").Value.String() == "true"}
 }
 
 func timeFieldOf(cmd *cobra.Command) string { return cmd.Flags().Lookup("time-field").Value.String() }
@@ -100,14 +106,18 @@ func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
 	new(zoneFlag).add(cmd)
 	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
 		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {
-			f.slack = reader.TimeRange{Slack: n}
+			f.slack.Slack, f.slack.SlackTime = n, 0
 		} else if d, err := jsonl.ParseAge(text); err == nil && d > 0 {
-			f.slack = reader.TimeRange{SlackTime: d}
+			f.slack.Slack, f.slack.SlackTime = 0, d
 		} else {
 			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)
 		}
 		return nil
 	}), "slack", "how far records may be out of time order, in records or time; see 'jlq seek --check' (default 2048)")
+	cmd.Flags().BoolVar(&f.slack.Scan, "scan", false, scanHelp)
 }
 
-const timeFieldHelp = "the `FIELD` that holds the timestamp (default: the first valid one of ts, time, timestamp, @timestamp)"
+const (
+	timeFieldHelp = "the `FIELD` that holds the timestamp (default: detected; see 'jlq help time')"
+	scanHelp      = "find times by reading every record, which is exact in any order (see 'jlq help time')"
+)

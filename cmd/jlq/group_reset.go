@@ -175,7 +175,9 @@ func groupOffset(cmd *cobra.Command, o query.Range, text string) (group.To, erro
 	case query.BeforeEnd:
 		return group.ToLast(o.From.N), nil
 	case query.AtTime:
-		return group.ToTime(o.From.Time, timeFieldOf(cmd)), nil
+		times := timeSearchOf(cmd)
+		times.Since = o.From.Time
+		return group.ToSince(times), nil
 	}
 	return group.ToStart(), nil
 }

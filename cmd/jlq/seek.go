@@ -20,13 +20,15 @@ ID for each partition. For @T1:T2 it prints a range that -o accepts. If all reco
 earlier, it prints the offset of the next append and exits with code 1. The @ is optional;
 see 'jlq help time' for the syntax.
 
-seek uses binary search. -o @TIME selects everything from the offset that seek prints,
-whereas --since and --until select each record by its own timestamp. Both are exact if no
-record is further out of order than --slack. By default, a record may come up to 2048
-records after the first one with a later timestamp.
+-o @TIME selects everything from the offset that seek prints. If the log is not in time order,
+that can include older records, and seek prints a note. --since and --until select each
+record by its own timestamp instead.
+
+seek uses binary search, or scans the log if it finds records further out of order than
+--slack. A log over 8 MiB is only sampled for order; --scan makes the result exact at any size.
 
 --check reads the whole log and reports how far its records are out of order. It exits with
-code 4 if --slack is too small.`
+code 4 if --slack is too small for binary search.`
 
 type seekCommand struct {
 	*app

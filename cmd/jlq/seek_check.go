@@ -49,7 +49,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
 		c.report("%s: searches by time are exact with --slack %s", path, slack)
 		return s.finish(err)
 	}
-	c.report("%s: --slack %s is too small for exact searches by time; use --slack %d or --slack %s",
+	c.report("%s: --slack %s is too small for binary search; for exact results in a log over 8 MiB, use --scan, --slack %d or --slack %s",
 		path, slack, order.MostRecords, (order.MostTime + time.Second - 1).Truncate(time.Second))
 	return s.finish(cmp.Or(err, silent(exitInvalid)))
 }
