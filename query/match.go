@@ -9,7 +9,15 @@ import (
 )
 
 // Filter is a compiled filter expression. It is safe for concurrent use.
-type Filter struct{ compiled *filter.Filter }
+//
+// A query reports a [Warning] with a corrected expression if the filter does not fit
+// the records: a field is in none of them, has another type than it is compared with, or
+// satisfies < only by being missing or null. The warnings come at the end, or as soon as
+// possible if the query follows a log or reads a pipe. They never change the results.
+type Filter struct {
+	compiled *filter.Filter
+	watch    *filter.Watch // set only in the private copy of a running query
+}
 
 // CompileFilter compiles an expression over the fields of a JSON record:
 //
@@ -17,6 +25,8 @@ type Filter struct{ compiled *filter.Filter }
 //	.level in ["error", "warn"] || !exists(.status)
 //	.msg =~ "^time(d )?out" && .ts >= @-3h
 //	startswith(.path, "/api") && contains(.tags[0], "x")
+//	number(.status) >= 500 && .items[].name == "lamp"
+//	level() >= "warn"
 //
 // Values compare as in jq, but numbers compare exactly. A missing field is null.
 // Relative times count from now, and a time without a zone is in now's location.
@@ -26,7 +36,7 @@ func CompileFilter(expr string, now time.Time) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{compiled}, nil
+	return &Filter{compiled: compiled}, nil
 }
 
 // Match reports whether one record matches. It fails if the record is not valid JSON.
@@ -63,15 +73,18 @@ func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 // classify matches one line. valid reports that the line is known to be JSON. An
 // error is the reason to pass the line to skipInvalid.
 func (r *run) classify(line []byte, valid bool) (rowKind, error) {
+	return r.classifyAhead(line, valid, nil)
+}
+
+// classifyAhead is classify for a worker, which defers filter warnings to notes.
+func (r *run) classifyAhead(line []byte, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.filler(line); err != nil {
 		return excluded, err
 	}
 	var err error
 	ok := true
-	if r.Filter != nil && valid {
-		ok, err = r.Filter.compiled.MatchChecked(line)
-	} else if r.Filter != nil {
-		ok, err = r.Filter.Match(line)
+	if r.Filter != nil {
+		ok, err = r.Filter.match(line, valid, notes)
 	}
 	switch {
 	case ok && (r.Grep == nil || r.Grep.matcher.Selects(line)):

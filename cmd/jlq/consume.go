@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jq"
@@ -76,6 +77,7 @@ type consumeCommand struct {
 	printer *render.Printer // nil with --exec
 	events  *render.Events  // shows the progress of --where; nil with -f
 	runner  *jq.Runner      // nil without --jq
+	watch   *filter.Watch   // nil without --where and --level
 	member  *group.Member
 	idle    *idle.Timer // nil without a timeout
 	invalid uint64      // records on which --where, --jq or -F failed
@@ -200,15 +202,20 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		}
 	}
 	if c.where.given() {
-		f, err := c.where.compile(cmd)
+		if _, err := c.where.compile(cmd); err != nil {
+			return err
+		}
+		// A group is not read by a query, so consume watches the filter itself.
+		f, err := filter.CompileAt(c.where.text(), zoneOf(cmd).now())
 		if err != nil {
 			return err
 		}
+		c.watch = f.Watch(c.follow && !c.exitAtEnd, func(warning error) { c.report("%s: in this run, %v", c.path, warning) })
 		c.opts.Where = func(data []byte) (bool, error) {
 			if c.events != nil {
 				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(len(data)) + 1})
 			}
-			ok, err := f.Match(data)
+			ok, err := c.watch.Match(data, false, nil)
 			if err != nil {
 				c.invalid++
 			}

@@ -81,6 +81,10 @@ func (c *consumeCommand) finish(dead uint64, err error) error {
 		c.complain(c.explain(err))
 		err = closeErr // a failed commit decides the exit code
 	}
+	if c.watch != nil {
+		// With --exec, limit is not counted down, so it may have been reached.
+		c.watch.Finish(err == nil && (c.limit < 0 || c.limit > 0 && c.exec == ""))
+	}
 	if dead > 0 && c.opts.NoCommit {
 		c.report("%s: skipped %s that could not be processed", c.path, ui.Records(dead))
 	} else if dead > 0 {

@@ -11,6 +11,9 @@ The --where flag of other commands takes the same expressions.
 
   .user.id  .a[0]  .a[-1]  ."odd key"  .     a field, an array element, the whole record
   == != < <= > >=                            compare fields and JSON values
+  .items[].name == "lamp"                    true for any element of an array
+  number(.status) >= 500                     compare as a number, even if it is a string
+  level() >= "warn"                          severity on any logger's scale; same as --level
   .ts >= @-3h   .ts < @2026-11-30T10:00:00Z  compare timestamps (see 'jlq help time')
   .level in ["error", "warn"]                equal to any of the values
   .msg =~ "^time(d )?out"                    match a regular expression (RE2); write \ as \\
@@ -21,8 +24,20 @@ The --where flag of other commands takes the same expressions.
 
 Values are ordered as in jq: null < false < true < numbers < strings < arrays < objects.
 A missing field is null, so .ms < 5 matches records without ms. Use exists(.ms) && .ms < 5
-to exclude them. Numbers compare exactly: 9007199254740993 is not 9007199254740992.
+to exclude them, or .ms != null && .ms < 5 to exclude explicit nulls too.
+Numbers compare exactly: 9007199254740993 is not 9007199254740992.
 Strings compare after unescaping: "A" equals "\u0041".
+
+number() reads decimal strings such as "500", "007" and "1.5e3". Other values, such as "-"
+or "12ms", satisfy none of < <= > >=. Nor does level() in a record without a level.
+
+Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two different ones.
+.a[] != 1 means that some element is not 1, and !(.a[] == 1) means that none is 1.
+
+A warning on stderr suggests a corrected expression if a field is in no record, if it has
+another type than it is compared with, or if records match < or <= only because it is missing
+or null. A guard such as exists(.a) && ... turns off the first and the last of these.
+Warnings change neither the results nor the exit code.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code
 is 4. With --on-bad skip they do not affect the exit code. With --on-bad fail the first one
@@ -56,6 +71,7 @@ func (a *app) filterCmd() *cobra.Command {
 		},
 	}
 	f.addCat(cmd)
+	f.where.addLevel(cmd)
 	cmd.Flags().BoolVar(&f.vimgrep, "vimgrep", false, vimgrepUsage)
 	return cmd
 }

@@ -8,6 +8,9 @@
 //	.a.b[0]  ."odd key"  .["odd key"]  .a[-1]  .        a path; . is the record
 //	1  -2.50  1E400  "text"  true  false  null  [1,2]  {"a":1}    a JSON value
 //	@2026-11-30T10:00:00Z  @-3h  @now  @"2026-11-30 10:00"        a time
+//	.a[].b                     any element: the condition holds for at least one
+//	number(.a)                 a number, or the number that a string contains
+//	level()                    the record's severity, compared with a name such as "warn"
 //	== != < <= > >=            compare paths and values
 //	.a in [1, "b", null]       equals one of the values
 //	.a =~ "^re2$"              is a string that matches the regular expression
@@ -39,6 +42,12 @@
 // A time is compared with the field's value as [jsonl.Time] parses it. If the
 // value is not a timestamp, only != is true.
 //
+// number(.a) is null if .a is not numeric, and level() is null if [jsonl.LevelOf]
+// finds none. Unlike a field, they then satisfy none of < <= > >=.
+//
+// Each [] chooses its element independently. A value that is not an array has no
+// elements, so every condition on them is false.
+//
 // # Invalid records
 //
 // [Filter.Match] validates the whole line and returns an error unless it is one
@@ -50,5 +59,6 @@
 // without "error" for .level == "error", or lines with no member named amount
 // above 990 for .amount > 990.
 //
-// A Filter is immutable and safe for concurrent use.
+// A Filter is immutable and safe for concurrent use. A [Watch] runs it for one
+// query and warns if it does not fit the records.
 package filter

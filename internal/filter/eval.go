@@ -40,13 +40,22 @@ type expr struct {
 	list        []operand      // of opIn
 	pattern     *regexp.Regexp // of opMatch
 	text        []byte         // of opPrefix, opSuffix and opContains
+	start       int            // of a comparison, its position in the source
+	indirect    bool           // an operand has [] or is level()
+	numeric     bool           // the field is compared only with number literals
 }
 
-// operand is a path or a literal.
+// operand is a path or a literal. level() counts as a path without steps.
 type operand struct {
-	isPath bool
-	slot   int // of a path
-	path   []step
+	isPath     bool
+	path       []step
+	slot       int    // holds the value of path up to its first []
+	rest       []step // path from its first [] on
+	convert    conversion
+	start, end int // the path or literal in the source
+
+	field    fieldSet // the field that path names
+	belowAll bool     // the comparison is true if this operand is null, probably by accident
 
 	raw    []byte // a literal as it is spelt
 	kind   kind
@@ -71,36 +80,80 @@ func (e *expr) eval(d *doc) bool {
 		return true
 	case opFalse:
 		return false
-	case opTruthy:
-		k := kindOf(e.left.value(d))
-		return k != kindNull && k != kindFalse
 	case opAnd:
 		return e.a.eval(d) && e.b.eval(d)
 	case opOr:
 		return e.a.eval(d) || e.b.eval(d)
 	case opNot:
 		return !e.a.eval(d)
-	case opExists:
-		return e.left.value(d) != nil
-	case opIn:
-		return e.among(d)
-	case opMatch, opPrefix, opSuffix, opContains:
-		return e.searches(e.left.value(d))
 	}
-	if e.right.isTime {
-		return e.comparesTime(e.left.value(d))
+	switch {
+	case !e.indirect:
+		return e.test(d, e.left.value(d), e.right.value(d))
+	case e.left.convert == toLevel:
+		return e.test(d, d.line(), e.right.raw)
 	}
-	return e.compares(d)
+	return e.testAny(d, [2][]byte{e.left.value(d), e.right.value(d)}, [2][]step{e.left.rest, e.right.rest})
 }
 
-// compares is a comparison of two values.
-func (e *expr) compares(d *doc) bool {
-	left := e.left.value(d)
-	if e.op == opEqual || e.op == opNotEqual {
-		return d.equal(left, e.right.value(d), &e.right) == (e.op == opEqual)
+// testAny follows the remaining steps from the values of both operands. It reports
+// whether the condition holds for any choice of elements.
+func (e *expr) testAny(d *doc, values [2][]byte, steps [2][]step) bool {
+	for side := range steps {
+		for len(steps[side]) > 0 {
+			s := steps[side][0]
+			if steps[side] = steps[side][1:]; !s.any {
+				values[side] = s.child(values[side])
+				continue
+			}
+			if kindOf(values[side]) == kindArray {
+				for element := range jsonl.Elements(values[side]) {
+					if values[side] = element; e.testAny(d, values, steps) {
+						return true
+					}
+				}
+			}
+			return false
+		}
 	}
-	return e.op.holds(d.order(left, e.right.value(d), &e.right))
+	return e.test(d, values[0], values[1])
 }
+
+// test applies a single condition to the values of its operands.
+func (e *expr) test(d *doc, left, right []byte) bool {
+	if c := e.left.convert; c != asIs {
+		if left = c.apply(left); e.right.isPath {
+			right = c.apply(right)
+		}
+		if (left == nil || right == nil) && (e.op.orders() || e.right.isPath) {
+			return e.op == opNotEqual
+		}
+	}
+	switch e.op {
+	case opTruthy:
+		return kindOf(left) > kindFalse
+	case opExists:
+		return left != nil
+	case opMatch, opPrefix, opSuffix, opContains:
+		return e.searches(left)
+	}
+	switch {
+	case e.right.isTime:
+		return e.comparesTime(left)
+	case e.op.orders():
+		if (kindOf(left) != kindNumber || e.right.kind != kindNumber) && e.doubtOrder(d, left, right) {
+			return false
+		}
+		return e.op.holds(d.order(left, right, &e.right))
+	case e.numeric && kindOf(left) == kindString && e.doubtEqual(d, left):
+		return false
+	case e.op == opIn:
+		return e.among(d, left)
+	}
+	return d.equal(left, right, &e.right) == (e.op == opEqual)
+}
+
+func (o op) orders() bool { return opLess <= o && o <= opGreaterEqual }
 
 // holds reports whether the comparison is true of values in that order.
 func (o op) holds(order int) bool {
@@ -134,7 +187,7 @@ func (d *doc) order(left, right []byte, o *operand) int {
 			return n.compare(o.number)
 		}
 	}
-	if !d.whole(left) || !d.whole(right) {
+	if !d.whole(left) || o.isPath && !d.whole(right) {
 		return 0
 	}
 	return compareValues(left, right)
@@ -151,8 +204,7 @@ func (d *doc) whole(raw []byte) bool {
 	return false
 }
 
-func (e *expr) among(d *doc) bool {
-	left := e.left.value(d)
+func (e *expr) among(d *doc, left []byte) bool {
 	for i := range e.list {
 		if o := &e.list[i]; d.equal(left, o.raw, o) {
 			return true

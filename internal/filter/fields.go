@@ -123,6 +123,9 @@ func ParsePath(text string) (path, error) {
 	if err == nil && p.pos < len(text) {
 		err = p.fail(p.pos, "unexpected %s after the path", quoted(text[p.pos:]))
 	}
+	if err == nil && len(o.rest) > 0 {
+		err = p.fail(max(0, strings.Index(text, "[]")), "[] works only in a filter; use [0] for the first element")
+	}
 	return o.path, err
 }
 

@@ -15,6 +15,7 @@ type Filter struct {
 	tree     node // all paths that the filter reads
 	slots    int
 	required []literal // required literals; nil disables the prefilter
+	fields   []field   // the distinct paths, for a Watch
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
@@ -33,6 +34,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	for slot, path := range p.paths {
 		f.tree.add(path, slot)
 	}
+	f.collectFields()
 	return f, nil
 }
 
@@ -56,7 +58,7 @@ func (f *Filter) MatchChecked(line []byte) (bool, error) {
 	if !f.May(line) {
 		return false, nil
 	}
-	return f.decide(jsonl.SkipBOM(line), bytes.IndexByte(line, '\\') < 0)
+	return f.decide(jsonl.SkipBOM(line), bytes.IndexByte(line, '\\') < 0, nil)
 }
 
 // errBroken means that the skipping scanner rejected a valid line, which is a
@@ -66,13 +68,15 @@ var errBroken = errors.New("record cannot be read")
 // inlineSlots is how many paths a filter may have before matching allocates.
 const inlineSlots = 8
 
-// decide evaluates the filter on line. plain means that line has no backslash.
-func (f *Filter) decide(line []byte, plain bool) (bool, error) {
-	var inline [inlineSlots][]byte
+// decide evaluates the filter on line. plain means that line has no backslash. If
+// notes is not nil, it receives the doubts that decided the result.
+func (f *Filter) decide(line []byte, plain bool, notes *Notes) (bool, error) {
+	var inline [inlineSlots + 1][]byte
 	slots := inline[:]
 	if f.slots > inlineSlots {
-		slots = make([][]byte, f.slots)
+		slots = make([][]byte, f.slots+1)
 	}
+	slots[len(slots)-1] = line
 	d := doc{slots: slots, plain: plain}
 	if f.slots > 0 && !d.read(&f.tree, line) {
 		return false, broken(line)
@@ -80,6 +84,9 @@ func (f *Filter) decide(line []byte, plain bool) (bool, error) {
 	ok := f.root.eval(&d)
 	if d.broken {
 		return false, broken(line)
+	}
+	if notes != nil && d.doubts.beyond(&notes.known) {
+		notes.addDoubts(f.root, &d)
 	}
 	return ok, nil
 }

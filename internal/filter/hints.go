@@ -29,8 +29,10 @@ func (p *parser) unexpected() error {
 
 // functionHints gives the equivalents of common jq functions.
 var functionHints = map[string]string{
-	"select": "write the condition by itself",
-	"has":    "use exists(.a) to test for a field",
-	"test":   `use .a =~ "re" to match a regular expression`,
-	"match":  `use .a =~ "re" to match a regular expression`,
+	"select":   "write the condition by itself",
+	"tonumber": "use number(.a)",
+	"any":      `use .a[] == "x" to test each element`,
+	"has":      "use exists(.a) to test for a field",
+	"test":     `use .a =~ "re" to match a regular expression`,
+	"match":    `use .a =~ "re" to match a regular expression`,
 }

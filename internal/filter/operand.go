@@ -4,6 +4,7 @@ import (
 	"errors"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -12,7 +13,7 @@ import (
 	"example.com/jlq/internal/jsonl"
 )
 
-// operand reads a path, a JSON value or a time.
+// operand reads a path, a conversion, a JSON value or a time.
 func (p *parser) operand() (operand, error) {
 	rest := p.rest()
 	if rest == "" {
@@ -25,6 +26,9 @@ func (p *parser) operand() (operand, error) {
 		return p.time()
 	case c == '"' || c == '[' || c == '{' || c == '-' || '0' <= c && c <= '9':
 		return p.json()
+	}
+	if c := conversions[p.peekCall()]; c != asIs {
+		return p.conversion(c)
 	}
 	switch word := p.peekWord(); word {
 	case "true", "false", "null":
@@ -64,6 +68,7 @@ func wordEnd(s string) int {
 // path reads a path, which begins with a dot.
 func (p *parser) path() (operand, error) {
 	var path []step
+	start := p.pos
 	for first := true; ; first = false {
 		s, ok, err := p.step(first)
 		if err != nil {
@@ -80,7 +85,11 @@ func (p *parser) path() (operand, error) {
 			p.pos++ // as in jq; what is not there is no error here anyhow
 		}
 	}
-	return operand{isPath: true, slot: p.intern(path), path: path}, nil
+	fixed := slices.IndexFunc(path, func(s step) bool { return s.any })
+	if fixed < 0 {
+		fixed = len(path)
+	}
+	return operand{isPath: true, path: path, slot: p.intern(path[:fixed]), rest: path[fixed:], start: start, end: p.pos}, nil
 }
 
 // step reads one step of a path; ok is false at its end. Only the first may be
@@ -125,7 +134,7 @@ func (p *parser) oddKey(n int) error {
 	return nil
 }
 
-// bracket reads [0] or ["key"].
+// bracket reads [], [0] or ["key"].
 func (p *parser) bracket() (step, bool, error) {
 	p.pos++
 	if strings.HasPrefix(p.rest(), `"`) {
@@ -140,7 +149,8 @@ func (p *parser) bracket() (step, bool, error) {
 	digits := strings.TrimSpace(rest[:max(n, 0)])
 	index, err := strconv.ParseInt(digits, 10, 32)
 	if n == 0 {
-		return step{}, false, p.fail(p.pos, "[] is not supported; use [0] for the first element, or --jq 'select(any(.a[]; . == 1))' to test every element")
+		p.pos++
+		return step{element: true, any: true}, true, nil
 	}
 	if n < 0 || err != nil || digits[0] == '+' {
 		return step{}, false, p.fail(p.pos, `expected an index or a "key", followed by ]`)
@@ -162,7 +172,7 @@ func (p *parser) json() (operand, error) {
 		return operand{}, p.badLiteral(err)
 	}
 	p.pos += end
-	o := operand{raw: compact, kind: kindOf(compact)}
+	o := operand{raw: compact, kind: kindOf(compact), start: p.pos - end, end: p.pos}
 	switch o.kind {
 	case kindString:
 		o.text = string(jsonl.AppendUnescaped(nil, inside(compact)))
@@ -187,9 +197,6 @@ func (p *parser) badLiteral(err error) error {
 	at, reason := p.pos, err.Error()
 	if e, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
 		at, reason = p.pos+e.Position, e.Reason
-	}
-	if strings.HasSuffix(reason, "in a string escape") {
-		reason += `; use \\ for a backslash`
 	}
 	return p.fail(min(at, len(p.src)), "%s", reason)
 }

@@ -119,15 +119,20 @@ func (p *parser) condition() (*expr, error) {
 		}
 		return e, err
 	}
-	if e, err := p.call(); e != nil || err != nil {
-		return e, err
-	}
 	start := p.pos
-	left, err := p.operand()
+	e, err := p.call()
+	if e == nil && err == nil {
+		var left operand
+		if left, err = p.operand(); err == nil {
+			e, err = p.comparison(start, left)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	return p.comparison(start, left)
+	e.start = start
+	e.indirect = len(e.left.rest)+len(e.right.rest) > 0 || e.left.convert == toLevel
+	return e, p.checkConversion(e)
 }
 
 // comparisons are the operators between two operands; longer ones stand before
@@ -238,10 +243,19 @@ var functions = map[string]struct {
 	"endswith": {opSuffix, true}, "contains": {opContains, true},
 }
 
-// call reads a function call; it returns nothing where there is none.
-func (p *parser) call() (*expr, error) {
+// peekCall returns the name of the function that is called next, or "".
+func (p *parser) peekCall() string {
 	word := p.peekWord()
-	if word == "" || !strings.HasPrefix(strings.TrimLeft(p.src[p.pos+len(word):], " \t\r\n"), "(") {
+	if !strings.HasPrefix(strings.TrimLeft(p.src[p.pos+len(word):], " \t\r\n"), "(") {
+		return ""
+	}
+	return word
+}
+
+// call reads a call that is a condition. It returns nil if there is none.
+func (p *parser) call() (*expr, error) {
+	word := p.peekCall()
+	if word == "" || conversions[word] != asIs {
 		return nil, nil
 	}
 	f, known := functions[word]
@@ -249,7 +263,7 @@ func (p *parser) call() (*expr, error) {
 		if instead := functionHints[word]; instead != "" {
 			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
 		}
-		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith or contains", word)
+		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith, contains, number or level", word)
 	}
 	p.pos += len(word)
 	p.take("(")

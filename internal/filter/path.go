@@ -1,6 +1,12 @@
 package filter
 
-import "example.com/jlq/internal/jsonl"
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/jsonl"
+)
 
 // step is one step of a path: to the member that is called key, or to an
 // element.
@@ -8,6 +14,53 @@ type step struct {
 	key     string
 	index   int // from the end where negative
 	element bool
+	any     bool // with element: [] instead of an index
+}
+
+// child returns the member or indexed element of value that s selects, or nil.
+func (s step) child(value []byte) (found []byte) {
+	if !s.element {
+		jsonl.Members(value, func(key, v []byte) {
+			if jsonl.StringIs(key, s.key) {
+				found = v
+			}
+		})
+		return found
+	}
+	if kindOf(value) != kindArray {
+		return nil
+	}
+	if s.index < 0 {
+		for range jsonl.Elements(value) {
+			s.index++
+		}
+	}
+	for v := range jsonl.Elements(value) {
+		if s.index == 0 {
+			return v
+		}
+		s.index--
+	}
+	return nil
+}
+
+// formatPath returns a path in the syntax of an expression.
+func formatPath(path []step) string {
+	var b strings.Builder
+	for _, s := range path {
+		switch {
+		case s.any:
+			b.WriteString("[]")
+		case s.element:
+			fmt.Fprintf(&b, "[%d]", s.index)
+		case s.key != "" && wordEnd(s.key) == len(s.key):
+			b.WriteString("." + s.key)
+		default:
+			key, _ := json.Marshal(s.key) // a string always encodes
+			fmt.Fprintf(&b, ".%s", key)
+		}
+	}
+	return "." + strings.TrimPrefix(b.String(), ".")
 }
 
 // node is a place in a record that paths lead to or through. The nodes of all

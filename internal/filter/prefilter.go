@@ -68,10 +68,8 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 	}
 	d := doc{plain: true}
 	end := jsonl.SkipValue(block, i)
-	var inline [inlineSlots][]byte
-	d.slots = inline[:]
-	d.slots[n.leaf.left.slot] = block[i:end:end]
-	return n.leaf.eval(&d) || d.broken
+	// A Watch must see "500" where the filter expects 500.
+	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts[stringAsNumber] != 0
 }
 
 // requiredLiterals returns literals of which every matching line without a
@@ -113,12 +111,11 @@ func (e *expr) requiredLiterals() (set []literal) {
 // is true for a missing field.
 func (e *expr) requiredKey() []literal {
 	path := e.left.path
-	if !e.left.isPath || e.right.isPath || len(path) == 0 || path[len(path)-1].element || e.left.slot >= inlineSlots {
+	if !e.left.isPath || e.right.isPath || len(path) == 0 || path[len(path)-1].element {
 		return nil
 	}
-	nothing := doc{slots: make([][]byte, inlineSlots)}
 	key := quotedKey(path[len(path)-1].key)
-	if key == "" || e.eval(&nothing) {
+	if key == "" || e.test(new(doc), nil, e.right.raw) {
 		return nil
 	}
 	return []literal{{text: key, leaf: e, key: anchor(key)}}

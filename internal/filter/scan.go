@@ -13,6 +13,10 @@ import (
 // are trusted as in [Filter.MatchChecked], and those that lack a required literal are
 // skipped without being read.
 func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err error) bool) {
+	f.scan(block, checked, nil, yield)
+}
+
+func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
 	next := prefilter{required: f.required, block: block, escape: -1}
 	for i := range next.at {
 		next.at[i] = -1
@@ -40,7 +44,10 @@ func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err
 		if hit > end {
 			tally.Add(end+1-at, 0)
 		} else if tally.Add(start-at, end+1-start); err == nil {
-			ok, err = f.decide(line, next.backslash(start) >= end)
+			if notes != nil {
+				notes.position = start
+			}
+			ok, err = f.decide(line, next.backslash(start) >= end, notes)
 		}
 		if (ok || err != nil) && !yield(start, end, err) {
 			return

@@ -9,7 +9,15 @@ type doc struct {
 	slots  [][]byte // the raw value of each path; nil if it is missing
 	plain  bool     // the line has no backslash, so each key has only one encoding
 	broken bool     // a value that was evaluated is not valid JSON
+
+	doubts  facts      // the doubtful comparisons that were evaluated
+	example []byte     // a string that was compared with a number
+	without doubtClass // comparisons with such a doubt count as false
 }
+
+// line returns the whole record. It is kept in the last slot, because a field of its
+// own would make the slots escape to the heap.
+func (d *doc) line() []byte { return d.slots[len(d.slots)-1] }
 
 // read extracts the values of all paths from line. It returns false if the part
 // that it scanned is malformed.
