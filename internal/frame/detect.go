@@ -50,6 +50,7 @@ type detector struct {
 	candidate Kind // the first kind other than Lines to get a vote
 	votes     int  // against Lines
 	lines     int  // votes for Lines
+	prose     int  // bytes in lines that do not resemble JSON
 
 	// While waiting for input:
 	likely Kind // what the unfinished input at pos suggests
@@ -84,9 +85,10 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 // guess returns the best answer so far, or Auto if there is no evidence.
 func (d *detector) guess() Kind {
 	switch {
-	case d.votes > d.lines:
+	// A text log may quote some JSON, but containers print long banners before theirs.
+	case d.votes > d.lines && (d.prose <= d.pos/2 || d.candidate == Prefixed):
 		return d.candidate
-	case d.lines > 0:
+	case d.votes+d.lines > 0:
 		return Lines
 	}
 	return d.likely
@@ -140,6 +142,9 @@ func (d *detector) next(data []byte, more bool) int {
 
 	after := skip(data, end, blanks)
 	switch rest := data[after:]; {
+	case separated && end == len(data) && more: // a number may continue
+		d.likely = Values
+		return 0
 	case separated || bytes.IndexByte(value, '\n') >= 0:
 		d.vote(kind, 2)
 	case len(rest) == 0 && more:
@@ -153,7 +158,9 @@ func (d *detector) next(data []byte, more bool) int {
 		d.vote(CR, 1)
 	case kind == Values && (rest[0] == '{' || rest[0] == ','), rest[0] == '[' && beginsObjectArray(value):
 		d.vote(kind, 1)
-		end = skip(data, after, ",")
+		if rest[0] == ',' {
+			end = after + 1
+		}
 	default:
 		return d.line(data, more)
 	}
@@ -168,7 +175,7 @@ func (d *detector) line(data []byte, more bool) int {
 	if !ended && more {
 		return 0
 	}
-	trimmed := bytes.Trim(line, blanks)
+	trimmed, votes := bytes.Trim(line, blanks), d.votes
 	end, ok := jsonl.FirstValue(trimmed)
 	switch {
 	case d.midLine:
@@ -196,6 +203,9 @@ func (d *detector) line(data []byte, more bool) int {
 		} else if i := anyPrefix(line); i > 0 && jsonl.Complete(line[i:]) {
 			d.format.Maybe = Prefixed
 		}
+	}
+	if d.votes == votes && skip(line, 0, blanks+`{}]"`) == 0 {
+		d.prose += n
 	}
 	if d.votes+d.lines == 0 {
 		d.text = d.pos + n

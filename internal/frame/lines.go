@@ -61,7 +61,8 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 			start = anyPrefix(trimLineEnd(line))
 		}
 	}
-	if l.midLine = !ended; start > 0 && (ended || atEOF) {
+	stripped := start > 0 || l.midLine
+	if l.midLine = !ended && !atEOF; stripped && !l.midLine {
 		return append(append(dst, trimLineEnd(line[start:])...), '\n'), n, nil
 	}
 	return append(dst, data[start:n]...), n, nil

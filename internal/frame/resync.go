@@ -33,12 +33,8 @@ func nextRecord(data []byte, bad, indent int) int {
 		}
 		return bad
 	}
-	// A torn string extends to the first quote or line end of the next record.
-	if c := data[bad]; c == '\n' || c == '\r' {
-		if valid[bad-1] == '{' {
-			return bad - 1
-		}
-	} else if before, ok := bytes.CutSuffix(valid, []byte(`"`)); ok && c > ' ' {
+	// A torn string extends to the first quote of the next record.
+	if before, ok := bytes.CutSuffix(valid, []byte(`"`)); ok && data[bad] > ' ' {
 		if before = bytes.TrimRight(before, " "); bytes.HasSuffix(before, []byte("{")) {
 			return len(before) - 1
 		}
@@ -53,6 +49,7 @@ type roughValue struct {
 	invalid bool // known to be, so that indentation is a better guide than brackets
 
 	brackets jsonl.Brackets
+	arrays   int  // open ones; only they allow an object after a comma
 	last     byte // the latest that was copied
 	spaced   bool // whitespace was dropped after last
 }
@@ -64,16 +61,20 @@ func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done b
 		switch {
 		case c == jsonl.RS:
 			return dst, i, true
+		case c == '[' && !quoted:
+			r.arrays++
+		case c == ']' && !quoted:
+			r.arrays--
 		case c == '{' && !quoted:
-			if r.last != 0 && strings.IndexByte(":,[", r.last) < 0 {
+			if r.last != 0 && r.last != ':' && r.last != '[' && (r.last != ',' || r.arrays <= 0) {
 				return dst, i, true
 			}
 		case c == '{':
 			if len(data)-i < len(`{"a`) && more {
 				return dst, i, false
 			}
-			// In valid JSON, no letter follows a closing quote.
-			if i+2 < len(data) && data[i+1] == '"' && !jsonl.IsSpace(data[i+2]) && isWord(data[i+2]) {
+			// In valid JSON, no string spans lines, and no letter follows a closing quote.
+			if i+2 < len(data) && (data[i+1] == '\n' || data[i+1] == '\r' || data[i+1] == '"' && data[i+2] > ' ' && isWord(data[i+2])) {
 				return dst, i, true
 			}
 		case c == '\n' && (r.invalid || quoted):
