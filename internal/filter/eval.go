@@ -214,6 +214,10 @@ func (e *expr) among(d *doc, left []byte) bool {
 }
 
 func (e *expr) comparesTime(left []byte) bool {
+	// Against @20260303, the number 20260302 is a date too, not Unix time.
+	if len(left) == len(e.right.raw) && kindOf(left) == kindNumber {
+		return e.op.holds(CompareNumbers(left, e.right.raw))
+	}
 	t, ok := jsonl.ValueTime(left)
 	if !ok {
 		return e.op == opNotEqual

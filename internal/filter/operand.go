@@ -250,5 +250,9 @@ func (p *parser) time() (operand, error) {
 	if err != nil {
 		return operand{}, p.fail(start, "%v", err)
 	}
-	return operand{isTime: true, time: t}, nil
+	o := operand{isTime: true, time: t}
+	if text == t.Format("20060102") || text == t.Format("200601021504") {
+		o.raw = []byte(text)
+	}
+	return o, nil
 }

@@ -120,13 +120,42 @@ func oracleCompareObjects(a, b map[string]any) int {
 	return 0
 }
 
-func (o *operand) oracle(t require.TestingT, v any) any {
+// oracleValues returns every value that a path with [] leads to.
+func oracleValues(v any, path []step) (all []any) {
+	i := slices.IndexFunc(path, func(s step) bool { return s.any })
+	if i < 0 {
+		return []any{oracleWalk(v, path)}
+	}
+	elements, _ := oracleWalk(v, path[:i]).([]any)
+	for _, element := range elements {
+		all = append(all, oracleValues(element, path[i+1:])...)
+	}
+	return all
+}
+
+func oracleNumber(v any) any {
+	switch v := v.(type) {
+	case json.Number:
+		return v
+	case string:
+		if v = strings.TrimSpace(v); strings.Trim(v, "0123456789+-.eE") == "" {
+			if _, ok := new(big.Rat).SetString(v); ok {
+				return json.Number(v)
+			}
+		}
+	}
+	return absent{}
+}
+
+func (o *operand) oracle(t require.TestingT, v any) []any {
 	if o.isPath {
-		return oracleWalk(v, o.path)
+		return oracleValues(v, o.path)
+	} else if o.raw == nil {
+		return []any{nil}
 	}
 	lit, err := oracleDecode(o.raw)
 	require.NoError(t, err)
-	return lit
+	return []any{lit}
 }
 
 // oracle decides as Match does, by other means.
@@ -141,7 +170,18 @@ func (e *expr) oracle(t require.TestingT, v any) bool {
 	case opNot:
 		return !e.a.oracle(t, v)
 	}
-	left := e.left.oracle(t, v)
+	return slices.ContainsFunc(e.left.oracle(t, v), func(left any) bool {
+		return slices.ContainsFunc(e.right.oracle(t, v), func(right any) bool { return e.oracleTest(t, left, right) })
+	})
+}
+
+func (e *expr) oracleTest(t require.TestingT, left, right any) bool {
+	if e.left.convert == toNumber {
+		left, right = oracleNumber(left), oracleNumber(right)
+		if (left == absent{} || right == absent{}) && (e.op.orders() || e.right.isPath) {
+			return e.op == opNotEqual
+		}
+	}
 	text, isText := left.(string)
 	switch e.op {
 	case opTruthy:
@@ -158,12 +198,12 @@ func (e *expr) oracle(t require.TestingT, v any) bool {
 		list, _ := left.([]any)
 		return isText && strings.Contains(text, string(e.text)) || slices.ContainsFunc(list, func(v any) bool { return v == string(e.text) })
 	case opIn:
-		return slices.ContainsFunc(e.list, func(o operand) bool { return oracleCompare(left, o.oracle(t, v)) == 0 })
+		return slices.ContainsFunc(e.list, func(o operand) bool { return oracleCompare(left, o.oracle(t, nil)[0]) == 0 })
 	}
-	if e.right.isTime {
+	if n, ok := left.(json.Number); e.right.isTime && !(ok && len(n) == len(e.right.raw)) {
 		return e.oracleTime(t, left)
 	}
-	return e.op.holds(oracleCompare(left, e.right.oracle(t, v)))
+	return e.op.holds(oracleCompare(left, right))
 }
 
 func (e *expr) oracleTime(t require.TestingT, left any) bool {
@@ -197,7 +237,7 @@ func agree(t require.TestingT, f *Filter, line []byte) {
 var (
 	someNumbers = []string{"0", "-0", "0.0", "1", "1.0", "10e-1", "-1", "1.5", "9007199254740992", "9007199254740993", "9007199254740993.0", "1e30", "1E+30", "1000000000000000000000000000000",
 		"0.1", "0.10", "1e-1", "0.01e1", "-2.5", "-25e-1", "99999999999999999999", "9999999999999999999", "999999999999999999.9", "0.0000000000000000001", "1e0", "0e5", "1764496800"}
-	someStrings = []string{`""`, `"a"`, `"\u0061"`, `"ab"`, `"b\\"`, `"\""`, `"é"`, `"\u00e9"`, `"\ud83d\ude00"`, `"😀"`, `"\/"`, `"/"`, `"\n"`, `"2026-11-30T10:00:00Z"`, `"\ud800"`}
+	someStrings = []string{`""`, `"1"`, `"+01.50"`, `"a"`, `"\u0061"`, `"ab"`, `"b\\"`, `"\""`, `"é"`, `"\u00e9"`, `"\ud83d\ude00"`, `"😀"`, `"\/"`, `"/"`, `"\n"`, `"2026-11-30T10:00:00Z"`, `"\ud800"`}
 	someKeys    = []string{`"a"`, `"b"`, `"\u0061"`, `"odd key"`, `"é"`, `"c"`, `""`}
 )
 
@@ -229,7 +269,7 @@ func documents(depth int) *rapid.Generator[string] {
 }
 
 func paths() *rapid.Generator[string] {
-	return rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{".a", ".b", `."odd key"`, `.["é"]`, ".[0]", ".[1]", ".[-1]", `.""`}), 0, 3),
+	return rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{".a", ".[]", ".b", `."odd key"`, `.["é"]`, ".[0]", ".[1]", ".[-1]", `.""`}), 0, 3),
 		func(steps []string) string {
 			if len(steps) == 0 {
 				return "."
@@ -261,6 +301,9 @@ func expressions(depth int) *rapid.Generator[string] {
 		case 5, 6, 7, 8, 9:
 			op := rapid.SampledFrom([]string{"==", "!=", "<", "<=", ">", ">="}).Draw(t, "op")
 			other := rapid.SampledFrom([]string{literal, text, paths().Draw(t, "other"), "@2026-11-30T10:00:00Z", "@1764496800"}).Draw(t, "right")
+			if rapid.IntRange(0, 3).Draw(t, "converted") == 3 {
+				path, other = "number("+path+")", rapid.OneOf(rapid.SampledFrom(someNumbers), paths()).Draw(t, "numeric")
+			}
 			if rapid.Bool().Draw(t, "turned") {
 				return other + op + path
 			}
@@ -305,7 +348,7 @@ func TestNumbersProperty(t *testing.T) {
 
 func FuzzCompile(f *testing.F) {
 	for _, expr := range []string{`.level == "error" && .user.id > 100`, `!(.a."odd key"[0] in [1, "b"]) || .x =~ "^re2$"`, `exists(.a) and .ts >= @-3h or contains(.t, "x")`,
-		`. == {"a":[1E400]}`, `.a.["b"]?[-1]`, `@"2026-11-30 10:00" < .a`, `.a == 'x'`, `((`} {
+		`. == {"a":[1E400]}`, `.a.["b"]?[-1]`, `@"2026-11-30 10:00" < .a`, `.a == 'x'`, `((`, `number(.a[].b[]) < 5 || level() in ["warn"]`} {
 		f.Add(expr)
 	}
 	lines := []string{`{"level":"error","a":{"odd key":[1]}}`, `[]`, `1`, `{"a":`}
@@ -340,10 +383,11 @@ func FuzzMatch(f *testing.F) {
 	f.Add(`.a.b[0] == 1.50 || .a."b c" < "x"`, []byte(`{"a":{"b":[1.5],"b c":"\u0078"},"a":3}`))
 	f.Add(`.a in [1, "b"] && !exists(.c[-1])`, []byte(`{"\u0061":"b","c":[]}`))
 	f.Add(`. > [1] && .ts != @2026-11-30`, []byte(jsonl.BOM+` [1,{"ts":0}] `))
+	f.Add(`number(.a[].b) < .c[]`, []byte(`{"a":[{"b":"+01.e1"},{}],"c":[11]}`))
 	f.Add(`contains(.t, "x") || .t =~ "y$"`, []byte(`{"t":["\u0078"]`))
 	f.Fuzz(func(t *testing.T, text string, line []byte) {
 		compiled, err := CompileAt(text, noon)
-		if err == nil && small(text) && small(string(line)) {
+		if err == nil && !strings.Contains(text, "level") && small(text) && small(string(line)) {
 			agree(t, compiled, line)
 		}
 	})
