@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -84,16 +85,16 @@ func (r *run) notify(e Event) {
 		r.stats.Failed++
 	}
 	if r.Notify != nil {
-		if e.Kind != Scanned && e.Kind != Following {
+		if e.Path == "" && e.Kind != Scanned && e.Kind != Following {
 			e.Path = r.source.pathOf(e.ID)
 		}
 		r.Notify(e)
 	}
 }
 
-// skipDamage applies the policy to unreadable records of the partition id. It
-// returns nil if reading continues after them.
-func (r *run) skipDamage(id topic.ID, d reader.Damage) error {
+// skipDamage applies the policy to unreadable records of the partition id at path.
+// It returns nil if reading continues after them.
+func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
 	kind := Damaged
 	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
 		kind, d.End = Missing, 0
@@ -106,7 +107,7 @@ func (r *run) skipDamage(id topic.ID, d reader.Damage) error {
 		return d.Err
 	}
 	id.Offset = d.Offset
-	r.notify(Event{Kind: kind, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err})
+	r.notify(Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err})
 	return nil
 }
 
@@ -114,10 +115,10 @@ func (r *run) skipDamage(id topic.ID, d reader.Damage) error {
 // nil if reading continues after it.
 func (r *run) skipInvalid(rec *Record, err error) error {
 	if large, ok := err.(oversized); ok {
-		return r.skipDamage(rec.ID, large.Damage)
+		return r.skipDamage(r.pathOf(rec), rec.ID, large.Damage)
 	}
 	if r.OnBad == Fail {
-		return r.recordError(rec.ID, fmt.Errorf("not valid JSON: %w", err))
+		return r.recordError(rec, fmt.Errorf("not valid JSON: %w", err))
 	}
 	kind := Invalid
 	switch r.filler(rec.Data) {
@@ -126,7 +127,7 @@ func (r *run) skipInvalid(rec *Record, err error) error {
 	case jsonl.ErrNUL:
 		kind, err = Damaged, jsonl.ErrNUL
 	}
-	r.notify(Event{Kind: kind, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
+	r.notify(Event{Kind: kind, Path: r.pathOf(rec), ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
 	return nil
 }
 
@@ -135,7 +136,7 @@ func (r *run) skipInvalid(rec *Record, err error) error {
 func (r *run) filler(line []byte) error {
 	switch {
 	case r.OnBad != Skip:
-	case len(bytes.Trim(line, " \t\r")) == 0:
+	case isBlank(line):
 		return errBlank
 	case r.source.plain && bytes.IndexByte(line, 0) >= 0:
 		return jsonl.ErrNUL
@@ -143,8 +144,21 @@ func (r *run) filler(line []byte) error {
 	return nil
 }
 
-func (r *run) recordError(id topic.ID, err error) *RecordError {
-	return &RecordError{Path: r.source.pathOf(id), ID: id, Err: err}
+func (r *run) pathOf(rec *Record) string { return r.source.sources()[rec.Source].pathOf(rec.ID) }
+
+func (r *run) recordError(rec *Record, err error) *RecordError {
+	return &RecordError{Path: r.pathOf(rec), ID: rec.ID, Err: err}
+}
+
+func (in *input) warn(err error) {
+	in.run.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: err})
+}
+
+// suggestFraming warns that the input is read as lines but may have another framing.
+func (in *input) suggestFraming(maybe frame.Kind) {
+	if maybe != frame.Auto && !(maybe == frame.Prefixed && in.source.opts.KeepPrefixes) {
+		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: maybe})
+	}
 }
 
 // trimmed returns err as a RangeError if retention removed the requested records.

@@ -1,9 +1,13 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"iter"
+	"slices"
+	"sync"
 
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jsonl"
@@ -18,20 +22,34 @@ func (r *run) followLog(in *input) (stream, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.selected(r.follow(in.arrivals(live))), nil
+}
+
+// arrival is a new record of one member of the source.
+type arrival struct {
+	topic.Record
+	member int
+}
+
+// arrivals is a sequence of new records that ends at its first error.
+type arrivals = iter.Seq2[arrival, error]
+
+// arrivals yields the live records of a log or stream. It continues after a trim.
+func (in *input) arrivals(live records) arrivals {
 	in.spans = nil // offsets restart if the file is replaced
-	return r.follow(func(yield func(topic.Record, error) bool) {
+	return func(yield func(arrival, error) bool) {
 		for resume := true; resume; {
 			resume = false
 			for rec, err := range live {
 				if gone := trimmed(err); gone != nil {
-					r.notifyTrimmed(in.id, gone)
-					live, resume = in.log.Follow(r.ctx, gone.Start), true
-				} else if !yield(topic.Record{Record: rec, ID: in.id}, err) {
+					in.run.notifyTrimmed(in.path, in.id, gone)
+					live, resume = in.log.Follow(in.ctx, gone.Start), true
+				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member}, err) {
 					return
 				}
 			}
 		}
-	}), nil
+	}
 }
 
 // followStart finds the position from which to follow a single log. It does so before
@@ -122,21 +140,110 @@ func (r *run) followTopic(emit func(*row) error) error {
 			from[i] = in.next
 		}
 	}
-	t := r.source.topic
-	name := t.Meta().Name
-	return r.follow(t.Follow(r.ctx, from, &topic.ReadOptions{
-		ByPartition: r.Order == ByPartition,
-		TimeField:   r.Times.Field,
-		Skip:        func(i int, d reader.Damage) error { return r.skipDamage(topic.ID{Topic: name, Partition: i}, d) },
-		Dropped:     func(i int, gone *partition.RangeError) { r.notifyTrimmed(topic.ID{Topic: name, Partition: i}, gone) },
-	}))(emit)
+	return r.selected(r.follow(r.topicArrivals(0, from)))(emit)
 }
 
-// follow selects among records as they arrive.
-func (r *run) follow(live iter.Seq2[topic.Record, error]) stream {
+// topicArrivals yields the records of a topic from the given offsets, by partition.
+func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
+	s := r.source.sources()[member]
+	name := s.topic.Meta().Name
+	id := func(i int) topic.ID { return topic.ID{Topic: name, Partition: i} }
+	live := s.topic.Follow(r.ctx, from, &topic.ReadOptions{
+		ByPartition: r.Order == ByPartition,
+		TimeField:   r.Times.Field,
+		Skip:        func(i int, d reader.Damage) error { return r.skipDamage(s.pathOf(id(i)), id(i), d) },
+		Dropped:     func(i int, gone *partition.RangeError) { r.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
+	})
+	return func(yield func(arrival, error) bool) {
+		live(func(rec topic.Record, err error) bool { return yield(arrival{rec, member}, err) })
+	}
+}
+
+// followSources follows a stream or the members of a union. It first reads the stored
+// records in the requested order.
+func (r *run) followSources(emit func(*row) error) error {
+	all := r.inputs
+	r.inputs, r.bulk = slices.DeleteFunc(slices.Clone(all), (*input).pipe), false
+	if r.Take.kind == takeLast {
+		if err := r.last(emit); err != nil {
+			return err
+		}
+	}
 	return r.selected(func(emit func(*row) error) error {
+		if r.Take.kind != takeLast {
+			if err := r.forward(emit); err != nil {
+				return err
+			}
+		}
+		var live []arrivals
+		ends := map[int]map[int]uint64{} // of the partitions of each topic
+		for i, s := range r.source.sources() {
+			if s.topic != nil {
+				ends[i] = map[int]uint64{}
+			}
+		}
+		for _, in := range all {
+			switch {
+			case in.source.topic != nil:
+				ends[in.member][in.id.Partition] = in.next
+			case !in.source.streamed:
+				live = append(live, in.arrivals(in.log.Follow(r.ctx, in.next)))
+			case in.pipe() || in.source.grows():
+				in.window.started = in.window.started || r.Range.From.Kind == AtEnd
+				live = append(live, in.arrivals(in.sequentialRecords))
+			}
+		}
+		for i, from := range ends {
+			live = append(live, r.topicArrivals(i, from))
+		}
+		return r.follow(r.interleave(live))(emit)
+	})(emit)
+}
+
+// interleave yields the records of several sequences in order of arrival.
+func (r *run) interleave(live []arrivals) arrivals {
+	if len(live) == 1 {
+		return live[0]
+	}
+	type message struct {
+		arrival
+		err error
+	}
+	return func(yield func(arrival, error) bool) {
+		messages := make(chan message, 8)
+		var senders sync.WaitGroup
+		for _, from := range live {
+			senders.Go(func() {
+				for rec, err := range from {
+					rec.Data = bytes.Clone(rec.Data)
+					select {
+					case messages <- message{rec, err}:
+					case <-r.ctx.Done():
+						return
+					}
+				}
+			})
+		}
+		r.background.Go(func() {
+			senders.Wait()
+			close(messages)
+		})
+		for m := range messages {
+			if !yield(m.arrival, m.err) {
+				return
+			}
+		}
+		if r.ctx.Err() != nil {
+			yield(arrival{}, context.Cause(r.ctx))
+		}
+	}
+}
+
+// follow classifies records as they arrive.
+func (r *run) follow(live arrivals) stream {
+	return func(emit func(*row) error) error {
 		var out row
-		tooEarly := map[int]bool{} // by partition; also applies to following records without a timestamp
+		tooEarly := map[logKey]bool{} // also applies to following records without a timestamp
 		r.quiet.Store(false)
 		r.notify(Event{Kind: Following})
 		timer := idle.NewTimer(r.IdleTimeout, r.cancel)
@@ -146,23 +253,24 @@ func (r *run) follow(live iter.Seq2[topic.Record, error]) stream {
 			if timer.Stop(); err != nil {
 				return err
 			}
+			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
 				if at, ok := jsonl.Time(rec.Data, r.Times.Field); ok {
-					tooEarly[rec.ID.Partition] = !r.Times.Holds(at)
+					tooEarly[log] = !r.Times.Holds(at)
 				}
 			}
-			if !tooEarly[rec.ID.Partition] {
-				if err := r.emitRecord(&out, rec.ID, rec.Record, emit); err != nil {
+			if out.Source = rec.member; !tooEarly[log] {
+				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err
 				}
 			}
 			timer.Start()
 		}
 		return nil
-	})
+	}
 }
 
-func (r *run) notifyTrimmed(id topic.ID, gone *partition.RangeError) {
+func (r *run) notifyTrimmed(path string, id topic.ID, gone *partition.RangeError) {
 	id.Offset = gone.Offset
-	r.notify(Event{Kind: Trimmed, ID: id, Records: gone.Start - gone.Offset, Err: gone})
+	r.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -25,6 +26,28 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	if s.topic != nil {
 		return rec, fmt.Errorf("%s: %w", s.topic.Path(), ErrNoPartition)
+	}
+	if s.members != nil {
+		return rec, errSeveralLogs
+	}
+	if s.streamed && position.From.Kind != BeforeEnd {
+		r := newRun(&Query{Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field}, Take: First(1), Positions: true})
+		stats, err := r.execute(ctx, s, func(row *row) error {
+			rec = row.Record
+			rec.Data = append(dst, rec.Data...)
+			return nil
+		})
+		if err == nil && stats.Results == 0 {
+			next := r.inputs[0].next
+			err = &partition.RangeError{Offset: max(position.From.N, next), Next: next}
+		}
+		return rec, err
+	}
+	if s.streamed {
+		if s, err = s.Spool(ctx, nil); err != nil {
+			return rec, err
+		}
+		defer func() { err = cmp.Or(err, s.Close()) }()
 	}
 	rec = Record{ID: s.log.ID, Position: -1}
 	rec.ID.Offset = reader.UnknownOffset
@@ -52,7 +75,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 		rec.ID.Offset, available = offset, r.next-r.start
 	}
 	if at.Kind == BeforeEnd && at.N > available {
-		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", log.Path(), at.N, ErrTooFew, available)
+		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", s.path, at.N, ErrTooFew, available)
 	}
 	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && q.Positions {
 		_, rec.Position, _, err = log.Locate(rec.ID.Offset)

@@ -15,22 +15,37 @@ import (
 // input is one log of a running query and the part of it to read.
 type input struct {
 	resolver
-	run *run
-	log *reader.Log // for reading; resolver.log is for searching
-	id  topic.ID
+	run    *run
+	source *Source
+	member int // the index of source in a union
+	path   string
+	log    *reader.Log // for reading; resolver.log is for searching
+	id     topic.ID
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
 	// ascending ranges of bytes. At most one of the two is set.
 	spans      []reader.Span
 	byteRanges []reader.Stretch
+
+	window  *window  // set if the input is sequential
+	decoder *decoder // set once a stream is being read
+	noTime  error    // the query selects by time, but no record has a timestamp
 }
+
+// logKey identifies one log of a source.
+type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
 	logs, err := r.source.Inputs()
 	for _, l := range logs {
-		in := &input{run: r, id: l.ID}
-		opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil}
+		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID}
+		if r.inputs = append(r.inputs, in); in.source.streamed {
+			in.ctx, in.window = r.ctx, newWindow(in)
+			continue
+		}
+		in.suggestFraming(in.source.format.Maybe)
+		opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil, Unordered: in.unordered}
 		if r.OnBad == Skip {
 			opts.Skip = in.skipDamage
 		} else if r.OnBad == Report && r.parses() {
@@ -38,12 +53,31 @@ func (r *run) openInputs() error {
 		}
 		in.log = l.Log.View(r.ctx, opts)
 		in.resolver = resolver{ctx: r.ctx, log: in.log, times: r.Times}
-		if r.source.topic != nil {
-			in.resolver.log = l.Log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage})
+		if in.source.topic != nil {
+			in.resolver.log = l.Log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage, Unordered: in.unordered})
 		}
-		r.inputs = append(r.inputs, in)
 	}
 	return err
+}
+
+func (in *input) pipe() bool       { return in.source.pipe() }
+func (in *input) sequential() bool { return in.window != nil }
+
+// errSequential ends a search by time, so that the query tests each record instead.
+var errSequential = errors.New("the log is not in time order")
+
+// canTestEachRecord reports whether Times can be applied while a log is read. That
+// saves a second pass, and the memory for the spans.
+func (r *run) canTestEachRecord() bool {
+	return r.timed() && r.wholeRange() && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
+}
+
+// unordered is called before a search by time falls back to a scan.
+func (in *input) unordered(reason error) error {
+	if in.warn(reason); in.run.canTestEachRecord() {
+		return errSequential
+	}
+	return nil
 }
 
 // skipDamage reports the part of a damaged run that is not before the range.
@@ -55,10 +89,10 @@ func (in *input) skipDamage(d reader.Damage) error {
 		}
 		d.Offset, d.Records, d.End = d.Offset+before, d.Records-before, 0
 	}
-	return in.run.skipDamage(in.id, d)
+	return in.run.skipDamage(in.path, in.id, d)
 }
 
-func (in *input) indexed() bool { return !in.run.source.plain || in.log.Info().HasIndex }
+func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
 
 // need is what an access path must know about the range before it reads.
 type need uint8
@@ -71,28 +105,89 @@ const (
 
 // resolve finds the part of each input that Range and Times select.
 func (r *run) resolve(n need) error {
-	if r.source.topic == nil {
-		return r.inputs[0].resolve(n)
-	}
-	var untimed []Event
-	anyTimed := false
 	for _, in := range r.inputs {
-		// Fix the end of every partition before reading the first.
-		err := cmp.Or(in.loadBounds(), in.resolve(needOffsets))
-		if errors.Is(err, reader.ErrNoTime) {
-			untimed = append(untimed, Event{Kind: Warning, ID: in.id, Err: err})
-		} else if err != nil {
+		var err error
+		switch {
+		case in.source.streamed:
+			continue
+		case r.Times.Scan && r.canTestEachRecord():
+			err = errSequential
+		case in.source.topic != nil || r.Follow:
+			// Fix the end of every partition before reading the first.
+			err = cmp.Or(in.loadBounds(), in.resolve(needOffsets))
+		default:
+			err = in.resolve(n)
+		}
+		if errors.Is(err, errSequential) {
+			in.window, in.byteRanges, in.spans, err = newWindow(in), nil, []reader.Span{{To: unlimited}}, nil
+		}
+		if err == nil && in.source.plain && r.trimsBlankLines() {
+			err = in.trimBlankLines()
+		}
+		switch {
+		case errors.Is(err, reader.ErrNoTime):
+			in.noTime = err
+		case err != nil && in.source.topic != nil:
 			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
-		} else if in.next > 0 {
-			anyTimed = true
+		case err != nil:
+			return err
 		}
 	}
-	for _, e := range untimed {
-		if !anyTimed {
-			return e.Err
+	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.sequential {
+		return nil // only reading shows whether it has timestamps
+	}
+	return r.reportUntimed()
+}
+
+// reportUntimed warns of inputs without timestamps. It fails if there are no others.
+func (r *run) reportUntimed() error {
+	timed := func(in *input) bool {
+		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
+	}
+	for _, in := range r.inputs {
+		if in.noTime == nil {
+			continue
 		}
-		e.Err = fmt.Errorf("%w; skipping this partition", e.Err)
-		r.notify(e)
+		if !slices.ContainsFunc(r.inputs, timed) {
+			return in.noTime
+		}
+		what := "log"
+		if in.source.topic != nil {
+			what = "partition"
+		}
+		in.warn(fmt.Errorf("%w; skipping this %s", in.noTime, what))
+	}
+	return nil
+}
+
+// fileSize returns the size of a plain file in bytes.
+func (in *input) fileSize() int64 {
+	if files := in.log.Info().Segments; len(files) > 0 {
+		return files[0].Bytes
+	}
+	return 0
+}
+
+// trimBlankLines removes the blank lines at the end of a plain file from the part to read.
+func (in *input) trimBlankLines() error {
+	log := in.log.View(in.ctx, reader.ViewOptions{})
+	if last, err := log.Tail(1).Next(); err != nil || !isBlank(last.Data) {
+		return nil // the read reports any error that affects it
+	}
+	var rest records
+	if in.byteRanges != nil {
+		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
+	} else if err := in.loadBounds(); err != nil {
+		return err
+	} else {
+		rest = log.Backward(in.next)
+	}
+	for rec, err := range rest {
+		if err != nil || !isBlank(rec.Data) {
+			break
+		}
+		in.clip(reader.Span{To: rec.Offset})
+		in.clipBytes(reader.Stretch{To: rec.Position})
 	}
 	return nil
 }
@@ -100,7 +195,7 @@ func (r *run) resolve(n need) error {
 func (in *input) resolve(n need) (err error) {
 	r, from, to := in.run, in.run.Range.From, in.run.Range.To
 
-	if n != needOffsets && r.OptionalOffsets && r.source.plain && to.Kind == AtEnd {
+	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
 		switch uncounted, err := in.log.Uncounted(); {
 		case err != nil:
 			return err
@@ -128,9 +223,9 @@ func (in *input) resolve(n need) (err error) {
 		}
 	}
 	// If the bounds cannot be loaded, the read reports the cause.
-	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !r.source.plain && in.loadBounds() == nil && to.N <= in.start {
+	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !in.source.plain && in.loadBounds() == nil && to.N <= in.start {
 		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
-		r.notify(Event{Kind: Warning, ID: in.id, Err: fmt.Errorf("%s: %w", in.log.Path(), gone)})
+		in.warn(fmt.Errorf("%s: %w", in.path, gone))
 	}
 	switch {
 	case r.timed():
@@ -149,8 +244,8 @@ func (in *input) resolve(n need) (err error) {
 func (in *input) selectAll() error {
 	uncounted, err := in.log.Uncounted()
 	if uncounted && in.run.OptionalOffsets {
-		if files := in.log.Info().Segments; len(files) > 0 && files[0].Bytes > 0 {
-			in.byteRanges = []reader.Stretch{{To: files[0].Bytes}}
+		if size := in.fileSize(); size > 0 {
+			in.byteRanges = []reader.Stretch{{To: size}}
 			return nil
 		}
 	}
@@ -162,7 +257,7 @@ func (in *input) selectAll() error {
 // checkRetained fails if a trim has removed the start of a span other than the first.
 // The reader would clamp the span and leave a hole in the results.
 func (in *input) checkRetained(s reader.Span) error {
-	if in.run.source.plain || s.From == in.spans[0].From {
+	if in.source.plain || s.From == in.spans[0].From {
 		return nil
 	}
 	start, next, err := in.log.Bounds(in.ctx)
@@ -195,6 +290,14 @@ func (in *input) clip(to reader.Span) {
 	in.spans = slices.DeleteFunc(in.spans, func(s reader.Span) bool { return s.From >= s.To })
 }
 
+// clipBytes removes everything outside a range from in.byteRanges.
+func (in *input) clipBytes(to reader.Stretch) {
+	for i, s := range in.byteRanges {
+		in.byteRanges[i] = reader.Stretch{From: max(s.From, to.From), To: min(s.To, to.To)}
+	}
+	in.byteRanges = slices.DeleteFunc(in.byteRanges, func(s reader.Stretch) bool { return s.From >= s.To })
+}
+
 // keepLast reduces the part to read to its last n records.
 func (in *input) keepLast(n uint64) (err error) {
 	if in.byteRanges != nil {
@@ -210,12 +313,18 @@ func (in *input) keepLast(n uint64) (err error) {
 	return err
 }
 
+// size returns the number of records in the spans.
+func (in *input) size() (n uint64) {
+	for _, s := range in.spans {
+		n += s.To - s.From
+	}
+	return n
+}
+
 // size returns the number of records in the spans of all inputs.
 func (r *run) size() (n uint64) {
 	for _, in := range r.inputs {
-		for _, s := range in.spans {
-			n += s.To - s.From
-		}
+		n += in.size()
 	}
 	return n
 }

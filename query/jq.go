@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/inorder"
 	"example.com/jlq/internal/jq"
@@ -58,10 +59,10 @@ func (r *run) newRunner() *jq.Runner {
 // limitError names the record that used the memory, which may be another worker's.
 func (r *run) limitError(e *jq.LimitError) *RecordError {
 	id := topic.ID{Partition: e.Record.Partition, Offset: e.Record.Offset}
-	if len(r.inputs) > 0 {
+	if len(r.inputs) > 0 && r.source.members == nil {
 		id.Topic = r.inputs[0].id.Topic
 	}
-	return r.recordError(id, fmt.Errorf("jq: %w", e))
+	return &RecordError{Path: r.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
 }
 
 func (r *run) jqInput(rec *Record) jq.Record {
@@ -81,7 +82,7 @@ func (r *run) jqError(rec *Record, err error) error {
 	case *jq.Halt:
 	case *jq.Failure:
 		if r.OnBad != Fail {
-			r.notify(Event{Kind: JQFailed, ID: rec.ID, Records: 1, Err: err})
+			r.notify(Event{Kind: JQFailed, Path: r.pathOf(rec), ID: rec.ID, Records: 1, Err: err})
 			return nil
 		}
 	default:
@@ -90,7 +91,7 @@ func (r *run) jqError(rec *Record, err error) error {
 		}
 		return r.skipInvalid(rec, err)
 	}
-	return r.recordError(rec.ID, fmt.Errorf("jq: %w", err))
+	return r.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
 // hasResult reports whether a record counts toward Last. Failures count, and are
@@ -111,8 +112,8 @@ func (r *run) hasResult(runner *jq.Runner, rec *Record) (found bool, err error) 
 
 // project runs the program on rows and delivers its results.
 func (r *run) project(rows stream, deliver func(*row) error) error {
-	// Batching would delay followed records, run past a limit and reorder messages.
-	if r.Follow || r.first != unlimited || r.JQ.program.Speaks() {
+	// Batching would delay live records, run past a limit and reorder messages.
+	if r.Follow || slices.ContainsFunc(r.inputs, (*input).pipe) || r.first != unlimited || r.JQ.program.Speaks() {
 		var b jqBatch
 		left := r.first
 		return ignoreDone(rows(func(row *row) error {
@@ -180,7 +181,8 @@ func (b *jqBatch) start(ctx context.Context, r *run, records []Record) {
 	if b.runner == nil {
 		b.runner = r.newRunner()
 		b.runner.Note = func(kind, text string) {
-			r.notify(Event{Kind: JQMessage, ID: b.records[b.current].ID, Err: errors.New(kind + ": " + text)})
+			rec := &b.records[b.current]
+			r.notify(Event{Kind: JQMessage, Path: r.pathOf(rec), ID: rec.ID, Err: errors.New(kind + ": " + text)})
 		}
 	}
 	b.records, b.current, b.running = records, 0, false

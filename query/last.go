@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"example.com/jlq/internal/jq"
@@ -18,6 +19,9 @@ func (r *run) searchesLast() bool { return r.matches() || r.JQ != nil }
 
 // last emits the last Take.n matches and their context, in forward order.
 func (r *run) last(emit func(*row) error) error {
+	if r.sequential {
+		return r.lastInOnePass(emit)
+	}
 	if !r.searchesLast() {
 		return r.selected(r.lastRecords)(emit)
 	}
@@ -32,12 +36,12 @@ func (r *run) last(emit func(*row) error) error {
 		offsets reader.Span
 		bytes   reader.Stretch
 	}
-	extents := map[int]*extent{}
+	extents := map[logKey]*extent{}
 	extend := func(row *row) {
-		e := extents[row.ID.Partition]
+		e := extents[logKey{row.Source, row.ID.Partition}]
 		if e == nil {
 			e = &extent{reader.Span{To: row.ID.Offset + 1}, reader.Stretch{To: row.Position + int64(len(row.Data)) + 1}}
-			extents[row.ID.Partition] = e
+			extents[logKey{row.Source, row.ID.Partition}] = e
 		}
 		e.offsets.From, e.bytes.From = row.ID.Offset, row.Position
 	}
@@ -73,11 +77,9 @@ func (r *run) last(emit func(*row) error) error {
 	}
 
 	for _, in := range r.inputs {
-		e := cmp.Or(extents[in.id.Partition], &extent{})
+		e := cmp.Or(extents[logKey{in.member, in.id.Partition}], &extent{})
 		in.clip(e.offsets)
-		for i, s := range in.byteRanges {
-			in.byteRanges[i] = reader.Stretch{From: max(s.From, e.bytes.From), To: min(s.To, e.bytes.To)}
-		}
+		in.clipBytes(e.bytes)
 	}
 	r.quiet.Store(true)
 	return r.selected(r.forward)(emit)
@@ -90,11 +92,16 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 	if size != nil {
 		return withContext(rows, Context{Before: size.After, After: size.Before}, r.Take.n, false)
 	}
+	return limit(r.counted(rows), r.Take.n)
+}
+
+// counted drops the rows that do not count toward Last.
+func (r *run) counted(rows stream) stream {
 	var runner *jq.Runner
 	if r.countsResults() {
 		runner = r.newRunner()
 	}
-	return limit(func(emit func(*row) error) error {
+	return func(emit func(*row) error) error {
 		return rows(func(row *row) (err error) {
 			ok := row.kind == match
 			if ok && runner != nil {
@@ -105,7 +112,52 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 			}
 			return emit(row)
 		})
-	}, r.Take.n)
+	}
+}
+
+// lastInOnePass is last for inputs that cannot be read backward.
+func (r *run) lastInOnePass(emit func(*row) error) error {
+	r.bulk = false
+	for _, in := range r.inputs {
+		if !in.sequential() && (!r.searchesLast() || r.Take.n == 0) {
+			if err := in.keepLast(r.Take.n); err != nil {
+				return err
+			}
+		}
+	}
+	var kept []Record // kept[head:] are the results so far; the buffers of the others are reused
+	var matches uint64
+	head := 0
+	err := r.counted(r.selected(r.forward))(func(row *row) error {
+		if head > len(kept)/2 {
+			for i := head; i < len(kept); i++ {
+				kept[i-head], kept[i] = kept[i], kept[i-head]
+			}
+			kept, head = kept[:len(kept)-head], 0
+		}
+		kept = slices.Grow(kept, 1)[:len(kept)+1]
+		slot := &kept[len(kept)-1]
+		data := append(slot.Data[:0], row.Data...)
+		*slot = row.Record
+		if slot.Data = data; !row.Context {
+			matches++
+		}
+		for ; matches > r.Take.n; head++ {
+			if !kept[head].Context {
+				matches--
+			}
+		}
+		return nil
+	})
+	// The last readable records of a truncated stream are still worth having.
+	if matches == 0 || err != nil && !errors.Is(err, ErrMalformed) {
+		return err
+	}
+	kept = kept[head:]
+	leading := uint64(slices.IndexFunc(kept, func(rec Record) bool { return !rec.Context }))
+	kept = kept[leading-min(leading, cmp.Or(r.Context, &Context{}).Before):]
+	kept[0].Gap = false
+	return cmp.Or(r.replay(kept, emit), err)
 }
 
 // lastRecords emits the last Take.n records. They are among the last Take.n of
@@ -120,8 +172,8 @@ func (r *run) lastRecords(emit func(*row) error) error {
 	if err := r.addDamagedEnd(); err != nil {
 		return err
 	}
-	if total > r.Take.n && r.OnBad == Skip {
-		// Some of these records may be unreadable.
+	if total > r.Take.n && r.OnBad == Skip || r.source.members != nil {
+		// Some of these records may be unreadable, or selected by their positions.
 		total = 0
 		r.quiet.Store(true)
 		if err := r.forward(func(*row) error { total++; return nil }); err != nil {
@@ -141,7 +193,7 @@ func (r *run) lastRecords(emit func(*row) error) error {
 // addDamagedEnd makes a tail report damage at the end of a partition. Index entries
 // without a record lie beyond the bounds of the log, so it adds a span that reads them.
 func (r *run) addDamagedEnd() error {
-	if r.source.topic != nil || r.source.plain || r.timed() || r.Range.From.Kind != AtStart || r.Range.To.Kind != AtEnd {
+	if !r.source.single() || r.source.plain || r.timed() || !r.wholeRange() {
 		return nil
 	}
 	in := r.inputs[0]

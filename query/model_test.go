@@ -23,6 +23,7 @@ import (
 // stored is a record as the model sees it.
 type stored struct {
 	id      topic.ID
+	member  int
 	line    string
 	n       int
 	outside bool // not in the range of the current query
@@ -36,25 +37,30 @@ type fixture struct {
 
 func at(second int) time.Time { return noon.Add(time.Duration(second) * time.Second) }
 
-// newFixture stores random records in a "file", "partition" or "topic". Timestamps
-// repeat. If disorder is set, some are also late or missing.
+// newFixture stores random records in a "file", "gzip", "partition" or "topic", or in a
+// union such as "file+gzip". Timestamps repeat.
+// If disorder is set, some are also late or missing.
 func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bool) *fixture {
 	path := filepath.Join(t.TempDir(), "log")
-	f := &fixture{partitions: make([][]stored, 1)}
+	kinds := strings.Split(kind, "+")
+	f := &fixture{partitions: make([][]stored, len(kinds))}
+	var members []*Source
 	if kind == "topic" {
 		f.partitions = make([][]stored, 3)
 		require.NoError(t, topic.Create(path, len(f.partitions), nil))
 	}
 	for i := range f.partitions {
 		var lines [][]byte
-		id, dir, clock := topic.ID{}, path, 100
+		id, dir, clock := topic.ID{}, path+strconv.Itoa(i), 100
 		if kind == "topic" {
 			id, dir = topic.ID{Topic: "log", Partition: i}, topic.PartitionPath(path, i)
 		}
 		for ; id.Offset < uint64(size); id.Offset++ {
 			clock += rng.IntN(3)
-			rec := stored{id: id, n: rng.IntN(100), second: clock}
-			if disorder {
+			rec := stored{id: id, member: len(members), n: rng.IntN(100), second: clock}
+			if id.Offset == 0 && len(kinds) > 1 {
+				rec.second = 100 // so that ties go by member
+			} else if disorder {
 				rec.second = []int{0, clock - 20, clock + 20, clock, clock, clock}[rng.IntN(6)]
 			}
 			ts := "null"
@@ -65,13 +71,22 @@ func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bo
 			rec.line = fmt.Sprintf(`{"ts":%s,"n":%d,"pad":"%s"}`, ts, rec.n, strings.Repeat("x", rng.IntN(10)/9*30_000))
 			f.partitions[i], lines = append(f.partitions[i], rec), append(lines, []byte(rec.line))
 		}
-		if kind == "file" {
-			require.NoError(t, os.WriteFile(path, bytes.Join(lines, newline), 0o600))
-		} else {
+		switch text := bytes.Join(lines, newline); kinds[len(members)] {
+		case "gzip":
+			text = gzipped(t, string(text))
+			fallthrough
+		case "file":
+			require.NoError(t, os.WriteFile(dir, text, 0o600))
+		default:
 			appendTo(t, dir, uint64(size/3), lines...)
 		}
+		if kind != "topic" {
+			members = append(members, open(t, dir))
+		}
 	}
-	f.Source = open(t, path)
+	if f.Source = Union(members...); kind == "topic" {
+		f.Source = open(t, path)
+	}
 	return f
 }
 
@@ -188,12 +203,12 @@ func (f *fixture) model(q *Query) (results []Record) {
 		if !slices.ContainsFunc(hits, func(hit int) bool { return hit-int(size.Before) <= i && i <= hit+int(size.After) }) {
 			continue
 		}
-		out := Record{Data: []byte(rec.line), ID: rec.id, Context: !slices.Contains(hits, i), Gap: q.Context != nil && previous >= 0 && previous < i-1}
+		out := Record{Data: []byte(rec.line), ID: rec.id, Source: rec.member, Context: !slices.Contains(hits, i), Gap: q.Context != nil && previous >= 0 && previous < i-1}
 		if previous = i; q.JQ == nil {
 			results = append(results, out)
 		} else if rec.n > 20 {
 			out.Data = fmt.Append(nil, rec.n)
-			results = append(results, out, Record{Data: fmt.Append(nil, rec.id.Offset), ID: rec.id, Context: out.Context})
+			results = append(results, out, Record{Data: fmt.Append(nil, rec.id.Offset), ID: rec.id, Source: rec.member, Context: out.Context})
 		}
 	}
 	return results
@@ -203,7 +218,7 @@ func (f *fixture) randomQuery(rng *rand.Rand) *Query {
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
 	size := len(f.partitions[0])
 	q := &Query{Order: Order(rng.IntN(3) / 2), OnBad: BadPolicy(rng.IntN(3)), Workers: rng.IntN(4), Positions: oneIn(8)}
-	if f.topic == nil && oneIn(3) {
+	if f.single() && oneIn(3) {
 		q.Range = must(ParseRange(fmt.Sprintf("%d:%d", rng.IntN(size), rng.IntN(2*size)), noon))
 	}
 	if oneIn(3) {
@@ -231,7 +246,7 @@ func (f *fixture) randomQuery(rng *rand.Rand) *Query {
 
 // describe is a Format that shows every property of a result.
 func describe(dst []byte, rec *Record) []byte {
-	return fmt.Appendf(dst, "%v context=%v gap=%v %d %.40s\n", rec.ID, rec.Context, rec.Gap, len(rec.Data), rec.Data)
+	return fmt.Appendf(dst, "%d %v context=%v gap=%v %d %.40s\n", rec.Source, rec.ID, rec.Context, rec.Gap, len(rec.Data), rec.Data)
 }
 
 type byteCount int
@@ -244,13 +259,18 @@ func (c *byteCount) Reset()                 { *c = 0 }
 func TestModel(t *testing.T) {
 	defer func(size int) { lastBuffer = size }(lastBuffer)
 	rng := testplan.Rand(t)
-	for _, kind := range []string{"file", "partition", "topic"} {
+	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {
 			f := newFixture(t, rng, kind, 120, disorder)
-			for range testplan.Count(60, 400) {
+			for range testplan.Count(40, 250) {
 				q := f.randomQuery(rng)
 				lastBuffer = 8 << 20
-				if kind == "topic" && disorder {
+				if f.single() || !disorder {
+					q.Times.Scan = rng.IntN(2) == 0
+				} else if f.streamed && (q.timed() || q.Take.kind == takeLast) {
+					q.Order = ByPartition // the interleaving is unspecified
+				}
+				if !f.single() && disorder {
 					// The tail of a topic is defined by offsets, which only ordered times reproduce.
 					if q.Take.kind == takeLast {
 						q.Filter = below40

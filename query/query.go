@@ -1,5 +1,5 @@
 // Package query selects, filters and transforms the records of a partition, a
-// topic or a plain JSON-lines file. The read commands of jlq are built on it.
+// topic, a file, a stream or a [Union] of these. The read commands of jlq are built on it.
 //
 // Open a [Source], describe the records in a [Query], and choose a form for the
 // results:
@@ -18,15 +18,23 @@
 // block copy, or a block scan on all cores. Unless it follows the log, a query
 // ends at the high watermark that it finds when it starts.
 //
-// A query takes no lock and writes no file. Its memory does not grow with the
-// log or the result, except as described at [Sample] and Query.Shuffle. It stops
-// promptly when its context ends and returns the context's cause. No goroutine
-// outlives it.
+// A query takes no lock and never modifies a log. Its memory does not grow with the
+// log or the result, except as described at [Last], [Sample], Query.Times and
+// Query.Shuffle. It stops promptly when its context ends and returns the context's
+// cause. No goroutine outlives it, except one that is blocked on a FIFO or io.Reader.
 //
 // Retention may trim a log during a query. Each partition is read from the first
 // record that is retained when the query reaches it, and a reverse query ends there.
 // If a trim overtakes a forward read, the query fails with a *partition.RangeError.
 // A query that follows the log reports a [Trimmed] event instead and continues.
+//
+// # Streams
+//
+// A stream is a FIFO, an io.Reader, or a file that must be decoded: one that is
+// compressed, is UTF-16, or has a [Framing] other than [Lines]. A stream is read from its
+// start, and each result is delivered as soon as its record has arrived. Offsets and
+// positions refer to the decoded lines. Reverse, a [BeforeEnd] bound and a shuffled
+// [Fraction] need random access, so such a query first calls [Source.Spool].
 package query
 
 import (
@@ -48,9 +56,12 @@ type Query struct {
 	// other fields also apply to the times in Range, and Field applies to Order.
 	// A partition without timestamps is omitted with a [Warning] event. If no
 	// partition has timestamps, the query fails with [reader.ErrNoTime].
+	// A large log that is not in time order is scanned, with a Warning event. With Range,
+	// Reverse, Follow, Positions or sampling, that scan uses 16 bytes of memory for each
+	// run of selected records.
 	Times reader.TimeRange
 
-	// Order is the order in which the partitions of a topic are combined.
+	// Order is the order in which partitions and logs are combined.
 	Order Order
 
 	// Reverse reads the last record first. Of the Take values it allows only [First].
@@ -58,7 +69,9 @@ type Query struct {
 
 	// Follow waits for new records until the context ends. By default it starts at the
 	// first retained record. To start later, set Range.From, Times.Since, or Take to [Last].
-	// The range must not have an end.
+	// The range must not have an end. New records of different members of a union are
+	// delivered in order of arrival. All records of a FIFO or io.Reader count as new. The
+	// query ends when no input can grow, as with closed pipes and compressed files.
 	Follow bool
 
 	// IdleTimeout, if positive, ends a following query without an error when no record,
@@ -94,6 +107,10 @@ type Query struct {
 	// OnBad is the policy for records that cannot be read or parsed.
 	OnBad BadPolicy
 
+	// TrimBlankLines omits blank lines at the end of a file or stream. Filter and JQ
+	// imply it.
+	TrimBlankLines bool
+
 	// OptionalOffsets allows results with [reader.UnknownOffset]. The query can then
 	// start in the middle of a large unindexed file without counting its lines.
 	OptionalOffsets bool
@@ -110,15 +127,18 @@ type Query struct {
 	Notify func(Event)
 }
 
-// Order is a way to combine the partitions of a topic.
+// Order is a way to combine the partitions of a topic and the members of a [Union].
 type Order uint8
 
 const (
 	// ByTime merges partitions by timestamp, as [topic.Topic.Records] does. It has to
 	// parse the timestamp of every record, including those that do not match.
+	// In a union, ties go to the member that has the oldest first record.
 	ByTime Order = iota
-	// ByPartition reads one partition after another.
+	// ByPartition reads one partition or log after another.
 	ByPartition
+	// BySource reads one member of a union after another, and each topic [ByTime].
+	BySource
 )
 
 // Context is the number of records to add before and after each match, in reading
@@ -162,13 +182,14 @@ func First(n uint64) Take { return Take{kind: takeFirst, n: n} }
 
 // Last takes the last n matches, counted as for [First], and returns them in
 // forward order. In a topic with out-of-order timestamps,
-// the interleaving of the partitions is unspecified.
+// the interleaving of the partitions is unspecified. For a stream, or a time range of
+// a log that is not in time order, the query holds the results in memory.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
 // Sample takes n matches, chosen uniformly at random. The same seed chooses the
-// same records of the same range. With Filter or Grep, the query reads the whole
-// range and holds n records in memory. Otherwise it chooses offsets first, using up to
-// 8 bytes for each, and does not replace records that [Skip] omits.
+// same records of the same range. With Filter, Grep or a stream, the query reads the
+// whole range and holds n records in memory. Otherwise it chooses offsets first, using up
+// to 8 bytes for each, and does not replace records that [Skip] omits.
 func Sample(n, seed uint64) Take { return Take{kind: takeSample, n: n, seed: seed} }
 
 // Fraction takes each record with probability p, from 0 to 1, before matching. The
@@ -193,6 +214,8 @@ type Record struct {
 	// Gap reports, with Query.Context, that records were omitted between the previous
 	// result and this one.
 	Gap bool
+	// Source is the index of the member of a [Union] that holds the record, or else 0.
+	Source int
 }
 
 // Stats counts the work of a query, including one that failed.
@@ -228,3 +251,11 @@ func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind
 
 // countsResults reports whether First and Last ignore records without a JQ result.
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
+
+func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() }
+func (q *Query) wholeRange() bool      { return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd }
+
+// needsRandomAccess reports whether one forward pass in bounded memory cannot answer q.
+func (q *Query) needsRandomAccess() bool {
+	return q.Reverse || q.Range.From.Kind == BeforeEnd || q.Range.To.Kind == BeforeEnd || q.Shuffle && q.Take.kind == takeFraction
+}

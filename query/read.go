@@ -67,13 +67,13 @@ const progressBytes = 256 << 10
 // rows classifies records one at a time.
 func (in *input) rows(from records) stream {
 	return func(emit func(*row) error) error {
-		var out row
+		out := row{Record: Record{Source: in.member}}
 		var scanned int64
 		for rec, err := range from {
 			if err != nil {
 				return in.explain(err)
 			}
-			if scanned += int64(len(rec.Data)) + 1; scanned >= progressBytes {
+			if scanned += int64(len(rec.Data)) + 1; scanned >= progressBytes && in.window == nil {
 				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}
@@ -166,7 +166,7 @@ func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) 
 
 // explain replaces a read error by its cause if the partition was deleted.
 func (in *input) explain(err error) error {
-	if t := in.run.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
+	if t := in.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
 		_, deleted := t.Partition(in.id.Partition)
 		return cmp.Or(deleted, err)
 	}

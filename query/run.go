@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,6 +61,9 @@ type run struct {
 	merged bool   // several inputs are merged by time
 	first  uint64 // the argument of First, or unlimited
 
+	sequential bool           // some input is sequential; set by resolve
+	background sync.WaitGroup // goroutines that exit when ctx ends
+
 	// bulk reports that the consumer accepts bulk rows and no stage needs single
 	// records. The next three fields determine their content.
 	bulk       bool
@@ -90,6 +95,15 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if r.source, err = s.narrow(r.Range); err != nil {
 		return Stats{}, err
 	}
+	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd {
+		return Stats{}, fmt.Errorf("%s: a stream cannot be followed from a negative offset; follow its last %d records instead", s.path, from.N)
+	}
+	if r.source.streamed && r.needsRandomAccess() {
+		if r.source, err = r.source.Spool(ctx, r.Notify); err != nil {
+			return Stats{}, err
+		}
+		defer func() { err = cmp.Or(err, r.source.Close()) }()
+	}
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)
 	if err := r.openInputs(); err != nil {
@@ -117,8 +131,13 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 			return deliver(row)
 		})
 	}
+	r.cancel(nil)
+	r.background.Wait()
 	if errors.Is(err, idle.ErrTimeout) {
 		err = nil
+	}
+	if err == nil && r.sequential {
+		err = r.reportUntimed()
 	}
 	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {
 		err = ErrSkipped
@@ -126,33 +145,39 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	return r.stats, err
 }
 
+// everyRecord reports whether each record of the range is a match.
+func (r *run) everyRecord() bool { return !r.matches() && r.OnBad != Skip }
+
 // minStride is the smallest Step for which point reads cost less than a scan.
 const minStride = 16
 
 // plan chooses the access path. It returns the matches and their context.
 func (r *run) plan() (stream, error) {
-	r.merged = len(r.inputs) > 1 && r.Order == ByTime
+	if r.merged = len(r.groups()) < len(r.inputs); r.merged && r.Order == ByTime {
+		r.sortOldestFirst()
+	}
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
-	single := r.source.topic == nil
+	single := r.source.single() && !r.source.streamed
 	simpleTail := r.Take.kind == takeLast && single && !r.matches()
 	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
 	r.bulk = r.bulk && (r.Take.kind == takeAll || simpleHead || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
-	everyRecord := !r.matches() && r.OnBad != Skip
 
 	switch {
 	case r.Follow && single:
 		return r.followLog(r.inputs[0])
-	case r.Follow:
+	case r.Follow && r.source.topic != nil:
 		return r.followTopic, r.resolve(needEnd)
+	case r.Follow:
+		return r.followSources, r.resolve(needEnd)
 	case r.Take.kind == takeLast:
 		return r.last, r.resolve(needEnd)
-	case r.Take.kind == takeSample && r.matches():
+	case r.Take.kind == takeSample && (r.matches() || r.source.streamed):
 		return r.reservoir, r.resolve(needStart)
 	case r.samples():
 		return r.selected(r.draw), r.resolve(needOffsets)
-	case r.bulk && r.countOnly && everyRecord:
+	case r.bulk && r.countOnly && r.everyRecord():
 		return r.countAll, r.resolve(needEnd)
-	case r.Step >= minStride && everyRecord && single && r.Context == nil && !r.timed() && r.inputs[0].indexed():
+	case r.Step >= minStride && r.everyRecord() && single && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		step := r.Step
 		r.Step = 0
 		return r.selected(r.inputs[0].stride(step)), r.resolve(needOffsets)
@@ -169,12 +194,15 @@ const maxReadAhead = 16
 // forward reads the resolved range of every input.
 func (r *run) forward(emit func(*row) error) error {
 	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
-	if r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short {
-		slots := make(chan struct{}, r.Workers)
-		return r.combine(func(in *input) stream { return in.scan(in.readAhead(slots)) }, false, emit)
-	}
+	slots := make(chan struct{}, r.Workers)
 	return r.combine(func(in *input) stream {
 		switch {
+		case in.sequential() && r.Positions:
+			return in.rows(in.sequentialRecords)
+		case in.sequential():
+			return in.scan(in.sequentialTasks)
+		case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
+			return in.scan(in.readAhead(slots))
 		case r.Positions || r.merged:
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
 			return in.scan(in.parallel())
@@ -192,35 +220,66 @@ func (r *run) backward(emit func(*row) error) error {
 
 // countAll counts by index arithmetic where offsets are known.
 func (r *run) countAll(emit func(*row) error) error {
-	if len(r.inputs) == 1 && r.inputs[0].byteRanges != nil {
-		return r.inputs[0].copyBlocks(emit)
+	var n uint64
+	for _, in := range r.inputs {
+		switch {
+		case in.sequential():
+			for parts, err := range in.selectedParts {
+				if err != nil {
+					return err
+				}
+				for _, part := range parts {
+					n += uint64(max(part.Count, 1))
+				}
+			}
+		case in.byteRanges != nil:
+			if err := in.copyBlocks(emit); err != nil {
+				return err
+			}
+		default:
+			n += in.size()
+		}
 	}
-	if n := r.size(); n > 0 {
+	if n > 0 {
 		return emit(&row{count: n})
 	}
 	return nil
 }
 
-// combine concatenates or merges one stream per input.
-func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) error {
-	if !r.merged {
-		for i := range r.inputs {
-			if reverse {
-				i = len(r.inputs) - 1 - i
-			}
-			if err := open(r.inputs[i])(emit); err != nil {
-				return err
-			}
+// groups divides the inputs into the sets that are merged by time.
+func (r *run) groups() (groups [][]*input) {
+	for i, in := range r.inputs {
+		if i == 0 || r.Order == ByPartition || r.Order == BySource && in.member != r.inputs[i-1].member {
+			groups = append(groups, nil)
 		}
-		return nil
+		groups[len(groups)-1] = append(groups[len(groups)-1], in)
 	}
+	return groups
+}
 
+// combine concatenates or merges one stream per input.
+func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
+	groups := r.groups()
+	if reverse {
+		slices.Reverse(groups)
+	}
+	for i := 0; i < len(groups) && err == nil; i++ {
+		if r.merged {
+			err = r.merge(groups[i], open, reverse, emit)
+		} else {
+			err = open(groups[i][0])(emit)
+		}
+	}
+	return err
+}
+
+func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
 	cursors := make([]struct {
 		next func() (*row, bool)
 		row  *row
 		err  error
-	}, len(r.inputs))
-	for i, in := range r.inputs {
+	}, len(inputs))
+	for i, in := range inputs {
 		next, stop := iter.Pull(open(in).all(&cursors[i].err))
 		defer stop()
 		cursors[i].next = next
@@ -242,7 +301,7 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 		return nil
 	}
 	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
-		if r.inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
+		if inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
 			return nil
 		}
 		return emit(cursors[i].row)

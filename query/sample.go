@@ -50,6 +50,9 @@ func (r *run) draw(emit func(*row) error) error {
 	chosen := r.chooseOffsets()
 	if !r.Shuffle {
 		return r.combine(func(in *input) stream {
+			if in.sequential() {
+				return in.rows(in.sequentialRecords)
+			}
 			if r.dense(in) {
 				return in.rows(in.scanFor(chosen[in]))
 			}
@@ -75,7 +78,7 @@ func (r *run) draw(emit func(*row) error) error {
 	var rec reader.Record
 	for _, p := range picks {
 		found, err := p.in.get(&rec, p.offset)
-		if found {
+		if out.Source = p.in.member; found {
 			err = r.emitRecord(&out, p.in.id, rec, emit)
 		}
 		if err != nil {
@@ -92,7 +95,10 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	if r.Take.kind == takeFraction {
 		for _, in := range r.inputs {
 			// With one seed, every partition would choose the same offsets.
-			share := sample.NewShare(r.Take.fraction, r.Take.seed+uint64(in.id.Partition)<<32)
+			share := sample.NewShare(r.Take.fraction, r.Take.seed+uint64(in.id.Partition)<<32+uint64(in.member)<<48)
+			if in.sequential() {
+				in.window.sampled = share.Takes
+			}
 			chosen[in] = func(yield func(uint64) bool) {
 				for _, s := range in.spans {
 					for offset := s.From; offset < s.To; offset++ {
@@ -119,9 +125,7 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	var next uint64
 	for _, in := range r.inputs {
 		first, own := next, numbers
-		for _, s := range in.spans {
-			next += s.To - s.From
-		}
+		next += in.size()
 		if len(r.inputs) > 1 {
 			n, _ := slices.BinarySearch(all, next)
 			own, all = slices.Values(all[:n]), all[n:]
@@ -150,9 +154,7 @@ func (r *run) dense(in *input) bool {
 	size := r.size()
 	n := max(min(r.Take.n, size), uint64(r.Take.fraction*float64(size)))
 	if !in.indexed() {
-		if files := in.log.Info().Segments; len(files) > 0 {
-			return n > uint64(files[0].Bytes)/pointReadBytes
-		}
+		return n > uint64(in.fileSize())/pointReadBytes
 	}
 	return n > size/pointReadRecords
 }

@@ -47,7 +47,7 @@ type entry struct {
 // scan emits the rows of tasks.
 func (in *input) scan(tasks iter.Seq[*task]) stream {
 	return func(emit func(*row) error) error {
-		out := row{Record: Record{ID: in.id, Position: -1}}
+		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			out.partial = t.partial
@@ -156,7 +156,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, rec: Record{ID: in.id, Position: -1}}
+	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
@@ -190,6 +190,8 @@ func (t *task) add(lines reader.Lines) {
 	onlyFilter := !r.merged && r.Filter != nil && r.Grep == nil && r.Context == nil
 
 	switch {
+	case r.bulk && r.everyRecord():
+		t.addLines(0, len(block), match)
 	case onlyGrep && r.bulk && r.countOnly:
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:

@@ -2,10 +2,15 @@ package query
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
+	"os"
+	"sync/atomic"
 
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
@@ -24,40 +29,73 @@ type Options struct {
 
 	// Logger receives notices, such as that a followed file was replaced. Nil is silent.
 	Logger *slog.Logger
+
+	// Framing overrides detection for a file or stream. Partitions and topics ignore it.
+	Framing Framing
+
+	// KeepPrefixes reads input that is detected as [Prefixed] or [CRI] as [Lines], so
+	// that a text search also covers the prefixes.
+	KeepPrefixes bool
 }
 
-// Source is a log or topic that can be queried. Any number of queries may run on
-// it concurrently.
+// Source is a log, topic, stream or [Union] that can be queried. Any number of queries
+// may run on it concurrently, but a FIFO or an io.Reader supports only one in total.
 type Source struct {
-	topic *topic.Topic // nil for a single log
-	log   Input
-	plain bool      // the log is a file, not a partition
-	owned io.Closer // nil if the handle is borrowed
+	path  string
+	opts  Options
+	close func() error // nil if everything is borrowed
+
+	// A source has a topic, members, or else a single log.
+	topic   *topic.Topic
+	members []*Source
+	log     Input
+	plain   bool         // the log, or any member, is not a partition
+	format  frame.Format // of a regular file
+
+	streamed bool
+	reader   io.Reader    // nil if the stream is opened by its path
+	consumed *atomic.Bool // a query has started to read the pipe
 }
 
 // Input is one log of a [Source]. It is valid until the source is closed.
 type Input struct {
-	Log *reader.Log
-	ID  topic.ID // the topic and partition; Offset is 0
+	// Log reads the stored lines, without decoding them. It is nil for a FIFO or an
+	// io.Reader. Use [Source.Spool] to get a Log with the records of a stream.
+	Log    *reader.Log
+	ID     topic.ID // the topic and partition; Offset is 0
+	Path   string   // the partition or file, or the name of an io.Reader
+	Source int      // as in Record
 }
 
-// Open opens a topic, a partition or a plain JSON-lines file for reading. The
-// caller must close the source.
+// Open opens a topic, a partition, a file or a FIFO for reading. It detects the format
+// of a file from its content; see [Framing]. The caller must close the source.
 func Open(path string, opts *Options) (*Source, error) {
 	opts = cmp.Or(opts, &Options{})
+	if err := opts.Framing.validate(); err != nil {
+		return nil, err
+	}
 	if topic.IsTopic(path, nil) {
 		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Skip: searchPastDamage, Logger: opts.Logger}})
 		if err != nil {
 			return nil, err
 		}
-		return &Source{topic: t, owned: t}, nil
+		s := FromTopic(t)
+		s.close = t.Close
+		return s, nil
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+		return FromReader(path, nil, opts) // opening blocks, so the query does it
 	}
 	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, RejectNUL: true})
 	if err != nil {
 		return nil, err
 	}
 	s := FromLog(log)
-	s.owned = log
+	if s.opts, s.close = *opts, log.Close; s.plain {
+		if err := s.detectFormat(); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
 	return s, nil
 }
 
@@ -69,7 +107,7 @@ func searchPastDamage(d reader.Damage) error { return d.Err }
 // FromLog returns a source that borrows an open log, such as the one returned by
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.
 func FromLog(log *reader.Log) *Source {
-	s := &Source{log: Input{Log: log}, plain: log.Place().Bare}
+	s := &Source{path: log.Path(), log: Input{Log: log}, plain: log.Place().Bare}
 	// A partition stays readable as a log of its own if its topic.json is damaged.
 	if place, err := offsets.Locate(vfs.OS, log.Path()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
@@ -79,44 +117,53 @@ func FromLog(log *reader.Log) *Source {
 
 // FromTopic returns a source that borrows an open topic. Query.OnBad overrides the
 // topic's Skip option.
-func FromTopic(t *topic.Topic) *Source { return &Source{topic: t} }
+func FromTopic(t *topic.Topic) *Source { return &Source{path: t.Path(), topic: t} }
 
 // Close closes what [Open] opened. It does not close a borrowed log or topic.
 func (s *Source) Close() error {
-	if s.owned == nil {
+	if s.close == nil {
 		return nil
 	}
-	return s.owned.Close()
+	return s.close()
 }
 
-// Topic returns the topic that s reads, or nil if s is a single log.
+// Topic returns the topic that s reads, or nil if s is anything else.
 func (s *Source) Topic() *topic.Topic { return s.topic }
 
-// Inputs returns the single log, or the partitions that are currently visible to
-// consumers, in ascending order.
-func (s *Source) Inputs() ([]Input, error) {
-	if s.topic == nil {
-		return []Input{s.log}, nil
-	}
-	if err := s.topic.Refresh(); err != nil {
-		return nil, err
-	}
-	var inputs []Input
-	meta := s.topic.Meta()
-	for _, i := range meta.Consumed() {
-		p, err := s.topic.Partition(i)
-		if err != nil {
+// Inputs returns the logs of s. For a topic, these are the partitions that are
+// currently visible to consumers, in ascending order.
+func (s *Source) Inputs() (inputs []Input, err error) {
+	for n, s := range s.sources() {
+		if s.topic == nil {
+			inputs = append(inputs, Input{s.log.Log, s.log.ID, s.path, n})
+			continue
+		}
+		if err := s.topic.Refresh(); err != nil {
 			return nil, err
 		}
-		inputs = append(inputs, Input{p.Log(), topic.ID{Topic: meta.Name, Partition: i}})
+		meta := s.topic.Meta()
+		for _, i := range meta.Consumed() {
+			p, err := s.topic.Partition(i)
+			if err != nil {
+				return nil, err
+			}
+			inputs = append(inputs, Input{p.Log(), topic.ID{Topic: meta.Name, Partition: i}, topic.PartitionPath(s.path, i), n})
+		}
 	}
 	return inputs, nil
 }
+
+// single reports whether s is one log or stream.
+func (s *Source) single() bool { return s.topic == nil && s.members == nil }
+
+var errSeveralLogs = errors.New("an offset is ambiguous in several logs; name one log, or select records by time")
 
 // narrow returns the source that a range refers to: s or one of its partitions.
 func (s *Source) narrow(r Range) (*Source, error) {
 	id := r.Partition
 	switch {
+	case s.members != nil && (id != nil || r.HasOffset()):
+		return nil, errSeveralLogs
 	case id == nil && s.topic != nil && r.HasOffset():
 		return nil, fmt.Errorf("%s: %w", s.topic.Path(), ErrNoPartition)
 	case id == nil:
@@ -130,12 +177,12 @@ func (s *Source) narrow(r Range) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{log: Input{p.Log(), *id}}, nil
+	return &Source{path: p.Log().Path(), log: Input{Log: p.Log(), ID: *id}}, nil
 }
 
 func (s *Source) pathOf(id topic.ID) string {
 	if s.topic == nil {
-		return s.log.Log.Path()
+		return s.path
 	}
 	return topic.PartitionPath(s.topic.Path(), id.Partition)
 }

@@ -1,0 +1,233 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/compress"
+	"example.com/jlq/internal/frame"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/reader"
+)
+
+const (
+	chunkBytes = 128 << 10
+	blankBytes = " \t\r\n"
+	pollPeriod = 100 * time.Millisecond
+)
+
+// chunk is one message from a decoder. Its lines are valid until the next is received.
+type chunk struct {
+	reader.Lines
+	position int64 // in the decoded text
+	caughtUp bool  // instead of lines: a followed file was read to its current end
+}
+
+// decoder turns a stream into chunks of whole lines. It has its own goroutine, so that
+// decompression overlaps with matching, and a query can end while a read is blocked.
+type decoder struct {
+	ctx       context.Context
+	source    *Source
+	limit     int  // of one record, in bytes
+	trimBlank bool // drop blank lines at the end
+	follow    bool // wait at the end of the file
+	next      chunk
+
+	chunks chan chunk // closed after err and maybe are set
+	err    error
+	maybe  frame.Kind
+}
+
+// run decodes the stream. It starts again if a followed file is replaced.
+func (d *decoder) run() {
+	defer close(d.chunks)
+	for d.err = d.decode(); d.err == nil && d.follow; d.err = d.decode() {
+		if logger := d.source.opts.Logger; logger != nil {
+			logger.Warn("the file was replaced or truncated; reading it from the start", "path", d.source.path)
+		}
+	}
+	if _, named := errors.AsType[*os.PathError](d.err); d.err != nil && !named {
+		d.err = fmt.Errorf("%s: %w", d.source.path, d.err)
+	}
+}
+
+func (d *decoder) decode() error {
+	s, raw := d.source, d.source.reader
+	if s.pipe() && s.consumed.Swap(true) {
+		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
+	}
+	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes}
+	if raw == nil {
+		file, err := os.Open(s.path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		defer context.AfterFunc(d.ctx, func() { file.Close() })() // interrupts a read from a FIFO
+		if raw = file; d.follow {
+			// Detection could hold back records until the file grows.
+			opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
+			raw = &growingFile{decoder: d, file: file}
+		}
+	}
+	text := frame.NewReader(compress.NewReader(raw), opts)
+	err := d.split(text)
+	d.maybe = text.Format().Maybe
+	return err
+}
+
+// split sends the lines of r as soon as they are complete.
+func (d *decoder) split(r io.Reader) error {
+	var buf, spare []byte // the receiver may still use spare
+	complete := 0         // buf[:complete] is whole lines
+	discarding := false   // inside an oversized line
+	for d.ctx.Err() == nil {
+		old := len(buf)
+		buf = slices.Grow(buf, chunkBytes)
+		n, err := r.Read(buf[old : old+chunkBytes])
+		if buf = buf[:old+n]; discarding {
+			_, rest, ended := bytes.Cut(buf, newline)
+			d.next.position += int64(len(buf) - len(rest))
+			buf, discarding = append(buf[:0], rest...), !ended
+		}
+		if i := bytes.LastIndexByte(buf[old:], '\n'); i >= 0 {
+			complete = old + i + 1
+		}
+		if len(buf)-complete > d.limit {
+			complete, discarding = len(buf), true
+		} else if err == io.EOF && !isBlank(buf[complete:]) {
+			buf = append(buf, '\n')
+			complete = len(buf)
+		}
+
+		end := complete
+		if d.trimBlank && !discarding {
+			// Hold back a bounded run of blank lines until a record follows it.
+			if text := len(bytes.TrimRight(buf[:end], blankBytes)); end-text <= chunkBytes {
+				if end = 0; text > 0 {
+					end = text + bytes.IndexByte(buf[text:], '\n') + 1
+				}
+			}
+		}
+		if end > 0 {
+			if d.sendLines(buf[:end]); d.ctx.Err() != nil {
+				break
+			}
+			buf, spare, complete = append(spare[:0], buf[end:]...), buf, complete-end
+		}
+		if err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return context.Cause(d.ctx)
+}
+
+// sendLines sends whole lines. The last one may lack its end if it is oversized.
+func (d *decoder) sendLines(data []byte) {
+	for len(data) > 0 {
+		c := chunk{Lines: reader.Lines{First: d.next.First}, position: d.next.position}
+		n := bytes.LastIndexByte(data[:min(len(data)-1, d.limit)+1], '\n') + 1
+		if c.Data, c.Count = data[:n], bytes.Count(data[:n], newline); n == 0 {
+			n = cmp.Or(bytes.IndexByte(data, '\n')+1, len(data))
+			err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", d.source.path, c.First, jsonl.ErrTooLarge, d.limit)
+			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
+		}
+		d.send(c)
+		d.next.First += uint64(max(c.Count, 1))
+		d.next.position += int64(n)
+		data = data[n:]
+	}
+}
+
+func (d *decoder) send(c chunk) {
+	select {
+	case d.chunks <- c:
+	case <-d.ctx.Done():
+	}
+}
+
+func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, blankBytes)) == 0 }
+
+// growingFile reads a file that is still being written. It returns io.EOF only after
+// the file has been replaced or truncated.
+type growingFile struct {
+	*decoder
+	file *os.File
+	read int64
+}
+
+func (g *growingFile) Read(p []byte) (int, error) {
+	for replaced := false; ; {
+		n, err := g.file.Read(p)
+		if g.read += int64(n); err != io.EOF || replaced {
+			return n, err
+		}
+		if !g.next.caughtUp {
+			g.next.caughtUp = true
+			g.send(g.next)
+		}
+		select {
+		case <-time.After(pollPeriod):
+		case <-g.ctx.Done():
+			return 0, context.Cause(g.ctx)
+		}
+		opened, err := g.file.Stat()
+		if err != nil {
+			return 0, err
+		}
+		// During a rotation the name is briefly missing, and the writer keeps using
+		// the old file while the new one is empty.
+		named, err := os.Stat(g.file.Name())
+		replaced = opened.Size() < g.read || err == nil && !os.SameFile(opened, named) && named.Size() > 0
+	}
+}
+
+// decoded yields the chunks of a stream. For a followed file, the first iteration stops
+// at the current end and the second continues from there.
+func (in *input) decoded(yield func(chunk, error) bool) {
+	r, s := in.run, in.source
+	if in.decoder == nil {
+		in.decoder = &decoder{
+			ctx: r.ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
+			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), chunks: make(chan chunk),
+		}
+		if in.decoder.limit < 0 {
+			in.decoder.limit = math.MaxInt
+		}
+		if s.pipe() {
+			go in.decoder.run() // a blocked read must not delay the end of the query
+		} else {
+			r.background.Go(in.decoder.run)
+		}
+	}
+	for open := true; open; {
+		var c chunk
+		select {
+		case c, open = <-in.decoder.chunks:
+		case <-r.ctx.Done():
+		}
+		if r.ctx.Err() != nil {
+			yield(chunk{}, context.Cause(r.ctx))
+			return
+		}
+		if open && (c.caughtUp || !yield(c, nil)) {
+			return
+		}
+	}
+	in.suggestFraming(in.decoder.maybe)
+	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
+		in.warn(fmt.Errorf("%w; skipping the rest", err))
+	} else if err != nil {
+		yield(chunk{}, err)
+	}
+}

@@ -1,0 +1,153 @@
+package query
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/reader"
+)
+
+// window applies Range and Times to an input that cannot be searched: a stream, or a
+// log that is not in time order. Such an input is called sequential.
+type window struct {
+	in       *input
+	from, to Bound
+	times    reader.TimeRange
+	timed    bool                     // a record's timestamp can affect the result
+	sampled  func(offset uint64) bool // nil unless the query takes a Fraction
+
+	started, ended bool // the bounds were reached
+	inTime         bool // the latest timestamp satisfies times
+	sawTime        bool
+	sawDisorder    bool
+	example        []byte // a record that explains why no timestamp was found
+}
+
+func newWindow(in *input) *window {
+	r := in.run
+	w := &window{in: in, from: r.Range.From, to: r.Range.To, times: r.Times, inTime: r.Times.Since.IsZero()}
+	w.timed = r.timed() || w.from.Kind == AtTime || w.to.Kind == AtTime
+	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
+	return w
+}
+
+// keeps reports whether the next record is selected. line is empty if it is oversized.
+func (w *window) keeps(offset uint64, line []byte) bool {
+	if w.timed {
+		if t, ok := jsonl.Time(line, w.times.Field); ok {
+			w.sawTime, w.inTime = true, w.times.Holds(t)
+			w.ended = w.ended || w.to.Kind == AtTime && !t.Before(w.to.Time)
+			switch {
+			case w.from.Kind != AtTime:
+			case !t.Before(w.from.Time):
+				w.started = true
+			case w.started && !w.sawDisorder:
+				w.sawDisorder = true
+				w.in.warn(fmt.Errorf("%s: the log is not in time order, so the range includes older records", w.in.path))
+			}
+		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
+			w.example = append(w.example[:0], line...)
+		}
+	}
+	w.started = w.started || w.from.Kind == AtOffset && offset >= w.from.N
+	w.ended = w.ended || w.to.Kind == AtOffset && offset >= w.to.N
+	return w.started && !w.ended && w.inTime && (w.sampled == nil || w.sampled(offset))
+}
+
+// appendSelected appends the runs of selected lines of c to parts.
+func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
+	all := w.started && w.to.Kind == AtEnd && !w.timed && w.sampled == nil
+	if all || c.Large != nil && w.keeps(c.First, nil) {
+		return append(parts, c)
+	}
+	offset, start, adjacent := c.First, 0, false
+	for line := range bytes.Lines(c.Data) {
+		keep := w.keeps(offset, bytes.TrimSuffix(line, newline))
+		if keep && !adjacent {
+			parts = append(parts, chunk{Lines: reader.Lines{First: offset, Data: c.Data[start:start], Valid: c.Valid}, position: c.position + int64(start)})
+		}
+		if keep {
+			part := &parts[len(parts)-1]
+			part.Data, part.Count = part.Data[:len(part.Data)+len(line)], part.Count+1
+		}
+		offset, start, adjacent = offset+1, start+len(line), keep
+	}
+	return parts
+}
+
+// stored yields the blocks of a log as chunks without positions.
+func (in *input) stored(yield func(chunk, error) bool) {
+	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+		if !yield(chunk{Lines: lines}, err) {
+			return
+		}
+	}
+}
+
+// selectedParts yields the selected parts of each chunk of a sequential input.
+func (in *input) selectedParts(yield func([]chunk, error) bool) {
+	chunks, w := iter.Seq2[chunk, error](in.stored), in.window
+	if in.source.streamed {
+		chunks = in.decoded
+	}
+	var parts []chunk
+	for c, err := range chunks {
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		in.run.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
+		in.next = c.First + uint64(max(c.Count, 1))
+		parts = w.appendSelected(parts[:0], c)
+		if !yield(parts, nil) || w.ended || w.to.Kind == AtOffset && in.next >= w.to.N {
+			return
+		}
+	}
+	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {
+		in.noTime = fmt.Errorf("%s: %w: %s", in.path, reader.ErrNoTime, jsonl.ExplainNoTime(w.example, w.times.Field))
+	}
+}
+
+// sequentialTasks scans a sequential input, one chunk at a time, so that no result
+// waits for more input.
+func (in *input) sequentialTasks(yield func(*task) bool) {
+	var t task
+	for parts, err := range in.selectedParts {
+		t.reset(in)
+		for _, part := range parts {
+			t.add(part.Lines)
+		}
+		if in.run.merged {
+			t.push(entry{kind: excluded}) // see readAhead
+		}
+		if t.scanned, t.err = 0, err; !yield(&t) { // selectedParts reports the progress
+			return
+		}
+	}
+}
+
+// sequentialRecords yields the selected records of a sequential input.
+func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
+	for parts, err := range in.selectedParts {
+		for i := 0; i < len(parts) && err == nil; i++ {
+			part := &parts[i]
+			if part.Large != nil {
+				err = in.skipDamage(*part.Large)
+			}
+			rec := reader.Record{Offset: part.First, Position: part.position}
+			for line := range bytes.Lines(part.Data) {
+				if rec.Data = bytes.TrimSuffix(line, newline); !yield(rec, nil) {
+					return
+				}
+				rec.Offset++
+				rec.Position += int64(len(line))
+			}
+		}
+		if err != nil {
+			yield(reader.Record{}, err)
+			return
+		}
+	}
+}

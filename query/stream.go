@@ -1,0 +1,138 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"example.com/jlq/internal/frame"
+	"example.com/jlq/reader"
+)
+
+// ErrMalformed is matched by the error of a stream that cannot be decoded to its end,
+// such as a truncated gzip file. The records before that point are delivered first.
+// Under the [Skip] policy it is a [Warning] instead.
+var ErrMalformed = frame.ErrMalformed
+
+// Framing is the way in which a file or stream separates its records. The zero value
+// detects it, and always reads valid JSON lines as [Lines]. Compression (gzip, zstd,
+// bzip2, xz) and UTF-16 are detected with every framing.
+type Framing string
+
+// The supported framings. Records that span lines are compacted.
+const (
+	Lines    Framing = "lines"    // one record per line
+	CR       Framing = "cr"       // lines that end with a carriage return
+	Values   Framing = "values"   // concatenated or indented JSON values, or RFC 7464
+	Array    Framing = "array"    // the elements of a top-level array
+	Prefixed Framing = "prefixed" // lines with text before the JSON, as from docker compose
+	CRI      Framing = "cri"      // the container log format of Kubernetes nodes
+)
+
+func (f Framing) validate() error {
+	if names := frame.Kinds[1:]; f != "" && !slices.Contains(names, string(f)) {
+		return fmt.Errorf("query: unknown Framing %q; use one of %s", f, strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// FromReader returns a stream that reads r, which may be compressed. name identifies it
+// in errors and events. The source supports one query and does not close r.
+//
+// A query that ends early does not wait for a Read in progress. The goroutine that made
+// the call exits when the call returns.
+func FromReader(name string, r io.Reader, opts *Options) (*Source, error) {
+	s := &Source{path: name, plain: true, streamed: true, reader: r, consumed: new(atomic.Bool), opts: *cmp.Or(opts, &Options{})}
+	if err := s.opts.Framing.validate(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// detectFormat makes a file a stream unless its stored lines are its records.
+func (s *Source) detectFormat() error {
+	file, err := os.Open(s.path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	f, err := frame.Detect(file, info.Size())
+	switch {
+	case s.opts.Framing != "":
+		f.Kind, f.Maybe, f.Binary = frame.Kind(s.opts.Framing), frame.Auto, ""
+	case f.Plain() && f.Maybe == frame.Auto:
+	case s.opts.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
+		f.Kind = frame.Lines
+	case s.log.Log.Info().HasIndex: // stored offsets refer to its lines
+		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
+	}
+	s.format, s.streamed = f, !f.Plain()
+	return err
+}
+
+// Streamed reports whether s is a stream or, for a [Union], contains one.
+func (s *Source) Streamed() bool { return s.streamed }
+
+// pipe reports whether s is a stream that can be read only once, and may block.
+func (s *Source) pipe() bool { return s.streamed && s.members == nil && s.log.Log == nil }
+
+// grows reports whether s is a stream that can be followed past its current end.
+func (s *Source) grows() bool { return s.streamed && !s.pipe() && s.format.Compression == "" }
+
+// Spool returns a source with the same records that allows random access and repeated
+// queries. It decodes each stream into a file in [os.TempDir] and borrows the other logs
+// of s. The caller must close the result, which removes those files. notify is as in
+// [Query] and may be nil.
+func (s *Source) Spool(ctx context.Context, notify func(Event)) (_ *Source, err error) {
+	var cleanup []func() error
+	closeAll := func() (err error) {
+		for _, do := range slices.Backward(cleanup) {
+			err = errors.Join(err, do())
+		}
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, closeAll())
+		}
+	}()
+	sources := slices.Clone(s.sources())
+	for i, from := range sources {
+		if !from.streamed {
+			continue
+		}
+		dir, err := os.MkdirTemp("", "jlq-")
+		if err != nil {
+			return nil, fmt.Errorf("%s: cannot create a temporary copy: %w", from.path, err)
+		}
+		cleanup = append(cleanup, func() error { return os.RemoveAll(dir) })
+		file, err := os.Create(filepath.Join(dir, filepath.Base(from.path)+".jsonl"))
+		if err != nil {
+			return nil, err
+		}
+		_, err = from.Copy(ctx, &Query{Notify: notify}, file)
+		if err := cmp.Or(err, file.Close()); err != nil {
+			return nil, err
+		}
+		log, err := reader.Open(file.Name(), &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger})
+		if err != nil {
+			return nil, err
+		}
+		cleanup = append(cleanup, log.Close)
+		sources[i] = &Source{path: from.path, plain: true, log: Input{Log: log, ID: from.log.ID}}
+	}
+	spooled := Union(sources...)
+	spooled.close = closeAll
+	return spooled, nil
+}

@@ -1,0 +1,273 @@
+package query
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+func gzipped(t *testing.T, text string) []byte {
+	var b bytes.Buffer
+	w := must(gzip.NewWriterLevel(&b, gzip.BestSpeed))
+	must(io.WriteString(w, text))
+	require.NoError(t, w.Close())
+	return b.Bytes()
+}
+
+func fileSource[T string | []byte](t *testing.T, content T) *Source {
+	path := filepath.Join(t.TempDir(), "app.log")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return open(t, path)
+}
+
+func textSource(text string) *Source { return must(FromReader("text", strings.NewReader(text), nil)) }
+
+func copyText(t *testing.T, s *Source, q *Query) (string, error) {
+	var b strings.Builder
+	_, err := s.Copy(t.Context(), q, &b)
+	return b.String(), err
+}
+
+// expecter starts a query and returns a function that waits for its next results.
+func expecter(t *testing.T, s *Source, q *Query) func(want ...string) {
+	next, stop := iter.Pull2(s.Records(t.Context(), q))
+	t.Cleanup(stop)
+	return func(want ...string) {
+		t.Helper()
+		for _, line := range want {
+			rec, err, _ := next()
+			require.NoError(t, err)
+			require.Equal(t, line, string(rec.Data))
+		}
+	}
+}
+
+func extendFile(t *testing.T, path, text string) {
+	file := must(os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600))
+	must(file.WriteString(text))
+	require.NoError(t, file.Close())
+}
+
+// checkSplit compares a stream that arrives in pieces with a naive split into lines.
+func checkSplit(t *testing.T, text []byte, piece, limit uint8, trim bool) {
+	text = append([]byte("{}\n{}\n"), text...) // so that no encoding is detected
+	maxBytes := int(limit) + 2
+	lines := bytes.Split(text, newline)
+	blankEnd := func() bool { last := lines[len(lines)-1]; return isBlank(last) }
+	for _, line := range lines {
+		if isBlank(line) && len(line) > maxBytes || bytes.IndexByte(line, 0) >= 0 {
+			return // two rules apply to such a line
+		}
+	}
+	for first := true; (first || trim) && blankEnd(); first = false {
+		lines = lines[:len(lines)-1]
+	}
+	var want, got []string
+	position := 0
+	for i, line := range lines {
+		if len(line) > maxBytes || isBlank(line) {
+			want = append(want, fmt.Sprint(i, " skipped"))
+		} else {
+			want = append(want, fmt.Sprint(i, position, " ", string(line)))
+		}
+		position += len(line) + 1
+	}
+
+	var pieces []io.Reader
+	for p := range slices.Chunk(text, int(piece)+1) {
+		pieces = append(pieces, bytes.NewReader(p))
+	}
+	s := must(FromReader("text", io.MultiReader(pieces...), &Options{Framing: Lines, MaxRecordBytes: maxBytes}))
+	q := &Query{OnBad: Skip, Positions: true, TrimBlankLines: trim, Notify: func(e Event) {
+		if e.Kind != Scanned {
+			got = append(got, fmt.Sprint(e.ID.Offset, " skipped"))
+		}
+	}}
+	for rec, err := range s.Records(t.Context(), q) {
+		require.NoError(t, err)
+		got = append(got, fmt.Sprint(rec.ID.Offset, rec.Position, " ", string(rec.Data)))
+	}
+	require.Equal(t, want, got, "%q in pieces of %d, limit %d, trim %v", text, piece+1, maxBytes, trim)
+}
+
+func TestStreamSplit(t *testing.T) {
+	rng := testplan.Rand(t)
+	for range testplan.Count(300, 2000) {
+		text := make([]byte, rng.IntN(40))
+		for i := range text {
+			text[i] = "xxxx \r\n\n"[rng.IntN(8)]
+		}
+		checkSplit(t, text, uint8(rng.IntN(20)), uint8(rng.IntN(10)), rng.IntN(2) == 0)
+	}
+}
+
+func FuzzStreamSplit(f *testing.F) {
+	f.Add([]byte("a\n\nlong line\nb\n \n"), uint8(3), uint8(4), true)
+	f.Fuzz(func(t *testing.T, text []byte, piece, limit uint8, trim bool) {
+		checkSplit(t, text[:min(len(text), chunkBytes/2)], piece, limit, trim)
+	})
+}
+
+func TestPipeDeliversEachRecordAsItArrives(t *testing.T) {
+	for _, q := range []*Query{{}, {Filter: below40}, {JQ: must(CompileJQ(".", nil))}, {Follow: true, Take: Last(1)}, {Take: Fraction(1, 0)}} {
+		r, w := io.Pipe()
+		t.Cleanup(func() { w.Close() }) // after the query has ended with a read still blocked
+		expect := expecter(t, must(FromReader("pipe", r, nil)), q)
+		for _, line := range []string{`{"n":1}`, `{"n":2}`} {
+			go fmt.Fprintln(w, line)
+			expect(line)
+		}
+	}
+}
+
+func TestPipeCancel(t *testing.T) {
+	r, w := io.Pipe()
+	defer w.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		fmt.Fprintln(w, "{}")
+		cancel()
+	}()
+	_, err := must(FromReader("pipe", r, nil)).Count(ctx, nil)
+	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestStreamMemoryIsConstant(t *testing.T) {
+	for _, unit := range []string{`{"n":1,"pad":"` + strings.Repeat("x", 100) + "\"}\n", "one endless line"} {
+		block := strings.Repeat(unit, 1<<20/len(unit))
+		parts := []io.Reader{strings.NewReader("{}\n")}
+		for range 32 {
+			parts = append(parts, strings.NewReader(block))
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		s := must(FromReader("text", io.MultiReader(parts...), &Options{MaxRecordBytes: 1000}))
+		require.NotEmpty(t, must(copyText(t, s, &Query{Take: Last(3), OnBad: Skip})))
+		runtime.ReadMemStats(&after)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(8<<20))
+	}
+}
+
+// A stream gives the same results as a file for the queries that TestModel lacks.
+func TestStreamLikeFile(t *testing.T) {
+	var text string
+	for i := range 50 {
+		text += fmt.Sprintf("{\"ts\":%d,\"n\":%d}\n", at(i).Unix(), i)
+	}
+	file, temp := fileSource(t, text), t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	for _, r := range []string{"start", "end", ":start", "7", "99", "-3", "-99", "3:-40", fmt.Sprintf("@%d:%d", at(5).Unix(), at(9).Unix()), "@2100-01-01"} {
+		for _, q := range []*Query{{}, {Take: Fraction(0.5, 1)}, {Take: Fraction(0.5, 1), Shuffle: true}, {Take: Sample(3, 1), Filter: below40}} {
+			q.Range = must(ParseRange(r, noon))
+			require.Equal(t, must(copyText(t, file, q)), must(copyText(t, textSource(text), q)), r)
+		}
+		q := &Query{Range: must(ParseRange(r, noon)), Positions: true}
+		want, wantErr := file.Get(t.Context(), q, nil)
+		got, err := textSource(text).Get(t.Context(), q, nil)
+		if require.IsType(t, wantErr, err, r); err == nil {
+			require.Equal(t, want, got, r)
+		}
+	}
+	require.Empty(t, must(os.ReadDir(temp)))
+}
+
+func TestPipeSupportsOneQuery(t *testing.T) {
+	s := textSource("{}\n")
+	spooled := must(s.Spool(t.Context(), nil))
+	for range 2 {
+		require.EqualValues(t, 1, must(spooled.Count(t.Context(), nil)))
+	}
+	require.NoError(t, spooled.Close())
+	_, err := s.Count(t.Context(), nil)
+	require.ErrorContains(t, err, "already been read")
+}
+
+func TestTruncatedArchive(t *testing.T) {
+	data := gzipped(t, "{}\n[]\n{\"cut")
+	s := fileSource(t, data[:len(data)-4])
+	for _, q := range []*Query{{}, {Take: Last(2)}} {
+		got, err := copyText(t, s, q)
+		require.ErrorIs(t, err, ErrMalformed)
+		require.Equal(t, "{}\n[]\n", got)
+	}
+	require.EqualValues(t, 2, must(s.Count(t.Context(), &Query{OnBad: Skip})))
+}
+
+func TestTrailingBlankLines(t *testing.T) {
+	// The large file is read by position, without counting its lines.
+	for _, padding := range []int{0, 9 << 20} {
+		text := "{\"n\":99,\"pad\":\"" + strings.Repeat("x", padding) + "\"}\n{\"n\":1}\n\n \r\n"
+		for _, q := range []*Query{{}, {Reverse: true}, {Take: Last(1)}} {
+			q.Filter, q.OnBad = below40, Fail
+			require.Equal(t, "{\"n\":1}\n", must(copyText(t, fileSource(t, text), q)))
+			require.Equal(t, "{\"n\":1}\n", must(copyText(t, textSource(text), q)))
+		}
+	}
+	for _, s := range []*Source{fileSource(t, "{}\n\n{}\n"), textSource("{}\n\n{}\n")} {
+		_, err := s.Count(t.Context(), &Query{Filter: below40})
+		require.ErrorIs(t, err, ErrSkipped, "a blank line before a record may be a lost record")
+	}
+}
+
+func TestUnionOfRotatedFiles(t *testing.T) {
+	older, newer := "{\"ts\":1}\n{\"ts\":2,\"n\":1}\n", "{\"ts\":2,\"n\":2}\n{\"ts\":3}\n"
+	s := Union(fileSource(t, newer), fileSource(t, ""), fileSource(t, gzipped(t, older)))
+	require.Equal(t, older+newer, must(copyText(t, s, nil)), "a tie goes to the older file")
+	require.Equal(t, newer+older, must(copyText(t, s, &Query{Order: BySource})))
+	_, err := copyText(t, s, &Query{Range: must(ParseRange("1:", noon))})
+	require.ErrorIs(t, err, errSeveralLogs)
+}
+
+func TestUnionWithoutTimestamps(t *testing.T) {
+	var warned []string
+	q := &Query{Times: reader.TimeRange{Since: noon}, Notify: func(e Event) {
+		if e.Kind == Warning {
+			warned = append(warned, e.Path)
+		}
+	}}
+	_, err := Union(textSource("{}\n"), fileSource(t, "{}\n"), fileSource(t, "")).Count(t.Context(), q)
+	require.ErrorIs(t, err, reader.ErrNoTime)
+	require.EqualValues(t, 1, must(Union(textSource("{}\n"), fileSource(t, `{"ts":"2100-01-01T00:00:00Z"}`)).Count(t.Context(), q)))
+	require.Equal(t, []string{"text"}, warned)
+}
+
+func TestFollowUnion(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "events")
+	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS}}))
+	appendTo(t, topic.PartitionPath(dir, 0), 0, []byte(`{"ts":3}`))
+	const cri = "2026-03-02T08:00:00.000000000Z stdout F "
+	plain, framed := fileSource(t, "{\"ts\":5}\n"), fileSource(t, cri+"{\"ts\":4}\n"+cri+`{"ts"`)
+	s := Union(plain, framed, open(t, dir), fileSource(t, gzipped(t, "{\"ts\":1}\n{\"ts\":2}\n")))
+	expect := expecter(t, s, &Query{Follow: true, Take: Last(4)})
+	expect(`{"ts":2}`, `{"ts":3}`, `{"ts":4}`, `{"ts":5}`)
+
+	extendFile(t, framed.path, ":6}\n")
+	expect(`{"ts":6}`)
+	extendFile(t, plain.path, "{\"ts\":7}\n")
+	expect(`{"ts":7}`)
+	appendTo(t, topic.PartitionPath(dir, 1), 0, []byte(`{"ts":8}`))
+	expect(`{"ts":8}`)
+	if runtime.GOOS == "windows" {
+		return // an open file cannot be renamed
+	}
+	require.NoError(t, os.Rename(framed.path, framed.path+".1"))
+	extendFile(t, framed.path+".1", cri+"{\"ts\":9}\n")
+	extendFile(t, framed.path, cri+"{\"ts\":10}\n")
+	expect(`{"ts":9}`, `{"ts":10}`)
+}
