@@ -97,7 +97,7 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 
 // benchLog measures reads of the records that path holds when it is opened.
 func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
-	s, err := c.open(path, c.offsets.Partition, c.readFlags)
+	s, err := c.openSeekable(cmd.Context(), path, c.offsets.Partition, c.readFlags)
 	if err != nil {
 		return err
 	}

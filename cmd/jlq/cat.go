@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 func (a *app) catCmd() *cobra.Command {
 	f := &printFlags{limit: -1}
 	cmd := &cobra.Command{
-		Use:   "cat LOG",
+		Use:   "cat LOG…",
 		Short: "print records",
 		Long: `cat prints the records of a log or of a range. It stops at the end that the log had when
 the command started, and never waits for a writer. A range that starts before the first
@@ -17,15 +17,19 @@ it skips damaged records and blank lines, reports the total and exits with code 
 
 The partitions of a topic are merged by timestamp (see --order). A record without a
 timestamp follows the previous record of its partition. For a topic, -o takes times, or
-record IDs that select one partition: orders-0@42 or orders-0@42:50.`,
+record IDs that select one partition: orders-0@42 or orders-0@42:50.
+
+` + logsHelp,
 		Example: `  jlq cat -o 100:200 orders
   jlq cat -r -n 5 -F pretty app.jsonl
   jlq cat -o @-3h:now orders | jq .level
   jlq cat -o orders-0@42: orders
+  jlq cat --order time --since -1d app.log*
+  kubectl logs -f pod | jlq cat -F log
   jlq cat -F csv --fields ts,level,user.id app.jsonl
   jlq cat -F '%i %{customer} %{total}\n' orders`,
-		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.printRecords(cmd, args[0], f, nil) },
+		Args: a.wantLogs,
+		RunE: func(cmd *cobra.Command, args []string) error { return a.printLogs(cmd, args, f, nil) },
 	}
 	f.addCat(cmd)
 	f.where.add(cmd)

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -32,16 +32,23 @@ func (s *source) explain(err error) error {
 		return recordError(s.path, e)
 	}
 	var hints []string
+	path := s.path
+	if i := slices.IndexFunc(s.names, func(name string) bool { return withPath(name, err) == err }); i >= 0 {
+		path = s.names[i]
+	}
+	if errors.Is(err, query.ErrMalformed) && s.canSkip && errors.Is(err, io.ErrUnexpectedEOF) {
+		hints = []string{"use --on-bad skip to accept the records before the damage"}
+	}
 	skippable := errors.Is(err, partition.ErrTooLarge)
 	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
 	_, corrupt := errors.AsType[*partition.CorruptError](err)
 	switch {
-	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
+	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
 	case missing != nil || corrupt && !skippable:
 		skippable = true
-		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", s.path)}
+		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", path)}
 	}
 	if skippable && s.canSkip {
 		hints = slices.Insert(hints, 0, "use --on-bad skip to skip such records")
@@ -69,13 +76,7 @@ func noLog(path string, err error) error {
 	} else if errors.Is(err, partition.ErrNotLog) {
 		similar = help.LogIn(path)
 	}
-	info, statErr := os.Stat(path)
-	isStream := statErr == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice|fs.ModeSocket) != 0
-	switch {
-	case path == "-" && errors.Is(err, fs.ErrNotExist), isStream:
-		// Read commands open streams, so only commands such as verify get here.
-		return &usageError{err, "this command needs a stored log; store it first: … | jlq append NEW.jsonl"}
-	case similar != "":
+	if similar != "" {
 		return &usageError{err, "did you mean " + similar + "?"}
 	}
 	return err

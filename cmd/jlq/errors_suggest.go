@@ -17,9 +17,6 @@ import (
 	"example.com/jlq/query"
 )
 
-// throughPipe is the hint for an attempt to read a pipe as a log.
-const throughPipe = "to query piped input, store it first: … | jlq append NEW.jsonl"
-
 func seeHelp(cmd *cobra.Command) string { return "run '" + cmd.CommandPath() + " --help' for usage" }
 
 // unknownCommand rejects args[0], if there is one, as a subcommand of parent.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -35,7 +37,8 @@ func (f *printFlags) add(cmd *cobra.Command, rangeUsage, numberUsage string) {
 	f.jq.add(cmd)
 	f.pager.add(cmd)
 	f.order = newChoice("time", "partition")
-	cmd.Flags().Var(&f.order, "order", "merge the partitions of a topic by timestamp, or read one after another")
+	cmd.Flags().Var(&f.order, "order", orderUsage)
+	cmd.Flags().Lookup("order").DefValue = ""
 	cmd.Flags().VarP(&f.limit, "number", "n", numberUsage)
 }
 
@@ -49,6 +52,7 @@ func (f *printFlags) addStep(cmd *cobra.Command) {
 }
 
 const (
+	orderUsage   = "merge partitions and logs by timestamp, or read one after another (default: merge only within a topic)"
 	reverseUsage = "print the last record first"
 	vimgrepUsage = "print FILE:LINE:COLUMN:TEXT, for the quickfix list of an editor"
 	vimgrepHelp  = `--vimgrep prints FILE:LINE:COLUMN:TEXT for an editor's list of matches. FILE is the plain
@@ -95,7 +99,13 @@ func (f *formatFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.rawCells, "raw-cells", false, "with csv and tsv, keep strings exact, even those that a spreadsheet would run as formulas")
 	flags.BoolVar(&f.offsets, "offsets", false, "print the offset before each record")
 	flags.BoolVar(&f.ids, "ids", false, "print the record ID, such as orders-0@42, before each record")
-	flags.Var(&f.color, "color", "when to use color; auto means on a terminal, unless NO_COLOR is set")
+	flags.Var(&f.color, "color", "when to use color; auto means on a terminal, unless NO_COLOR is set; --color alone means auto")
+}
+
+// needsJSON reports whether the format parses records.
+func (f *formatFlags) needsJSON() bool {
+	name := string(f.format)
+	return f.fields != "" || strings.Contains(name, "%{") || name != "raw" && slices.Contains(format.Names, name)
 }
 
 // newPrinter returns a printer for the log at path. The flags complete opts.

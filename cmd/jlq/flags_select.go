@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -20,6 +21,15 @@ const offsetsHelp = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 type readFlags struct {
 	max   sizeFlag
 	onBad choice // registered by selectFlags
+	input choice // registered by addInput
+
+	keepPrefixes bool // see query.Options
+}
+
+// addInput registers --input, for a command that reads other programs' logs.
+func (f *readFlags) addInput(cmd *cobra.Command) {
+	f.input = newChoice(frame.Kinds...)
+	cmd.Flags().Var(&f.input, "input", "how a file or stream separates its records (see 'jlq help input')")
 }
 
 func (f *readFlags) add(cmd *cobra.Command) {
@@ -51,6 +61,7 @@ type selectFlags struct {
 
 func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	f.addTimeSearch(cmd)
+	f.addInput(cmd)
 	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
 	f.onBad = newChoice("fail", "skip")
 	flags := cmd.Flags()

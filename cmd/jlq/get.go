@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/render"
+	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -26,7 +27,9 @@ exits with code 1. Ranges are clamped to the log.
 For a topic, each OFFSET needs a partition, as in the record ID orders-0@42.
 
 With -, get reads one offset per line from stdin and answers each immediately. It ignores
-text after a tab, so it accepts the output of --offsets and --ids.`
+text after a tab, so it accepts the output of --offsets and --ids.
+
+LOG may also be a compressed file or stdin; see 'jlq help input'.`
 
 type getCommand struct {
 	*app
@@ -60,7 +63,9 @@ func (a *app) getCmd() *cobra.Command {
 		Args: wantArgs(2, -1, "a LOG and at least one OFFSET"),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1:]) },
 	}
+	a.stdinFirst(cmd)
 	c.readFlags.add(cmd)
+	c.addInput(cmd)
 	c.format.add(cmd)
 	c.jq.add(cmd)
 	c.context.add(cmd, "record")
@@ -86,7 +91,10 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	}
 	c.out.Paginate(string(c.pager))
 	requests := make(chan getRequest, max(len(args), 1024))
-	if len(args) == 1 && args[0] == "-" {
+	fromStdin := len(args) == 1 && args[0] == stdinArg
+	if fromStdin && path == stdinArg {
+		return usagef("get: the log and the offsets cannot both come from stdin")
+	} else if fromStdin {
 		c.out.Follow(cancel)
 		go readRequests(ctx, c.stdin, zone, requests)
 	} else {
@@ -109,6 +117,11 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		s, err := c.open(path, id, c.readFlags)
 		if err == nil && s.Topic() != nil {
 			return s.finish(ambiguousOffset(path, req.text))
+		}
+		if err == nil && (fromStdin || len(args) > 1 || c.context.largest() > 0) {
+			if err := c.spool(ctx, s); err != nil {
+				return s.finish(err)
+			}
 		}
 		if err = c.tolerate(err); err != nil {
 			return err
@@ -166,7 +179,13 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 		q.Range.To = query.Bound{Kind: query.AtOffset, N: at + 1 + size.After}
 	}
 	var trimmed error // the whole range lies before the first retained record
-	q.Notify = func(e query.Event) { trimmed = cmp.Or(trimmed, e.Err) }
+	q.Notify = func(e query.Event) {
+		if hasType[*partition.RangeError](e.Err) {
+			trimmed = e.Err
+		} else if e.Kind == query.Warning {
+			render.Warn(c.ui, e.Err)
+		}
+	}
 	_, err := s.Run(ctx, &q, func(rec *query.Record) error { return c.print(ctx, rec) })
 	return cmp.Or(err, trimmed)
 }

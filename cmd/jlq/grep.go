@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,11 +28,14 @@ fixed strings (use --format), and -n prints line numbers (use -m N to stop after
 
 --offsets and --ids start each line with the offset or record ID, followed by ":" for a
 match or "-" for context. In a topic, both print IDs. With several LOGs, each line starts
-with the path. --order, --where, --jq and ranges work as in 'jlq cat'.
+with the path, and --order time merges the matches. Stdin, compressed files, --where, --jq
+and ranges work as in 'jlq cat'. Compose and CRI prefixes are searched and printed too,
+unless another flag needs the JSON after them.
 
 -n prints the line of each record in its file, counted from 1. For a partition or topic it
 also prints the segment file, unless -h is given. Line numbers are derived from offsets, so
-they are too high after damage that destroyed newlines in the same segment.
+they are too high after damage that destroyed newlines in the same segment. In input whose
+records are not lines, such as indented JSON, they count records.
 
 ` + vimgrepHelp + `
   :set grepprg=jlq\ grep\ --vimgrep grepformat=%f:%l:%c:%m
@@ -65,18 +69,19 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if err := rejectGrepFlags(cmd); err != nil {
 		return err
 	}
-	positional := !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file") && len(logs) > 0
+	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
+	positional := !given && len(logs) > 0
 	if positional {
 		c.patterns, logs = logs[:1], logs[1:]
 	}
-	if len(logs) == 0 {
+	if logs = c.orStdin(logs); len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
 	patterns, err := query.CompileGrep(c.patterns, &c.options)
 	if e, ok := errors.AsType[*grep.Error](err); ok && c.options.Fixed {
 		return &usageError{errors.New(e.String()), "use 'LC_ALL=C grep -a PATTERN FILE' to search for arbitrary bytes"}
 	} else if ok {
-		return &usageError{errors.New(e.String()), "use -F for a literal string; patterns are RE2: https://github.com/google/re2/wiki/Syntax"}
+		return &usageError{errors.New(e.String()), cmp.Or(c.syntaxHint(cmd), "use -F for a literal string; patterns are RE2: https://github.com/google/re2/wiki/Syntax")}
 	} else if err != nil {
 		return err
 	}
@@ -86,11 +91,16 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	}
 
 	worst, found := exitOK, false
-	for _, path := range logs {
-		matches, err := c.search(cmd, path, patterns)
+	together := 1
+	if cmd.Flags().Changed("order") && c.order.value == "time" && !c.summary() && !c.offsets.HasOffset() {
+		together = len(logs)
+	}
+	for group := range slices.Chunk(logs, together) {
+		matches, err := c.search(cmd, group, patterns)
+		err = c.suppress(err)
 		switch found = found || matches > 0; {
 		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.patterns[0]) && strings.Trim(c.patterns[0], ".") != "":
-			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", path, c.patterns[0])}
+			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", logs[0], c.patterns[0])}
 		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:
 			return err
 		}
@@ -100,15 +110,21 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		worst = max(worst, exitCode(err))
 	}
 	if !found {
+		if worst == exitOK && !c.options.Invert {
+			c.hint(c.syntaxHint(cmd))
+		}
 		worst = max(worst, exitMissing)
 	}
 	return silent(worst)
 }
 
-// search searches one log and returns the number of matches.
-func (c *grepCommand) search(cmd *cobra.Command, path string, patterns *query.Grep) (matches uint64, err error) {
+// summary reports whether grep prints one line, or none, for each log.
+func (c *grepCommand) summary() bool { return c.count || c.quiet || c.with || c.without }
+
+// search searches logs as one and returns the number of matches.
+func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.Grep) (matches uint64, err error) {
 	ctx, lineNumbers := cmd.Context(), c.lineNumber || c.vimgrep
-	q, p, err := c.printQuery(cmd, path, &c.printFlags, lineNumbers)
+	q, p, err := c.printQuery(cmd, &c.printFlags, lineNumbers)
 	if err != nil {
 		return 0, err
 	}
@@ -119,20 +135,23 @@ func (c *grepCommand) search(cmd *cobra.Command, path string, patterns *query.Gr
 		}
 	}
 	style := &render.Grep{
-		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, Path: path, ShowPath: c.names, Column: c.vimgrep,
+		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, ShowPath: c.names, Column: c.vimgrep,
 		Color: c.useColor(c.format.color.value), Escape: c.out.Terminal || c.format.color.value == "always",
 	}
-	summary := c.count || c.quiet || c.with || c.without
-	err = c.runQuery(path, &c.selectFlags, q, !summary, func(s *source) (err error) {
-		if summary {
+	timed := c.ranged() && !c.offsets.HasOffset() || len(logs) > 1
+	c.keepPrefixes = q.Filter == nil && q.JQ == nil && !timed && !c.format.needsJSON()
+	err = c.queryLogs(logs, &c.selectFlags, q, !c.summary(), func(s *source) (err error) {
+		if style.Paths = s.names; c.summary() {
 			if matches, err = s.Count(ctx, q); err == nil || err == query.ErrSkipped {
 				err = cmp.Or(c.printSummary(style, matches), err)
 			}
 			return err
 		}
+		ctx, cancel := c.liveOutput(ctx, c.lineBuffered || s.hasPipe())
+		defer cancel(nil)
 		if lineNumbers {
-			plainFile := s.Topic() == nil && s.inputs[0].Log.Place().Bare
-			style.Lines, style.ShowPath = render.LineFinders(ctx, s.inputs), c.names || c.vimgrep || !plainFile && !c.noNames
+			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !in.Log.Place().Bare })
+			style.Lines, style.ShowPath = render.NewLines(ctx, s.inputs), c.names || c.vimgrep || segmented && !c.noNames
 			p.Prefix = style.Prefix
 		}
 		var stats query.Stats

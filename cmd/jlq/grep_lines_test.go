@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/render"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // stdoutOf runs a command line that must succeed. Spaces separate its arguments.
@@ -76,9 +77,9 @@ func TestLineFinderFollowsRollAndTrim(t *testing.T) {
 	log, err := reader.Open("log", nil)
 	require.NoError(t, err)
 	defer log.Close()
-	finder := render.LineFinders(t.Context(), []query.Input{{Log: log}})[0]
+	finder := render.NewLines(t.Context(), []query.Input{{Log: log}})
 	find := func(offset uint64) string {
-		file, line := finder.Find(offset)
+		file, line := finder.Find(&query.Record{ID: topic.ID{Offset: offset}})
 		return fmt.Sprintf("%s:%d", filepath.Base(file), line)
 	}
 	require.Equal(t, "00000000000000000000.jsonl:1", find(0))

@@ -2,61 +2,141 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/compress"
+	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// source is a log or topic that a command has opened for reading.
+// source is the logs that a command has opened for reading.
 type source struct {
 	*query.Source
-	path       string
+	path       string          // names the source in messages
+	names      []string        // of each LOG
+	opened     []*query.Source // each LOG, and then any temporary copy
 	inputs     []query.Input
 	canSkip    bool // the command has --on-bad, and it is not set to skip
 	incomplete int  // the result of checkIndexEnd
-	counting   *ui.Counting
+	counting   []*ui.Counting
 }
 
-// open opens the log or topic at path, or its partition id if that is not nil. It
-// warns of records that a read will not show. The caller must call finish.
+// open opens the log, topic or stream at path, or its partition id if that is not nil.
+// The caller must call finish.
 func (a *app) open(path string, id *topic.ID, f readFlags) (*source, error) {
-	path, _, err := within(path, id)
-	if err = cmp.Or(err, checkPlain(path)); err != nil {
-		return nil, err
-	}
-	s := &source{path: path, canSkip: f.onBad.value == "fail", counting: a.ui.Counting(path)}
-	s.Source, err = query.Open(path, &query.Options{MaxRecordBytes: int(f.max), Counting: s.counting.Set, Logger: a.logger()})
-	if err != nil {
-		return nil, noLog(path, err)
-	}
-	if s.inputs, err = s.Inputs(); err != nil {
-		return nil, s.finish(err)
-	}
-	if s.Topic() != nil {
-		meta := s.Topic().Meta()
-		for _, i := range meta.Hidden.Consumers {
-			a.report("%s: partition %d is hidden from consumers and not shown; read it with -o %s-%d@OFFSET", path, i, meta.Name, i)
+	return a.openAll([]string{path}, id, f)
+}
+
+// openAll is like open for one or more paths. It warns of records that a read will not show.
+func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err error) {
+	s := &source{canSkip: f.onBad.value == "fail"}
+	defer func() {
+		if err != nil {
+			err = cmp.Or(err, s.close())
+		}
+	}()
+	for i, path := range paths {
+		if len(paths) == 1 && path != stdinArg {
+			if path, _, err = within(path, id); err != nil {
+				return nil, err
+			}
+		}
+		counting := a.ui.Counting(path)
+		opts := &query.Options{MaxRecordBytes: int(f.max), Counting: counting.Set, Logger: a.logger(), KeepPrefixes: f.keepPrefixes}
+		if f.input.value != "auto" {
+			opts.Framing = query.Framing(f.input.value)
+		}
+		var log *query.Source
+		switch {
+		case path != stdinArg || exists(path) && !a.piped():
+			log, err = query.Open(path, opts)
+		case slices.Contains(paths[:i], stdinArg):
+			return nil, usagef("stdin can be read only once; give - once")
+		default:
+			path = stdinName
+			log, err = query.FromReader(path, a.stdin, opts)
+		}
+		if err != nil {
+			return nil, noLog(path, err)
+		}
+		s.names, s.opened, s.counting = append(s.names, path), append(s.opened, log), append(s.counting, counting)
+		if log.Topic() != nil {
+			meta := log.Topic().Meta()
+			for _, i := range meta.Hidden.Consumers {
+				a.report("%s: partition %d is hidden from consumers and not shown; read it with -o %s-%d@OFFSET", path, i, meta.Name, i)
+			}
 		}
 	}
+	if s.Source, s.path = query.Union(s.opened...), s.names[0]; len(paths) > 1 {
+		s.path = ui.Count(len(paths), "log")
+	}
+	if s.inputs, err = s.Inputs(); err != nil {
+		return nil, s.explain(err)
+	}
 	for _, in := range s.inputs {
-		s.incomplete = max(s.incomplete, a.checkIndexEnd(in.Log))
+		if !s.opened[in.Source].Streamed() {
+			s.incomplete = max(s.incomplete, a.checkIndexEnd(in.Log))
+		}
 	}
 	return s, nil
 }
 
+// openSeekable is like open, but decodes a stream into a temporary file, so that each
+// input has a Log with its records.
+func (a *app) openSeekable(ctx context.Context, path string, id *topic.ID, f readFlags) (*source, error) {
+	s, err := a.open(path, id, f)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.spool(ctx, s); err != nil {
+		return nil, s.finish(err)
+	}
+	return s, nil
+}
+
+// spool replaces the streams of s by temporary files.
+func (a *app) spool(ctx context.Context, s *source) error {
+	if !s.Streamed() {
+		return nil
+	}
+	events := render.NewEvents(a.ui, s.path, s.size, false)
+	defer events.Finish()
+	spooled, err := s.Spool(ctx, events.Notify)
+	if err == nil {
+		s.Source, s.opened = spooled, append(s.opened, spooled)
+		s.inputs, err = spooled.Inputs()
+	}
+	return err
+}
+
+func (s *source) close() (err error) {
+	for _, log := range s.opened {
+		err = cmp.Or(err, log.Close())
+	}
+	return err
+}
+
+// hasPipe reports whether reading may wait for another program.
+func (s *source) hasPipe() bool {
+	return slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log == nil })
+}
+
 // finish closes the source and returns the command's result, given that of the read.
 func (s *source) finish(err error) error {
-	if err = cmp.Or(s.explain(err), s.Close()); err == nil {
-		s.counting.Hint()
+	if err = cmp.Or(s.explain(err), s.close()); err == nil {
+		for _, counting := range s.counting {
+			counting.Hint()
+		}
 	}
 	if s.incomplete != exitOK && exitCode(err) <= exitMissing {
 		if quiet(err) {
@@ -67,8 +147,11 @@ func (s *source) finish(err error) error {
 	return err
 }
 
-// size returns the total size of the records in bytes.
+// size returns the total size of the records in bytes, or -1 if it is unknown.
 func (s *source) size() (n int64) {
+	if s.Streamed() {
+		return -1
+	}
 	for _, in := range s.inputs {
 		for _, segment := range in.Log.Info().Segments {
 			n += segment.Bytes

@@ -15,10 +15,18 @@ import (
 	"example.com/jlq/topic"
 )
 
-// runQuery opens the log at path and calls do, which runs q. It reports the events
-// of the query on stderr. streaming is true if do prints results as it finds them.
 func (a *app) runQuery(path string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
-	s, err := a.open(path, q.Range.Partition, f.readFlags)
+	return a.queryLogs([]string{path}, f, q, streaming, do)
+}
+
+func (a *app) printRecords(cmd *cobra.Command, path string, f *printFlags, adjust func(*query.Query)) error {
+	return a.printLogs(cmd, []string{path}, f, adjust)
+}
+
+// queryLogs opens the logs, or stdin if there are none, and calls do, which runs q. It reports
+// the events of the query on stderr. streaming is true if do prints results as it finds them.
+func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
+	s, err := a.openAll(a.orStdin(logs), q.Range.Partition, f.readFlags)
 	if err != nil {
 		return err
 	}
@@ -35,20 +43,20 @@ func (a *app) runQuery(path string, f *selectFlags, q *query.Query, streaming bo
 		}
 	}
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
-		err = ambiguousOffset(path, f.offsets.text)
+		err = ambiguousOffset(s.path, f.offsets.text)
 	}
 	events.Finish()
 	return s.finish(err)
 }
 
 // printQuery builds the query and the printer that the flags describe.
-func (a *app) printQuery(cmd *cobra.Command, path string, f *printFlags, lineNumbers bool) (*query.Query, *render.Printer, error) {
+func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*query.Query, *render.Printer, error) {
 	q, err := f.query(cmd)
 	if err = cmp.Or(err, f.jq.check(cmd, &f.format)); err != nil {
 		return nil, nil, err
 	}
 	if f.jq.text != "" {
-		abort := func(e *query.RecordError) { a.abort(recordError(path, e)) }
+		abort := func(e *query.RecordError) { a.abort(recordError(e.Path, e)) }
 		if q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: int64(f.jq.memory), Abort: abort}); err != nil {
 			return nil, nil, jqCompileError(err)
 		}
@@ -56,15 +64,17 @@ func (a *app) printQuery(cmd *cobra.Command, path string, f *printFlags, lineNum
 	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
 		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
 	}
-	p, err := a.newPrinter(path, &f.format, format.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
+	p, err := a.newPrinter("", &f.format, format.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
 	if err != nil {
 		return nil, nil, err
 	}
 	p.Valid, p.RawText = (q.Filter != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
-	q.Reverse, q.Step = f.reverse, f.step
+	q.Reverse, q.Step, q.TrimBlankLines = f.reverse, f.step, f.format.needsJSON()
 	q.OptionalOffsets, q.Positions = !p.Layout.Offsets() && !lineNumbers, p.Layout.Positions()
 	if f.order.value == "partition" {
 		q.Order = query.ByPartition
+	} else if !cmd.Flags().Changed("order") {
+		q.Order = query.BySource
 	}
 	if f.limit >= 0 {
 		q.Take = query.First(uint64(f.limit))
@@ -85,10 +95,10 @@ func (f *printFlags) checkContext(held uint64) error {
 	return nil
 }
 
-// printRecords implements cat, filter, head, tail and sample. adjust, if not nil,
+// printLogs implements cat, filter, head, tail and sample. adjust, if not nil,
 // completes the query.
-func (a *app) printRecords(cmd *cobra.Command, path string, f *printFlags, adjust func(*query.Query)) error {
-	q, p, err := a.printQuery(cmd, path, f, f.vimgrep)
+func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust func(*query.Query)) error {
+	q, p, err := a.printQuery(cmd, f, f.vimgrep)
 	if err != nil {
 		return err
 	}
@@ -103,17 +113,30 @@ func (a *app) printRecords(cmd *cobra.Command, path string, f *printFlags, adjus
 	if adjust != nil {
 		adjust(q)
 	}
-	return a.runQuery(path, &f.selectFlags, q, true, func(s *source) error {
+	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
+		ctx, cancel := a.liveOutput(cmd.Context(), q.Follow || s.hasPipe())
+		defer cancel(nil)
 		if f.vimgrep {
-			style := render.Grep{Lines: render.LineFinders(cmd.Context(), s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
+			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
 			p.Prefix = style.Prefix
 		}
-		stats, err := s.print(cmd.Context(), q, p)
+		stats, err := s.print(ctx, q, p)
 		if err == nil && stats.Results == 0 && (q.Filter != nil || q.JQ != nil) {
 			return silent(exitMissing)
 		}
 		return err
 	})
+}
+
+// liveOutput makes each result appear at once if live is set. The returned
+// context then ends when stdout is closed.
+func (a *app) liveOutput(ctx context.Context, live bool) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if live {
+		a.out.Follow(cancel)
+		a.out.OnHangup(cancel)
+	}
+	return ctx, cancel
 }
 
 // print runs q and prints its results.
@@ -127,13 +150,14 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 				return err
 			}
 		}
+		p.Path = s.names[rec.Source]
 		err := p.Print(rec)
 		if _, ok := err.(*render.FormatError); !ok {
 			return err
 		}
 		// --on-bad also covers invalid JSON that only the output format notices.
-		path := s.path
-		if s.Topic() != nil {
+		path := p.Path
+		if s.opened[rec.Source].Topic() != nil {
 			path = topic.PartitionPath(path, rec.ID.Partition)
 		}
 		switch _, invalid := errors.AsType[*partition.SyntaxError](err); {
@@ -141,13 +165,13 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 			return &query.RecordError{Path: path, ID: rec.ID, Err: fmt.Errorf("not valid JSON: %w", err)}
 		case invalid && rec.Context && q.Filter != nil: // the query has reported it
 		case invalid && q.OnBad == query.Skip:
-			q.Notify(query.Event{Kind: query.Invalid, Path: path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1})
+			q.Notify(query.Event{Kind: query.Invalid, Path: path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
 		default:
 			p.Reject(rec, err)
 		}
 		return nil
 	})
-	if err == nil || err == query.ErrSkipped {
+	if p.Path = s.path; err == nil || err == query.ErrSkipped {
 		err = cmp.Or(p.Finish(), err)
 	}
 	return stats, err

@@ -25,20 +25,23 @@ Records that --on-bad skip omits are not replaced.
 With --where, -n chooses among the matches. This reads the whole range and holds N records
 in memory. -p chooses first and then filters.
 
-A topic is sampled as a whole and merged by timestamp (see --order).`
+A topic is sampled as a whole and merged by timestamp (see --order). For a stream, -n holds
+N records in memory.
+
+` + logsHelp
 
 func (a *app) sampleCmd() *cobra.Command {
 	f := &printFlags{limit: -1}
 	share, seed, shuffle := 0.0, rand.Uint64(), false
 	cmd := &cobra.Command{
-		Use:        "sample LOG",
+		Use:        "sample LOG…",
 		SuggestFor: []string{"shuf", "random"},
 		Short:      "print random records",
 		Long:       sampleLong,
 		Example: `  jlq sample orders
   jlq sample -n 1000 --seed 7 --shuffle train.jsonl > subset.jsonl
   jlq sample -p 1% --where '.level == "error"' -o @-24h: orders`,
-		Args: wantArgs(1, 1, "one LOG"),
+		Args: a.wantLogs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			take := query.Sample(defaultRecords, seed)
 			switch {
@@ -49,7 +52,7 @@ func (a *app) sampleCmd() *cobra.Command {
 			case f.limit >= 0:
 				take = query.Sample(uint64(f.limit), seed)
 			}
-			return a.printRecords(cmd, args[0], f, func(q *query.Query) { q.Take, q.Shuffle = take, shuffle })
+			return a.printLogs(cmd, args, f, func(q *query.Query) { q.Take, q.Shuffle = take, shuffle })
 		},
 	}
 	f.add(cmd, "the range to sample", "choose N records (default 10)")

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -25,6 +25,9 @@ Record sizes are in bytes and exclude the newline. They come from the index, and
 sampled above 16 million records. A file without an index is scanned. A segment is active
 (the last one), sealed, or missing ("away" in JSON). Its index is ok, missing, behind (some
 lines are not indexed) or damaged. Its last append is the modification time of its file.
+
+For a compressed file or other stream (see 'jlq help input'), stat describes the decoded
+records.
 
 If the log is damaged, stat prints what it can, reports the problems and exits with code 4.
 If an index does not match, stat scans its segment for the cause. It does so for the active
@@ -75,7 +78,7 @@ func (a *app) statCmd() *cobra.Command {
 			if c.fields {
 				return c.showFields(cmd, args[0])
 			}
-			if err := cmp.Or(c.watch.check(cmd, "watch"), checkPlain(args[0])); err != nil {
+			if err := c.watch.check(cmd, "watch"); err != nil {
 				return err
 			}
 			if c.watch.interval > 0 {
@@ -84,6 +87,7 @@ func (a *app) statCmd() *cobra.Command {
 			return c.showStatus(cmd.Context(), args[0])
 		},
 	}
+	a.stdinFirst(cmd)
 	c.selectFlags.add(cmd, "with --fields, read only this range")
 	c.where.add(cmd)
 	cmd.Flags().BoolVar(&c.fields, "fields", false, "read the records and describe their fields")
@@ -120,10 +124,35 @@ func (c *statCommand) inspectOptions() *inspect.Options {
 	return &inspect.Options{MaxRecordBytes: int(c.max), Logger: c.logger()}
 }
 
+// status describes the log at path or, for a stream, its decoded records.
+func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status, error) {
+	if info, err := os.Stat(path); path == stdinArg || err == nil && !info.IsDir() {
+		c.keepPrefixes = true
+		// inspect.Stat explains a damaged log better than an error from open does.
+		if s, err := c.open(path, nil, c.readFlags); err == nil && s.Streamed() {
+			if err := c.spool(ctx, s); err != nil {
+				return nil, s.finish(err)
+			}
+			status, err := inspect.Stat(ctx, s.inputs[0].Log.Path(), c.inspectOptions())
+			if err == nil {
+				log := status.Partitions[0].Log
+				status.Path, log.Path, log.Kind, log.Segments = s.path, s.path, "stream", log.Segments[:0]
+			}
+			return status, s.finish(err)
+		} else if err == nil {
+			if err := s.close(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	status, err := inspect.Stat(ctx, path, c.inspectOptions())
+	return status, noLog(path, err)
+}
+
 func (c *statCommand) showStatus(ctx context.Context, path string) error {
-	s, err := inspect.Stat(ctx, path, c.inspectOptions())
+	s, err := c.status(ctx, path)
 	if err != nil {
-		return noLog(path, err)
+		return err
 	}
 	if c.json {
 		err = c.out.WriteJSON(s)

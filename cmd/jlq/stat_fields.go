@@ -43,7 +43,7 @@ func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
 			invalid++
 		}
 	}
-	return c.runQuery(path, &c.selectFlags, q, false, func(s *source) error {
+	return c.queryLogs([]string{path}, &c.selectFlags, q, false, func(s *source) error {
 		fields, stats, err := query.Aggregate(cmd.Context(), s.Source, q, func() *profile.Profile { return profile.New(profile.MaxPaths) })
 		if err == nil && filtered && stats.Matched == 0 {
 			err = silent(exitMissing)

@@ -24,7 +24,7 @@ type tailCommand struct {
 func (a *app) tailCmd() *cobra.Command {
 	c := &tailCommand{app: a, printFlags: printFlags{limit: -1}}
 	cmd := &cobra.Command{
-		Use:   "tail LOG",
+		Use:   "tail LOG…",
 		Short: "print the last records and optionally follow the log",
 		Long: `tail prints the last 10 records of a log or of a range. With --where it searches backward
 for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest records
@@ -36,12 +36,18 @@ starts again at the beginning. If retention removes unread records, tail reports
 offsets and continues. With -o or --since, -f prints everything from that position.
 
 An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit code 0, or
-1 if --where matched nothing.`,
+1 if --where matched nothing.
+
+` + logsHelp + `
+
+For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
+record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
+  jlq tail -f --order time app.log*
   jlq tail -f --retry --idle-timeout 1m --where '.level == "error"' -B 5 app.jsonl
   jlq tail -f -o 184467 orders | consumer`,
-		Args: wantArgs(1, 1, "one LOG"),
+		Args: a.wantLogs,
 		RunE: c.run,
 	}
 	c.add(cmd, "the range to read; with -f, the position to start at", "print N records (default 10)")
@@ -64,22 +70,19 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 	case c.limit < 0:
 		c.limit = defaultRecords
 	}
-	ctx, cancel := context.WithCancelCause(cmd.Context())
-	defer cancel(nil)
-	cmd.SetContext(ctx)
-	if c.retry {
-		if err := c.awaitLog(ctx, args[0]); err != nil {
-			return err
+	for _, path := range args {
+		if c.retry && path != stdinArg {
+			if err := c.awaitLog(cmd.Context(), path); err != nil {
+				return err
+			}
 		}
 	}
-	return c.printRecords(cmd, args[0], &c.printFlags, func(q *query.Query) {
+	return c.printLogs(cmd, args, &c.printFlags, func(q *query.Query) {
 		if q.Take = query.Last(uint64(c.limit)); c.follow && c.ranged() {
 			q.Take = query.Take{}
 		}
 		if q.Follow = c.follow && !c.atEnd; q.Follow {
 			q.IdleTimeout = time.Duration(c.idle)
-			c.out.Follow(cancel)
-			c.out.OnHangup(cancel)
 		}
 	})
 }

@@ -29,6 +29,9 @@ micro, kakoune and Notepad++ open the file read-only. VS Code, Helix, Sublime Te
 emacsclient only go to the line: do not save the file there. An unrecognized editor gets
 only the file name, and the line is reported on stderr.
 
+For a compressed file or other stream, the editor gets a temporary copy of the decoded
+records, and --print counts the lines of that copy.
+
 The exit code is 1 if there is no such record, and 2 if the editor fails.`
 
 type viewCommand struct {
@@ -51,6 +54,7 @@ func (a *app) viewCmd() *cobra.Command {
 		RunE: c.run,
 	}
 	c.readFlags.add(cmd)
+	c.addInput(cmd)
 	addTimeFlags(cmd)
 	cmd.Flags().BoolVar(&c.print, "print", false, "print FILE:LINE instead of starting the editor")
 	return cmd
@@ -78,19 +82,33 @@ func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
 	// segments on disk. An incomplete index is an error even if the record is found.
 	var file string
 	var line uint64
+	var edited bool
+	c.keepPrefixes = at.From.Kind != query.AtTime
 	q := &query.Query{Range: at, Times: reader.TimeRange{Field: timeFieldOf(cmd)}}
-	logErr := c.runQuery(path, &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
-		lines := render.LineFinders(cmd.Context(), s.inputs)
+	logErr := c.queryLogs(args[:1], &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
+		decoded := s.Streamed() && !c.print
+		if decoded {
+			if err := c.spool(cmd.Context(), s); err != nil {
+				return err
+			}
+		}
+		lines := render.NewLines(cmd.Context(), s.inputs)
 		id, found, err := c.find(cmd.Context(), s, q)
 		if found {
-			file, line = lines[id.Partition].Find(id.Offset)
+			file, line = lines.Find(&query.Record{ID: id})
+		}
+		if edited = found && decoded; edited { // the copy is removed with the source
+			err = cmp.Or(c.openEditor(file, line), err)
 		}
 		return err
 	})
+	if edited {
+		return logErr
+	}
 	if file == "" {
 		return cmp.Or(logErr, missing("%s: no record at %s", path, position))
 	}
-	if _, err := os.Stat(file); err != nil {
+	if _, err := os.Stat(file); err != nil && path != stdinArg {
 		return &usageError{err, "run 'jlq verify " + path + "' for details"}
 	}
 	if !c.print {

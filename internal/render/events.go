@@ -2,11 +2,14 @@ package render
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	"example.com/jlq/internal/frame"
+	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -21,6 +24,8 @@ type Events struct {
 	mu             sync.Mutex
 	scanned, total int64
 	failed         int
+	following      bool
+	suggested      bool // a hint has named --input
 	skipped        []*skipped
 }
 
@@ -58,26 +63,37 @@ func (e *Events) Notify(event query.Event) {
 			e.bar.Set(e.scanned, e.total)
 		}
 	case query.Following:
+		e.following = true
 		e.flush()
 	case query.Warning:
-		e.console.Report("%v", event.Err)
+		_, ambiguous := event.Err.(*frame.AmbiguousError)
+		e.suggested = e.suggested || ambiguous
+		Warn(e.console, event.Err)
 	case query.Trimmed:
 		next := event.ID.Offset + event.Records
 		e.console.Report("%s: offsets %d to %d were trimmed before they were read; continuing at offset %d", event.Path, event.ID.Offset, next-1, next)
 	case query.JQMessage:
-		e.console.Report("%s: %s: %v", e.path, RecordName(event.ID), event.Err)
+		e.console.Report("%s: %s: %v", event.Path, RecordName(event.ID), event.Err)
 	case query.JQFailed:
 		if e.failed++; e.failed <= maxReports {
-			e.console.Report("%s: %s: jq: %v", e.path, RecordName(event.ID), event.Err)
+			e.console.Report("%s: %s: jq: %v", event.Path, RecordName(event.ID), event.Err)
 		}
 	default:
 		i := slices.IndexFunc(e.skipped, func(s *skipped) bool { return s.Kind == event.Kind && s.Path == event.Path })
 		if i < 0 {
 			i, e.skipped = len(e.skipped), append(e.skipped, &skipped{Event: event})
 		}
-		if e.skipped[i].add(event); e.console.Out.Following() {
+		if e.skipped[i].add(event); e.following {
 			e.flush()
 		}
+	}
+}
+
+// Warn prints the warning of a query, and the flag that addresses it.
+func Warn(c *ui.Console, warning error) {
+	c.Report("%v", warning)
+	if e, ok := errors.AsType[*frame.AmbiguousError](warning); ok {
+		c.Hint(fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", e.Maybe))
 	}
 }
 
@@ -92,12 +108,16 @@ func (e *Events) Finish() {
 
 func (e *Events) flush() {
 	e.bar.Finish()
-	slices.SortFunc(e.skipped, func(a, b *skipped) int { return cmp.Or(a.ID.Partition-b.ID.Partition, cmp.Compare(a.Kind, b.Kind)) })
+	slices.SortStableFunc(e.skipped, func(a, b *skipped) int { return cmp.Or(a.ID.Partition-b.ID.Partition, cmp.Compare(a.Kind, b.Kind)) })
 	for _, s := range e.skipped {
 		if s.Kind == query.TooLarge && s.ID.Offset == reader.UnknownOffset {
 			e.console.Report("%v", s.Err) // it has the byte position
 		}
 		e.console.Report("%s: %s", s.Path, s.summary())
+		if kind := jsonl.SuggestInput(s.Err); kind != "" && !e.suggested && s.ID.Topic == "" {
+			e.console.Hint("--input " + kind + " may read such records (see 'jlq help input')")
+			e.suggested = true
+		}
 	}
 	e.bar, e.skipped = nil, nil
 }
@@ -110,10 +130,14 @@ type skipped struct {
 	bytes    int64
 	runs     []reader.Span
 	moreRuns int
+	causes   []string // the first distinct syntax errors
 }
 
 func (s *skipped) add(e query.Event) {
-	const maxRuns = 5
+	const maxRuns, maxCauses = 5, 3
+	if syntax, ok := errors.AsType[*jsonl.SyntaxError](e.Err); ok && len(s.causes) < maxCauses && !slices.Contains(s.causes, syntax.Reason) {
+		s.causes = append(s.causes, syntax.Reason)
+	}
 	s.records += e.Records
 	s.bytes += e.Bytes
 	run, last := reader.Span{From: e.ID.Offset, To: e.ID.Offset + e.Records}, len(s.runs)-1
@@ -153,5 +177,9 @@ func (s *skipped) summary() string {
 	if details != nil {
 		what += " (" + strings.Join(details, ", ") + ")"
 	}
-	return fmt.Sprintf("skipped %s that %s %s", what, verb, skipReasons[s.Kind])
+	text := fmt.Sprintf("skipped %s that %s %s", what, verb, skipReasons[s.Kind])
+	if len(s.causes) > 0 {
+		text += ": " + strings.Join(s.causes, "; ")
+	}
+	return text
 }

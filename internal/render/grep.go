@@ -17,9 +17,9 @@ type Grep struct {
 	Color        bool
 
 	// These select the prefix of each line.
-	Path        string
+	Paths       []string // by Record.Source
 	ShowPath    bool
-	Lines       map[int]*LineFinder // by partition; if not nil, show line numbers, and the file instead of Path
+	Lines       Lines // if not nil, show line numbers, and the file instead of the path
 	Column      bool
 	Offsets, ID bool
 }
@@ -65,9 +65,9 @@ func (g *Grep) Prefix(rec query.Record) []byte {
 	return g.appendPrefix(nil, &rec, g.firstMatch(&rec))
 }
 
-// AppendPath appends the path of the log, followed by separator.
+// AppendPath appends the path of the first log, followed by separator.
 func (g *Grep) AppendPath(dst []byte, separator string) []byte {
-	return g.paint(g.paint(dst, pathColor, []byte(g.Path)), separatorColor, []byte(separator))
+	return g.paint(g.paint(dst, pathColor, []byte(g.Paths[0])), separatorColor, []byte(separator))
 }
 
 func (g *Grep) firstMatch(rec *query.Record) int {
@@ -87,9 +87,12 @@ func (g *Grep) appendPrefix(dst []byte, rec *query.Record, at int) []byte {
 	}
 	field := func(color string, text []byte) { dst = g.paint(g.paint(dst, color, text), separatorColor, separator) }
 	var scratch [64]byte
-	path, line := g.Path, uint64(0)
+	var path string
+	var line uint64
 	if g.Lines != nil {
-		path, line = g.Lines[rec.ID.Partition].Find(rec.ID.Offset)
+		path, line = g.Lines.Find(rec)
+	} else {
+		path = g.Paths[rec.Source]
 	}
 	if g.ShowPath {
 		field(pathColor, []byte(path))

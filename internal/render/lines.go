@@ -12,9 +12,14 @@ import (
 	"example.com/jlq/reader"
 )
 
-// LineFinder maps the offsets of one log to files and line numbers. It is safe
-// for concurrent use, and stays correct while the log rolls.
-type LineFinder struct {
+// Lines maps records to files and line numbers. It is safe for concurrent use, and
+// stays correct while a log rolls.
+type Lines map[logKey]*logFiles
+
+type logKey struct{ source, partition int }
+
+// logFiles holds the files of one log.
+type logFiles struct {
 	ctx context.Context
 	log *reader.Log
 
@@ -23,22 +28,26 @@ type LineFinder struct {
 	known uint64 // files covers every offset below this one
 }
 
-// LineFinders returns a finder for each input, by partition number.
-func LineFinders(ctx context.Context, inputs []query.Input) map[int]*LineFinder {
-	finders := map[int]*LineFinder{}
+// NewLines returns a map for the records of inputs.
+func NewLines(ctx context.Context, inputs []query.Input) Lines {
+	lines := Lines{}
 	for _, in := range inputs {
-		f := &LineFinder{ctx: ctx, log: in.Log, files: in.Log.Files()}
-		if in.Log.Place().Bare {
+		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
+		if in.Log != nil {
+			f.files = in.Log.Files()
+		}
+		if in.Log == nil || in.Log.Place().Bare {
 			f.known = math.MaxUint64
 		}
-		finders[in.ID.Partition] = f
+		lines[logKey{in.Source, in.ID.Partition}] = f
 	}
-	return finders
+	return lines
 }
 
-// Find returns the file that holds a record of the log, and the record's line in
+// Find returns the file that holds a record, and the record's line in
 // that file, counted from 1.
-func (f *LineFinder) Find(offset uint64) (file string, line uint64) {
+func (l Lines) Find(rec *query.Record) (file string, line uint64) {
+	f, offset := l[logKey{rec.Source, rec.ID.Partition}], rec.ID.Offset
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if offset >= f.known {
