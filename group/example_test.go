@@ -6,9 +6,11 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"time"
 
 	"example.com/jlq/group"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // This consumer acknowledges each record after processing it. After a restart it
@@ -136,4 +138,23 @@ func orders(n int) (path string, remove func()) {
 			log.Fatal(err)
 		}
 	}
+}
+
+// With Scan, the offset is exact even if a large log is not in time order.
+func ExampleToSince() {
+	path, remove := orders(5)
+	defer remove()
+
+	g, err := group.Open(path, "billing", &group.Options{CreateOnReset: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// The field n serves as a timestamp in Unix seconds.
+	to := group.ToSince(reader.TimeRange{Since: time.Unix(3, 0), Field: "n", Scan: true})
+	moved, err := g.Reset(context.Background(), to)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(moved[0].To)
+	// Output: 3
 }

@@ -126,7 +126,20 @@ type sample struct{ at, records uint64 }
 // otherwise both ends and evenly spaced samples.
 func (s *timeSearch) checkFrom(o *orderChecker, from uint64) error {
 	if s.small {
+		o.peaks = slices.Grow(o.peaks, int(min(s.end-from, maxPeaks+1)))
 		return s.checkSamples(o, []sample{{from, s.end - from}})
+	}
+	if s.file == nil && !s.log.indexed() {
+		// Sampling a plain file by offset would count up to a block of lines at each place.
+		src, size, err := s.log.bareEnd()
+		if err != nil {
+			return err
+		}
+		defer src.release()
+		byBytes := s.log.newTimeSearch(s.ctx, &s.TimeRange, src, 0, uint64(size))
+		err = byBytes.checkFrom(o, 0)
+		s.unreadable = byBytes.unreadable
+		return err
 	}
 	tail, err := s.back(s.end, endRecords)
 	if err != nil {

@@ -106,6 +106,10 @@ func TestProbeFindsDisorder(t *testing.T) {
 			requireModel(t, log, records, times, TimeRange{Since: second(at), Slack: slack})
 			requireModel(t, log, records, times, TimeRange{Until: second(at), SlackTime: slack * time.Second})
 			require.Equal(t, 5, strings.Count(notes.String(), "scanning"))
+
+			d.pair(t, 0, text(records...))
+			_, err := withoutScan(t, d.open(t, "", Options{})).Between(t.Context(), &TimeRange{Since: second(at), Slack: slack})
+			require.ErrorContains(t, err, "not in time order")
 		})
 	}
 	for name, shift := range map[string]func(int) (int, bool){
@@ -126,7 +130,7 @@ func TestProbeFindsDisorder(t *testing.T) {
 		{"two hosts", n / 2, n, -n / 2, n / 4},
 		{"backfill near the start", 500, 502, -n, n / 2},
 		{"backfill near the end", n - 502, n - 500, -n, n / 2},
-		{"backfill in the middle", 3000, 3000 + n/samples + 1, -n, n / 2},
+		{"backfill in the middle", 3000, 3000 + n/samples + 5, -n, n / 2},
 		{"clock reset between samples", 5000, n, -100, 4950},
 	} {
 		records, times := shifted(n, c.from, c.to, c.seconds)
