@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,14 +16,15 @@ import (
 type countCommand struct {
 	*app
 	selectFlags
-	next bool
+	groups     groupingFlags
+	next, json bool
 }
 
 func (a *app) countCmd() *cobra.Command {
 	c := &countCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "count LOG",
-		Short: "print the number of records",
+		Short: "count records, in total or by field and time",
 		Long: `count prints the number of records in a log or in a range. With an index it reads no
 records. For a topic it counts all partitions that are visible to consumers.
 
@@ -31,27 +33,65 @@ blank one. A last line without a newline counts if it is a complete JSON object 
 
 --where reads the range and counts the matches (see 'jlq help filter').
 
+--by counts each combination of values, the most frequent first. Ties are ordered by value.
+Fields are named as for --fields, and a missing field is null. Values are compared exactly,
+whatever their spelling: 1 equals 1.0, but not "1".
+
+--every counts in time buckets, in time order. Buckets follow the clock in --zone: days start
+at midnight and weeks on Monday. A duration that does not divide a day is counted from
+1970-01-01. Records without a time come last, with the time null.
+
+--top keeps the N largest groups. With --by and --every it keeps N in each bucket. With
+--every alone it keeps the N busiest buckets.
+
+--stats adds the sum, min, mean, max, p50, p95 and p99 of a field. Strings such as "0.25"
+count as numbers. Null and missing values are omitted; other values are omitted and reported.
+The sum, min and max are exact. p95 is the smallest value that 95% of the values do not exceed.
+Percentiles are exact to 15 digits for up to 4096 values in a group. Beyond that, they are
+rounded to three significant digits, an error of at most 0.5%.
+
+A terminal gets a table with bars, rounded statistics and marks for empty buckets. A pipe gets
+tab-separated rows without a heading: time, fields, count, statistics. With --json, each group
+is an object, such as {"user.country":"DE","count":12}. A field with the name of another
+column gets a leading dot, as in ".count".
+
+count fails if it finds more than 1,000,000 groups or if they need more than about 256 MiB,
+even with --top.
+
 --next prints the offset of the next append instead. After a trim, this is larger than the
 count. For a topic it prints a record ID for each partition, including hidden ones.`,
 		Example: `  jlq count orders
   jlq count -o @2026-01-02:2026-01-03 app.jsonl
   jlq count --where '.level == "error"' app.jsonl
+  jlq count --by level,user.id --top 10 app.jsonl
+  jlq count --every 5m --where '.level == "error"' app.jsonl
+  jlq count --every 1d --zone Europe/Berlin --stats amount --json orders
   jlq append --expect-offset $(jlq count --next orders) orders more.jsonl`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: c.run,
 	}
 	c.add(cmd, "the range to count")
 	c.where.add(cmd)
+	c.groups.add(cmd)
+	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per group")
 	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset of the next append")
 	return cmd
 }
 
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
+	g, err := c.grouping(cmd)
+	if g == nil && slices.Contains(c.fromEnv, envPrefix+"JSON") {
+		c.json = false // scripts that set JLQ_JSON for other commands rely on a bare number
+	}
 	switch {
+	case err != nil:
+		return err
+	case c.next && (g != nil || c.json):
+		return usagef("count: --next cannot be combined with --by, --every, --stats or --json")
 	case c.next && (c.ranged() || c.where.given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until or --where")
-	case !c.where.given() && cmd.Flags().Changed("on-bad"):
-		return usagef("count: --on-bad requires --where")
+	case g == nil && !c.where.given() && cmd.Flags().Changed("on-bad"):
+		return usagef("count: --on-bad requires --where, --level, --by, --every or --stats")
 	}
 	q, err := c.query(cmd)
 	if err != nil {
@@ -61,9 +101,15 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		if c.next {
 			return c.printNext(cmd.Context(), s)
 		}
+		if g != nil {
+			return c.printGroups(cmd.Context(), s, q, g)
+		}
 		n, err := s.Count(cmd.Context(), q)
 		if err != nil && err != query.ErrSkipped {
 			return err
+		}
+		if c.json {
+			return cmp.Or(c.out.WriteJSON(map[string]uint64{"count": n}), err)
 		}
 		return cmp.Or(c.out.WriteText(ui.Int(n)), err)
 	})

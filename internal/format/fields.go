@@ -41,10 +41,19 @@ func parseFields(list string) ([]column, error) {
 				return nil, &e
 			}
 		}
-		out = append(out, column{text, columnName(text)})
+		out = append(out, column{text, ColumnName(text)})
 		from = end + 1
 	}
 	return out, nil
+}
+
+// SplitFields splits a list in the syntax of Options.Fields.
+func SplitFields(list string) (fields []string, err error) {
+	columns, err := parseFields(list)
+	for _, c := range columns {
+		fields = append(fields, c.text)
+	}
+	return fields, err
 }
 
 // unquoted is the place of the first c of text that is not in quotes, or -1.
@@ -63,9 +72,9 @@ func unquoted(text string, c byte) int {
 	return -1
 }
 
-// columnName is a field without the dot in front; a name in quotes is what it
-// stands for.
-func columnName(text string) string {
+// ColumnName returns the heading of a field: its text without the leading dot, and
+// unquoted if it is one quoted key.
+func ColumnName(text string) string {
 	name := strings.TrimPrefix(text, ".")
 	if name == "" {
 		return text
@@ -99,7 +108,7 @@ func newObject(o *Options, columns []column, style style) (*object, error) {
 		if _, err := f.fields.Add(c.text); err != nil {
 			return nil, err
 		}
-		f.keys = append(f.keys, append(appendQuoted(nil, c.name), ':'))
+		f.keys = append(f.keys, append(AppendQuoted(nil, c.name), ':'))
 	}
 	return f, nil
 }
@@ -133,8 +142,8 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 	return append(dst, f.shaped...), nil
 }
 
-// appendQuoted appends text, which is UTF-8, as a JSON string.
-func appendQuoted(dst []byte, text string) []byte {
+// AppendQuoted appends text, which is UTF-8, as a JSON string.
+func AppendQuoted(dst []byte, text string) []byte {
 	dst = append(dst, '"')
 	for i := range len(text) {
 		switch c := text[i]; {

@@ -235,10 +235,10 @@ func (t *table) text(text []byte) {
 		t.row = appendCSV(t.row, text)
 	case !t.opts.RawCells && len(text) > 0 && text[0] == '"':
 		// Spreadsheets read a leading quote in TSV as they do in CSV.
-		t.safe = appendTSV(t.safe[:0], text)
+		t.safe = AppendTSV(t.safe[:0], text)
 		t.row = appendCSV(t.row, t.safe)
 	default:
-		t.row = appendTSV(t.row, text)
+		t.row = AppendTSV(t.row, text)
 	}
 }
 
@@ -272,8 +272,8 @@ func needsQuotes(text []byte) bool {
 	return false
 }
 
-// appendTSV appends text on one line and in one column.
-func appendTSV(dst, text []byte) []byte {
+// AppendTSV appends text on one line and in one column.
+func AppendTSV(dst, text []byte) []byte {
 	for _, c := range text {
 		switch c {
 		case '\t':

@@ -1,0 +1,184 @@
+package tally
+
+import (
+	"bytes"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+)
+
+// decimal is the exact number ±digits × 10^exponent. The digits have no leading or
+// trailing zeros, so zero has none.
+type decimal struct {
+	negative bool
+	digits   []byte
+	exponent int
+}
+
+// parse reads a JSON number. It rejects other JSON values, and exponents beyond ±2^29.
+func (d *decimal) parse(text []byte) bool {
+	*d = decimal{digits: d.digits[:0]}
+	if len(text) > 0 && text[0] == '-' {
+		d.negative, text = true, text[1:]
+	}
+	var fraction, valid bool
+scan:
+	for i, c := range text {
+		switch {
+		case '0' <= c && c <= '9':
+			if valid = true; c != '0' || len(d.digits) > 0 {
+				d.digits = append(d.digits, c)
+			}
+			if fraction {
+				d.exponent--
+			}
+		case c == '.' && !fraction:
+			fraction = true
+		case valid && (c == 'e' || c == 'E'):
+			exponent, err := strconv.ParseInt(string(text[i+1:]), 10, 30)
+			d.exponent, valid = d.exponent+int(exponent), err == nil
+			break scan
+		default:
+			return false
+		}
+	}
+	d.trim()
+	return valid
+}
+
+// trim removes trailing zeros.
+func (d *decimal) trim() {
+	digits := bytes.TrimRight(d.digits, "0")
+	d.digits, d.exponent = digits, d.exponent+len(d.digits)-len(digits)
+	if len(digits) == 0 {
+		d.negative, d.exponent = false, 0
+	}
+}
+
+// append formats d as a JSON number. It uses an exponent only to avoid many zeros.
+func (d *decimal) append(dst []byte) []byte {
+	const zeros = "000000000000000000000000000000"
+	if d.negative {
+		dst = append(dst, '-')
+	}
+	point := len(d.digits) + d.exponent
+	switch {
+	case len(d.digits) == 0:
+		return append(dst, '0')
+	case d.exponent > len(zeros) || point < -8:
+		if dst = append(dst, d.digits[0]); len(d.digits) > 1 {
+			dst = append(append(dst, '.'), d.digits[1:]...)
+		}
+		return strconv.AppendInt(append(dst, 'e'), int64(point-1), 10)
+	case d.exponent >= 0:
+		return append(append(dst, d.digits...), zeros[:d.exponent]...)
+	case point > 0:
+		return append(append(append(dst, d.digits[:point]...), '.'), d.digits[point:]...)
+	}
+	return append(append(append(dst, "0."...), zeros[:-point]...), d.digits...)
+}
+
+func (d *decimal) String() string { return string(d.append(nil)) }
+
+func (d *decimal) set(from *decimal) {
+	*d = decimal{from.negative, append(d.digits[:0], from.digits...), from.exponent}
+}
+
+func (d *decimal) less(e *decimal) bool {
+	if d.negative != e.negative {
+		return d.negative
+	}
+	if d.negative {
+		d, e = e, d
+	}
+	if len(d.digits) == 0 || len(e.digits) == 0 {
+		return len(e.digits) > 0
+	}
+	if x, y := len(d.digits)+d.exponent, len(e.digits)+e.exponent; x != y {
+		return x < y
+	}
+	return bytes.Compare(d.digits, e.digits) < 0
+}
+
+// float returns the nearest float64. It fails if d is larger, or has more decimal
+// places, than any float64. This also bounds the size of a sum.
+func (d *decimal) float() (float64, bool) {
+	if len(d.digits) > 15 || d.exponent < -22 || d.exponent > 22 {
+		var buf [32]byte
+		f, err := strconv.ParseFloat(string(d.append(buf[:0])), 64)
+		return f, err == nil && d.exponent >= -1074
+	}
+	// Both operands are exact, so the result is rounded only once.
+	var n int64
+	for _, c := range d.digits {
+		n = n*10 + int64(c-'0')
+	}
+	if d.negative {
+		n = -n
+	}
+	if d.exponent < 0 {
+		return float64(n) / math.Pow10(-d.exponent), true
+	}
+	return float64(n) * math.Pow10(d.exponent), true
+}
+
+// sum adds decimals exactly, without the allocations of math/big. Its value is the
+// total of limbs[i] × limbBase^(low+i). Each limb has its own sign.
+type sum struct {
+	limbs []int64
+	low   int
+}
+
+const (
+	limbDigits = 18
+	limbBase   = 1e18
+)
+
+func (s *sum) add(d *decimal) {
+	shift := (d.exponent%limbDigits + limbDigits) % limbDigits
+	place := (d.exponent - shift) / limbDigits
+	for digits := d.digits; len(digits) > 0; place, shift = place+1, 0 {
+		cut := max(0, len(digits)-(limbDigits-shift))
+		var n int64
+		for _, c := range digits[cut:] {
+			n = n*10 + int64(c-'0')
+		}
+		if d.negative {
+			n = -n
+		}
+		s.addLimb(place, n*int64(math.Pow10(shift)))
+		digits = digits[:cut]
+	}
+}
+
+// addLimb adds n × limbBase^place, where |n| < limbBase.
+func (s *sum) addLimb(place int, n int64) {
+	if place < s.low {
+		s.limbs, s.low = slices.Insert(s.limbs, 0, make([]int64, s.low-place)...), place
+	}
+	for i := place - s.low; n != 0; i++ {
+		for i >= len(s.limbs) {
+			s.limbs = append(s.limbs, 0)
+		}
+		n += s.limbs[i]
+		s.limbs[i], n = n%limbBase, n/limbBase
+	}
+}
+
+// result returns the sum, and the float64 that is nearest to the sum divided by n.
+func (s *sum) result(n uint64) (total *decimal, mean float64) {
+	var value, divisor big.Int
+	base := big.NewInt(limbBase)
+	for _, limb := range slices.Backward(s.limbs) {
+		value.Add(value.Mul(&value, base), big.NewInt(limb))
+	}
+	divisor.SetUint64(n)
+	for range -s.low {
+		divisor.Mul(&divisor, base)
+	}
+	mean, _ = new(big.Rat).SetFrac(&value, &divisor).Float64()
+	total = &decimal{value.Sign() < 0, value.Abs(&value).Append(nil, 10), s.low * limbDigits}
+	total.trim()
+	return total, mean
+}
