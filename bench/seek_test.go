@@ -112,6 +112,8 @@ func TestSeekByTimeAmongAHundredMillion(t *testing.T) {
 		preceding = 2048
 		others    = 3   // whether there is a time at all, and the preceding in two blocks at most
 		around    = 260 // a probe reads so many records, in case the first have no time
+		nearby    = 46  // small reads that check the order around the result
+		survey    = 110 // reads that check the order of the whole log, in the first search only
 	)
 	dir := t.TempDir()
 	fs := newVastFS(t, dir)
@@ -119,6 +121,10 @@ func TestSeekByTimeAmongAHundredMillion(t *testing.T) {
 	require.NoError(t, err)
 	_, next := p.Bounds()
 	require.EqualValues(t, vast, next)
+	opening := fs.reads
+	_, err = p.OffsetAt(shortTime(vast/3), "ts")
+	require.NoError(t, err)
+	require.LessOrEqual(t, fs.reads-opening, probes+others+nearby+survey)
 	for _, want := range []int{0, 1, 2048, 54_321_987, vast / 2, vast - 1, vast} {
 		before := *fs
 		got, err := p.OffsetAt(shortTime(want).Add(-time.Microsecond), "ts")
@@ -126,7 +132,7 @@ func TestSeekByTimeAmongAHundredMillion(t *testing.T) {
 		require.EqualValues(t, want, got)
 		reads, bytes := fs.reads-before.reads, fs.bytes-before.bytes
 		t.Logf("record %d: %d reads of %d bytes", want, reads, bytes)
-		require.LessOrEqual(t, reads, probes+others)
+		require.LessOrEqual(t, reads, probes+others+nearby)
 		require.LessOrEqual(t, bytes, vastLine*((probes+1)*around+preceding+around))
 	}
 	require.NoError(t, p.Close())

@@ -181,6 +181,21 @@ var filterTerms = map[string]terms{
 	"duckdb-inferred": {note: "the same, the types inferred from the first 20,480 records"},
 }
 
+var sourceTerms = map[string]terms{
+	"unfiltered": {note: "`cat` or `gzip -dc` alone, without a filter"},
+	"jlq":        {note: "`jlq filter`, which validates every line"},
+	"jq":         {note: "`jq -c select(…)`"},
+	"rg":         {note: "ripgrep searches for the text and does not parse JSON", unfair: true},
+	"duckdb":     {note: "`count(*)` over read_json with one typed column, in a long-lived node process; does not return the matching lines", unfair: true},
+}
+
+var countTerms = map[string]terms{
+	"jlq":      {note: "Source.CountBy on a partition, on all processors; sums are exact, and percentiles are within 0.5%"},
+	"jlq-bare": filterTerms["jlq-bare"],
+	"duckdb":   {note: "GROUP BY over read_json with explicit column types, in a long-lived node process, on all cores; percentiles by approx_quantile"},
+	"jq":       {note: "a pipeline of `jq -r`, `sort` and `uniq -c`, with LC_ALL=C"},
+}
+
 var grepTerms = map[string]terms{
 	"rg":       {note: "ripgrep on the records file, which it maps; one thread, as for any one file"},
 	"jlq":      {note: "jlq grep on the partition, on every processor; lines are checked against the index"},

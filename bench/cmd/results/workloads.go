@@ -195,6 +195,21 @@ var workloads = []workload{
 		title: "Filter a log of 256 MB by .amount > 990",
 		text:  "One record in a hundred matches. No substring search can preselect them.",
 	}}},
+	{"FilterSource", false, []part{{
+		prefix: "FilterSource/stdin", unit: perRecord, also: []string{bytesRate}, bases: []string{"jq", "unfiltered"}, terms: sourceTerms,
+		title: "Filter 256 MB from a pipe",
+		text:  "`cat` writes a million JSON records to the command, which prints those with .level == \"error\" to `wc -l`. Times include startup.",
+	}, {
+		prefix: "FilterSource/gzip", unit: perRecord, also: []string{bytesRate}, bases: []string{"jq", "unfiltered"}, terms: sourceTerms,
+		title: "Filter 256 MB from a gzip file",
+		text:  "The same records and filter. jq and ripgrep read from `gzip -dc`. Rates refer to the uncompressed size.",
+	}}},
+	{"CountBy", false, []part{
+		countsBy("level", "--by level"),
+		countsBy("top", "--by user.id --top 10"),
+		countsBy("every", "--every 1m --by level"),
+		countsBy("stats", "--by level --stats amount"),
+	}},
 	{"Grep", false, []part{
 		greps("rare", `A string that is rare among a million records: "id":774526,`),
 		greps("frequent", `A string in one record of eight: "level":"error"`),
@@ -248,6 +263,15 @@ var workloads = []workload{
 		title: "The original's workloads: write while reading",
 		text:  "One goroutine follows the log while another appends; the time ends when the reader has the last record.",
 	}}},
+}
+
+// countsBy is the table for one grouped count.
+func countsBy(name, flags string) part {
+	return part{
+		prefix: "CountBy/" + name, unit: perRecord, also: []string{bytesRate}, bases: []string{"duckdb"}, terms: countTerms,
+		title: "Count 256 MB in groups: " + name,
+		text:  "The equivalent of `jlq count " + flags + "` on a million JSON records in the page cache.",
+	}
 }
 
 // greps is the table for one search.
