@@ -23,10 +23,11 @@ type countCommand struct {
 func (a *app) countCmd() *cobra.Command {
 	c := &countCommand{app: a}
 	cmd := &cobra.Command{
-		Use:   "count LOG",
+		Use:   "count LOG…",
 		Short: "count records, in total or by field and time",
 		Long: `count prints the number of records in a log or in a range. With an index it reads no
-records. For a topic it counts all partitions that are visible to consumers.
+records. For a topic it counts all partitions that are visible to consumers. Several logs
+are counted together.
 
 A file without an index is read completely. Every line of a plain file is a record, even a
 blank one. A last line without a newline counts if it is a complete JSON object or array.
@@ -59,7 +60,9 @@ count fails if it finds more than 1,000,000 groups or if they need more than abo
 even with --top.
 
 --next prints the offset of the next append instead. After a trim, this is larger than the
-count. For a topic it prints a record ID for each partition, including hidden ones.`,
+count. For a topic it prints a record ID for each partition, including hidden ones.
+
+` + logsHelp,
 		Example: `  jlq count orders
   jlq count -o @2026-01-02:2026-01-03 app.jsonl
   jlq count --where '.level == "error"' app.jsonl
@@ -67,7 +70,7 @@ count. For a topic it prints a record ID for each partition, including hidden on
   jlq count --every 5m --where '.level == "error"' app.jsonl
   jlq count --every 1d --zone Europe/Berlin --stats amount --json orders
   jlq append --expect-offset $(jlq count --next orders) orders more.jsonl`,
-		Args: wantArgs(1, 1, "one LOG"),
+		Args: a.wantLogs,
 		RunE: c.run,
 	}
 	c.add(cmd, "the range to count")
@@ -75,6 +78,9 @@ count. For a topic it prints a record ID for each partition, including hidden on
 	c.groups.add(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per group")
 	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset of the next append")
+	order := newChoice("time", "partition")
+	cmd.Flags().Var(&order, "order", "accepted as for cat; the order does not affect a count")
+	cmd.Flags().Lookup("order").DefValue = ""
 	return cmd
 }
 
@@ -86,10 +92,12 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case err != nil:
 		return err
+	case c.next && len(args) > 1:
+		return usagef("count: --next takes one LOG")
 	case c.next && (g != nil || c.json):
 		return usagef("count: --next cannot be combined with --by, --every, --stats or --json")
 	case c.next && (c.ranged() || c.where.given()):
-		return usagef("count: --next cannot be combined with -o, --since, --until or --where")
+		return usagef("count: --next cannot be combined with -o, --since, --until, --where or --level")
 	case g == nil && !c.where.given() && cmd.Flags().Changed("on-bad"):
 		return usagef("count: --on-bad requires --where, --level, --by, --every or --stats")
 	}
@@ -97,7 +105,8 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.runQuery(args[0], &c.selectFlags, q, false, func(s *source) error {
+	c.keepPrefixes = c.next
+	return c.queryLogs(args, &c.selectFlags, q, false, func(s *source) error {
 		if c.next {
 			return c.printNext(cmd.Context(), s)
 		}
@@ -116,6 +125,9 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 }
 
 func (c *countCommand) printNext(ctx context.Context, s *source) error {
+	if s.Streamed() {
+		return usagef("count: --next requires a log that can be appended to, but %s is read as a stream", s.path)
+	}
 	printEnd := func(prefix string, log *reader.Log) error {
 		_, next, err := log.Bounds(ctx)
 		if err != nil {

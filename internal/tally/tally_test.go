@@ -90,7 +90,8 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 		"big integers": func() string { return fmt.Sprintf("%d%d", r.Int64()-1<<62|1, r.Uint64()) },
 		"any size":     func() string { return fmt.Sprintf("%.6fe%d", r.NormFloat64(), r.IntN(600)-300) },
 	} {
-		for _, n := range []int{1, 2, 100, maxExact, maxExact + 1 + r.IntN(testplan.Count(500, 30000))} {
+		large := []int{maxExact, maxExact + 1 + r.IntN(testplan.Count(500, 30000))}
+		for _, n := range append([]int{1, 2, 100}, testplan.Sample(t, large, 1)...) {
 			numbers, total := make([]string, n), new(big.Rat)
 			for i := range numbers {
 				numbers[i] = draw()
