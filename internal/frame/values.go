@@ -92,6 +92,9 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 				return append(dst, '\n'), start + n, nil
 			}
 		}
+		if v.inArray && atEOF && n == len(rest) {
+			return dst, len(data), nil // the truncation is reported instead
+		}
 		v.rough = rough
 		dst, n, _ = rough.copy(dst, rest[:1], true)
 		return dst, start + n, nil
