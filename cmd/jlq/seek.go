@@ -18,7 +18,8 @@ import (
 const seekLong = `seek prints the offset of the first record at or after TIME. For a topic it prints a record
 ID for each partition. For @T1:T2 it prints a range that -o accepts. If all records are
 earlier, it prints the offset of the next append and exits with code 1. The @ is optional;
-see 'jlq help time' for the syntax.
+see 'jlq help time' for the syntax. A stream or compressed file is first decoded into a
+temporary file.
 
 -o @TIME selects everything from the offset that seek prints. If the log is not in time order,
 that can include older records, and seek prints a note. --since and --until select each
@@ -59,7 +60,9 @@ func (a *app) seekCmd() *cobra.Command {
 			return c.run(cmd, args[0], args[1:])
 		},
 	}
+	a.stdinFirst(cmd)
 	c.addTimeSearch(cmd)
+	c.addInput(cmd)
 	cmd.Flags().BoolVar(&c.check, "check", false, "read all records and report those that are out of time order")
 	cmd.Flags().BoolVarP(&c.verbose, "verbose", "v", false, "print the parsed TIME and the timestamp of the record to stderr")
 	return cmd
@@ -76,7 +79,7 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 			return &usageError{fmt.Errorf("seek: %w", errors.Unwrap(err)), seeHelp(cmd)}
 		}
 	}
-	s, err := c.open(path, nil, c.readFlags)
+	s, err := c.openSeekable(cmd.Context(), path, nil, c.readFlags)
 	if err != nil {
 		return err
 	}
@@ -89,12 +92,12 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 				return s.finish(err)
 			}
 			if span.From >= next {
-				c.report("%s: no record at or after %s", in.Log.Path(), stamp(r.From.Time))
+				c.report("%s: no record at or after %s", in.Path, stamp(r.From.Time))
 			} else if result = nil; c.verbose {
-				c.report("%s: %s is %s; offset %d has %s", in.Log.Path(), args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(in.Log, span.From))
+				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(in.Log, span.From))
 			}
 			if c.verbose && r.To.Kind == query.AtTime {
-				c.report("%s: up to %s, offset %d", in.Log.Path(), stampIn(r.To.Time, now.Location()), span.To)
+				c.report("%s: up to %s, offset %d", in.Path, stampIn(r.To.Time, now.Location()), span.To)
 			}
 			text := ui.Int(span.From)
 			if in.ID.Offset = span.From; s.Topic() != nil {

@@ -11,7 +11,7 @@ import (
 
 // checkOrder implements seek --check for one log.
 func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
-	s, err := c.open(path, nil, c.readFlags)
+	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
 	if err != nil {
 		return err
 	}
