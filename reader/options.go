@@ -70,9 +70,14 @@ type Options struct {
 	// notification arrives. The default is 100 ms.
 	Poll time.Duration
 
-	// Logger receives events that the reader handles itself, such as a replaced file or
-	// an ignored index. Nil discards them.
+	// Logger receives events that the reader handles itself, such as a replaced file, an
+	// ignored index, or a log that is not in time order. Nil discards them.
 	Logger *slog.Logger
+
+	// Name replaces the path of a temporary copy in the messages of searches by time.
+	//
+	// It is not for use outside this module.
+	Name string
 
 	// FS replaces the file system in tests.
 	//

@@ -263,5 +263,5 @@ func (s *timeSearch) checkPair(newer, older stamp) error {
 	if s.file != nil {
 		unit = "position"
 	}
-	return &unorderedError{s.log.place.Path, unit, newer, older}
+	return &unorderedError{s.name(), unit, newer, older}
 }

@@ -94,7 +94,7 @@ func (s *timeSearch) scan(firstOnly bool) error {
 			omitted.cause = cmp.Or(omitted.cause, s.unreadable.cause)
 		}
 		if len(s.found) > maxSpans {
-			return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.log.place.Path, maxSpans)
+			return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.name(), maxSpans)
 		}
 		at, side, s.unreadable = key, next, unreadable{}
 		return nil
@@ -119,7 +119,7 @@ func (s *timeSearch) scan(firstOnly bool) error {
 	}
 	if err = advance(s.end, endSide); err == nil && omitted.records > 0 {
 		s.log.log.Warn("the search by time assumes that unreadable records are outside the range",
-			"path", s.log.place.Path, "records", omitted.records, "reason", omitted.cause)
+			"path", s.name(), "records", omitted.records, "reason", omitted.cause)
 	}
 	return err
 }
@@ -138,7 +138,7 @@ func (s *timeSearch) warnOfOlder(offset uint64) error {
 		if p.timed && p.time.Before(s.Since) {
 			s.log.log.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
 				"to select each record by its own timestamp, use 'jlq cat' with --since or --until",
-				s.log.place.Path, offset, formatTime(s.Since), p.From))
+				s.name(), offset, formatTime(s.Since), p.From))
 			return false
 		}
 		return s.Scan || s.SlackTime <= 0 || !p.timed || p.time.Sub(s.Since) < s.SlackTime

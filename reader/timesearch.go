@@ -59,6 +59,9 @@ func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, sta
 	return s
 }
 
+// name returns the name of the log for messages.
+func (s *timeSearch) name() string { return cmp.Or(s.log.opts.Name, s.log.place.Path) }
+
 // noTime returns ErrNoTime with an explanation that is based on the first JSON object.
 func (s *timeSearch) noTime() error {
 	var object []byte
@@ -70,7 +73,7 @@ func (s *timeSearch) noTime() error {
 		left--
 		return object == nil && left > 0
 	})
-	return cmp.Or(err, fmt.Errorf("%s: %w: %s", s.log.place.Path, ErrNoTime, jsonl.ExplainNoTime(object, s.Field)))
+	return cmp.Or(err, fmt.Errorf("%s: %w: %s", s.name(), ErrNoTime, jsonl.ExplainNoTime(object, s.Field)))
 }
 
 // walk calls visit for the records of [from, to) until it returns false.
