@@ -37,9 +37,9 @@ var groups = [][]string{
 	{"index"},
 	{ // Operators on bytes and files. They open no log.
 		"internal/filter", "internal/grep", "internal/jq", "internal/format", "internal/profile", "internal/sample",
-		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets",
+		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
 	},
-	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare"},
+	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell"},
 }
 
 // denied lists imports that are forbidden although the order allows them.
@@ -56,6 +56,7 @@ var owners = map[string][]string{
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
 	"github.com/itchyny/gojq":       {"internal/jq"},
+	"github.com/ulikunitz/xz":       {"internal/compress"},
 	"github.com/klauspost/compress": {"internal/compress"},
 }
 

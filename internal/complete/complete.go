@@ -36,7 +36,7 @@ const (
 var flagKinds = map[string]string{
 	"offset": "OFFSET", "before": "OFFSET", "where": "EXPR", "group": "GROUP",
 	"fields": "FIELDS", "time-field": "FIELDS", "key": "FIELDS", "tag-field": "FIELDS", "by": "FIELDS", "stats": "FIELDS",
-	"since": "TIME", "until": "TIME", "zone": "ZONE",
+	"since": "TIME", "until": "TIME", "zone": "ZONE", "level": "LEVEL",
 }
 
 // Register adds completion to the arguments and flags of cmd. choices returns the
@@ -107,6 +107,10 @@ func candidates(ctx context.Context, root *cobra.Command, kind string, args []st
 		offers = times()
 	case "@TIME…":
 		offers = prefixed("@", times())
+	case "LEVEL":
+		for level := jsonl.LevelTrace; level <= jsonl.LevelFatal; level++ {
+			offers = append(offers, level.String())
+		}
 	case "ZONE":
 		offers = []string{"UTC", "local\tthis machine's time zone"}
 	case "GROUP":

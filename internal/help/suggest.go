@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/spell"
 )
 
 // Nearest returns the name that given most likely misspells, or "". The two may
@@ -15,7 +17,7 @@ import (
 func Nearest(given string, names []string) (nearest string) {
 	best := min(max(2, len(given)/3)+1, len(given))
 	for _, name := range names {
-		if d := distance(given, name); d > 0 && d < best {
+		if d := spell.Distance(given, name); d > 0 && d < best {
 			best, nearest = d, name
 		}
 	}
@@ -76,7 +78,7 @@ func NearestFlag(cmd *cobra.Command, given string) (nearest string) {
 	}
 	best := min(max(2, len(given)/2)+1, len(given))
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		d := distance(given, f.Name)
+		d := spell.Distance(given, f.Name)
 		if len(given) > 2 && strings.HasPrefix(f.Name, given) {
 			d = 0
 		}
@@ -133,25 +135,4 @@ func likelyLogs(dir string) []os.DirEntry {
 		}
 		return !slices.Contains(LogExtensions(), ext) || strings.HasSuffix(name, ".offsets.json")
 	})
-}
-
-// distance returns the Levenshtein distance of a and b, in bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, diagonal+1)
-		}
-	}
-	return row[len(b)]
 }

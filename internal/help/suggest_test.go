@@ -35,13 +35,3 @@ func TestNearestLog(t *testing.T) {
 	require.Equal(t, "orders", NearestLog("orderz"))
 	require.Equal(t, "orders", NearestLog("order/"))
 }
-
-func TestDistance(t *testing.T) {
-	for _, test := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"abc", "abd", 1}, {"offest", "offset", 2}, {"kitten", "sitting", 3}} {
-		require.Equal(t, test.want, distance(test.a, test.b))
-		require.Equal(t, test.want, distance(test.b, test.a))
-	}
-}

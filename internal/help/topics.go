@@ -6,6 +6,10 @@ import _ "embed"
 type Topic struct{ Name, Summary, Text string }
 
 var (
+	//go:embed topics/input.txt
+	input string
+	//go:embed topics/loggers.txt
+	loggers string
 	//go:embed topics/offsets.txt
 	offsets string
 	//go:embed topics/time.txt
@@ -24,6 +28,8 @@ var (
 // described in the help of the filter command.
 func Topics() []Topic {
 	return []Topic{
+		{"input", "pipes, compression, framing and several logs", input},
+		{"loggers", "how time, level and message are detected", loggers},
 		{"offsets", "offsets, ranges and record IDs", offsets},
 		{"time", "time syntax and record timestamps", times},
 		{"formats", "output formats and templates for -F", formats},
