@@ -21,7 +21,7 @@ var (
 	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(jq|duckdb|python3)\b`)
 )
 
-// shell runs commands with jlq on the path, in a directory that has the sample log.
+// shell runs commands with jlq on the path, in a directory that has the sample logs.
 type shell struct {
 	dir string
 	env []string
@@ -30,6 +30,7 @@ type shell struct {
 func newShell(t *testing.T, bin string) shell {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "shop.jsonl"), []byte(read(t, "testdata/sample/shop.jsonl")), 0o600))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "inputs"), os.DirFS(filepath.Join(root, "testdata", "inputs"))))
 	// The developer's JLQ_ variables would act as flags.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
 	return shell{dir, append(env, "PATH="+bin+":"+os.Getenv("PATH"), "TZ=UTC", "LC_ALL=C.UTF-8")}
