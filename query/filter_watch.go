@@ -18,7 +18,7 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		scope = "in the selected range, "
 	}
 	watch := r.Filter.compiled.Watch(r.Follow || piped, func(warning error) {
-		r.notify(Event{Kind: Warning, Path: r.source.pathOf(r.inputs[0].id), Err: fmt.Errorf("%s: %s%w", r.source.pathOf(r.inputs[0].id), scope, warning)})
+		r.notify(Event{Kind: Warning, Path: r.source.path, Err: fmt.Errorf("%s: %s%w", r.source.path, scope, warning)})
 	})
 	r.Filter = &Filter{r.Filter.compiled, watch}
 	return func(err error) {

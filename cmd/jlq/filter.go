@@ -4,10 +4,12 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/shellword"
 )
 
 const filterLong = `filter prints the records that match EXPR, unchanged and in order. It uses all cores.
-The --where flag of other commands takes the same expressions.
+The --where flag of other commands takes the same expressions. With --level, EXPR is optional.
 
   .user.id  .a[0]  .a[-1]  ."odd key"  .     a field, an array element, the whole record
   == != < <= > >=                            compare fields and JSON values
@@ -44,7 +46,7 @@ is 4. With --on-bad skip they do not affect the exit code. With --on-bad fail th
 stops the command. Every line is validated, unless its checksum shows that it is unchanged
 since the writer validated it.
 
-` + vimgrepHelp + `
+` + logsHelp + "\n\n" + vimgrepHelp + `
   :set grepprg=jlq\ filter\ --vimgrep grepformat=%f:%l:%c:%m
   :grep orders '.total > 1000'
 
@@ -52,22 +54,35 @@ The exit code is 1 if no record matches and 3 if EXPR is invalid.`
 
 func (a *app) filterCmd() *cobra.Command {
 	f := &printFlags{limit: -1}
+	var logs []string
 	cmd := &cobra.Command{
-		Use:        "filter LOG EXPR",
+		Use:        "filter LOG… EXPR",
 		SuggestFor: []string{"where", "select"},
 		Short:      "print records that match an expression",
 		Long:       filterLong,
 		Example: `  jlq filter app.jsonl '.level == "error" && .user.id > 100'
-  jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[0] == "lamp"'`,
-		Args: wantArgs(2, 2, "a LOG and an EXPR"),
+  jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[].name == "lamp"'
+  kubectl logs web | jlq filter --level warn 'number(.status) >= 500'`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if logs = args; len(args) > 0 {
+				last := args[len(args)-1]
+				isLog := last == stdinArg || last != "." && exists(last)
+				if !isLog || len(args) > 1 && f.where.level == 0 {
+					logs, f.where.expr = args[:len(args)-1], last
+				}
+			}
+			if len(a.orStdin(logs)) == 0 || len(logs) == len(args) && f.where.level == 0 {
+				return wantArgs(2, -1, "a LOG and an EXPR")(cmd, args)
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.where.expr = args[1]
-			if _, err := f.where.compile(cmd); err != nil && exists(args[1]) && !exists(args[0]) {
-				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + args[1] + " EXPR"}
+			if _, err := f.where.compile(cmd); err != nil && exists(f.where.expr) && !exists(args[0]) {
+				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(f.where.expr) + " EXPR"}
 			} else if err != nil {
 				return err
 			}
-			return a.printRecords(cmd, args[0], f, nil)
+			return a.printLogs(cmd, logs, f, nil)
 		},
 	}
 	f.addCat(cmd)

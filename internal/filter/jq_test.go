@@ -171,7 +171,8 @@ func TestJQRandom(t *testing.T) {
 	}
 	var exprs []string
 	for i := 0; len(exprs) < 160; i++ {
-		if expr := expressions(2).Example(i); !differs(expr) {
+		// number() and [] differ from their jq counterparts. The oracle tests cover them.
+		if expr := expressions(2).Example(i); !differs(expr) && !strings.Contains(expr, "number(") && !strings.Contains(expr, ".[]") {
 			exprs = append(exprs, expr)
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/shellword"
 )
 
@@ -16,20 +18,32 @@ type absence struct {
 	meant []step
 }
 
+// excused returns the absent fields that are only tested with exists and resemble no
+// other field. The result of the query already says that they are absent.
+func (w *Watch) excused(known *facts) (set fieldSet) {
+	for _, f := range w.filter.fields {
+		if known[present]&f.bit == 0 && f.always((*expr).isExists) {
+			if meant, _ := suggest(f.path, w.samples); meant == nil {
+				set |= f.bit
+			}
+		}
+	}
+	return set
+}
+
 // absences returns the absent fields that deserve a warning. Before the end of the
 // input a field may just be rare, so the records must have an obvious replacement.
 func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 	const fairSample = 128 // records
+	settled := known[present] | w.warnedAbsent | w.excused(known)
 	for i := range w.filter.fields {
 		f := &w.filter.fields[i]
-		if (known[present]|w.warnedAbsent)&f.bit != 0 {
+		if settled&f.bit != 0 {
 			continue
 		}
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
-		switch {
-		case f.always((*expr).isExists) && meant == nil: // the result already says so
-		case atEnd, how == sameKeys, fair && (how == sameLetters || how == misspelled || f.name == levelField):
+		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled || f.name == levelField) {
 			all = append(all, absence{f, meant})
 		}
 	}
@@ -52,7 +66,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	if unknown == 0 && known == (facts{present: known[present]}) {
 		return
 	}
-	try := "; try " + shellword.Quote(w.filter.corrected(&known, absent))
+	try := "; try " + shellword.Quote(w.corrected(&known, absent))
 	names := func(set fieldSet) string {
 		var all []string
 		for _, f := range w.filter.fields {
@@ -89,7 +103,11 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 }
 
 // corrected returns the user's expression with the known problems corrected.
-func (f *Filter) corrected(known *facts, absent []absence) string {
+func (w *Watch) corrected(known *facts, absent []absence) string {
+	f := w.filter
+	// number() cannot read a timestamp, but @ reads the number as Unix time.
+	_, isTime := jsonl.ValueTime([]byte(w.example))
+	isTime = isTime && Number([]byte(w.example)) == nil
 	type edit struct {
 		start, end int
 		text       string
@@ -110,6 +128,8 @@ func (f *Filter) corrected(known *facts, absent []absence) string {
 			below := u.belowAll && (is(missingBelow) || is(nullBelow))
 			switch {
 			case e.left.convert != asIs:
+			case isTime && known[stringAsNumber] == field.bit && isMoment(e.right.raw):
+				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):
 				for _, o := range e.others() {
 					edits = append(edits, edit{o.start, o.end, string(Number(o.raw))})
@@ -134,6 +154,11 @@ func (f *Filter) corrected(known *facts, absent []absence) string {
 	}
 	// Strings cannot contain these characters, so they are white space.
 	return strings.NewReplacer("\n", " ", "\r", " ", "\t", " ").Replace(b.String() + f.text[done:])
+}
+
+func isMoment(literal []byte) bool {
+	_, err := jsonl.ParseMoment(string(literal), time.Time{})
+	return err == nil && kindOf(literal) == kindNumber
 }
 
 // abbreviate shortens a raw JSON string for a message.

@@ -226,6 +226,9 @@ func (w *Watch) Observe(notes *Notes) {
 			if count := len(w.samples); w.live && (count&(count-1) == 0 || w.budget.spent()) {
 				absent = w.absences(&known, false)
 			}
+			if w.budget.spent() {
+				known[present] |= w.excused(&known) // ends the search for them
+			}
 		}
 		if w.live && (n.sample == nil || absent != nil) {
 			w.report(known, absent, " so far")

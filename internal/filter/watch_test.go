@@ -54,6 +54,7 @@ func TestWarnings(t *testing.T) {
 		{`.a[5]`, `{"a":[1]}`, `to list the fields`},
 		{`level() > "info"`, `{}`, `no record has a recognized level`},
 		{`.s >= 500 && 600 > .s`, `{"s":"200"}`, `such as "200", were compared with a number by type, not by value; try 'number(.s) >= 500 && 600 > number(.s)'`},
+		{`.t > 1764496800`, `{"t":"2026-03-02T08:00:00Z"}`, `try '.t > @1764496800'`},
 		{`.s == 500`, `{"s":1} {"s":"500"}`, `try 'number(.s) == 500'`},
 		{`.s != 500`, `{"s":"500"}`, `try 'number(.s) != 500'`},
 		{`.a[].s in [4, 5]`, `{"a":[{"s":"5"}]}`, `try 'number(.a[].s) in [4, 5]'`},
