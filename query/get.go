@@ -13,8 +13,8 @@ import (
 // Get returns the one record at q.Range.From, with its data appended to dst. Unlike a
 // range, the position is not clamped: a record that does not exist is a
 // *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
-// Of the other fields of q, Get uses only OptionalOffsets, Positions, and the field and
-// slack of Times. If the record is damaged or too large, the result still has its ID.
+// Of the other fields of q, Get uses only OptionalOffsets, Positions, and the search
+// settings of Times. If the record is damaged or too large, the result still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
 	position := q.Range

@@ -27,9 +27,10 @@ type input struct {
 	spans      []reader.Span
 	byteRanges []reader.Stretch
 
-	window  *window  // set if the input is sequential
-	decoder *decoder // set once a stream is being read
-	noTime  error    // the query selects by time, but no record has a timestamp
+	window     *window  // set if the input is sequential
+	decoder    *decoder // set once a stream is being read
+	disordered bool     // a warning has reported that the log is not in time order
+	noTime     error    // the query selects by time, but no record has a timestamp
 }
 
 // logKey identifies one log of a source.
@@ -74,7 +75,10 @@ func (r *run) canTestEachRecord() bool {
 
 // unordered is called before a search by time falls back to a scan.
 func (in *input) unordered(reason error) error {
-	if in.warn(reason); in.run.canTestEachRecord() {
+	if !in.disordered {
+		in.warn(reason)
+	}
+	if in.disordered = true; in.run.canTestEachRecord() {
 		return errSequential
 	}
 	return nil

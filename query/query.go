@@ -107,8 +107,8 @@ type Query struct {
 	// OnBad is the policy for records that cannot be read or parsed.
 	OnBad BadPolicy
 
-	// TrimBlankLines omits blank lines at the end of a file or stream. Filter and JQ
-	// imply it.
+	// TrimBlankLines omits blank lines at the end of a file or stream. Times, Filter
+	// and JQ imply it.
 	TrimBlankLines bool
 
 	// OptionalOffsets allows results with [reader.UnknownOffset]. The query can then
@@ -252,7 +252,7 @@ func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind
 // countsResults reports whether First and Last ignore records without a JQ result.
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
 
-func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() }
+func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() || q.timed() }
 func (q *Query) wholeRange() bool      { return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd }
 
 // needsRandomAccess reports whether one forward pass in bounded memory cannot answer q.

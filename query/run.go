@@ -109,6 +109,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err := r.openInputs(); err != nil {
 		return Stats{}, err
 	}
+	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
 	rows, err := r.plan()
 	if err != nil || r.first == 0 {
 		return r.stats, err
@@ -139,6 +140,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err == nil && r.sequential {
 		err = r.reportUntimed()
 	}
+	finishWatch(err)
 	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {
 		err = ErrSkipped
 	}

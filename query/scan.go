@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/inorder"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/reader"
@@ -20,6 +21,7 @@ type task struct {
 	data    []byte // the Data of all entries
 	entries []entry
 	partial partial
+	notes   filter.Notes
 	matches uint64
 	scanned int64 // bytes
 	err     error // follows the entries
@@ -50,6 +52,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
+			in.run.Filter.observe(&t.notes)
 			out.partial = t.partial
 			start := 0
 			for i := range t.entries {
@@ -205,7 +208,7 @@ func (t *task) add(lines reader.Lines) {
 		}
 		t.addCandidates(previous, len(block))
 	case onlyFilter:
-		r.Filter.compiled.Scan(block, lines.Valid, func(start, end int, err error) bool {
+		r.Filter.scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
 			kind := match
 			if err != nil {
 				kind = excluded
@@ -221,7 +224,7 @@ func (t *task) add(lines reader.Lines) {
 					t.key = at
 				}
 			}
-			if kind, err := r.classify(block[start:end:end], lines.Valid); kind != excluded || err != nil {
+			if kind, err := r.classifyAhead(block[start:end:end], lines.Valid, &t.notes); kind != excluded || err != nil {
 				t.addLine(start, end, kind, err)
 			}
 			start = end + 1

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
+	"time"
 
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/reader"
@@ -21,7 +22,6 @@ type window struct {
 	started, ended bool // the bounds were reached
 	inTime         bool // the latest timestamp satisfies times
 	sawTime        bool
-	sawDisorder    bool
 	example        []byte // a record that explains why no timestamp was found
 }
 
@@ -38,15 +38,7 @@ func (w *window) keeps(offset uint64, line []byte) bool {
 	if w.timed {
 		if t, ok := jsonl.Time(line, w.times.Field); ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
-			w.ended = w.ended || w.to.Kind == AtTime && !t.Before(w.to.Time)
-			switch {
-			case w.from.Kind != AtTime:
-			case !t.Before(w.from.Time):
-				w.started = true
-			case w.started && !w.sawDisorder:
-				w.sawDisorder = true
-				w.in.warn(fmt.Errorf("%s: the log is not in time order, so the range includes older records", w.in.path))
-			}
+			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
 			w.example = append(w.example[:0], line...)
 		}
@@ -54,6 +46,24 @@ func (w *window) keeps(offset uint64, line []byte) bool {
 	w.started = w.started || w.from.Kind == AtOffset && offset >= w.from.N
 	w.ended = w.ended || w.to.Kind == AtOffset && offset >= w.to.N
 	return w.started && !w.ended && w.inTime && (w.sampled == nil || w.sampled(offset))
+}
+
+// reached reports whether a time bound was reached earlier, or by a record at t.
+func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
+	if b.Kind == AtTime && earlier && t.Before(b.Time) && !w.in.disordered {
+		w.in.disordered = true
+		w.in.warn(fmt.Errorf("%s: the log is not in time order; to select each record by its own timestamp, use --since or --until", w.in.path))
+	}
+	return earlier || b.Kind == AtTime && !t.Before(b.Time)
+}
+
+// done reports whether reading can stop. After a time bound, reading continues in order
+// to detect older records, unless that could block.
+func (w *window) done() bool {
+	if w.to.Kind == AtTime {
+		return w.ended && (w.in.disordered || w.in.pipe() && !w.times.Scan)
+	}
+	return w.ended || w.to.Kind == AtOffset && w.in.next >= w.to.N
 }
 
 // appendSelected appends the runs of selected lines of c to parts.
@@ -101,7 +111,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		in.run.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
 		in.next = c.First + uint64(max(c.Count, 1))
 		parts = w.appendSelected(parts[:0], c)
-		if !yield(parts, nil) || w.ended || w.to.Kind == AtOffset && in.next >= w.to.N {
+		if !yield(parts, nil) || w.done() {
 			return
 		}
 	}

@@ -125,7 +125,7 @@ func (s *Source) Spool(ctx context.Context, notify func(Event)) (_ *Source, err 
 		if err := cmp.Or(err, file.Close()); err != nil {
 			return nil, err
 		}
-		log, err := reader.Open(file.Name(), &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger})
+		log, err := reader.Open(file.Name(), &reader.Options{Name: from.path, MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger})
 		if err != nil {
 			return nil, err
 		}

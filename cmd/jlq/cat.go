@@ -24,7 +24,7 @@ record IDs that select one partition: orders-0@42 or orders-0@42:50.
   jlq cat -r -n 5 -F pretty app.jsonl
   jlq cat -o @-3h:now orders | jq .level
   jlq cat -o orders-0@42: orders
-  jlq cat --order time --since -1d app.log*
+  jlq cat --order time --since -1d app.jsonl*
   kubectl logs -f pod | jlq cat -F log
   jlq cat -F csv --fields ts,level,user.id app.jsonl
   jlq cat -F '%i %{customer} %{total}\n' orders`,

@@ -55,7 +55,7 @@ type selectFlags struct {
 	offsets      rangeFlag
 	since, until momentFlag
 	field        fieldFlag
-	slack        reader.TimeRange // only Slack and SlackTime
+	slack        reader.TimeRange // only Slack, SlackTime and Scan
 	where        whereFlag        // registered by the command, since filter takes it as an argument
 }
 

@@ -82,7 +82,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
 	zone := zoneOf(cmd)
-	c.times.Field = timeFieldOf(cmd)
+	c.times = timeSearchOf(cmd)
 	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
 		return err
 	}

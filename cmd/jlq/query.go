@@ -15,14 +15,6 @@ import (
 	"example.com/jlq/topic"
 )
 
-func (a *app) runQuery(path string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
-	return a.queryLogs([]string{path}, f, q, streaming, do)
-}
-
-func (a *app) printRecords(cmd *cobra.Command, path string, f *printFlags, adjust func(*query.Query)) error {
-	return a.printLogs(cmd, []string{path}, f, adjust)
-}
-
 // queryLogs opens the logs, or stdin if there are none, and calls do, which runs q. It reports
 // the events of the query on stderr. streaming is true if do prints results as it finds them.
 func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
@@ -104,7 +96,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	}
 	if f.context.largest() > 0 {
 		if q.Context = f.context.size(); q.Filter == nil {
-			return &usageError{errors.New("-A, -B and -C require --where"), "use -o A:B to print a range"}
+			return &usageError{errors.New("-A, -B and -C require --where or --level"), "use -o A:B to print a range"}
 		}
 		if err := f.checkContext(max(q.Context.Before, q.Context.After)); err != nil {
 			return err

@@ -19,7 +19,7 @@ func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
 	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
 		return usagef("stat: --fields cannot be combined with --watch or --segments")
 	}
-	for _, name := range []string{"offset", "on-bad", "since", "slack", "time-field", "until", "where", "zone"} {
+	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "until", "where", "zone"} {
 		// A value from the environment is meant for other commands.
 		global := slices.Contains(c.fromEnv, envPrefix+strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
 		if !c.fields && cmd.Flags().Changed(name) && !global {

@@ -44,7 +44,7 @@ For a stream, tail reads to the end and holds N records in memory. With -f, it p
 record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
-  jlq tail -f --order time app.log*
+  jlq tail -f --order time app.jsonl*
   jlq tail -f --retry --idle-timeout 1m --where '.level == "error"' -B 5 app.jsonl
   jlq tail -f -o 184467 orders | consumer`,
 		Args: a.wantLogs,

@@ -84,7 +84,7 @@ func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
 	var line uint64
 	var edited bool
 	c.keepPrefixes = at.From.Kind != query.AtTime
-	q := &query.Query{Range: at, Times: reader.TimeRange{Field: timeFieldOf(cmd)}}
+	q := &query.Query{Range: at, Times: timeSearchOf(cmd)}
 	logErr := c.queryLogs(args[:1], &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
 		decoded := s.Streamed() && !c.print
 		if decoded {
