@@ -10,12 +10,17 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/vfs"
 )
 
 // ErrLocked reports that a writer, in this or another process, has locked the records
 // file or its index. Test for it with [errors.Is].
 var ErrLocked = vfs.ErrLocked
+
+// ErrForeignFormat reports that the lines of a file are not its records, as in gzip,
+// UTF-16 or indented JSON. The message names the format. Test for it with [errors.Is].
+var ErrForeignFormat = foreign.ErrFormat
 
 // BuildFile creates or updates the index at indexPath for the JSON-lines file records.
 // It indexes the lines that are complete when it starts.
@@ -26,7 +31,8 @@ var ErrLocked = vfs.ErrLocked
 // extension canceled through ctx keeps its entries, and the next call continues there.
 //
 // BuildFile returns [ErrLocked] if a writer has either file open, because that writer
-// maintains the index, or if another BuildFile is running.
+// maintains the index, or if another BuildFile is running. It refuses a file of another
+// format with [ErrForeignFormat].
 func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (Report, error) {
 	o := opts.withDefaults()
 	lock, err := o.lock(records)
@@ -48,6 +54,13 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 		// The name changed hands between locking and opening: what is locked
 		// is not what would be indexed.
 		return Report{}, p.recordsError(errReplaced)
+	}
+	use := foreign.ReadLines
+	if o.Locked {
+		use = foreign.AppendLines // the caller is a writer, which may store any line
+	}
+	if err := foreign.Check(ctx, o.FS, records, indexPath, use); err != nil {
+		return p.report(), err
 	}
 	r, err := p.build(ctx, &o)
 	if err != nil {

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -34,6 +35,10 @@ var (
 	ErrTopic = segment.ErrTopic
 	// ErrNotLog means that the path is not a log and cannot safely become one.
 	ErrNotLog = segment.ErrNotLog
+	// ErrForeignFormat means that a file is not JSON lines, and was left unchanged. The
+	// message names the format, such as gzip, UTF-16 or one JSON array. A file of other
+	// text is accepted if it has an index or is opened with [Frame].
+	ErrForeignFormat = foreign.ErrFormat
 	// ErrNetwork means that the log is on a network file system. See
 	// [Options.AllowNetwork].
 	ErrNetwork = errors.New("on a network file system, where locks and fsync may be unreliable")

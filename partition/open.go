@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,9 +10,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -21,16 +22,14 @@ import (
 
 var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
 
-// bareExts are the extensions for which Open creates a plain file.
-var bareExts = []string{".jsonl", ".ndjson", ".records"}
-
 // Open opens a partition directory or a JSON-lines file for appending and
 // reading. If path does not exist, Open creates a plain file if the name ends in
 // .jsonl, .ndjson or .records, and a directory otherwise. opts may be nil.
 //
 // Open takes the write lock. If another writer holds it, Open fails with
 // [ErrLocked], or waits if [Options.Shared] is set. It then recovers from any
-// crash; see [Partition.Recovery].
+// crash; see [Partition.Recovery]. It refuses a file of another format with
+// [ErrForeignFormat].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
@@ -154,7 +153,7 @@ func (p *Partition) make(path string) error {
 		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
 	}
 	p.recovery.Created = true
-	p.place = segment.Place{Path: path, Bare: slices.Contains(bareExts, filepath.Ext(path))}
+	p.place = segment.Place{Path: path, Bare: foreign.LinesName(path)}
 	if err := p.refuseLimits(); err != nil {
 		return err
 	}
@@ -222,6 +221,13 @@ func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, erro
 	}
 	err := ignoreMissing(p.locks.Take(p.opts.FS, pair.Index))
 	if err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	use := foreign.AppendJSON
+	if p.opts.Validate == Frame {
+		use = foreign.AppendLines
+	}
+	if err := foreign.Check(context.Background(), p.opts.FS, pair.Records, pair.Index, use); err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
 	a, next, report, err := segment.RecoverBare(p.opts.FS, pair, segment.BareOptions{

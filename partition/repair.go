@@ -41,7 +41,8 @@ type RepairReport struct {
 
 // Repair plans the repair of a damaged log, and applies it if how.Execute is set. It
 // works on logs that [Open] rejects. It takes the writer's lock, and returns [ErrLocked]
-// if that is held. It is safe to interrupt Repair and to run it again.
+// if that is held. It is safe to interrupt Repair and to run it again. It refuses a
+// file of another format with [ErrForeignFormat].
 //
 // Repair first copies all damaged bytes to files named <base>.torn-<position>. It then
 // replaces each lost record with a blank line, so later records keep their positions.

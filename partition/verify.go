@@ -56,6 +56,7 @@ type Verified struct {
 // Verify reads the whole log and yields its problems in record order. An I/O error or
 // the cancellation of ctx is yielded last. Verify changes nothing and takes no lock. If
 // a writer is running, each segment is verified up to its size when Verify opens it.
+// For a plain file of another format, Verify yields only [ErrForeignFormat].
 //
 // Records are validated in the mode that partition.json names, or according to
 // [Options.Validate] if there is no such file. Validation uses up to GOMAXPROCS

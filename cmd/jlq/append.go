@@ -15,6 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
@@ -22,10 +25,17 @@ import (
 )
 
 const appendLong = `append reads JSON lines from files or stdin, validates them and stores each line as a
-record. It decompresses gzip and zstd input. The last line does not need a newline.
+record. The last line does not need a newline, and blank lines at the end are ignored.
+
+Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With --compact,
+--validate frame or an --on-bad other than fail, the framing is not detected: pass --input.
+An array on one line is one record unless you pass --input array. Where records are not
+lines, messages count records from 1, and an --on-bad FILE receives the converted record.
 
 If LOG does not exist, append creates it. A name that ends in .jsonl, .ndjson or
 .records becomes a plain file. Any other name becomes a partition directory.
+If LOG is a file of another format, such as gzip, UTF-16, indented JSON or CSV, append
+leaves it unchanged and exits with code 2.
 
 Records are stored as soon as the input pauses. By default an invalid line stops the
 command after the preceding lines are stored; see --on-bad. append reports the number
@@ -79,15 +89,15 @@ const (
 type appendCommand struct {
 	*app
 	ingest.Appender
-	sync, validate      choice
-	onBad, expect, mode string
-	ack                 bool
-	key                 fieldFlag
-	max                 sizeFlag
-	segmentBytes        diskSizeFlag
-	segmentRecords      countFlag
-	segmentAge          ageFlag
-	keep                keepFlags
+	sync, validate, input choice
+	onBad, expect, mode   string
+	ack                   bool
+	key                   fieldFlag
+	max                   sizeFlag
+	segmentBytes          diskSizeFlag
+	segmentRecords        countFlag
+	segmentAge            ageFlag
+	keep                  keepFlags
 
 	logs     []*partition.Partition // every partition that can receive records
 	poisoned poisonWarnings
@@ -95,6 +105,7 @@ type appendCommand struct {
 
 func (a *app) appendCmd() *cobra.Command {
 	c := &appendCommand{app: a, sync: newChoice("always", "interval", "os"), validate: newChoice("strict", "frame"), max: 16 << 20, segmentRecords: -1}
+	c.input = newChoice(frame.Kinds...)
 	cmd := &cobra.Command{
 		Use:   "append LOG [FILE…|-]",
 		Short: "append JSON lines to a log",
@@ -112,6 +123,7 @@ func (a *app) appendCmd() *cobra.Command {
 	f := cmd.Flags()
 	f.Var(&c.sync, "sync", "durability of acknowledged records (see 'jlq help append')")
 	f.Var(&c.validate, "validate", validateUsage)
+	f.Var(&c.input, "input", "how the input delimits records (see 'jlq help input')")
 	f.BoolVar(&c.Compact, "compact", false, "read JSON values that may span lines, and store each on one line without whitespace")
 	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")
 	f.Var(&c.max, "max-record", maxRecordUsage)
@@ -156,6 +168,9 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	}
 	c.reportFailure(err)
 	c.reportResult(path)
+	if errors.Is(err, frame.ErrMalformed) {
+		return silent(exitUsage) // for append, code 4 means a record that --on-bad can skip
+	}
 	if err != nil {
 		return silent(exitCode(err))
 	}
@@ -176,6 +191,9 @@ func (c *appendCommand) configure() (err error) {
 	case c.keep.given() && o.SegmentBytes == 0 && o.SegmentRecords == 0 && o.SegmentAge == 0:
 		return &usageError{err: errors.New("append: retention drops whole segments, so it requires a segment limit"), hint: "add --segment-bytes, --segment-records or --segment-age"}
 	}
+	if c.input.value != "auto" {
+		c.Input = frame.Kind(c.input.value)
+	}
 	c.Key = string(c.key)
 	if c.ack {
 		c.Ack = c.printAcks
@@ -184,6 +202,9 @@ func (c *appendCommand) configure() (err error) {
 		c.Skip = func(e *ingest.InvalidError) {
 			if c.Result.Skipped < invalidLinesShown {
 				c.report("%s", invalidLineText(e))
+			}
+			if c.Result.Skipped == 0 {
+				c.hint(c.inputHint(e))
 			}
 		}
 	}
@@ -230,7 +251,7 @@ func checkAppendArgs(path string, files []string) error {
 		}
 		return usage
 	}
-	return checkPlain(path)
+	return checkNewName(path)
 }
 
 func (c *appendCommand) openDestination(path string) (log io.Closer, err error) {
@@ -276,6 +297,9 @@ func (c *appendCommand) openOutputs() (rejects *os.File, err error) {
 	}
 	if err != nil || c.onBad == "fail" || c.onBad == "skip" {
 		return nil, err
+	}
+	if err := check.Format(c.onBad, foreign.AppendText); errors.Is(err, foreign.ErrFormat) {
+		return nil, &usageError{err: err, hint: "pass a text file or a new file to --on-bad"}
 	}
 	if rejects, err = os.OpenFile(c.onBad, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err != nil {
 		return nil, err

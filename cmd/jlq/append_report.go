@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/ui"
@@ -73,28 +74,41 @@ func (c *appendCommand) reportFailure(err error) {
 	}
 	c.report("%s", invalidLineText(invalid))
 	switch syntax, ok := errors.AsType[*partition.SyntaxError](err); {
+	case !ok && !invalid.Reframed && bytes.HasPrefix(invalid.Raw, []byte("[")):
+		c.hint("use --max-record to raise the size limit, or --input array to store each element as a record")
 	case !ok:
 		c.hint("use --max-record to raise the size limit")
 	case errors.Is(err, jsonl.ErrEmpty):
 		c.hint("use --on-bad skip to ignore blank lines")
-	case !c.Compact && syntax.Position >= len(bytes.TrimSuffix(invalid.Raw, []byte("\n"))):
+	case !c.Compact && !invalid.Reframed && syntax.Position >= len(bytes.TrimSuffix(invalid.Raw, []byte("\n"))):
 		c.hint("use --compact for JSON values that span several lines")
+	case c.inputHint(err) != "":
+		c.hint(c.inputHint(err))
 	case bytes.IndexAny(bytes.TrimLeft(invalid.Raw, " \t"), `{["`) != 0:
 		c.hint("each line must be one JSON value; use 'jq -R .' to convert lines of text to JSON strings")
 	}
 }
 
+// inputHint names the --input that would read the line that caused err, if there is one.
+func (c *appendCommand) inputHint(err error) string {
+	kind := jsonl.SuggestInput(err)
+	if kind == "" || c.Input != frame.Auto || c.Compact {
+		return ""
+	}
+	return "use --input " + kind + " to read such lines; see 'jlq help input'"
+}
+
 // invalidLineText describes an invalid line and shows an excerpt of it.
 func invalidLineText(e *ingest.InvalidError) string {
 	if errors.Is(e, jsonl.ErrEmpty) {
-		return fmt.Sprintf("%s:%d: blank line", e.Input, e.Line)
+		return fmt.Sprintf("%s: blank line", e.Where(0))
 	}
 	syntax, ok := errors.AsType[*partition.SyntaxError](e)
 	if !ok {
 		return fmt.Sprintf("%v\n%s", e, ui.Locate(e.Raw, 0).Excerpt())
 	}
 	at := ui.Locate(e.Raw, syntax.Position)
-	return fmt.Sprintf("%s:%d: %s, column %d\n%s", e.Input, e.Line+at.Line, syntax.Reason, at.Column, at.Excerpt())
+	return fmt.Sprintf("%s: %s, column %d\n%s", e.Where(at.Line), syntax.Reason, at.Column, at.Excerpt())
 }
 
 // reportResult prints what was stored, skipped and dropped.

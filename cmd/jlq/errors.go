@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
@@ -103,7 +105,7 @@ func exitCode(err error) int {
 	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err),
 		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime):
 		return exitMissing
-	case hasType[*partition.CorruptError](err), refused(err):
+	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
 		return exitInvalid
 	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded):
 		return exitLocked
@@ -136,6 +138,8 @@ func (a *app) complain(err error) {
 	a.report("%v", err)
 	if usage, ok := errors.AsType[*usageError](err); ok {
 		a.hint(usage.hint)
+	} else if other, ok := errors.AsType[*foreign.Error](err); ok {
+		a.hint(conversionHint(other))
 	} else {
 		a.hint(lostTopic(err))
 	}

@@ -3,8 +3,17 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/shellword"
 	"example.com/jlq/partition"
 )
 
@@ -17,4 +26,41 @@ func damaged(path string, err error) error {
 		return err
 	}
 	return &usageError{err: err, hint: fmt.Sprintf("the log is unchanged and can still be read; run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", path)}
+}
+
+// refuseForeign rejects a file whose lines are not its records. It is for commands that
+// need a stored log but open it read-only; the library checks before it writes.
+func refuseForeign(path string) error { return check.Format(path, foreign.ReadLines) }
+
+// checkNewName rejects a new log that would be named like a compressed file.
+func checkNewName(path string) error {
+	ext := filepath.Ext(path)
+	if !slices.Contains([]string{".gz", ".zst", ".bz2", ".xz"}, strings.ToLower(ext)) {
+		return nil
+	}
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return &usageError{
+		err:  fmt.Errorf("%s: the name suggests that the file is compressed, but a log is plain text", path),
+		hint: "use a name that does not end in " + ext,
+	}
+}
+
+// conversionHint says how to get the records of a refused file into a log.
+func conversionHint(e *foreign.Error) string {
+	path, flags, more := shellword.Quote(e.Path), "", ""
+	switch f := e.Format; {
+	case f.Binary != "":
+		return "the file is unchanged; extract or convert its content to JSON first"
+	case f.Plain():
+		return "the file is unchanged; to use it as a log anyway, run 'jlq index " + path + "' first"
+	case f.Kind == frame.Values:
+		flags, more = "--compact ", " (if commas separate them, use --input values)"
+	case f.Kind != frame.Auto && f.Kind != frame.Lines:
+		flags = "--input " + string(f.Kind) + " "
+	case f.Maybe != frame.Auto:
+		flags = "--input " + string(f.Maybe) + " "
+	}
+	return fmt.Sprintf("the file is unchanged; run 'jlq append %sNEW %s' to store its records in a new log%s", flags, path, more)
 }

@@ -28,6 +28,7 @@ func (a *app) indexCmd() *cobra.Command {
 		Long: `index builds FILE.index for a JSON-lines file, or adds the new lines to it. It rebuilds
 an index that does not match the file, and never changes the file itself. A last line is
 indexed only once it has a newline. Partitions are indexed by their writer instead.
+A file of another format, such as gzip, UTF-16 or indented JSON, is refused with exit code 2.
 
 --check compares the index with the file and changes nothing. The exit code is 0 if the
 index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is wrong.`,
@@ -44,9 +45,6 @@ index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is
 func (c *indexCommand) run(ctx context.Context, path string) error {
 	if c.check && c.drop {
 		return usagef("index: --check and --drop cannot be used together")
-	}
-	if err := checkPlain(path); err != nil {
-		return err
 	}
 	if dir, err := check.PartitionOf(path); err != nil {
 		return err
@@ -102,6 +100,9 @@ func (c *indexCommand) noteTail(path string, rep index.Report) {
 }
 
 func (c *indexCommand) compare(ctx context.Context, path, name string) error {
+	if err := refuseForeign(path); err != nil {
+		return err
+	}
 	bar := c.ui.Progress("check " + name)
 	rep, problems, err := index.CheckFile(ctx, path, name, &index.Options{Progress: bar.Set})
 	bar.Finish()

@@ -22,7 +22,8 @@ damage, such as a failing disk, a manual edit or an incomplete copy.
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage
 at the end of the log, and rebuilds a wrong or missing index. In a plain file, only NUL
-bytes and an incomplete last line count as damage.
+bytes and an incomplete last line count as damage. A file of another format, such as gzip,
+UTF-16, concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
 Offsets can change if lines were inserted or deleted, or if the index does not show how
 many records were lost. repair then names the affected offsets and requires --renumber.
@@ -85,9 +86,6 @@ func (a *app) repairCmd() *cobra.Command {
 }
 
 func (c *repairCommand) run(ctx context.Context, path string) error {
-	if err := checkPlain(path); err != nil {
-		return err
-	}
 	bar := c.ui.Progress("repair " + path)
 	report, err := partition.Repair(ctx, path, &partition.Options{
 		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set,

@@ -37,7 +37,7 @@ To roll while a writer is running, use 'jlq append --segment-bytes'.`,
 }
 
 func (a *app) roll(path string) error {
-	if err := checkPlain(path); err != nil {
+	if err := refuseForeign(path); err != nil {
 		return err
 	}
 	p, err := ingest.Reopen(path, partition.Options{Logger: a.logger()})

@@ -34,7 +34,8 @@ segments. The exit code is 4 if there is a problem. A byte order mark and the bl
 that 'jlq repair' leaves for lost records are notes, not problems.
 
 verify changes nothing and takes no lock, so a writer can keep running. For a topic it
-checks every partition, including hidden ones.
+checks every partition, including hidden ones. For a file of another format, such as gzip
+or UTF-16, it names the format and exits with code 2.
 
 One edit is one problem, however many records it moved. Records are validated in the mode
 that partition.json names. Records in a plain file must be valid JSON.
@@ -158,7 +159,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 
 // openReadOnly opens a log without lock, writing nothing.
 func (a *app) openReadOnly(path string, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
-	if err := checkPlain(path); err != nil {
+	if err := refuseForeign(path); err != nil {
 		return nil, err
 	}
 	p, err := partition.OpenReader(path, &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})

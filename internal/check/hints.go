@@ -3,12 +3,14 @@ package check
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -60,4 +62,13 @@ func UnsavedHints(dir string) (hints []string) {
 		}
 	}
 	return hints
+}
+
+// Format returns a [*foreign.Error] if path is a regular file that use refuses. Any other
+// path passes, because opening it as a log gives a better error.
+func Format(path string, use foreign.Use) error {
+	if info, err := vfs.OS.Stat(path); err != nil || !info.Mode.IsRegular() {
+		return nil
+	}
+	return foreign.Check(context.Background(), vfs.OS, path, index.Path(path), use)
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/checksum"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -108,6 +109,13 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		return nil, err
 	}
 	defer h.Close() // it was only read
+	use := foreign.Truncate
+	if !r.Place.Bare {
+		use = foreign.AppendText // in a segment, any other text is a record or damage
+	}
+	if err := foreign.Check(r.ctx, r.FS, pair.Records, pair.Index, use); err != nil {
+		return nil, err
+	}
 	p := r.newPlanner(&plan{Pair: pair, info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}, h)
 	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
 	p.readIndex()
@@ -215,7 +223,14 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 	switch from, whole := bad.intact, end == p.pos; {
 	case !whole:
 		data := p.read(from, end)
-		if p.Place.Bare && jsonl.Complete(data) {
+		complete := p.Place.Bare && jsonl.Complete(data)
+		if p.Place.Bare && !complete && from == start && (data == nil || p.h.Idx == nil) {
+			// A value that is too large to validate, or that another program wrote, need not be torn.
+			var err error
+			complete, err = foreign.Closed(p.ctx, p.h.Rec, from, end)
+			p.fail(readError(p.Records, err))
+		}
+		if complete {
 			p.closeDamage(from) // its writer may still add the newline
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/checksum"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/segment"
 )
 
@@ -40,6 +41,11 @@ type verifier struct {
 // false. It takes no lock, and a writer may append, roll and trim meanwhile.
 func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bool) error {
 	*totals = Totals{}
+	if pair := l.Pair(0); l.Place.Bare {
+		if err := foreign.Check(ctx, l.FS, pair.Records, pair.Index, foreign.ReadLines); err != nil {
+			return err
+		}
+	}
 	v := &verifier{ctx: ctx, totals: totals, yield: yield}
 	if err := v.start(l); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"io/fs"
 	"sync/atomic"
 
-	"example.com/jlq/internal/compress"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/partition"
@@ -33,6 +33,9 @@ type Appender struct {
 	// Options are those that the destination was opened with.
 	Options partition.Options
 
+	// Input is how records are delimited. Auto detects that only if an invalid line would
+	// stop Append. With Compact, Skip or frame validation it means Lines.
+	Input frame.Kind
 	// Compact reads JSON values instead of lines, and removes their whitespace.
 	Compact bool
 	// Key is the field that selects a partition of Topic. Records without it are
@@ -54,9 +57,10 @@ type Appender struct {
 	// Result accumulates over all calls of Append, including those that fail.
 	Result Result
 
-	records [][]byte
-	keyed   []topic.Keyed
-	ids     []topic.ID
+	reframed bool // see InvalidError
+	records  [][]byte
+	keyed    []topic.Keyed
+	ids      []topic.ID
 }
 
 // Result counts the records that an [Appender] has handled.
@@ -80,16 +84,32 @@ type InvalidError struct {
 	Line  int    // where Raw begins, from 1
 	Raw   []byte // the input, or its start if it is too large; Skip must not retain it
 	Err   error  // a *partition.SyntaxError, or matches partition.ErrTooLarge
+
+	// Reframed means that Raw was converted to one line, and that Line counts records.
+	Reframed bool
 }
 
-func (e *InvalidError) Error() string { return fmt.Sprintf("%s:%d: %v", e.Input, e.Line, e.Err) }
+// Where names the input and the line or record. line counts the lines of Raw, from 0.
+func (e *InvalidError) Where(line int) string {
+	return location(e.Input, e.Line+line, e.Reframed)
+}
+
+func location(name string, line int, reframed bool) string {
+	if reframed {
+		return fmt.Sprintf("%s: record %d", name, line)
+	}
+	return fmt.Sprintf("%s:%d", name, line)
+}
+
+func (e *InvalidError) Error() string { return fmt.Sprintf("%s: %v", e.Where(0), e.Err) }
 func (e *InvalidError) Unwrap() error { return e.Err }
 
-// Append stores the records of r, which may be compressed with gzip or zstd. name
+// Append stores the records of r, which may be compressed or in UTF-16. name
 // identifies r in messages. progress, if not nil, is called after each batch with
 // the bytes read and the size of r, or -1 if r is not a regular file.
 //
 // A final line without a newline is a record, unless r failed or ctx was canceled.
+// Blank lines at the end of r are not an error.
 // Append does not wait for a blocked Read: after an error, one may still be in
 // progress until the caller closes r.
 func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
@@ -105,26 +125,32 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	counted := &countingReader{r: r}
-	s := newScanner(ctx, compress.NewReader(counted), jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
+	in, blanks := a.newDecoder(counted), blankLines{validate: a.Options.Validate}
+	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
 	s.fullBatches = size >= 0
 	for first := true; ; first = false {
 		items, err := s.next(ctx)
+		a.reframed = in.reframed()
 		if first && s.split.SkippedBOM {
 			notice(&a.Options, "%s: skipped the leading byte order mark", name)
 		}
 		if err == io.EOF {
+			// Conversion drops prefixes, so it is reported.
+			if f := in.format.Load(); f.Maybe == frame.Array {
+				notice(&a.Options, "%s: stored the JSON array as one record; --input array stores each element as a record", name)
+			} else if a.Input == frame.Auto && !f.Plain() {
+				notice(&a.Options, "%s: the input is %v; converted it to JSON lines", name, f)
+			}
 			return nil
 		}
 		if err != nil {
+			where := location(name, s.line, a.reframed)
 			if n := len(s.buf) - s.pos; n > 0 {
-				notice(&a.Options, "%s:%d: the incomplete last record (%s) was not stored", name, s.line, segment.Plural(uint64(n), "byte"))
+				notice(&a.Options, "%s: the incomplete last record (%s) was not stored", where, segment.Plural(uint64(n), "byte"))
 			}
-			if errors.Is(err, io.ErrUnexpectedEOF) {
-				err = fmt.Errorf("the input is truncated (%w)", err)
-			}
-			return fmt.Errorf("%s:%d: %w", name, s.line, err)
+			return fmt.Errorf("%s: %w", where, err)
 		}
-		if err := a.store(name, items); err != nil {
+		if err := a.store(name, blanks.filter(items)); err != nil {
 			return err
 		}
 		if progress != nil {
@@ -183,7 +209,7 @@ func (a *Appender) markInvalid(items []item) (found bool) {
 
 func (a *Appender) reject(name string, it *item) error {
 	if !it.continued {
-		invalid := &InvalidError{Input: name, Line: it.line, Raw: it.raw, Err: it.err}
+		invalid := &InvalidError{Input: name, Line: it.line, Raw: it.raw, Err: it.err, Reframed: a.reframed}
 		if a.Skip == nil {
 			return invalid
 		}

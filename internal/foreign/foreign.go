@@ -1,0 +1,247 @@
+// Package foreign recognizes files that must not be modified as JSON lines.
+//
+// Content alone cannot decide, because unvalidated records can look like any text
+// format. But a writer makes the index durable before it appends, and never stores a
+// NUL byte. A file whose index does not contradict it is therefore accepted, unless it
+// has both the signature of another format and NUL bytes.
+//
+// The package only reads, so it adds no state that a crash could leave.
+package foreign
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/frame"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/vfs"
+)
+
+// sampleBytes is the size of one read.
+const sampleBytes = 64 << 10
+
+// ErrFormat matches every [*Error].
+var ErrFormat = errors.New("not a JSON-lines file")
+
+// Error names the format of a refused file.
+type Error struct {
+	Path   string
+	Format frame.Format // plain for text without JSON
+}
+
+func (e *Error) Error() string {
+	what := e.Format.String()
+	if e.Format.Plain() {
+		what = "text without JSON records, such as CSV"
+	}
+	return fmt.Sprintf("%s: %v: it is %s", e.Path, ErrFormat, what)
+}
+
+func (e *Error) Unwrap() error { return ErrFormat }
+
+// Use is what the caller will do with a file. Each one refuses more than the one before.
+type Use int
+
+// The uses, and what each of them begins to refuse.
+const (
+	AppendText  Use = iota // compression, UTF-16 and known binary formats
+	AppendLines            // JSON that is not one value per line, and other binary data
+	ReadLines              // prefixed JSON
+	AppendJSON             // text without JSON
+	Truncate               // several values after the last newline, even with an index
+)
+
+// LinesName reports whether the extension of path denotes JSON lines.
+func LinesName(path string) bool {
+	return slices.Contains([]string{".jsonl", ".ndjson", ".records"}, filepath.Ext(path))
+}
+
+// Check returns an [*Error] if the regular file at path has a format that use refuses.
+// indexPath need not exist. Check reads at most a few MiB and the last line.
+func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) error {
+	r, info, err := vfs.OpenRegular(fsys, path)
+	if err != nil {
+		return err
+	}
+	defer r.Close() // it was only read
+	f := &file{ctx: ctx, r: r, size: info.Size}
+	format, err := frame.Detect(r, f.size)
+	if err != nil {
+		return err
+	}
+	encoded := format.Compression != "" || format.Encoding != "" || format.Binary != ""
+	if encoded && bytes.IndexByte(f.sample(0), 0) >= 0 {
+		return &Error{path, format}
+	}
+	if use == AppendText {
+		return f.err
+	}
+
+	indexed := f.indexed(fsys, indexPath)
+	text := false
+	if indexed {
+		format = frame.Format{}
+	} else if format.Plain() {
+		switch head := jsonl.SkipBOM(f.sample(0)); {
+		case !LinesName(path) && (format.Maybe == frame.Array || f.size <= sampleBytes && oneArray(head)):
+			format.Kind = frame.Array
+		case beginsJSON(head), hasRecord(head), hasRecord(f.sample(max(0, f.size-sampleBytes))):
+		case format.Maybe == frame.Prefixed:
+			format.Kind = frame.Prefixed
+		case bytes.IndexByte(head, 0) < 0:
+			text = true
+		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"): // NUL bytes alone are a hole
+			format.Binary = "an unknown binary"
+		}
+	}
+	if use < ReadLines && (format.Kind == frame.Prefixed || format.Kind == frame.CRI) {
+		format.Kind = frame.Lines
+	}
+	if format.Plain() && !text && (!indexed || use == Truncate) && f.endsInValues() {
+		format.Kind = frame.Values
+	}
+	if f.err == nil && (!format.Plain() || text && use >= AppendJSON) {
+		return &Error{path, format}
+	}
+	return f.err
+}
+
+// Closed reports whether the bytes [start, end) of r begin with an object or array whose
+// brackets close, as those of a torn record do not. Its memory is bounded.
+func Closed(ctx context.Context, r io.ReaderAt, start, end int64) (bool, error) {
+	f := &file{ctx: ctx, r: r, size: end}
+	closed := f.valueEnd(start) > 0
+	return closed, f.err
+}
+
+// file reads samples. After an error, which it keeps, they are empty.
+type file struct {
+	ctx  context.Context
+	r    io.ReaderAt
+	size int64
+	buf  []byte
+	err  error
+}
+
+// sample returns the bytes at position. They are valid until the next call.
+func (f *file) sample(position int64) []byte { return f.read(position, sampleBytes) }
+
+func (f *file) read(position, length int64) []byte {
+	if f.err == nil {
+		f.err = context.Cause(f.ctx)
+	}
+	n := int(min(length, f.size-position))
+	if f.err != nil || n == 0 {
+		return nil
+	}
+	f.buf = slices.Grow(f.buf[:0], n)[:n]
+	// The caller's own scan reports a file that has shrunk.
+	n, err := f.r.ReadAt(f.buf, position)
+	if err != nil && err != io.EOF {
+		f.err, n = err, 0
+	}
+	return f.buf[:n]
+}
+
+// indexed reports whether there is an index that may belong to f. After a crash, the end
+// of the first record can be missing from either file, or be zero.
+func (f *file) indexed(fsys vfs.FS, indexPath string) bool {
+	idx, _, err := vfs.OpenRegular(fsys, indexPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	var entry [8]byte
+	if err == nil {
+		defer idx.Close() // it was only read
+		_, err = idx.ReadAt(entry[:], int64(len(entry)))
+	}
+	if err != nil && err != io.EOF {
+		f.err = err
+	}
+	end := binary.BigEndian.Uint64(entry[:])
+	if err != nil || end == 0 || end > uint64(f.size) {
+		return true
+	}
+	length := int64(min(end, sampleBytes))
+	line := f.read(int64(end)-length, length)
+	return bytes.IndexByte(line, '\n') == len(line)-1 || bytes.IndexByte(line, 0) >= 0
+}
+
+// endsInValues reports whether the bytes after the last newline are several values or the
+// end of an indented one. A torn record is neither.
+func (f *file) endsInValues() bool {
+	start := f.size
+	for step := int64(1); start > 0 && f.err == nil; step = min(start, sampleBytes) {
+		start -= step
+		data := f.read(start, step)
+		i := bytes.LastIndexByte(data, '\n')
+		if bytes.IndexByte(data[i+1:], 0) >= 0 {
+			return false // a hole, which can be too large to read
+		}
+		if i >= 0 {
+			start += int64(i) + 1
+			break
+		}
+	}
+	if last := string(f.read(start, 2)); last == "}" || last == "]" {
+		return true
+	}
+	end := f.valueEnd(start)
+	return end > 0 && opens(f.sample(end)) >= 0
+}
+
+// valueEnd returns the end of the object or array at position, or 0 if there is none.
+func (f *file) valueEnd(position int64) int64 {
+	i := opens(f.sample(position))
+	if i < 0 {
+		return 0
+	}
+	var brackets jsonl.Brackets
+	for position += int64(i); position < f.size && f.err == nil; position += sampleBytes {
+		for i, c := range f.sample(position) {
+			if brackets.Step(c); brackets.Closed() {
+				return position + int64(i) + 1
+			}
+		}
+	}
+	return 0
+}
+
+// opens returns the position of an opening bracket that only separators precede, or -1.
+func opens(data []byte) int {
+	rest := bytes.TrimLeft(jsonl.SkipBOM(data), " \t\r\x1e,")
+	if len(rest) == 0 || rest[0] != '{' && rest[0] != '[' {
+		return -1
+	}
+	return len(data) - len(rest)
+}
+
+func oneArray(data []byte) bool {
+	data = bytes.TrimSpace(data)
+	return jsonl.Complete(data) && data[0] == '['
+}
+
+// beginsJSON reports whether the first line, if any, is a value or the start of one.
+func beginsJSON(data []byte) bool {
+	line, _, _ := bytes.Cut(bytes.TrimSpace(data), []byte("\n"))
+	line = bytes.TrimSpace(line)
+	n, _ := jsonl.FirstValue(line)
+	return n == len(line) || line[0] == '{'
+}
+
+// hasRecord reports whether a line, or the rest of one after a hole, looks like a record.
+func hasRecord(data []byte) bool {
+	for line := range bytes.SplitSeq(data, []byte("\n")) {
+		if line = bytes.TrimLeft(line, "\x00"); bytes.HasPrefix(line, []byte(`{"`)) || jsonl.Complete(line) {
+			return true
+		}
+	}
+	return false
+}
