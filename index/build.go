@@ -59,7 +59,7 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 	if o.Locked {
 		use = foreign.AppendLines // the caller is a writer, which may store any line
 	}
-	if err := foreign.Check(ctx, o.FS, records, indexPath, use); err != nil {
+	if err := foreign.CheckOpen(ctx, records, p.recs, p.recsInfo.Size, p.idx, use); err != nil {
 		return p.report(), err
 	}
 	r, err := p.build(ctx, &o)

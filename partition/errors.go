@@ -37,7 +37,7 @@ var (
 	ErrNotLog = segment.ErrNotLog
 	// ErrForeignFormat means that a file is not JSON lines, and was left unchanged. The
 	// message names the format, such as gzip, UTF-16 or one JSON array. A file of other
-	// text is accepted if it has an index or is opened with [Frame].
+	// text is accepted if it has an index, is named like a log, or is opened with [Frame].
 	ErrForeignFormat = foreign.ErrFormat
 	// ErrNetwork means that the log is on a network file system. See
 	// [Options.AllowNetwork].

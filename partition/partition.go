@@ -190,9 +190,8 @@ func (p *Partition) Log() *reader.Log { return p.log }
 func (p *Partition) Writer() *writer.Writer { return p.write }
 
 // OffsetAt returns the offset of the first record whose timestamp in field is at
-// or after t. If field is "", it uses the first of ts, time, timestamp and
-// @timestamp that holds a time. The result is exact if no record is more than
-// 1,024 offsets out of time order.
+// or after t. If field is "", the timestamp is detected. See [reader.TimeRange] for
+// logs that are not in time order.
 func (p *Partition) OffsetAt(t time.Time, field string) (uint64, error) {
 	return p.log.OffsetAt(context.Background(), t, field)
 }

@@ -178,7 +178,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := checkPlain(c.path); err != nil {
+	if err := refuseForeign(c.path); err != nil {
 		return err
 	}
 

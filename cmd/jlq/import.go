@@ -98,6 +98,9 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	if c.topic != "" {
 		return usagef("import: --topic applies only to consumer offsets, but %s contains records", from)
 	}
+	if err := checkNewName(to); err != nil {
+		return err
+	}
 	validate, err := partition.ParseValidate(c.validate.value)
 	if err != nil {
 		return err

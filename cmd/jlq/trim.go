@@ -27,6 +27,8 @@ segment, it is sealed and dropped too. Offsets never change and are never reused
 future is replaced by that of the next segment with a valid time. If there is none, the
 segment does not expire. Copying a log without preserving times (cp without -p) resets
 its age. To use the timestamps in the records, pass --before @TIME; see --time-field.
+trim then reads the records that it would drop and stops at the first one at or after
+TIME, so it is safe on a log that is not in time order.
 
 trim keeps records that a registered consumer group has not consumed, and names the
 group. --max-held-bytes and --max-held-age limit this protection, and --force disables
@@ -52,6 +54,7 @@ type trimCommand struct {
 	force   bool
 	json    bool
 	network bool
+	scan    bool
 }
 
 func (a *app) trimCmd() *cobra.Command {
@@ -73,7 +76,8 @@ func (a *app) trimCmd() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.before, "before", "", "drop segments that end before `OFFSET|@TIME`")
 	c.keep.add(cmd)
-	c.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: the first of ts, time, timestamp, @timestamp that holds a time)")
+	c.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
+	f.BoolVar(&c.scan, "scan", false, scanHelp)
 	new(zoneFlag).add(cmd)
 	f.BoolVar(&c.execute, "execute", false, "drop the segments instead of showing a dry run")
 	f.BoolVar(&c.force, "force", false, "also drop records that a consumer group has not consumed")
@@ -143,8 +147,14 @@ func (c *trimCommand) plan(ctx context.Context, path string, before query.Bound)
 	}
 	defer p.Close()
 	policy = partition.TrimPolicy{Retention: c.keep.retention(), Force: c.force}
-	if policy.Before = before.N; c.before != "" && before.Kind != query.AtOffset {
-		span, err := query.Range{From: before}.Resolve(ctx, p.Log(), reader.TimeRange{Field: string(c.field)})
+	switch policy.Before = before.N; {
+	case before.Kind == query.AtTime:
+		policy.Before, err = p.Log().TrimOffset(ctx, reader.TimeRange{Since: before.Time, Field: string(c.field), Scan: c.scan})
+		if err != nil {
+			return plan, policy, err
+		}
+	case c.before != "" && before.Kind != query.AtOffset:
+		span, err := query.Range{From: before}.Resolve(ctx, p.Log(), reader.TimeRange{})
 		if err != nil {
 			return plan, policy, err
 		}

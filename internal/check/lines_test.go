@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -141,7 +142,11 @@ func TestVerifyLikeOracle(t *testing.T) {
 		limit := rapid.SampledFrom([]int{0, 1, 9, 30}).Draw(t, "limit")
 		block := rapid.Int64Range(1, 70).Draw(t, "block")
 		for _, log := range []string{"d", "d/f.jsonl"} {
-			requireLikeOracle(t, fs.open(t, log, limit), block)
+			l := fs.open(t, log, limit)
+			// Some of these lines make a plain file look like UTF-16 or indented JSON.
+			if !l.Place.Bare || foreign.Check(t.Context(), l.FS, l.Pair(0).Records, l.Pair(0).Index, foreign.ReadLines) == nil {
+				requireLikeOracle(t, l, block)
+			}
 		}
 	})
 }

@@ -113,7 +113,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	if !r.Place.Bare {
 		use = foreign.AppendText // in a segment, any other text is a record or damage
 	}
-	if err := foreign.Check(r.ctx, r.FS, pair.Records, pair.Index, use); err != nil {
+	if err := foreign.CheckOpen(r.ctx, pair.Records, h.Rec, h.RecInfo.Size, h.Idx, use); err != nil {
 		return nil, err
 	}
 	p := r.newPlanner(&plan{Pair: pair, info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}, h)

@@ -54,7 +54,7 @@ const (
 	AppendText  Use = iota // compression, UTF-16 and known binary formats
 	AppendLines            // JSON that is not one value per line, and other binary data
 	ReadLines              // prefixed JSON
-	AppendJSON             // text without JSON
+	AppendJSON             // text without JSON, unless it is named like a log
 	Truncate               // several values after the last newline, even with an index
 )
 
@@ -71,7 +71,18 @@ func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) er
 		return err
 	}
 	defer r.Close() // it was only read
-	f := &file{ctx: ctx, r: r, size: info.Size}
+	idx, _, err := vfs.OpenRegular(fsys, indexPath)
+	if err == nil {
+		defer idx.Close()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return CheckOpen(ctx, path, r, info.Size, idx, use)
+}
+
+// CheckOpen is like [Check] for an open file of size bytes. idx is nil if there is no index.
+func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx io.ReaderAt, use Use) error {
+	f := &file{ctx: ctx, r: r, size: size}
 	format, err := frame.Detect(r, f.size)
 	if err != nil {
 		return err
@@ -84,11 +95,10 @@ func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) er
 		return f.err
 	}
 
-	indexed := f.indexed(fsys, indexPath)
 	text := false
-	if indexed {
+	if idx != nil && !format.Plain() && f.fits(idx) {
 		format = frame.Format{}
-	} else if format.Plain() {
+	} else if idx == nil && format.Plain() { // with an index, this could be garbage from a power loss
 		switch head := jsonl.SkipBOM(f.sample(0)); {
 		case !LinesName(path) && (format.Maybe == frame.Array || f.size <= sampleBytes && oneArray(head)):
 			format.Kind = frame.Array
@@ -96,7 +106,9 @@ func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) er
 		case format.Maybe == frame.Prefixed:
 			format.Kind = frame.Prefixed
 		case bytes.IndexByte(head, 0) < 0:
-			text = true
+			// A text log may get JSON lines, but its last line is no torn record.
+			isLog := LinesName(path) || filepath.Ext(path) == ".log"
+			text = use >= AppendJSON && !isLog || use == Truncate && string(f.sample(size-1)) != "\n"
 		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"): // NUL bytes alone are a hole
 			format.Binary = "an unknown binary"
 		}
@@ -104,10 +116,10 @@ func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) er
 	if use < ReadLines && (format.Kind == frame.Prefixed || format.Kind == frame.CRI) {
 		format.Kind = frame.Lines
 	}
-	if format.Plain() && !text && (!indexed || use == Truncate) && f.endsInValues() {
+	if format.Plain() && !text && (idx == nil || use == Truncate) && f.endsInValues() {
 		format.Kind = frame.Values
 	}
-	if f.err == nil && (!format.Plain() || text && use >= AppendJSON) {
+	if f.err == nil && (!format.Plain() || text) {
 		return &Error{path, format}
 	}
 	return f.err
@@ -150,18 +162,11 @@ func (f *file) read(position, length int64) []byte {
 	return f.buf[:n]
 }
 
-// indexed reports whether there is an index that may belong to f. After a crash, the end
-// of the first record can be missing from either file, or be zero.
-func (f *file) indexed(fsys vfs.FS, indexPath string) bool {
-	idx, _, err := vfs.OpenRegular(fsys, indexPath)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false
-	}
+// fits reports whether the index may belong to f. After a crash, the end of the first
+// record can be missing from either file, or be zero.
+func (f *file) fits(idx io.ReaderAt) bool {
 	var entry [8]byte
-	if err == nil {
-		defer idx.Close() // it was only read
-		_, err = idx.ReadAt(entry[:], int64(len(entry)))
-	}
+	_, err := idx.ReadAt(entry[:], int64(len(entry)))
 	if err != nil && err != io.EOF {
 		f.err = err
 	}

@@ -27,15 +27,19 @@ var inputForCause = map[string]string{
 // SuggestInput returns the kind of input, as named by the --input flag, that would
 // read the line that caused err. It returns "" if there is none, or if err does not
 // wrap a [*SyntaxError].
-func SuggestInput(err error) string {
-	if syntax, ok := errors.AsType[*SyntaxError](err); ok {
-		for cause, kind := range inputForCause {
-			if strings.HasSuffix(syntax.Reason, "("+cause+")") {
-				return kind
-			}
-		}
+func SuggestInput(err error) string { return inputForCause[Cause(err)] }
+
+// Cause returns the short cause of a syntax error, such as "trailing comma", or else its
+// Reason. It returns "" if err does not wrap a [*SyntaxError].
+func Cause(err error) string {
+	syntax, ok := errors.AsType[*SyntaxError](err)
+	if !ok {
+		return ""
 	}
-	return ""
+	if rest, ok := strings.CutSuffix(syntax.Reason, ")"); ok {
+		return rest[strings.LastIndexByte(rest, '(')+1:]
+	}
+	return syntax.Reason
 }
 
 // likelyCause names the usual reason for the failure that scan reported, or returns "".

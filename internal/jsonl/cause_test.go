@@ -46,7 +46,7 @@ func TestCauses(t *testing.T) {
 		{`2026-03-02T08:00:00Z stdout F {"a":1}`, causeCRI, "cri"},
 	} {
 		err := CheckStrict([]byte(c.line), 0)
-		require.ErrorContains(t, err, c.cause, "%q", c.line)
+		require.Contains(t, Cause(err), c.cause, "%q", c.line)
 		if c.cause == "" {
 			require.NotContains(t, err.Error(), "(", "%q", c.line)
 		}
