@@ -15,6 +15,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
+	path = s.inputs[0].Path
 	bar, size := c.ui.Progress("check "+path), s.size()
 	order, err := s.inputs[0].Log.CheckOrder(ctx, string(c.field), func(done, total uint64) {
 		bar.Set(int64(float64(size)*float64(done)/float64(total)), size)
