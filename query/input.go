@@ -205,8 +205,10 @@ func (in *input) resolve(n need) (err error) {
 			return err
 		case !uncounted:
 		case r.timed() && from.Kind == AtStart:
-			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
-			return err
+			if in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times); len(in.byteRanges) <= maxSeeks {
+				return err
+			}
+			in.byteRanges = nil // only spans can be scattered
 		case r.timed(), r.countOnly && !r.matches():
 		case from.Kind == BeforeEnd:
 			return cmp.Or(in.selectAll(), in.keepLast(from.N))
@@ -271,10 +273,17 @@ func (in *input) checkRetained(s reader.Span) error {
 	return err
 }
 
+// maxSeeks is the most parts of one log that are read separately.
+var maxSeeks = 500
+
+// scattered reports whether it costs less to read the records between the spans than
+// to seek to each span.
+func (in *input) scattered() bool { return len(in.spans) > maxSeeks }
+
 // readSpans returns the spans to read. A merge also reads the records between the
 // spans, so that a time range keeps the order that its records have in the whole topic.
 func (in *input) readSpans() []reader.Span {
-	if n := len(in.spans); n > 1 && in.run.merged {
+	if n := len(in.spans); n > 1 && in.run.merged || in.scattered() {
 		return []reader.Span{{From: in.spans[0].From, To: in.spans[n-1].To}}
 	}
 	return in.spans

@@ -257,14 +257,14 @@ func (c *byteCount) Reset()                 { *c = 0 }
 
 // Every form of result agrees with the model, whichever access path is planned.
 func TestModel(t *testing.T) {
-	defer func(size int) { lastBuffer = size }(lastBuffer)
+	defer func(size, seeks int) { lastBuffer, maxSeeks = size, seeks }(lastBuffer, maxSeeks)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {
 			f := newFixture(t, rng, kind, 120, disorder)
 			for range testplan.Count(40, 250) {
 				q := f.randomQuery(rng)
-				lastBuffer = 8 << 20
+				lastBuffer, maxSeeks = 8<<20, 1+rng.IntN(20)
 				if f.single() || !disorder {
 					q.Times.Scan = rng.IntN(2) == 0
 				} else if f.streamed && (q.timed() || q.Take.kind == takeLast) {

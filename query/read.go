@@ -77,6 +77,9 @@ func (in *input) rows(from records) stream {
 				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}
+			if in.scattered() && !in.run.merged && in.betweenSpans(rec.Offset) {
+				continue
+			}
 			if err := in.run.emitRecord(&out, in.id, rec, emit); err != nil {
 				return err
 			}

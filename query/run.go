@@ -205,7 +205,7 @@ func (r *run) forward(emit func(*row) error) error {
 			return in.scan(in.sequentialTasks)
 		case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 			return in.scan(in.readAhead(slots))
-		case r.Positions || r.merged:
+		case r.Positions || r.merged || in.scattered():
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
 			return in.scan(in.parallel())
 		case r.bulk && r.OnBad != Skip:

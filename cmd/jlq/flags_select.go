@@ -37,6 +37,14 @@ func (f *readFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Lookup("max-record").DefValue = ""
 }
 
+func (f *readFlags) options() *query.Options {
+	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes}
+	if f.input.value != "auto" {
+		opts.Framing = query.Framing(f.input.value)
+	}
+	return opts
+}
+
 // refuseSmall rejects a --max-record that would make stored records look damaged.
 // A value from the environment is meant for other commands.
 func (f *readFlags) refuseSmall(a *app, cmd *cobra.Command) error {

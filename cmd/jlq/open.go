@@ -52,13 +52,11 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			}
 		}
 		counting := a.ui.Counting(path)
-		opts := &query.Options{MaxRecordBytes: int(f.max), Counting: counting.Set, Logger: a.logger(), KeepPrefixes: f.keepPrefixes}
-		if f.input.value != "auto" {
-			opts.Framing = query.Framing(f.input.value)
-		}
+		opts := f.options()
+		opts.Counting, opts.Logger = counting.Set, a.logger()
 		var log *query.Source
 		switch {
-		case path != stdinArg || exists(path) && !a.piped():
+		case !a.isStdin(path):
 			log, err = query.Open(path, opts)
 		case slices.Contains(paths[:i], stdinArg):
 			return nil, usagef("stdin can be read only once; give - once")
@@ -89,6 +87,13 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 	}
 	return s, nil
+}
+
+// isStream reports whether path would be read as a stream. It is false for a log that
+// cannot be opened, so that the caller's own attempt reports the cause.
+func (a *app) isStream(path string, f readFlags) bool {
+	s, err := query.Open(path, f.options())
+	return err == nil && s.Close() == nil && s.Streamed() || a.isStdin(path)
 }
 
 // openSeekable is like open, but decodes a stream into a temporary file, so that each

@@ -29,6 +29,9 @@ func (a *app) piped() bool {
 	return a.stdin != nil
 }
 
+// isStdin reports whether a LOG stands for stdin rather than for a log named "-".
+func (a *app) isStdin(path string) bool { return path == stdinArg && (a.piped() || !exists(path)) }
+
 // wantLogs accepts any number of logs, or none if stdin is piped.
 func (a *app) wantLogs(cmd *cobra.Command, args []string) error {
 	if len(args) == 2 && args[0] != stdinArg && args[1] != stdinArg && !(exists(args[0]) && exists(args[1])) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -41,7 +40,7 @@ strings by their first 64 bytes. If all strings of a field are timestamps, they 
 as times. Different spellings of a value count separately. The path .a.b[] stands for the
 elements of an array. Lines that are not JSON are skipped and counted, and the exit code is
 then 4. To bound memory, stat shows the first 10,000 fields with paths of up to 1,024 bytes,
-and counts the values that it skips.
+and counts the values that it skips. With --fields, stat accepts several LOGs.
 
 --watch prints a row for each segment that grew in the interval: records and bytes per
 second, next offset, size, and time since the last append. It shows the last segment if
@@ -70,18 +69,25 @@ func (a *app) statCmd() *cobra.Command {
   jlq stat --fields -o -10000: orders
   jlq stat --watch 1s orders
   jlq stat --watch 10s -n 6 --json orders | jq .bytes_per_second`,
-		Args: wantArgs(1, 1, "one LOG"),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if c.fields {
+				return a.wantLogs(cmd, args)
+			}
+			return wantArgs(1, 1, "one LOG")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.fieldsOnly(cmd); err != nil {
 				return err
 			}
 			if c.fields {
-				return c.showFields(cmd, args[0])
+				return c.showFields(cmd, args)
 			}
 			if err := c.watch.check(cmd, "watch"); err != nil {
 				return err
 			}
-			if c.watch.interval > 0 {
+			if c.keepPrefixes = true; c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
+				return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])
+			} else if c.watch.interval > 0 {
 				return c.showRates(cmd.Context(), args[0])
 			}
 			return c.showStatus(cmd.Context(), args[0])
@@ -126,27 +132,20 @@ func (c *statCommand) inspectOptions() *inspect.Options {
 
 // status describes the log at path or, for a stream, its decoded records.
 func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status, error) {
-	if info, err := os.Stat(path); path == stdinArg || err == nil && !info.IsDir() {
-		c.keepPrefixes = true
-		// inspect.Stat explains a damaged log better than an error from open does.
-		if s, err := c.open(path, nil, c.readFlags); err == nil && s.Streamed() {
-			if err := c.spool(ctx, s); err != nil {
-				return nil, s.finish(err)
-			}
-			status, err := inspect.Stat(ctx, s.inputs[0].Log.Path(), c.inspectOptions())
-			if err == nil {
-				log := status.Partitions[0].Log
-				status.Path, log.Path, log.Kind, log.Segments = s.path, s.path, "stream", log.Segments[:0]
-			}
-			return status, s.finish(err)
-		} else if err == nil {
-			if err := s.close(); err != nil {
-				return nil, err
-			}
-		}
+	if !c.isStream(path, c.readFlags) {
+		status, err := inspect.Stat(ctx, path, c.inspectOptions())
+		return status, noLog(path, err)
 	}
-	status, err := inspect.Stat(ctx, path, c.inspectOptions())
-	return status, noLog(path, err)
+	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
+	if err != nil {
+		return nil, err
+	}
+	status, err := inspect.Stat(ctx, s.inputs[0].Log.Place().Path, c.inspectOptions())
+	if err == nil {
+		log := status.Partitions[0].Log
+		status.Path, log.Path, log.Kind, log.Segments = s.path, s.path, "stream", log.Segments[:0]
+	}
+	return status, s.finish(err)
 }
 
 func (c *statCommand) showStatus(ctx context.Context, path string) error {

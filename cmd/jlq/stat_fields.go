@@ -30,7 +30,7 @@ func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
 }
 
 // showFields implements stat --fields.
-func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
+func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
 	filtered := c.where.given()
 	c.where.expr = cmp.Or(c.where.expr, "true") // a filter validates the records, which a profile requires
 	q, err := c.query(cmd)
@@ -43,7 +43,7 @@ func (c *statCommand) showFields(cmd *cobra.Command, path string) error {
 			invalid++
 		}
 	}
-	return c.queryLogs([]string{path}, &c.selectFlags, q, false, func(s *source) error {
+	return c.queryLogs(logs, &c.selectFlags, q, false, func(s *source) error {
 		fields, stats, err := query.Aggregate(cmd.Context(), s.Source, q, func() *profile.Profile { return profile.New(profile.MaxPaths) })
 		if err == nil && filtered && stats.Matched == 0 {
 			err = silent(exitMissing)
