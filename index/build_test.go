@@ -3,6 +3,8 @@ package index
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -422,6 +424,11 @@ func TestBuildFileSamples(t *testing.T) {
 		}
 		idx := filepath.Join(t.TempDir(), "index")
 		_, err = BuildFile(t.Context(), name, idx, nil)
+		if errors.Is(err, ErrForeignFormat) {
+			first, rest, _ := bytes.Cut(data, []byte("\n"))
+			require.False(t, json.Valid(first) && bytes.HasSuffix(rest, []byte("}\n")), "%s is JSON lines", name)
+			return nil
+		}
 		require.NoError(t, err, name)
 		got, err := os.ReadFile(idx)
 		require.NoError(t, err)

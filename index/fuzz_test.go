@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -74,9 +75,12 @@ func fuzzBuild(t *testing.T, idx, records []byte) {
 	require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl.index", idx, 0o600))
 	_, _, err := CheckFile(t.Context(), "/x.jsonl", "/x.jsonl.index", &Options{FS: m})
 	require.NoError(t, err)
-	_, err = buildMem(m)
-	require.NoError(t, err)
+	want := idx // of a refused file
+	if _, err = buildMem(m); !errors.Is(err, ErrForeignFormat) {
+		require.NoError(t, err)
+		want = reference(string(records))
+	}
 	got, err := vfs.ReadFile(m, "/x.jsonl.index", 1<<30)
 	require.NoError(t, err)
-	require.True(t, bytes.Equal(reference(string(records)), got))
+	require.True(t, bytes.Equal(want, got))
 }

@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
@@ -72,6 +73,9 @@ func TestExtendInAnySplits(t *testing.T) {
 			to := from + rapid.IntRange(0, len(records)-from).Draw(t, "grow")
 			require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl", []byte(records[:to]), 0o600))
 			r, err := buildMem(m)
+			if errors.Is(err, ErrForeignFormat) {
+				t.Skip("the random bytes look like another format")
+			}
 			require.NoError(t, err)
 			require.Equal(t, from == 0 && r.Rebuilt, r.Rebuilt, r.Reason)
 			require.True(t, bytes.Equal(reference(records[:to]), readMem(t, m)))

@@ -78,7 +78,7 @@ func TestForeignFilesStayUnchanged(t *testing.T) {
 }
 
 func TestRepairKeepsClosedValue(t *testing.T) {
-	for _, last := range []string{`{"a":"` + strings.Repeat("x", 2<<20) + `"}`, `{"a":NaN}`, `{"a":1} text`} {
+	for _, last := range []string{`{"a":"` + strings.Repeat("x", 2<<20) + `"}`, `{"a":NaN}`, `{"a":1} text`, `"text"`, `null`} {
 		files := map[string]string{"f.jsonl": "{}\n" + last}
 		mem := memWith(t, files)
 		_, err := Repair(t.Context(), "f.jsonl", &Options{FS: mem, MaxRecordBytes: 100}, RepairOptions{Execute: true})

@@ -111,7 +111,7 @@ func requireOpens(t anyT, open *opened, l crashLog, recs, idx, meta string) {
 func requireRefusal(t anyT, err error) {
 	_, corrupt := errors.AsType[*CorruptError](err)
 	_, away := errors.AsType[*SegmentAwayError](err)
-	require.True(t, corrupt || away || errors.Is(err, ErrNewerFormat), "%v", err)
+	require.True(t, corrupt || away || errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrForeignFormat), "%v", err)
 }
 
 func (l crashLog) requireIdempotent(t anyT, fsys vfs.FS) {

@@ -229,6 +229,10 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 			var err error
 			complete, err = foreign.Closed(p.ctx, p.h.Rec, from, end)
 			p.fail(readError(p.Records, err))
+			// Of the valid values, only a number can be the start of a longer one.
+			if n, ok := jsonl.FirstValue(data); ok && jsonl.SkipSpace(data, n) == len(data) && (data[n-1] < '0' || data[n-1] > '9') {
+				complete = true
+			}
 		}
 		if complete {
 			p.closeDamage(from) // its writer may still add the newline

@@ -2,12 +2,14 @@ package check
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
@@ -33,6 +35,9 @@ func FuzzRepair(f *testing.F) {
 		state{idx: []uint64{}, tail: string(idx)}.put(t, fsys)
 		require.NoError(t, vfs.ReplaceFile(fsys, firstPair.Records, recs, 0o600))
 		p, err := opts.plan(fsys)
+		if errors.Is(err, foreign.ErrFormat) {
+			return
+		}
 		require.NoError(t, err)
 		if p.unrepairable != "" {
 			return
