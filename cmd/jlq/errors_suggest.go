@@ -34,7 +34,7 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	case strings.HasPrefix(given, ".") && !strings.ContainsAny(given, `/\'`):
 		hint = fmt.Sprintf("use jlq cat LOG --jq '%s' to run a jq program, or 'jlq filter LOG EXPR' to select records", given)
 	case exists(given):
-		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", given)
+		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", shellword.Quote(given))
 	}
 	return &usageError{fmt.Errorf("unknown command %q", given), hint}
 }
@@ -95,10 +95,10 @@ func argsHint(cmd *cobra.Command, args []string) string {
 	case len(args) > 2:
 		return seeHelp(cmd)
 	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
-		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], args[1])
+		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], shellword.Quote(args[1]))
 	}
 	if _, err := query.ParseRange(args[1], time.Now()); err == nil && exists(args[0]) {
-		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), args[1], args[0])
+		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), shellword.Quote(args[1]), shellword.Quote(args[0]))
 	}
 	return seeHelp(cmd)
 }
@@ -110,7 +110,7 @@ func turned(cmd *cobra.Command, what, log string, rest []string) error {
 	}
 	return &usageError{
 		err:  fmt.Errorf("%s: the LOG comes before the %s", cmd.Name(), what),
-		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), rest[0], log),
+		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), shellword.Quote(rest[0]), shellword.Quote(log)),
 	}
 }
 
