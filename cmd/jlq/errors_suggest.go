@@ -88,11 +88,7 @@ func argsHint(cmd *cobra.Command, args []string) string {
 		return "use 'jlq filter LOG EXPR', where LOG is a file or directory, or pipe the records to stdin"
 	case cmd.Name() == "tail" && len(args) == 0 && exists(cmd.Flag("format").Value.String()):
 		return followHint(cmd.Flag("format").Value.String())
-	case !strings.Contains(cmd.Use, " LOG") || len(args) < 2 || !takes(cmd, "offset"):
-		return seeHelp(cmd)
-	case !slices.ContainsFunc(args, func(arg string) bool { return !exists(arg) }):
-		return "to read several logs as one, pipe 'jlq cat --order time LOG…' into this command"
-	case len(args) > 2:
+	case !strings.Contains(cmd.Use, " LOG") || len(args) != 2 || !takes(cmd, "offset"):
 		return seeHelp(cmd)
 	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
 		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], shellword.Quote(args[1]))
