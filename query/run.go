@@ -155,7 +155,7 @@ const minStride = 16
 
 // plan chooses the access path. It returns the matches and their context.
 func (r *run) plan() (stream, error) {
-	if r.merged = len(r.groups()) < len(r.inputs); r.merged && r.Order == ByTime {
+	if r.merged = len(r.groups()) < len(r.inputs); r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()
 	}
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())

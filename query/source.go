@@ -42,12 +42,12 @@ type Options struct {
 // may run on it concurrently, but a FIFO or an io.Reader supports only one in total.
 type Source struct {
 	path  string
-	opts  Options
-	close func() error // nil if everything is borrowed
+	opts  *Options  // of a file or stream
+	owned io.Closer // nil if everything is borrowed
 
 	// A source has a topic, members, or else a single log.
 	topic   *topic.Topic
-	members []*Source
+	members *[]*Source // a pointer keeps the type comparable
 	log     Input
 	plain   bool         // the log, or any member, is not a partition
 	format  frame.Format // of a regular file
@@ -80,7 +80,7 @@ func Open(path string, opts *Options) (*Source, error) {
 			return nil, err
 		}
 		s := FromTopic(t)
-		s.close = t.Close
+		s.owned = t
 		return s, nil
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
@@ -91,7 +91,7 @@ func Open(path string, opts *Options) (*Source, error) {
 		return nil, err
 	}
 	s := FromLog(log)
-	if s.opts, s.close = *opts, log.Close; s.plain {
+	if s.opts, s.owned = new(*opts), log; s.plain {
 		if err := s.detectFormat(); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
@@ -119,12 +119,12 @@ func FromLog(log *reader.Log) *Source {
 // topic's Skip option.
 func FromTopic(t *topic.Topic) *Source { return &Source{path: t.Path(), topic: t} }
 
-// Close closes what [Open] opened. It does not close a borrowed log or topic.
+// Close closes what [Open] or [Source.Spool] opened. It does not close anything borrowed.
 func (s *Source) Close() error {
-	if s.close == nil {
+	if s.owned == nil {
 		return nil
 	}
-	return s.close()
+	return s.owned.Close()
 }
 
 // Topic returns the topic that s reads, or nil if s is anything else.

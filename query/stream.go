@@ -49,7 +49,7 @@ func (f Framing) validate() error {
 // A query that ends early does not wait for a Read in progress. The goroutine that made
 // the call exits when the call returns.
 func FromReader(name string, r io.Reader, opts *Options) (*Source, error) {
-	s := &Source{path: name, plain: true, streamed: true, reader: r, consumed: new(atomic.Bool), opts: *cmp.Or(opts, &Options{})}
+	s := &Source{path: name, plain: true, streamed: true, reader: r, consumed: new(atomic.Bool), opts: new(*cmp.Or(opts, &Options{}))}
 	if err := s.opts.Framing.validate(); err != nil {
 		return nil, err
 	}
@@ -95,16 +95,10 @@ func (s *Source) grows() bool { return s.streamed && !s.pipe() && s.format.Compr
 // of s. The caller must close the result, which removes those files. notify is as in
 // [Query] and may be nil.
 func (s *Source) Spool(ctx context.Context, notify func(Event)) (_ *Source, err error) {
-	var cleanup []func() error
-	closeAll := func() (err error) {
-		for _, do := range slices.Backward(cleanup) {
-			err = errors.Join(err, do())
-		}
-		return err
-	}
+	var cleanup closers
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, closeAll())
+			err = errors.Join(err, cleanup.Close())
 		}
 	}()
 	sources := slices.Clone(s.sources())
@@ -133,6 +127,16 @@ func (s *Source) Spool(ctx context.Context, notify func(Event)) (_ *Source, err 
 		sources[i] = &Source{path: from.path, plain: true, log: Input{Log: log, ID: from.log.ID}}
 	}
 	spooled := Union(sources...)
-	spooled.close = closeAll
+	spooled.owned = &cleanup
 	return spooled, nil
+}
+
+// closers is an io.Closer that calls its functions, last first.
+type closers []func() error
+
+func (c *closers) Close() (err error) {
+	for _, do := range slices.Backward(*c) {
+		err = errors.Join(err, do())
+	}
+	return err
 }

@@ -13,14 +13,15 @@ import (
 // order that Query.Order selects. A source that is itself a union contributes its
 // members. Each log keeps its own offsets, so a Range on several logs can only use times.
 func Union(sources ...*Source) *Source {
-	u := &Source{members: []*Source{}}
+	var members []*Source
+	u := &Source{members: &members}
 	for _, s := range sources {
-		u.members = append(u.members, s.sources()...)
+		members = append(members, s.sources()...)
 		u.plain, u.streamed = u.plain || s.plain, u.streamed || s.streamed
 	}
-	if u.path = fmt.Sprintf("%d logs", len(u.members)); len(u.members) == 1 {
-		*u = *u.members[0]
-		u.close = nil
+	if u.path = fmt.Sprintf("%d logs", len(members)); len(members) == 1 {
+		*u = *members[0]
+		u.owned = nil
 	}
 	return u
 }
@@ -28,7 +29,7 @@ func Union(sources ...*Source) *Source {
 // sources returns the members of a union, or else s itself.
 func (s *Source) sources() []*Source {
 	if s.members != nil {
-		return s.members
+		return *s.members
 	}
 	return []*Source{s}
 }
@@ -40,7 +41,7 @@ func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
 	begins := map[*Source]time.Time{}
-	for _, s := range r.source.members {
+	for _, s := range r.source.sources() {
 		if begins[s] = never; s.pipe() {
 			continue
 		}

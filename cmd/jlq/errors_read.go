@@ -43,7 +43,7 @@ func (s *source) explain(err error) error {
 	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
 	_, corrupt := errors.AsType[*partition.CorruptError](err)
 	switch {
-	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && len(s.inputs) == 1 && s.inputs[0].Log != nil:
+	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
 	case missing != nil || corrupt && !skippable:

@@ -6,12 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
-	"example.com/jlq/internal/compress"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
@@ -197,21 +193,4 @@ func (a *app) checkIndexEnd(log *reader.Log) (code int) {
 		a.report("%s: not counting %s that the index lists but the file lacks; run 'jlq repair %s' to preview a repair", path, ui.Records(ahead), path)
 	}
 	return code
-}
-
-// checkPlain rejects a compressed file, and a new log that would be named like one.
-func checkPlain(path string) error {
-	kind := compress.FileFormat(path)
-	if ext := strings.ToLower(filepath.Ext(path)); kind == "" && (ext == ".gz" || ext == ".zst") {
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			kind = "judging by its name"
-		}
-	}
-	if kind == "" {
-		return nil
-	}
-	return &usageError{
-		err:  fmt.Errorf("%s: the file is compressed (%s), but a log must be plain text", path, kind),
-		hint: fmt.Sprintf("run 'jlq append NEW %s' to store its records in a new log", path),
-	}
 }

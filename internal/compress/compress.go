@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -23,20 +22,6 @@ var (
 	errWindow   = errors.New("window too large")
 	errTrailing = errors.New("other data follows the last member")
 )
-
-// FileFormat names the compression of the regular file at path, or returns "".
-func FileFormat(path string) string {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return ""
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	format, _ := frame.Detect(f, 16)
-	return format.Compression
-}
 
 // NewReader returns a reader that decompresses r if it is compressed, and passes it
 // through otherwise. Concatenated members are read as one stream.

@@ -135,8 +135,8 @@ type skipped struct {
 
 func (s *skipped) add(e query.Event) {
 	const maxRuns, maxCauses = 5, 3
-	if syntax, ok := errors.AsType[*jsonl.SyntaxError](e.Err); ok && len(s.causes) < maxCauses && !slices.Contains(s.causes, syntax.Reason) {
-		s.causes = append(s.causes, syntax.Reason)
+	if cause := jsonl.Cause(e.Err); cause != "" && len(s.causes) < maxCauses && !slices.Contains(s.causes, cause) {
+		s.causes = append(s.causes, cause)
 	}
 	s.records += e.Records
 	s.bytes += e.Bytes
