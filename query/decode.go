@@ -41,9 +41,9 @@ type decoder struct {
 	follow    bool // wait at the end of the file
 	next      chunk
 
-	chunks chan chunk // closed after err and maybe are set
+	chunks chan chunk // closed after err and format are set
 	err    error
-	maybe  frame.Kind
+	format frame.Format
 }
 
 // run decodes the stream. It starts again if a followed file is replaced.
@@ -80,7 +80,7 @@ func (d *decoder) decode() error {
 	}
 	text := frame.NewReader(compress.NewReader(raw), opts)
 	err := d.split(text)
-	d.maybe = text.Format().Maybe
+	d.format = text.Format()
 	return err
 }
 
@@ -224,7 +224,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 			return
 		}
 	}
-	in.suggestFraming(in.decoder.maybe)
+	in.reportFraming(in.decoder.format)
 	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
 		in.warn(fmt.Errorf("%w; skipping the rest", err))
 	} else if err != nil {

@@ -154,10 +154,17 @@ func (in *input) warn(err error) {
 	in.run.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: err})
 }
 
-// suggestFraming warns that the input is read as lines but may have another framing.
-func (in *input) suggestFraming(maybe frame.Kind) {
-	if maybe != frame.Auto && !(maybe == frame.Prefixed && in.source.opts.KeepPrefixes) {
-		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: maybe})
+func (r *run) warn(path, text string) {
+	r.notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, text)})
+}
+
+// reportFraming warns if the detected format may not be the one that the caller expects.
+func (in *input) reportFraming(f frame.Format) {
+	switch opts := in.source.opts; {
+	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
+		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
+	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI) && in.run.Grep != nil && opts.Framing == "":
+		in.run.warn(in.path, "line prefixes were removed before the search; to match them, run a plain text search first and pipe its output")
 	}
 }
 

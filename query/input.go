@@ -45,7 +45,7 @@ func (r *run) openInputs() error {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue
 		}
-		in.suggestFraming(in.source.format.Maybe)
+		in.reportFraming(in.source.format)
 		opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil, Unordered: in.unordered}
 		if r.OnBad == Skip {
 			opts.Skip = in.skipDamage

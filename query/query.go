@@ -8,6 +8,7 @@
 //	Source.Run       a callback for each record, and statistics
 //	Source.Copy      JSON lines written to an io.Writer
 //	Source.Count     the number of records
+//	Source.CountBy   counts and statistics by field and time
 //	Aggregate        a summary, computed in parallel
 //
 // The parts of a query apply in this order:

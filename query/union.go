@@ -1,7 +1,6 @@
 package query
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -36,7 +35,8 @@ func (s *Source) sources() []*Source {
 
 // sortOldestFirst orders the inputs by the first timestamp of their sources, which
 // decides ties in a merge. A rotation usually falls between records with the same
-// timestamp, and app.log* lists the newer file first.
+// timestamp, and app.log* lists the newer file first. It warns of sources that a merge
+// cannot put in order.
 func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
@@ -45,17 +45,22 @@ func (r *run) sortOldestFirst() {
 		if begins[s] = never; s.pipe() {
 			continue
 		}
-		found := errors.New("found")
+		var last time.Time
+		trend := 0 // rising steps minus falling ones
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok {
-				begins[s] = t
-				return found
+			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok && begins[s].Equal(never) {
+				begins[s], last = t, t
+			} else if ok {
+				trend, last = trend+t.Compare(last), t
 			}
 			return nil
 		})
-		// The query itself reports any error that affects it.
-		if err == nil && stats.Results > 0 && !r.timed() {
-			r.notify(Event{Kind: Warning, Path: s.path, Err: fmt.Errorf("%s: the first records have no timestamp, so they are ordered before all others", s.path)})
+		switch {
+		case err != nil: // the query itself reports any error that affects it
+		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
+			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
+		case trend < 0:
+			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
 		}
 	}
 	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })

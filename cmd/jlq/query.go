@@ -105,6 +105,9 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	if adjust != nil {
 		adjust(q)
 	}
+	if len(logs) > 1 && q.Order == query.BySource && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
+		a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
+	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
 		ctx, cancel := a.liveOutput(cmd.Context(), q.Follow || s.hasPipe())
 		defer cancel(nil)
