@@ -70,9 +70,12 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 			return nil, err
 		}
 	}
+	if len(f.paths) == 0 {
+		return nil, nil
+	}
 	clear(f.doc.slots)
 	f.doc.plain = bytes.IndexByte(rec, '\\') < 0
-	if len(f.paths) > 0 && !f.doc.read(&f.tree, rec) {
+	if !f.doc.read(&f.tree, rec) {
 		return nil, broken(rec)
 	}
 	for i, t := range f.takes {

@@ -71,6 +71,10 @@ type node struct {
 	keys    []keyNode
 	indexes []indexNode
 	negates bool // some index counts from the end
+
+	// expected counts the keys without a dot. A key with one is usually absent, because
+	// Fields adds it only as an alternative to a path.
+	expected int
 }
 
 type keyNode struct {
@@ -111,6 +115,9 @@ func (n *node) child(s step) *node {
 	}
 	c := keyNode{s.key, anchor(quotedKey(s.key)), new(node)}
 	n.keys = append(n.keys, c)
+	if !strings.Contains(s.key, ".") {
+		n.expected++
+	}
 	return c.node
 }
 
@@ -122,13 +129,22 @@ func quotedKey(key string) string {
 	return ""
 }
 
-// named returns the child for the member whose key is spelt raw, or nil.
-func (n *node) named(raw []byte) *node {
+// named returns the child for an unescaped key, or nil.
+func (n *node) named(key []byte) *node {
 	for i := range n.keys {
-		c := &n.keys[i]
-		if string(raw) == c.key && c.quoted.text != "" || len(raw) >= len(c.key) && jsonl.StringIs(raw, c.key) {
+		if c := &n.keys[i]; string(key) == c.key {
 			return c.node
 		}
 	}
 	return nil
+}
+
+// occursIn reports whether text, which has no escapes, may contain a key of n.
+func (n *node) occursIn(text []byte) bool {
+	for i := range n.keys {
+		if key := &n.keys[i].quoted; key.text != "" && key.index(text, 0) < len(text) {
+			return true
+		}
+	}
+	return false
 }

@@ -47,7 +47,9 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 			if notes != nil {
 				notes.position = start
 			}
-			ok, err = f.decide(line, next.backslash(start) >= end, notes)
+			if ok = f.root.op == opTrue; !ok {
+				ok, err = f.decide(line, next.backslash(start) >= end, notes)
+			}
 		}
 		if (ok || err != nil) && !yield(start, end, err) {
 			return

@@ -1,6 +1,8 @@
 package filter
 
 import (
+	"slices"
+
 	"example.com/jlq/internal/jsonl"
 )
 
@@ -26,30 +28,12 @@ func (d *doc) read(root *node, line []byte) bool {
 	if i == len(line) || !jsonl.BeginsValue(line[i]) {
 		return false
 	}
-	if d.plain && !root.wanted && len(root.keys) == 1 && root.keys[0].quoted.text != "" && line[i] == '{' {
-		return d.first(root, line, i)
+	if len(root.keys) > 0 && !root.wanted && line[i] == '{' {
+		i = d.object(root, line, i, d.plain)
+	} else {
+		i = d.value(root, line, i)
 	}
-	end := d.value(root, line, i)
-	return end > 0 && jsonl.SkipSpace(line, end) == len(line)
-}
-
-// first is read for a line without escapes when all paths begin with the same
-// key. It stops after that member, unless the key may occur again: the last
-// duplicate wins.
-func (d *doc) first(root *node, line []byte, i int) bool {
-	key := &root.keys[0].quoted
-	for {
-		value, end := d.member(root, line, i+1)
-		switch {
-		case end < 0:
-			return false
-		case value && key.index(line, end) == len(line):
-			return true
-		case line[end] == '}':
-			return jsonl.SkipSpace(line, end+1) == len(line)
-		}
-		i = end
-	}
+	return i > 0 && jsonl.SkipSpace(line, i) == len(line)
 }
 
 // value extracts the paths under n from the value at line[i]. It returns the
@@ -57,7 +41,7 @@ func (d *doc) first(root *node, line []byte, i int) bool {
 func (d *doc) value(n *node, line []byte, i int) (end int) {
 	switch {
 	case line[i] == '{' && len(n.keys) > 0:
-		end = d.object(n, line, i)
+		end = d.object(n, line, i, false)
 	case line[i] == '[' && len(n.indexes) > 0:
 		end = d.array(n, line, i)
 	default:
@@ -82,49 +66,52 @@ func (d *doc) forget(n *node) {
 	}
 }
 
-// object is value for an object.
-func (d *doc) object(n *node, line []byte, i int) int {
-	for {
-		if _, i = d.member(n, line, i+1); i < 0 {
+// searchBytes is about how many bytes can be walked in the time of one search for a key.
+const searchBytes = 16
+
+// object is value for an object. If mayStop is set, it may return len(line) once no key
+// of n occurs in the rest of the line. It cannot stop sooner: the last duplicate wins.
+func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
+	if i = jsonl.SkipSpace(line, i+1); i < len(line) && line[i] == '}' {
+		return i + 1
+	}
+	for found := 0; i < len(line) && line[i] == '"'; i = jsonl.SkipSpace(line, i+1) {
+		end := jsonl.SkipString(line, i)
+		colon := jsonl.SkipSpace(line, end)
+		start := jsonl.SkipSpace(line, colon+1)
+		if start >= len(line) || line[colon] != ':' || !jsonl.BeginsValue(line[start]) {
 			return -1
 		}
-		if line[i] == '}' {
+		key := line[i+1 : end-1]
+		if !d.plain && slices.Contains(key, '\\') {
+			key = jsonl.AppendUnescaped(make([]byte, 0, 64), key)
+		}
+		c := n.named(key)
+		switch {
+		case c != nil:
+			found++
+			d.forget(c)
+			if i = d.value(c, line, start); i < 0 {
+				return -1
+			}
+		case line[start] == '"':
+			i = jsonl.SkipString(line, start)
+		default:
+			i = jsonl.SkipValue(line, start)
+		}
+		switch i = jsonl.SkipSpace(line, i); {
+		case i == len(line) || line[i] != ',' && line[i] != '}':
+			return -1
+		case line[i] == '}':
 			return i + 1
+		case c != nil && mayStop && found >= n.expected && len(line)-i > searchBytes*(len(n.keys)-1):
+			if !n.occursIn(line[i:]) {
+				return len(line)
+			}
+			mayStop = len(n.keys) == 1 // repeating the search for an absent key could take quadratic time
 		}
 	}
-}
-
-// member scans the next member at or after i. It returns the position of the
-// comma or brace that follows, or -1. wanted reports whether a path includes the
-// member.
-func (d *doc) member(n *node, line []byte, i int) (wanted bool, end int) {
-	begin := i
-	if i = jsonl.SkipSpace(line, i); i == len(line) || line[i] != '"' {
-		if i < len(line) && line[i] == '}' && line[begin-1] == '{' {
-			return false, i // an empty object
-		}
-		return false, -1
-	}
-	stop := jsonl.SkipString(line, i)
-	c := n.named(line[i+1 : max(stop-1, i+1)])
-	if i = jsonl.SkipSpace(line, stop); i == len(line) || line[i] != ':' {
-		return false, -1
-	}
-	if i = jsonl.SkipSpace(line, i+1); i == len(line) || !jsonl.BeginsValue(line[i]) {
-		return false, -1
-	}
-	if c == nil {
-		i = jsonl.SkipValue(line, i)
-	} else {
-		d.forget(c)
-		if i = d.value(c, line, i); i < 0 {
-			return false, -1
-		}
-	}
-	if i = jsonl.SkipSpace(line, i); i == len(line) || line[i] != ',' && line[i] != '}' {
-		return false, -1
-	}
-	return c != nil, i
+	return -1
 }
 
 // array is value for an array.
