@@ -2,12 +2,16 @@ package tally
 
 import "time"
 
-// Clock divides time into buckets that are aligned to the wall clock of a zone.
+// Clock divides time into buckets that are aligned to the wall clock of a zone. It is
+// not safe for concurrent use, but it may be copied.
 type Clock struct {
 	Every time.Duration
 	Zone  *time.Location
 
 	phase time.Duration // the distance of the boundaries from those of Time.Truncate
+
+	// The latest result of Start was start, and it holds for all times in [from, to).
+	start, from, to time.Time
 }
 
 // NewClock returns a clock whose buckets are counted from midnight on 1970-01-01, or
@@ -17,30 +21,37 @@ func NewClock(every time.Duration, zone *time.Location) Clock {
 	if every%(7*24*time.Hour) == 0 {
 		origin = time.Date(1970, 1, 5, 0, 0, 0, 0, time.UTC)
 	}
-	return Clock{every, zone, origin.Sub(origin.Truncate(every))}
+	return Clock{Every: every, Zone: zone, phase: origin.Sub(origin.Truncate(every))}
 }
 
 // Start returns the start of the bucket that contains t. When the clock is set back,
 // buckets of up to an hour repeat, and longer ones grow. When the clock jumps over a
 // boundary, the bucket starts at the jump.
-func (c Clock) Start(t time.Time) time.Time {
+func (c *Clock) Start(t time.Time) time.Time {
+	if t.Before(c.to) && !t.Before(c.from) {
+		return c.start
+	}
 	t = t.In(c.Zone)
-	for {
-		start, offset := c.floor(t)
-		change, _ := t.ZoneBounds()
-		if change.IsZero() || start.After(change) || start.Equal(change) && c.Every <= time.Hour {
-			return start
-		}
+	start, offset := c.floor(t)
+	change, next := t.ZoneBounds()
+	from, to := start, start.Add(c.Every)
+	if !next.IsZero() && next.Before(to) {
+		to = next
+	}
+	if !change.IsZero() && (start.Before(change) || start.Equal(change) && c.Every > time.Hour) {
 		// The bucket continues before the change if it has the same wall-clock start there.
-		t = change.Add(-1)
-		if before, oldOffset := c.floor(t); !before.Add(oldOffset).Equal(start.Add(offset)) {
-			return change
+		before, oldOffset := c.floor(change.Add(-1))
+		continues := before.Add(oldOffset).Equal(start.Add(offset))
+		if start, from = change, change; continues {
+			start = c.Start(change.Add(-1))
 		}
 	}
+	c.start, c.from, c.to = start, from, to
+	return start
 }
 
 // floor is Start for a zone whose offset never changes. It also returns that offset.
-func (c Clock) floor(t time.Time) (time.Time, time.Duration) {
+func (c *Clock) floor(t time.Time) (time.Time, time.Duration) {
 	_, seconds := t.Zone()
 	offset := time.Duration(seconds) * time.Second
 	return t.Add(offset - c.phase).Truncate(c.Every).Add(c.phase - offset), offset

@@ -56,9 +56,11 @@ func (d *decimal) trim() {
 	}
 }
 
+// zeros is the most trailing zeros that are written without an exponent.
+const zeros = "000000000000000000000000000000"
+
 // append formats d as a JSON number. It uses an exponent only to avoid many zeros.
 func (d *decimal) append(dst []byte) []byte {
-	const zeros = "000000000000000000000000000000"
 	if d.negative {
 		dst = append(dst, '-')
 	}
@@ -79,11 +81,7 @@ func (d *decimal) append(dst []byte) []byte {
 	return append(append(append(dst, "0."...), zeros[:-point]...), d.digits...)
 }
 
-func (d *decimal) String() string { return string(d.append(nil)) }
-
-func (d *decimal) set(from *decimal) {
-	*d = decimal{from.negative, append(d.digits[:0], from.digits...), from.exponent}
-}
+func (d *decimal) String() string { return string(d.append(make([]byte, 0, 32))) }
 
 func (d *decimal) less(e *decimal) bool {
 	if d.negative != e.negative {
@@ -110,17 +108,36 @@ func (d *decimal) float() (float64, bool) {
 		return f, err == nil && d.exponent >= -1074
 	}
 	// Both operands are exact, so the result is rounded only once.
-	var n int64
-	for _, c := range d.digits {
-		n = n*10 + int64(c-'0')
-	}
-	if d.negative {
-		n = -n
-	}
+	n := d.integer(d.digits)
 	if d.exponent < 0 {
 		return float64(n) / math.Pow10(-d.exponent), true
 	}
 	return float64(n) * math.Pow10(d.exponent), true
+}
+
+// integer returns the value of up to 18 digits, with the sign of d.
+func (d *decimal) integer(digits []byte) (n int64) {
+	for _, c := range digits {
+		n = n*10 + int64(c-'0')
+	}
+	if d.negative {
+		return -n
+	}
+	return n
+}
+
+// number is a decimal and the nearest float64, which decides most comparisons.
+type number struct {
+	decimal
+	value float64
+}
+
+func (n *number) less(m *number) bool {
+	return n.value < m.value || n.value == m.value && n.decimal.less(&m.decimal)
+}
+
+func (n *number) set(from *number) {
+	*n = number{decimal{from.negative, append(n.digits[:0], from.digits...), from.exponent}, from.value}
 }
 
 // sum adds decimals exactly, without the allocations of math/big. Its value is the
@@ -140,14 +157,7 @@ func (s *sum) add(d *decimal) {
 	place := (d.exponent - shift) / limbDigits
 	for digits := d.digits; len(digits) > 0; place, shift = place+1, 0 {
 		cut := max(0, len(digits)-(limbDigits-shift))
-		var n int64
-		for _, c := range digits[cut:] {
-			n = n*10 + int64(c-'0')
-		}
-		if d.negative {
-			n = -n
-		}
-		s.addLimb(place, n*int64(math.Pow10(shift)))
+		s.addLimb(place, d.integer(digits[cut:])*int64(math.Pow10(shift)))
 		digits = digits[:cut]
 	}
 }
@@ -173,12 +183,17 @@ func (s *sum) result(n uint64) (total *decimal, mean float64) {
 	for _, limb := range slices.Backward(s.limbs) {
 		value.Add(value.Mul(&value, base), big.NewInt(limb))
 	}
+	total = &decimal{value.Sign() < 0, bytes.TrimPrefix(value.Append(nil, 10), []byte("-")), s.low * limbDigits}
+	total.trim()
+	// Integers below 10^15 are exact as floats, so their quotient is rounded only once.
+	above, below := math.Pow10(max(0, total.exponent)), float64(n)*math.Pow10(max(0, -total.exponent))
+	if len(total.digits)+max(0, total.exponent) <= 15 && below < 1e15 {
+		return total, float64(total.integer(total.digits)) * above / below
+	}
 	divisor.SetUint64(n)
 	for range -s.low {
 		divisor.Mul(&divisor, base)
 	}
 	mean, _ = new(big.Rat).SetFrac(&value, &divisor).Float64()
-	total = &decimal{value.Sign() < 0, value.Abs(&value).Append(nil, 10), s.low * limbDigits}
-	total.trim()
 	return total, mean
 }

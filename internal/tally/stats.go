@@ -16,15 +16,28 @@ const maxExact = 4096
 type Stats struct {
 	n         uint64
 	sum       sum
-	min, max  decimal
+	min, max  number
 	values    []float64
 	histogram map[uint64]uint64 // by the bits of a rounded value, which hash faster than a float
 }
 
-func (s *Stats) add(d *decimal, value float64) {
-	s.extend(1, d, d)
-	s.sum.add(d)
-	s.keep(value)
+// newStats allocates a Stats together with the initial space of its slices.
+func newStats() *Stats {
+	s := new(struct {
+		limbs    [2]int64
+		stats    Stats
+		min, max [8]byte
+		values   [2]float64
+	})
+	s.stats.sum.limbs, s.stats.values = s.limbs[:0], s.values[:0]
+	s.stats.min.digits, s.stats.max.digits = s.min[:0], s.max[:0]
+	return &s.stats
+}
+
+func (s *Stats) add(n *number) {
+	s.extend(1, n, n)
+	s.sum.add(&n.decimal)
+	s.keep(n.value)
 }
 
 func (s *Stats) merge(other *Stats) {
@@ -39,7 +52,7 @@ func (s *Stats) merge(other *Stats) {
 }
 
 // extend makes room for n more numbers between low and high.
-func (s *Stats) extend(n uint64, low, high *decimal) {
+func (s *Stats) extend(n uint64, low, high *number) {
 	if s.n == 0 || low.less(&s.min) {
 		s.min.set(low)
 	}
@@ -68,8 +81,14 @@ func round(v float64) float64 {
 	if v == 0 {
 		return 0
 	}
+	// The binary exponent gives the decimal one, or one less. Log10 is much slower.
+	_, binary := math.Frexp(v)
+	exponent := int(math.Floor(float64(binary-1) * (math.Ln2 / math.Ln10)))
+	if math.Abs(v) >= math.Pow10(exponent+1) {
+		exponent++
+	}
 	// Powers of ten are exact up to 10^22.
-	switch exponent := int(math.Floor(math.Log10(math.Abs(v)))) - 2; {
+	switch exponent -= 2; {
 	case -22 <= exponent && exponent < 0:
 		return math.Round(v*math.Pow10(-exponent)) / math.Pow10(-exponent)
 	case 0 <= exponent && exponent <= 22:
@@ -82,12 +101,9 @@ func round(v float64) float64 {
 	return rounded
 }
 
-// size estimates the memory of s, which may be nil, in bytes.
+// size estimates the memory of s in bytes.
 func (s *Stats) size() int {
-	if s == nil {
-		return 0
-	}
-	return 320 + 8*len(s.sum.limbs) + cap(s.min.digits) + cap(s.max.digits) + 10*len(s.values) + 28*len(s.histogram)
+	return 304 + 8*len(s.sum.limbs) + cap(s.min.digits) + cap(s.max.digits) + 10*len(s.values) + 28*len(s.histogram)
 }
 
 // Summary is the result of [Stats]. Its fields are documented at query.Summary.
@@ -104,18 +120,16 @@ func (s *Stats) Summary() *Summary {
 	}
 	slices.Sort(values)
 	low, high := json.Number(s.min.String()), json.Number(s.max.String())
-	lowest, _ := s.min.float()
-	highest, _ := s.max.float()
+	var d decimal
 	// Rounding must not move a result outside the exact bounds.
-	number := func(v float64) json.Number {
+	text := func(v float64) json.Number {
 		switch {
-		case v <= lowest:
+		case v <= s.min.value:
 			return low
-		case v >= highest:
+		case v >= s.max.value:
 			return high
 		}
-		var d decimal
-		d.parse(strconv.AppendFloat(nil, v, 'e', -1, 64))
+		d.parse(strconv.AppendFloat(make([]byte, 0, 32), v, 'e', -1, 64))
 		return json.Number(d.String())
 	}
 	percentile := func(p uint64) json.Number {
@@ -124,14 +138,14 @@ func (s *Stats) Summary() *Summary {
 			return high
 		}
 		if s.histogram == nil {
-			return number(values[rank-1])
+			return text(values[rank-1])
 		}
 		i := 0
 		for seen := uint64(0); seen < rank; i++ {
 			seen += s.histogram[math.Float64bits(values[i])]
 		}
-		return number(values[i-1])
+		return text(values[i-1])
 	}
 	total, mean := s.sum.result(s.n)
-	return &Summary{s.n, json.Number(total.String()), low, number(mean), high, percentile(50), percentile(95), percentile(99)}
+	return &Summary{s.n, json.Number(total.String()), low, text(mean), high, percentile(50), percentile(95), percentile(99)}
 }

@@ -38,16 +38,29 @@ type Options struct {
 // Table holds the groups of some records. It is not safe for concurrent use.
 type Table struct {
 	Findings
+	index
 
 	opts   *Options
+	clock  Clock
 	names  []string // By, then Stats
 	fields filter.Fields
-	index  map[string]int // positions in groups, by key
-	groups []Group
 	bytes  int64
 	failed bool
-	key    []byte // scratch space
+
+	// The first numbers of each group wait in pending. For a small group, passing them on
+	// in Merge costs much less than building a Stats and merging it.
+	pending []pendingNumber
+	digits  []byte // of the pending numbers
+
+	// Scratch space.
+	key    []byte
 	number decimal
+	merged []int // the position here of each group of another table
+}
+
+type pendingNumber struct {
+	number
+	group int
 }
 
 // Findings describes the records that did not fit the options.
@@ -77,11 +90,14 @@ const (
 	// groupBytes and valueBytes estimate the memory of a group and of each of its
 	// values, apart from their text.
 	groupBytes, valueBytes = 144, 24
+
+	// smallGroup and maxPending limit the pending numbers of a group and of a table.
+	smallGroup, maxPending = 16, 16 << 10
 )
 
 // New returns an empty table, which keeps opts. It calls Abort if a field is invalid.
 func New(opts *Options) *Table {
-	t := &Table{opts: opts, names: slices.Clip(opts.By), index: map[string]int{}}
+	t := &Table{opts: opts, names: slices.Clip(opts.By), clock: opts.Clock}
 	if opts.Stats != "" {
 		t.names = append(t.names, opts.Stats)
 	}
@@ -96,9 +112,10 @@ func New(opts *Options) *Table {
 
 // Reset empties the table.
 func (t *Table) Reset() {
-	clear(t.index)
+	clear(t.slots)
 	clear(t.groups)
 	clear(t.seenField)
+	t.pending, t.digits = t.pending[:0], t.digits[:0]
 	t.groups, t.bytes, t.Findings = t.groups[:0], 0, Findings{seenField: t.seenField}
 }
 
@@ -121,9 +138,9 @@ func (t *Table) Add(record []byte) {
 	}
 
 	key := append(t.key[:0], untimed)
-	if t.opts.Clock.Every > 0 {
+	if t.clock.Every > 0 {
 		if at, ok := jsonl.Time(record, t.opts.TimeField); ok {
-			at, key[0] = t.opts.Clock.Start(at), timed
+			at, key[0] = t.clock.Start(at), timed
 			key = binary.BigEndian.AppendUint64(key, uint64(at.Unix())^1<<63)
 			key = binary.BigEndian.AppendUint32(key, uint32(at.Nanosecond()))
 		} else {
@@ -138,28 +155,27 @@ func (t *Table) Add(record []byte) {
 		key = append(appendCanonical(key, value, &t.number), 0)
 	}
 	t.key = key
-	i, ok := t.index[string(key)]
-	if !ok {
-		i = t.insert(string(key))
-	}
-	t.groups[i].Count++
+	group := t.count(key, 1)
 	if t.opts.Stats != "" {
-		t.addNumber(&t.groups[i], values[len(values)-1])
+		t.addValue(group, values[len(values)-1])
 	}
 }
 
-func (t *Table) addNumber(g *Group, raw []byte) {
+// addValue adds a value of the Stats field to a group.
+func (t *Table) addValue(group int, raw []byte) {
 	if raw == nil || raw[0] == 'n' {
 		return
 	}
 	if t.number.parse(filter.Number(raw)) {
 		if value, ok := t.number.float(); ok {
-			before := g.Stats.size()
-			if g.Stats == nil {
-				g.Stats = new(Stats)
+			n := number{t.number, value}
+			if t.groups[group].Count > smallGroup || len(t.pending) == maxPending {
+				t.addNumber(group, &n)
+				return
 			}
-			g.Stats.add(&t.number, value)
-			t.grow(g.Stats.size() - before)
+			t.digits = append(t.digits, n.digits...)
+			n.digits = t.digits[len(t.digits)-len(n.digits):]
+			t.pending = append(t.pending, pendingNumber{n, group})
 			return
 		}
 	}
@@ -170,25 +186,40 @@ func (t *Table) addNumber(g *Group, raw []byte) {
 	}
 }
 
+func (t *Table) addNumber(group int, n *number) {
+	s, before := t.stats(group)
+	s.add(n)
+	t.grow(s.size() - before)
+}
+
+// stats returns the statistics of a group, creating them if necessary, and the size
+// that t.bytes includes for them.
+func (t *Table) stats(group int) (_ *Stats, size int) {
+	g := &t.groups[group]
+	if g.Stats == nil {
+		g.Stats = newStats()
+		return g.Stats, 0
+	}
+	return g.Stats, g.Stats.size()
+}
+
 // Merge adds the groups of other, which holds later records.
 func (t *Table) Merge(other *Table) {
+	t.merged = t.merged[:0]
 	for _, from := range other.groups {
 		if t.failed {
 			return
 		}
-		i, ok := t.index[from.key]
-		if !ok {
-			i = t.insert(from.key)
+		t.key = append(t.key[:0], from.key...)
+		group := t.count(t.key, from.Count)
+		if t.merged = append(t.merged, group); from.Stats != nil {
+			s, before := t.stats(group)
+			s.merge(from.Stats)
+			t.grow(s.size() - before)
 		}
-		g := &t.groups[i]
-		if g.Count += from.Count; from.Stats != nil {
-			before := g.Stats.size()
-			if g.Stats == nil {
-				g.Stats = new(Stats)
-			}
-			g.Stats.merge(from.Stats)
-			t.grow(g.Stats.size() - before)
-		}
+	}
+	for _, p := range other.pending {
+		t.addNumber(t.merged[p.group], &p.number)
 	}
 	t.Untimed += other.Untimed
 	t.Ignored += other.Ignored
@@ -208,17 +239,20 @@ func (t *Table) sample(record []byte) {
 	}
 }
 
-func (t *Table) insert(key string) int {
-	t.index[key] = len(t.groups)
-	if t.groups = append(t.groups, Group{key: key}); len(t.groups) > t.opts.MaxGroups {
-		t.fail(fmt.Errorf("%w: the limit is %d", ErrTooManyGroups, t.opts.MaxGroups))
+// count adds n records to the group with the given key, and returns its position.
+func (t *Table) count(key []byte, n uint64) int {
+	group, added := t.find(key)
+	if t.groups[group].Count += n; added {
+		if len(t.groups) > t.opts.MaxGroups {
+			t.fail(fmt.Errorf("%w: the limit is %d", ErrTooManyGroups, t.opts.MaxGroups))
+		}
+		t.grow(groupBytes + valueBytes*len(t.opts.By) + len(key))
 	}
-	t.grow(groupBytes + valueBytes*len(t.opts.By) + len(key))
-	return len(t.groups) - 1
+	return group
 }
 
 func (t *Table) grow(n int) {
-	if t.bytes += int64(n); t.bytes > t.opts.MaxBytes {
+	if t.bytes += int64(n); t.bytes > t.opts.MaxBytes && !t.failed {
 		t.fail(fmt.Errorf("%w: they need more than %.4g MiB of memory", ErrTooManyGroups, float64(t.opts.MaxBytes)/(1<<20)))
 	}
 }
@@ -240,9 +274,12 @@ func (t *Table) Missing() (fields []string) {
 
 // Finish returns the groups ordered by time, descending count and value. A positive top
 // keeps the largest groups of each bucket or, without By, the largest buckets and the
-// records without a time. The table accepts no records afterwards.
+// records without a time. Finish may call Abort. The table accepts no records afterwards.
 func (t *Table) Finish(top int) (groups []Group, omitted int) {
-	groups, t.index = t.groups, nil
+	for _, p := range t.pending {
+		t.addNumber(p.group, &p.number)
+	}
+	groups, t.slots = t.groups, nil
 	if top > 0 {
 		// Each ranking is sorted and cut to top entries whenever it has twice as many.
 		// Most groups then rank below its last entry and are never sorted.
@@ -250,21 +287,24 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 			entries []Group
 			cut     bool
 		}
-		rankings := map[string]ranking{}
+		rankings := map[string]*ranking{}
 		for _, g := range groups {
 			name := g.bucket()
 			if len(t.opts.By) == 0 {
 				name = name[:1] // the buckets compete with each other
 			}
 			c := rankings[name]
+			if c == nil {
+				c = new(ranking)
+				rankings[name] = c
+			}
 			if c.cut && byRank(g, c.entries[top-1]) > 0 {
 				continue
 			}
 			if c.entries = append(c.entries, g); len(c.entries)/2 >= top {
 				slices.SortFunc(c.entries, byRank)
-				c = ranking{c.entries[:top], true}
+				c.entries, c.cut = c.entries[:top], true
 			}
-			rankings[name] = c
 		}
 		groups = groups[:0]
 		for _, c := range rankings {
@@ -273,7 +313,7 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 		}
 	}
 	slices.SortFunc(groups, func(a, b Group) int {
-		if c := strings.Compare(a.bucket(), b.bucket()); c != 0 {
+		if c := compareBuckets(a, b); c != 0 {
 			return c
 		}
 		return byRank(a, b)
@@ -286,10 +326,17 @@ func byRank(a, b Group) int {
 	if a.Count != b.Count {
 		return cmp.Compare(b.Count, a.Count)
 	}
-	if c := strings.Compare(a.bucket(), b.bucket()); c != 0 {
+	if c := compareBuckets(a, b); c != 0 {
 		return c
 	}
 	return compareValues(a.key[len(a.bucket()):], b.key[len(b.bucket()):])
+}
+
+func compareBuckets(a, b Group) int {
+	if a.key[0] == untimed || b.key[0] == untimed {
+		return int(a.key[0]) - int(b.key[0])
+	}
+	return strings.Compare(a.key[:timedSize], b.key[:timedSize])
 }
 
 func (g Group) bucket() string {

@@ -26,6 +26,8 @@ func TestCanonical(t *testing.T) {
 		`"\u000a\""`:                        {`"\n\u0022"`, `"\u000A\""`},
 		`0`:                                 {`-0`, `0.00`, `0e9`},
 		`100`:                               {`1e2`, `100.0`, `0.1E+3`},
+		`1e31`:                              {"10" + zeros},
+		"1" + zeros:                         {`1e30`},
 		`-0.015`:                            {`-15e-3`, `-0.0150`},
 		`9007199254740993`:                  {`9.007199254740993e15`},
 		`1.5e999`:                           {`15e998`},
@@ -68,7 +70,8 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 		total.Merge(part)
 	}
 	require.Zero(t, total.Ignored, total.Example)
-	return total.groups[0].Stats.Summary()
+	groups, _ := total.Finish(0)
+	return groups[0].Stats.Summary()
 }
 
 func TestStatsAgainstExactArithmetic(t *testing.T) {
@@ -117,6 +120,24 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 	}
 }
 
+func TestManyGroups(t *testing.T) {
+	const n = maxPending + 100
+	opts := &Options{By: []string{".[0]"}, Stats: ".[1]", MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
+	total, part := New(opts), New(opts)
+	for _, table := range []*Table{total, part, part} {
+		part.Reset()
+		for _, i := range testplan.Rand(t).Perm(n) {
+			table.Add(fmt.Appendf(nil, "[%d,%[1]d]", i-50))
+		}
+		total.Merge(part)
+	}
+	groups, _ := total.Finish(0)
+	require.Len(t, groups, n)
+	for i, g := range groups {
+		require.Equal(t, fmt.Sprintln(i-50, 3, 3*(i-50)), fmt.Sprintln(g.Values()[0], g.Count, g.Stats.Summary().Sum))
+	}
+}
+
 func TestStatsAtTheLimitsOfFloat64(t *testing.T) {
 	const largest = "1.7976931348623157e308"
 	require.Equal(t, &Summary{10000, "1.7976931348623157e312", largest, largest, largest, largest, largest, largest},
@@ -156,6 +177,10 @@ func TestClock(t *testing.T) {
 		for step := time.Duration(-100); step < 100; step++ {
 			now := at.Add(step * c.every / 7)
 			start, next := clock.Start(now), clock.Start(now.Add(c.every/7))
+			fresh := NewClock(c.every, zone)
+			require.Equal(t, fresh.Start(now), start, "earlier calls must not matter")
+			fresh = NewClock(c.every, zone)
+			require.Equal(t, fresh.Start(now.Add(c.every/7)), next)
 			require.True(t, !start.After(now) && clock.Start(start).Equal(start) && (next.Equal(start) || next.After(now)), "%+v at %v", c, now)
 		}
 	}

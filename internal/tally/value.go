@@ -33,10 +33,21 @@ func appendCanonical(dst, raw []byte, scratch *decimal) []byte {
 			return jsonl.AppendCompact(dst, raw) // too deep for the decoder
 		}
 		return appendDecoded(dst, value, scratch)
+	case isShortInteger(raw):
 	case scratch.parse(raw):
 		return scratch.append(dst)
 	}
 	return append(dst, raw...)
+}
+
+// isShortInteger reports whether a JSON value consists of so few digits that it is canonical.
+func isShortInteger[T string | []byte](value T) bool {
+	for i := range len(value) {
+		if value[i] < '0' || value[i] > '9' {
+			return false
+		}
+	}
+	return len(value) <= len(zeros)
 }
 
 func appendDecoded(dst []byte, value any, scratch *decimal) []byte {
@@ -70,11 +81,13 @@ var typeOrder = [256]int8{'n': -3, 'f': -2, 't': -1, '"': 1, '[': 2, '{': 3}
 // compareValues orders two equally long lists of NUL-terminated canonical values.
 func compareValues(a, b string) (c int) {
 	for c == 0 && a != "" {
-		var x, y string
-		x, a, _ = strings.Cut(a, "\x00")
-		y, b, _ = strings.Cut(b, "\x00")
+		i, j := strings.IndexByte(a, 0), strings.IndexByte(b, 0)
+		x, y := a[:i], b[:j]
+		a, b = a[i+1:], b[j+1:]
 		switch c = cmp.Compare(typeOrder[x[0]], typeOrder[y[0]]); {
 		case c != 0:
+		case isShortInteger(x) && isShortInteger(y):
+			c = cmp.Or(i-j, strings.Compare(x, y))
 		case typeOrder[x[0]] == 0:
 			c = filter.CompareNumbers([]byte(x), []byte(y))
 		default:
