@@ -40,7 +40,7 @@ func (p *parser) conversion(c conversion) (operand, error) {
 }
 
 // checkConversion rejects a condition that a converted value could never satisfy, and
-// replaces level names by numbers. Of two paths, both are converted if one is.
+// replaces level names by numbers. A conversion of one path also applies to the other.
 func (p *parser) checkConversion(e *expr) error {
 	c := max(e.left.convert, e.right.convert)
 	if e.left.convert = c; c == asIs || e.op == opTruthy || e.op == opExists {
@@ -68,7 +68,7 @@ func (p *parser) checkConversion(e *expr) error {
 }
 
 // others returns the operands that the left one is compared with. For a condition
-// that is no comparison, that is one zero operand.
+// other than a comparison, it returns one zero operand.
 func (e *expr) others() (all []*operand) {
 	for i := range e.list {
 		all = append(all, &e.list[i])

@@ -17,12 +17,11 @@ type Fields struct {
 	takes []take
 	found [][]byte
 	texts []string
-	met   []bool // by field: a record had it
-	unmet int    // how many none had
+	met   []bool // for each field, whether any record had it
+	unmet int    // the number of fields that no record had
 }
 
-// take says which of the values that the walk found is that of a field: the
-// first that is there.
+// take holds the slots of a field read as a key and as a path, or -1. The key wins.
 type take struct{ literal, path int }
 
 // Add adds a field and returns its index. If text begins with a dot, it is a
@@ -93,7 +92,7 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 	return f.found, nil
 }
 
-// note takes note of the fields that were found.
+// note marks the fields of the current record as met.
 func (f *Fields) note() {
 	for i, value := range f.found {
 		if value != nil && !f.met[i] {

@@ -8,9 +8,10 @@ import (
 // index is a list of groups with a hash table of their keys. Unlike a map, it does not
 // allocate for each key, and it grows without reading the keys again.
 type index struct {
-	groups []Group
-	slots  []slot          // probed linearly; the length is a power of two
-	keys   strings.Builder // holds the latest keys
+	groups  []Group
+	slots   []slot          // probed linearly; the length is a power of two
+	keys    strings.Builder // holds the latest keys
+	fetched uint32          // keeps the compiler from removing the reads of prefetch
 }
 
 type slot struct {
@@ -34,12 +35,34 @@ func (x *index) find(key []byte) (position int, added bool) {
 	}
 	if x.keys.Len()+len(key) > x.keys.Cap() {
 		x.keys.Reset()
-		x.keys.Grow(max(len(key), min(16*len(key), 64<<10), 4<<10))
+		x.keys.Grow(max(len(key), min(8*len(key), 1<<20), 4<<10))
 	}
 	x.keys.Write(key)
 	x.groups = append(x.groups, Group{key: x.keys.String()[x.keys.Len()-len(key):]})
 	x.slots[i] = slot{hash, uint32(len(x.groups))}
 	return len(x.groups) - 1, true
+}
+
+// batchSize is the most groups that prefetch accepts.
+const batchSize = 64
+
+// prefetch reads the memory that find will need for the keys of batch. In a large index,
+// find waits for one cache miss after another, whereas those of these short loops overlap.
+func (x *index) prefetch(batch []Group) {
+	if len(x.groups) == 0 {
+		return
+	}
+	var space [batchSize]uint32
+	at := space[:len(batch)]
+	for i, g := range batch {
+		at[i] = uint32(maphash.String(seed, g.key)) & uint32(len(x.slots)-1)
+	}
+	for i := range at {
+		at[i] = x.slots[at[i]].group
+	}
+	for _, group := range at {
+		x.fetched += uint32(x.groups[max(group, 1)-1].key[0])
+	}
 }
 
 func (x *index) double() {

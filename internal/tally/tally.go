@@ -206,9 +206,12 @@ func (t *Table) stats(group int) (_ *Stats, size int) {
 // Merge adds the groups of other, which holds later records.
 func (t *Table) Merge(other *Table) {
 	t.merged = t.merged[:0]
-	for _, from := range other.groups {
+	for i, from := range other.groups {
 		if t.failed {
 			return
+		}
+		if i%batchSize == 0 {
+			t.prefetch(other.groups[i:min(i+batchSize, len(other.groups))])
 		}
 		t.key = append(t.key[:0], from.key...)
 		group := t.count(t.key, from.Count)
