@@ -182,6 +182,9 @@ func (t *task) full() bool {
 // add scans one block. A single predicate searches the block as a whole, which is
 // much faster than visiting each line.
 func (t *task) add(lines reader.Lines) {
+	if t.full() {
+		return // a summary must not include records after an error
+	}
 	if lines.Large != nil {
 		t.push(entry{kind: excluded, offset: lines.First, err: oversized{*lines.Large}})
 		return
