@@ -29,7 +29,7 @@ type Grouping struct {
 	// By lists the fields to group by. A name such as user.id is a key or, in records
 	// without that key, a nested field. With a leading dot, it is a path as in a filter.
 	// Values are compared exactly, whatever their spelling: 1 equals 1.0, but not "1".
-	// A missing field is null.
+	// A missing field is null. The name level() stands for the detected level, such as "warn".
 	By []string
 
 	// Every, if positive, also groups by time, which is read from Query.Times.Field.
@@ -133,11 +133,19 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn("no time was found in %d of %d records; they are counted last, with the time null", table.Untimed, stats.Matched)
 	}
 	for _, field := range table.Missing() {
-		advice := ""
-		if similar := filter.Suggest(field, table.Samples); strings.Contains(similar, "[]") {
-			advice = "; to use one element of the array, write " + shellword.Quote(strings.ReplaceAll(similar, "[]", "[0]"))
-		} else if similar != "" {
+		if field == filter.LevelField && field != g.Stats {
+			warn("no counted record has a recognized level; name the field itself, or run 'jlq help loggers' for the known formats")
+			continue
+		}
+		advice, similar := "", filter.Suggest(field, table.Samples)
+		if _, err := filter.ParsePath(similar); err == nil {
 			advice = "; did you mean " + shellword.Quote(similar) + "?"
+		} else if i := strings.LastIndex(similar, "[]"); i >= 0 {
+			elements, rest, flag := similar[:i]+"[]?", "."+strings.TrimPrefix(similar[i+2:], "."), "--by"
+			if field == g.Stats {
+				flag = "--stats"
+			}
+			advice = fmt.Sprintf("; to count the elements of the array, run: jlq cat --jq %s LOG | jlq count %s %s", shellword.Quote(elements), flag, shellword.Quote(rest))
 		}
 		warn("no counted record has the field %s%s", field, advice)
 	}

@@ -36,7 +36,8 @@ blank one. A last line without a newline counts if it is a complete JSON object 
 
 --by counts each combination of values, the most frequent first. Ties are ordered by value.
 Fields are named as for --fields, and a missing field is null. Values are compared exactly,
-whatever their spelling: 1 equals 1.0, but not "1".
+whatever their spelling: 1 equals 1.0, but not "1". --by 'level()' counts by the detected
+level, so that 40, "WARNING" and "warn" form one group (see 'jlq help loggers').
 
 --every counts in time buckets, in time order. Buckets follow the clock in --zone: days start
 at midnight and weeks on Monday. A duration that does not divide a day is counted from

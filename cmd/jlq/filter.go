@@ -39,6 +39,7 @@ Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two dif
 A warning on stderr suggests a corrected expression if a field is in no record, if it has
 another type than it is compared with, or if records match < or <= only because it is missing
 or null. A guard such as exists(.a) && ... turns off the first and the last of these.
+A warning also suggests level() if you compare a level such as 30 or "INFO" with "error".
 Warnings change neither the results nor the exit code.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code

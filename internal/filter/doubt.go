@@ -24,6 +24,7 @@ const (
 	nullBelow           // or because it is null
 	numberAsString      // its first value is a number, but it is compared with "500"
 	arrayAsScalar       // its first value is an array, but it is compared with a scalar
+	otherLevels         // its first value is a level such as 30 or "INFO", but it is compared with "error"
 	factCount
 )
 
@@ -67,7 +68,8 @@ type use struct {
 	negated bool
 }
 
-const levelField = "level()"
+// LevelField names the detected level of a record where a field is expected.
+const LevelField = "level()"
 
 // always reports whether every condition on the field satisfies ok.
 func (f *field) always(ok func(*expr) bool) bool {
@@ -98,7 +100,7 @@ func (f *Filter) collectFields() {
 			}
 			name := formatPath(o.path)
 			if o.convert == toLevel {
-				name = levelField
+				name = LevelField
 			}
 			i := slices.IndexFunc(f.fields, func(f field) bool { return f.name == name })
 			if i < 0 && len(f.fields) < maxFields {
@@ -121,7 +123,7 @@ func (f *Filter) collectFields() {
 		}
 		tested := slices.ContainsFunc(field.uses, func(u use) bool { return u.in.isExists() })
 		for j := range f.fields {
-			if other := &f.fields[j]; field.name != levelField && len(other.path) > len(field.path) && slices.Equal(other.path[:len(field.path)], field.path) {
+			if other := &f.fields[j]; field.name != LevelField && len(other.path) > len(field.path) && slices.Equal(other.path[:len(field.path)], field.path) {
 				field.parent, other.optional = true, other.optional || tested
 			}
 		}

@@ -43,7 +43,7 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 		}
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
-		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled || f.name == levelField) {
+		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled || f.name == LevelField) {
 			all = append(all, absence{f, meant})
 		}
 	}
@@ -56,7 +56,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	var unknown fieldSet
 	replaced := false
 	for _, a := range absent {
-		if w.warnedAbsent |= a.bit; a.name == levelField {
+		if w.warnedAbsent |= a.bit; a.name == LevelField {
 			w.warn(fmt.Errorf("no record%s has a recognized level; compare the field itself, or run 'jlq help loggers' for the known formats", when))
 		} else if unknown |= a.bit; a.meant != nil {
 			replaced = true
@@ -91,6 +91,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.example))
 	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
 	once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
+	once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case")
 	matched := "some records matched only because " + names(known[missingBelow]|known[nullBelow])
 	switch {
 	case known[nullBelow] == 0:
@@ -128,6 +129,8 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 			below := u.belowAll && (is(missingBelow) || is(nullBelow))
 			switch {
 			case e.left.convert != asIs:
+			case is(otherLevels):
+				text = LevelField
 			case isTime && known[stringAsNumber] == field.bit && isMoment(e.right.raw):
 				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"unicode"
 
 	"example.com/jlq/internal/jsonl"
 )
@@ -181,8 +182,28 @@ func (f *field) firstValue(line []byte) facts {
 		found[numberAsString] = f.bit
 	case k == kindArray && !f.parent && f.always(wantsScalar):
 		found[arrayAsScalar] = f.bit
+	case f.misspellsLevels(line, value):
+		found[otherLevels] = f.bit
 	}
 	return found
+}
+
+// misspellsLevels reports whether value is the level of line, and the field is compared
+// only with level names in another letter case. A number differs from every name.
+func (f *field) misspellsLevels(line, value []byte) bool {
+	entry := jsonl.Detect(line)
+	if len(value) == 0 || len(entry.RawLevel) == 0 || &value[0] != &entry.RawLevel[0] {
+		return false
+	}
+	letterCase := func(s []byte) [2]bool {
+		return [2]bool{bytes.ContainsFunc(s, unicode.IsLower), bytes.ContainsFunc(s, unicode.IsUpper)}
+	}
+	return f.always(func(e *expr) bool {
+		return e.comparesWith(func(o *operand) bool {
+			_, err := jsonl.ParseLevel(o.text)
+			return err == nil && letterCase([]byte(o.text)) != letterCase(jsonl.AppendUnescaped(nil, value))
+		})
+	})
 }
 
 func (n *Notes) add(found note) {

@@ -66,7 +66,13 @@ func TestWarnings(t *testing.T) {
 		{`.a <= "m"`, `{"a":null} {}`, `missing or null; try '.a != null && .a <= "m"'`},
 		{`.a > .b`, `{"a":1} {"b":1}`, `try 'exists(.b) && .a > .b'`},
 		{`.[].n < 1`, `[{"n":5},{}]`, `try 'number(.[].n) < 1'`},
+		{`.level == "error"`, `{"level":30}`, `try 'level() == "error"'`},
+		{`.log.level in ["warn", "error"]`, `{"log":{"level":"INFO"}}`, `try 'level() in ["warn", "error"]'`},
+		{`"INFO" != .level`, `{"level":"info"}`, `try '"INFO" != level()'`},
 
+		{`.level == "error"`, `{"level":"info"}`, ``},
+		{`.level in ["error", "ERROR"]`, `{"level":"INFO"}`, ``},
+		{`.state == "error"`, `{"level":"INFO","state":"INFO"}`, ``},
 		{`.a < 1`, ``, ``},
 		{`.a < 1`, `text`, ``},
 		{`exists(.a)`, `{}`, ``},
