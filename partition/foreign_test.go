@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"encoding/binary"
 	"strings"
 	"testing"
 
@@ -34,7 +35,6 @@ func requireOnly(t *testing.T, mem *vfstest.Mem, files map[string]string) {
 }
 
 func TestForeignFilesStayUnchanged(t *testing.T) {
-	lines := strings.Repeat("{\"a\":1}\n", 20000)
 	indexOfOne := strings.Repeat("\x00", 15) + "\x07"
 	for _, c := range []struct{ format, content, index string }{
 		{"gzip", "\x1f\x8b\x08\x00\x00", ""},
@@ -47,9 +47,7 @@ func TestForeignFilesStayUnchanged(t *testing.T) {
 		{"values", `{"a":1}{"a":2}`, ""},
 		{"values", "\x1e{}\n\x1e{}\n", ""},
 		{"values", "{\n  \"a\": 1\n}\n", indexOfOne},
-		{"values", lines + `{"a":1}{"a":`, ""},
-		{"values", lines + "{\n  \"a\": 1\n}", ""},
-		{"values", lines + strings.ReplaceAll(lines, "\n", ""), ""},
+		{"values", `{"a":"` + strings.Repeat("x", 1<<20) + `"}{}`, ""},
 		{"array", "[\n  {}\n]\n", ""},
 		{"array", "[{},{}]\n", ""},
 		{"array", "[]", ""},
@@ -77,6 +75,27 @@ func TestForeignFilesStayUnchanged(t *testing.T) {
 	}
 }
 
+// Earlier versions indexed any file, and appended to it.
+func TestForeignFilesWithIndex(t *testing.T) {
+	for _, content := range []string{"{\n \"a\": 1\n}\n", "{}{}{}", "{}\r{}\r{}\r", "[{},\n{}]", "\x1e{}\n", "{\"a\":[\n{},\n{}\n]}"} {
+		entries := binary.BigEndian.AppendUint64(make([]byte, 8), uint64(strings.IndexByte(content, '\n')+1))
+		files := map[string]string{"f": content, "f.index": string(entries)}
+		mem := memWith(t, files)
+		_, err := Open("f", &Options{FS: mem})
+		require.ErrorIs(t, err, ErrForeignFormat, "%q", content)
+		_, err = Repair(t.Context(), "f", &Options{FS: mem}, RepairOptions{Execute: true, Renumber: true})
+		require.ErrorIs(t, err, ErrForeignFormat, "%q", content)
+		requireOnly(t, mem, files)
+
+		for _, appended := range []string{"\n{}\n", "\n{}\n{\"a", "\n\x00\x00"} {
+			files["f"] = content + appended
+			p, err := Open("f", &Options{FS: memWith(t, files)})
+			require.NoError(t, err, "%q", files["f"])
+			require.NoError(t, p.Close())
+		}
+	}
+}
+
 func TestRepairKeepsClosedValue(t *testing.T) {
 	for _, last := range []string{`{"a":"` + strings.Repeat("x", 2<<20) + `"}`, `{"a":NaN}`, `{"a":1} text`, `"text"`, `null`} {
 		files := map[string]string{"f.jsonl": "{}\n" + last}
@@ -97,7 +116,11 @@ func TestOwnFilesAreNotForeign(t *testing.T) {
 			for _, content := range []string{records[:cut], records[:cut] + strings.Repeat("\x00", len(records)-cut)} {
 				for _, entries := range []string{zero, zero + zero, zero + first} {
 					mem := memWith(t, map[string]string{"f": content, "f.index": entries})
-					p, err := Open("f", &Options{FS: mem})
+					opts := &Options{FS: mem}
+					if records[0] == '{' || records[0] == '\x1e' {
+						opts.Validate = Frame // the only mode that stores these lines
+					}
+					p, err := Open("f", opts)
 					require.NoError(t, err, "%q, index %q", content, entries)
 					require.NoError(t, p.Close())
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/ui"
@@ -34,8 +35,8 @@ segments. The exit code is 4 if there is a problem. A byte order mark and the bl
 that 'jlq repair' leaves for lost records are notes, not problems.
 
 verify changes nothing and takes no lock, so a writer can keep running. For a topic it
-checks every partition, including hidden ones. For a file of another format, such as gzip
-or UTF-16, it names the format and exits with code 2.
+checks every partition, including hidden ones. For a file of another format, such as UTF-16
+or indented JSON, it only names the format. The exit code is 4, or 2 for a compressed file.
 
 One edit is one problem, however many records it moved. Records are validated in the mode
 that partition.json names. Records in a plain file must be valid JSON.
@@ -56,7 +57,12 @@ repair copied the damaged bytes.`,
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
-			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
+			err := c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
+			if other, ok := errors.AsType[*foreign.Error](err); ok && other.Format.Compression == "" {
+				c.complain(err)
+				return silent(exitInvalid) // its lines are not valid records
+			}
+			return err
 		},
 	}
 	c.readFlags.add(cmd)
@@ -159,7 +165,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 
 // openReadOnly opens a log without lock, writing nothing.
 func (a *app) openReadOnly(path string, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
-	if err := refuseForeign(path); err != nil {
+	if err := check.Format(path, foreign.Verify); err != nil {
 		return nil, err
 	}
 	p, err := partition.OpenReader(path, &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})

@@ -144,7 +144,7 @@ func TestVerifyLikeOracle(t *testing.T) {
 		for _, log := range []string{"d", "d/f.jsonl"} {
 			l := fs.open(t, log, limit)
 			// Some of these lines make a plain file look like UTF-16 or indented JSON.
-			if !l.Place.Bare || foreign.Check(t.Context(), l.FS, l.Pair(0).Records, l.Pair(0).Index, foreign.ReadLines) == nil {
+			if !l.Place.Bare || foreign.Check(t.Context(), l.FS, l.Pair(0).Records, l.Pair(0).Index, foreign.Verify) == nil {
 				requireLikeOracle(t, l, block)
 			}
 		}

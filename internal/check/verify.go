@@ -42,7 +42,7 @@ type verifier struct {
 func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bool) error {
 	*totals = Totals{}
 	if pair := l.Pair(0); l.Place.Bare {
-		if err := foreign.Check(ctx, l.FS, pair.Records, pair.Index, foreign.ReadLines); err != nil {
+		if err := foreign.Check(ctx, l.FS, pair.Records, pair.Index, foreign.Verify); err != nil {
 			return err
 		}
 	}

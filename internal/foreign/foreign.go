@@ -3,7 +3,8 @@
 // Content alone cannot decide, because unvalidated records can look like any text
 // format. But a writer makes the index durable before it appends, and never stores a
 // NUL byte. A file whose index does not contradict it is therefore accepted, unless it
-// has both the signature of another format and NUL bytes.
+// has both the signature of another format and NUL bytes. Earlier versions indexed any file,
+// so validated appends and repairs also refuse indexed JSON that is not one value per line.
 //
 // The package only reads, so it adds no state that a crash could leave.
 package foreign
@@ -18,6 +19,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
@@ -52,10 +54,11 @@ type Use int
 // The uses, and what each of them begins to refuse.
 const (
 	AppendText  Use = iota // compression, UTF-16 and known binary formats
-	AppendLines            // JSON that is not one value per line, and other binary data
+	Verify                 // JSON that is not one value per line, unless it has an index
+	AppendLines            // one array on one line, and other binary data
 	ReadLines              // prefixed JSON
-	AppendJSON             // text without JSON, unless it is named like a log
-	Truncate               // several values after the last newline, even with an index
+	AppendJSON             // text without JSON unless it is named like a log; what Verify refuses, even with an index
+	Truncate               // several values after the last newline
 )
 
 // LinesName reports whether the extension of path denotes JSON lines.
@@ -64,7 +67,7 @@ func LinesName(path string) bool {
 }
 
 // Check returns an [*Error] if the regular file at path has a format that use refuses.
-// indexPath need not exist. Check reads at most a few MiB and the last line.
+// indexPath need not exist. Check reads at most a few MiB and the last two lines.
 func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) error {
 	r, info, err := vfs.OpenRegular(fsys, path)
 	if err != nil {
@@ -97,11 +100,18 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 
 	text := false
 	if idx != nil && !format.Plain() && f.fits(idx) {
-		format = frame.Format{}
-	} else if idx == nil && format.Plain() { // with an index, this could be garbage from a power loss
-		switch head := jsonl.SkipBOM(f.sample(0)); {
+		notLines := !encoded && format.Kind != frame.Prefixed && format.Kind != frame.CRI
+		if use < AppendJSON || !notLines || f.resemblesLog() {
+			format = frame.Format{}
+		}
+	} else if idx == nil && format.Plain() && use > Verify { // with an index, this could be garbage from a power loss
+		switch head := bytes.Clone(jsonl.SkipBOM(f.sample(0))); {
 		case !LinesName(path) && (format.Maybe == frame.Array || f.size <= sampleBytes && oneArray(head)):
 			format.Kind = frame.Array
+		case nulDelimited(head):
+			format.Binary = "NUL-delimited JSON"
+		case bytes.IndexByte(head, '\n') < 0 && f.severalValues(0), indented(head) && !hasRecord(head):
+			format.Kind = frame.Values
 		case beginsJSON(head), hasRecord(head), hasRecord(f.sample(max(0, f.size-sampleBytes))):
 		case format.Maybe == frame.Prefixed:
 			format.Kind = frame.Prefixed
@@ -109,14 +119,14 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 			// A text log may get JSON lines, but its last line is no torn record.
 			isLog := LinesName(path) || filepath.Ext(path) == ".log"
 			text = use >= AppendJSON && !isLog || use == Truncate && string(f.sample(size-1)) != "\n"
-		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"): // NUL bytes alone are a hole
+		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"), !utf8.Valid(head): // NUL bytes alone are a hole
 			format.Binary = "an unknown binary"
 		}
 	}
 	if use < ReadLines && (format.Kind == frame.Prefixed || format.Kind == frame.CRI) {
 		format.Kind = frame.Lines
 	}
-	if format.Plain() && !text && (idx == nil || use == Truncate) && f.endsInValues() {
+	if format.Plain() && !text && use == Truncate && f.severalValues(f.lineStart(size)) {
 		format.Kind = frame.Values
 	}
 	if f.err == nil && (!format.Plain() || text) {
@@ -179,21 +189,42 @@ func (f *file) fits(idx io.ReaderAt) bool {
 	return bytes.IndexByte(line, '\n') == len(line)-1 || bytes.IndexByte(line, 0) >= 0
 }
 
-// endsInValues reports whether the bytes after the last newline are several values or the
-// end of an indented one. A torn record is neither.
-func (f *file) endsInValues() bool {
-	start := f.size
-	for step := int64(1); start > 0 && f.err == nil; step = min(start, sampleBytes) {
-		start -= step
-		data := f.read(start, step)
+// lineStart returns the position after the last newline before end, or 0 if there is none.
+// It returns -1 if it meets a NUL byte first, because a hole can be too large to read.
+func (f *file) lineStart(end int64) int64 {
+	for step := int64(1); end > 0 && f.err == nil; step = min(end, sampleBytes) {
+		end -= step
+		data := f.read(end, step)
 		i := bytes.LastIndexByte(data, '\n')
 		if bytes.IndexByte(data[i+1:], 0) >= 0 {
-			return false // a hole, which can be too large to read
+			return -1
 		}
 		if i >= 0 {
-			start += int64(i) + 1
-			break
+			return end + int64(i) + 1
 		}
+	}
+	return 0
+}
+
+// resemblesLog reports whether f shows signs of a writer: a hole left by a crash, or a
+// record on its last complete line, followed at most by the start of another.
+func (f *file) resemblesLog() bool {
+	tail := f.lineStart(f.size)
+	if tail < 0 || bytes.IndexByte(f.sample(0), 0) >= 0 {
+		return true
+	}
+	if tail == 0 || tail < f.size && opens(f.read(tail, 1)) < 0 {
+		return false
+	}
+	start := f.lineStart(tail - 1)
+	return start < 0 || opens(f.read(start, 1)) == 0 && f.valueEnd(start) == tail-1
+}
+
+// severalValues reports whether the line at start, which may be -1, holds several values or
+// only the end of an indented one. A torn record does neither.
+func (f *file) severalValues(start int64) bool {
+	if start < 0 {
+		return false
 	}
 	if last := string(f.read(start, 2)); last == "}" || last == "]" {
 		return true
@@ -231,6 +262,18 @@ func opens(data []byte) int {
 func oneArray(data []byte) bool {
 	data = bytes.TrimSpace(data)
 	return jsonl.Complete(data) && data[0] == '['
+}
+
+// nulDelimited recognizes records that end in a NUL byte, as in GELF.
+func nulDelimited(data []byte) bool {
+	first, _, found := bytes.Cut(data, []byte("\x00{"))
+	return found && bytes.IndexByte(data, '\n') < 0 && jsonl.Complete(first)
+}
+
+// indented reports whether data begins like an indented object, which may be invalid, as in JSON5.
+func indented(data []byte) bool {
+	first, rest, _ := bytes.Cut(data, []byte("\n"))
+	return string(bytes.TrimSpace(first)) == "{" && bytes.IndexAny(rest, " \t") == 0
 }
 
 // beginsJSON reports whether the first line, if any, is a value or the start of one.

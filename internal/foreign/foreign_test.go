@@ -34,15 +34,21 @@ func firstRefusal(t *testing.T, content string) Use {
 
 func TestUses(t *testing.T) {
 	for content, want := range map[string]Use{
-		"\xff\xfe{\x00}\x00":     AppendText,
-		"{}{}":                   AppendLines,
-		"w | {}\n":               ReadLines,
-		"id,name\n1,a":           Truncate,
-		"\"id\",\"name\"\r\n1,2": Truncate,
-		"[section]\nkey = 1":     Truncate,
-		"\n\n":                   never,
-		"starting\n{}\n":         never,
-		"{'a': 1}\n":             never,
+		"\xff\xfe{\x00}\x00":                 AppendText,
+		"{}{}":                               Verify,
+		"{}\x00{}\x00":                       AppendLines,
+		"{\n  a: 1\n}\n":                     AppendLines,
+		"x\x9c\xab\x00":                      AppendLines,
+		"{}\n{}{\"a\":":                      Truncate,
+		"{}\n{\n  \"a\": 1\n}":               Truncate,
+		"w | {}\n":                           ReadLines,
+		"id,name\n1,a":                       Truncate,
+		"\"id\",\"name\"\r\n1,2":             Truncate,
+		"[section]\nkey = 1":                 Truncate,
+		"\n\n":                               never,
+		"starting\n{}\n":                     never,
+		"{'a': 1}\n":                         never,
+		"{}\n" + strings.Repeat("{}", 40000): Truncate,
 		strings.Repeat("banner\n", 10000) + "{}\n": never,
 	} {
 		require.Equal(t, want, firstRefusal(t, content), "%.80q", content)
