@@ -55,12 +55,12 @@ func conversionHint(e *foreign.Error) string {
 		return "the file is unchanged; extract or convert its content to JSON first"
 	case f.Plain():
 		return "the file is unchanged; to use it as a log anyway, run 'jlq index " + path + "' first"
+	case f.Maybe != frame.Auto:
+		flags = "--input " + string(f.Maybe) + " "
 	case f.Kind == frame.Values:
 		flags, more = "--compact ", " (if commas separate them, use --input values)"
 	case f.Kind != frame.Auto && f.Kind != frame.Lines:
 		flags = "--input " + string(f.Kind) + " "
-	case f.Maybe != frame.Auto:
-		flags = "--input " + string(f.Maybe) + " "
 	}
 	return fmt.Sprintf("the file is unchanged; run 'jlq append %sNEW %s' to store its records in a new log%s", flags, path, more)
 }

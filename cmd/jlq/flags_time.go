@@ -29,6 +29,10 @@ func (f *momentFlag) Set(text string) error {
 }
 
 func (f *momentFlag) inZone(now time.Time) (err error) {
+	if age, err := jsonl.ParseAge(f.text); err == nil && age > 0 { // as in kubectl and docker
+		f.time = now.Add(-age)
+		return nil
+	}
 	f.time, err = jsonl.ParseMoment(strings.TrimPrefix(f.text, "@"), now)
 	return err
 }

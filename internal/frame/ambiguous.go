@@ -2,8 +2,7 @@ package frame
 
 import "fmt"
 
-// AmbiguousError is a warning that input was read as lines, although it may have
-// another framing.
+// AmbiguousError is a warning that input may have another framing than the one it was read with.
 type AmbiguousError struct {
 	Path  string
 	Maybe Kind
@@ -12,7 +11,7 @@ type AmbiguousError struct {
 // Error names the other framing.
 func (e *AmbiguousError) Error() string {
 	if e.Maybe == Array {
-		return e.Path + ": the input is one JSON array on one line, so it is read as a single record"
+		return e.Path + ": a whole JSON array is read as a single record"
 	}
 	return fmt.Sprintf("%s: each line is read as one record, but the input may be %v", e.Path, Format{Kind: e.Maybe})
 }

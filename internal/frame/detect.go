@@ -79,6 +79,9 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 	if d.format.Kind = cmp.Or(d.guess(), Lines); d.votes+d.lines > 0 {
 		d.format.Maybe = Auto
 	}
+	if d.format.Kind == Values && beginsBatch(jsonl.SkipBOM(data[:d.pos])) {
+		d.format.Maybe = Array
+	}
 	return true
 }
 
@@ -180,7 +183,7 @@ func (d *detector) line(data []byte, more bool) int {
 	switch {
 	case d.midLine:
 		d.midLine = false
-	case d.text == 0 && d.votes == 0 && beginsObjectArray(trimmed):
+	case d.text == 0 && d.votes == 0 && (beginsObjectArray(trimmed) || beginsBatch(trimmed)):
 		d.format.Maybe = Array
 	case end == len(trimmed) && (ok || !ended):
 		// An indented line may be the inside of an invalid value.

@@ -25,7 +25,7 @@ const (
 	Lines    Kind = "lines"    // one record per line
 	CR       Kind = "cr"       // lines that end in a carriage return
 	Values   Kind = "values"   // concatenated, indented or RFC 7464 values
-	Array    Kind = "array"    // the elements of a top-level array
+	Array    Kind = "array"    // the elements of a top-level array, or of an object's only member
 	Prefixed Kind = "prefixed" // lines with text before a JSON object
 	CRI      Kind = "cri"      // the log files of containerd and CRI-O
 )
@@ -38,7 +38,7 @@ type Format struct {
 	Compression string // "gzip", "zstd", "bzip2" or "xz"; the content is not examined
 	Encoding    string // such as "UTF-16LE"; empty for UTF-8
 	Kind        Kind   // Auto for compressed and binary input
-	Maybe       Kind   // the input is read as Lines, but may be of this kind
+	Maybe       Kind   // the input is read as Kind, but may be of this kind
 	Binary      string // a format that cannot be read, such as "zip"
 }
 

@@ -66,6 +66,13 @@ var cases = map[string]struct {
 	"compose text":    {in: "Attaching to db\ndb  | up\nweb | @\ndb  | got @\n", want: "Attaching to db\ndb  | up\n@\ndb  | got @\n", kind: Prefixed},
 	"interleaved":     {in: "~stdout P {\"a\n~stderr P o\n~stdout F \":1}\n~stderr F h\n~stdout F\n~stdout P x\n", want: "@\noh\n\nx\n", kind: CRI},
 
+	"batch":            {in: `{"Records":[@,@]}`, maybe: Array},
+	"batch per line":   {in: "{\"Records\":[@]}\n{\"Records\":[@]}\n"},
+	"not only a batch": {in: `{"Records":[@],"n":1}`},
+	"indented batch":   {in: "{\n \"records\": [@]\n}", want: "{\"records\":[@]}\n", kind: Values, maybe: Array},
+	"envelopes":        {in: "{\"a\":[@,{\"b\":[]}]}{\n \"a\" : [@]\n}\n{\"a\":[]}", want: "@\n{\"b\":[]}\n@\n", opts: Options{Kind: Array}},
+	"after an array":   {in: `[@]{"a":[1]}`, want: "@\n{\"a\":[1]}\n", opts: Options{Kind: Array}},
+
 	"explicit array":    {in: "[1,@]", want: "1\n@\n", opts: Options{Kind: Array}},
 	"explicit lines":    {in: "@@@", opts: Options{Kind: Lines}},
 	"explicit values":   {in: ":1}@@", want: ":1}\n@\n@\n", opts: Options{Kind: Values}},
@@ -110,6 +117,15 @@ func TestReader(t *testing.T) {
 			require.Equal(t, Format{Kind: cmp.Or(c.kind, c.opts.Kind, Lines), Maybe: c.maybe}, f)
 			require.Equal(t, expand(cmp.Or(c.want, c.in)), got)
 		})
+	}
+}
+
+func TestMalformedEnvelope(t *testing.T) {
+	for in, want := range map[string]string{`{"a":[@],"b":1}`: "other members", `{"a":[@]`: "truncated"} {
+		got, _, err := read(t, expand(in), Options{Kind: Array}, 1)
+		require.ErrorIs(t, err, ErrMalformed)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, rec+"\n", got)
 	}
 }
 

@@ -11,8 +11,10 @@ import (
 
 // values puts each JSON value on its own line.
 type values struct {
-	unwrap  bool // the elements of top-level arrays are the records
-	inArray bool
+	unwrap     bool // the elements of top-level arrays are the records
+	inArray    bool
+	inEnvelope bool // in the object around such an array
+	bare       bool // an array had no envelope, so later objects are records
 
 	midLine bool // past the indentation
 	indent  int  // of the current line, in bytes
@@ -24,7 +26,7 @@ type values struct {
 func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	more := canGrow(data, atEOF)
 	switch {
-	case len(data) == 0 && atEOF && v.inArray:
+	case len(data) == 0 && atEOF && (v.inArray || v.inEnvelope):
 		return dst, 0, fmt.Errorf("%w: the JSON array is truncated (%w)", ErrMalformed, io.ErrUnexpectedEOF)
 	case v.rough != nil:
 		dst, n, done := v.rough.copy(dst, data, atEOF)
@@ -53,6 +55,12 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	case c == '\n' || c == '\r' || c == jsonl.RS:
 		v.midLine = false
 		return dst, start + 1, nil
+	case v.inEnvelope && !v.inArray:
+		if c != '}' {
+			return dst, 0, fmt.Errorf("%w: the object around the JSON array has other members; extract the array first, as with jq -c '.KEY[]'", ErrMalformed)
+		}
+		v.midLine, v.inEnvelope = true, false
+		return dst, start + 1, nil
 	case c == ',' || c == ']' && v.inArray:
 		v.midLine, v.inArray = true, v.inArray && c == ','
 		return dst, start + 1, nil
@@ -60,6 +68,11 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		return dst, start + len(jsonl.BOM), nil
 	case c == jsonl.BOM[0] && len(rest) < len(jsonl.BOM) && more:
 		return dst, 0, nil
+	case v.unwrap && !v.inArray && !v.bare:
+		if _, array := envelope(rest); array > 0 {
+			v.midLine, v.inArray, v.inEnvelope = true, true, true
+			return dst, start + array + 1, nil
+		}
 	}
 
 	n, ok := jsonl.FirstValue(rest)
@@ -76,7 +89,7 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	}
 	switch {
 	case isJSON && c == '[' && v.unwrap && !v.inArray:
-		v.midLine, v.inArray = true, true
+		v.midLine, v.inArray, v.bare = true, true, true
 		return dst, start + 1, nil
 	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
 		v.midLine = true

@@ -30,6 +30,7 @@ var timeFields = lazyFieldTree([]fieldRow{
 	{names: "stageTimestamp requestReceivedTimestamp"},                             // Kubernetes audit, which is written in stage order
 	{names: "timestampSeconds receiveTimestamp"},                                   // Google Cloud
 	{names: "timeStamp eventTimestamp event_timestamp TimeGenerated CreationTime"}, // Azure
+	{names: "TimeCreated"},                                                         // PowerShell
 	{names: "EdgeStartTimestamp StartUTC"},                                         // Cloudflare, Traefik
 	{names: "timeUnixNano time_unix_nano observedTimeUnixNano observed_timestamp ObservedTimestamp"}, // OpenTelemetry
 	{under: otlpLog, names: "timeUnixNano observedTimeUnixNano"},
@@ -41,7 +42,7 @@ var timeFields = lazyFieldTree([]fieldRow{
 })
 
 var entryFields = lazyFieldTree([]fieldRow{
-	{role: levelRole, names: "@l levelname level_name"}, // Serilog, Python, Monolog
+	{role: levelRole, names: "@l levelname level_name LevelDisplayName"}, // Serilog, Python, Monolog, PowerShell
 	{role: levelRole, names: "levelno", scale: pythonScale},
 	{role: levelRole, names: "level lvl", scale: defaultScale},
 	{role: levelRole, names: "severity", scale: googleScale},

@@ -29,7 +29,13 @@ var loggerRecords = map[string]map[string]Level{
 		`"time":"2026-03-02T09:00:00+01:00","level":"WARN","source":{"line":1},"msg":"m"`: LevelWarn,
 		`"time":$T,"level":"INFO+2","msg":"m","level":"error","msg":"x"`:                  LevelInfo,
 	},
+	"PowerShell": {
+		`"Level":3,"TimeCreated":"\/Date($S000)\/","LevelDisplayName":"Warning","Message":"m"`: LevelWarn,
+		`"Time":{"value":"/Date($S000-0500)/","DisplayHint":2},"Level":"Error","Message":"m"`:  LevelError,
+		`"Timestamp":"[2026-03-02 08:00:00] ","Level":"Info","Message":"m"`:                    LevelInfo,
+	},
 	"zap": {
+		`"level":"\u001b[33mWARN\u001b[0m","ts":$S,"msg":"m"`:    LevelWarn,
 		`"level":"dpanic","ts":$S.0,"msg":"m"`:                   LevelFatal,
 		`"L":"DEBUG","T":"2026-03-02T09:00:00.000+0100","M":"m"`: LevelDebug,
 	},

@@ -1,6 +1,7 @@
 package jsonl
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 )
@@ -64,6 +65,10 @@ func namedLevel(text []byte) Level {
 	const otlpEnum = "SEVERITY_NUMBER_"
 	if len(text) > len(otlpEnum) && string(text[:len(otlpEnum)]) == otlpEnum {
 		text = text[len(otlpEnum):]
+	}
+	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // zap's color encoders
+		_, text, _ = bytes.Cut(text, []byte("m"))
+		text = bytes.TrimSuffix(text, []byte(`\u001b[0m`))
 	}
 	var word [16]byte
 	if len(text) > len(word) {

@@ -22,7 +22,7 @@ const (
 //   - a number, also in a string, of units since 1970: seconds below 10^11,
 //     milliseconds below 10^14, microseconds below 10^17, and otherwise
 //     nanoseconds. Fractions are exact to the nanosecond.
-//   - the date objects of MongoDB, PHP, Protocol Buffers and Log4j
+//   - the date objects of .NET, MongoDB, PHP, Protocol Buffers and Log4j
 func ValueTime(raw []byte) (time.Time, bool) {
 	t, kind := valueTime(raw, time.UTC)
 	return t, kind != notTime
@@ -47,6 +47,12 @@ func scalarTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
 				return time.Time{}, notTime
 			}
 			text = bytes.TrimSpace(AppendUnescaped(buf[:0], text))
+			if n := len(text); n > 2 && text[0] == '[' && text[n-1] == ']' && bytes.IndexByte(text, ':') > 0 {
+				text = text[1 : n-1] // Apache's %t, and a common TimestampFormat in .NET
+			}
+			if t, ok := parseDotNet(text); ok {
+				return t, unixKind(t)
+			}
 		}
 		// As Unix milliseconds, a 14-digit date would be after the year 2500.
 		if quoted || len(text) == len("20060102150405") {
@@ -68,6 +74,24 @@ func scalarTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
 	return t, timestamp
 }
 
+// parseDotNet reads /Date(1772438400000)/, which Windows PowerShell writes. The
+// milliseconds are in UTC even if an offset follows them.
+func parseDotNet(text []byte) (time.Time, bool) {
+	text, ok := bytes.CutPrefix(text, []byte("/Date("))
+	if !ok {
+		return time.Time{}, false
+	}
+	text, closed := bytes.CutSuffix(text, []byte(")/"))
+	if i := len(text) - len("+0100"); i > 0 && (text[i] == '+' || text[i] == '-') {
+		text = text[:i]
+	}
+	d, ok := parseDecimal(text)
+	if !ok || !closed || d.point > 15 {
+		return time.Time{}, false
+	}
+	return d.unix(d.point - 3), true
+}
+
 // unixKind classifies a time that was written as a number.
 func unixKind(t time.Time) timeKind {
 	const year1990, year2100 = 631152000, 4102444800
@@ -79,11 +103,13 @@ func unixKind(t time.Time) timeKind {
 
 // objectTime parses a time that is written as an object.
 func objectTime(obj []byte) (time.Time, timeKind) {
-	var mongo, date, zone, seconds, nanos []byte
+	var mongo, dotNet, date, zone, seconds, nanos []byte
 	Members(obj, func(key, value []byte) {
 		switch string(key) {
 		case "$date":
 			mongo = value
+		case "value":
+			dotNet = value
 		case "date":
 			date = value
 		case "timezone":
@@ -103,6 +129,8 @@ func objectTime(obj []byte) (time.Time, timeKind) {
 			return d.unix(d.point - 3), timestamp // always milliseconds
 		}
 		return scalarTime(mongo, time.UTC)
+	case bytes.Contains(dotNet, []byte("/Date(")): // PowerShell's Get-Date
+		return scalarTime(dotNet, time.UTC)
 	case date != nil:
 		if loc := loadZone(string(AppendUnescaped(nil, unquote(zone)))); loc != nil {
 			return scalarTime(date, loc)
