@@ -217,7 +217,8 @@ func (f *follower) wait(ctx context.Context) error {
 }
 
 // compareName checks whether a plain file was replaced. A program may still be
-// writing to the old file, so it is read for one more poll interval.
+// writing to the old file, so it is read until one poll interval after the new file
+// has data.
 func (f *follower) compareName() error {
 	src := f.r.lease.src
 	info, err := f.log.store.Stat(f.log.store.Pair(0))
@@ -232,7 +233,7 @@ func (f *follower) compareName() error {
 		return err
 	}
 	f.missed = false
-	if info.Same(src.RecInfo) {
+	if info.Same(src.RecInfo) || info.Size == 0 {
 		f.leaving = time.Time{}
 		return nil
 	}
@@ -244,12 +245,11 @@ func (f *follower) compareName() error {
 	if now.Before(f.leaving) {
 		return nil
 	}
-	var unfinished int64 // bytes after the last newline of the old file
-	if size, err := src.size(); err == nil && f.r.byLine {
-		unfinished = max(0, size-f.r.line.pos)
+	attrs := []any{"path", f.log.place.Path}
+	if size, err := src.size(); err == nil && f.r.byLine && size > f.r.line.pos {
+		attrs = append(attrs, "unfinished", size-f.r.line.pos) // bytes after the last newline of the old file
 	}
-	f.log.log.Info("file was replaced; following the new file from the beginning",
-		"path", f.log.place.Path, "unfinished", unfinished)
+	f.log.log.Info("file was replaced; following the new file from the beginning", attrs...)
 	f.again = true
 	return nil
 }

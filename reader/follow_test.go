@@ -257,7 +257,11 @@ func TestFollowReplaced(t *testing.T) {
 			f.told("file was removed")
 			d.append(t, old, []byte(" that ends\n"))
 			f.wants(3, "a fragment that ends")
-			d.write(t, "app.jsonl", text("b0", "b1"))
+			d.write(t, "app.jsonl", nil) // logrotate creates it before the program reopens it
+			f.quiet()
+			d.append(t, old, text("later"))
+			f.wants(4, "later")
+			d.append(t, "app.jsonl", text("b0", "b1"))
 			f.wants(0, "b0", "b1")
 			d.rename(t, "app.jsonl", text("c0"))
 			f.wants(0, "c0")

@@ -81,6 +81,8 @@ func (s *timeSearch) checkLog() error {
 	switch {
 	case err != nil:
 		return err
+	case len(o.peaks) == 0 && !s.small:
+		return cmp.Or(s.unreadable.fatal, fmt.Errorf("%w (only a sample was checked; --scan checks every record)", s.noTime()))
 	case len(o.peaks) == 0:
 		return cmp.Or(s.unreadable.fatal, s.noTime())
 	case s.unreadable.records == 0: // a missing segment may be restored
