@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"time"
 
 	"example.com/jlq/internal/compress"
 	"example.com/jlq/internal/frame"
@@ -21,7 +20,6 @@ import (
 const (
 	chunkBytes = 128 << 10
 	blankBytes = " \t\r\n"
-	pollPeriod = 100 * time.Millisecond
 )
 
 // chunk is one message from a decoder. Its lines are valid until the next is received.
@@ -65,7 +63,7 @@ func (d *decoder) decode() error {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes}
-	if raw == nil {
+	if raw == nil || d.follow {
 		file, err := os.Open(s.path)
 		if err != nil {
 			return err
@@ -76,6 +74,16 @@ func (d *decoder) decode() error {
 			// Detection could hold back records until the file grows.
 			opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
 			raw = &growingFile{decoder: d, file: file}
+		}
+	} else if file, ok := raw.(*os.File); ok {
+		// A regular file ends at its current size, even if the results are appended to it.
+		switch info, err := file.Stat(); {
+		case err != nil:
+			return err
+		case !s.pipe():
+			raw = io.NewSectionReader(file, 0, info.Size())
+		case info.Mode().IsRegular() && info.Size() > 0:
+			raw = io.LimitReader(file, info.Size())
 		}
 	}
 	text := frame.NewReader(compress.NewReader(raw), opts)
@@ -158,40 +166,6 @@ func (d *decoder) send(c chunk) {
 
 func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, blankBytes)) == 0 }
 
-// growingFile reads a file that is still being written. It returns io.EOF only after
-// the file has been replaced or truncated.
-type growingFile struct {
-	*decoder
-	file *os.File
-	read int64
-}
-
-func (g *growingFile) Read(p []byte) (int, error) {
-	for replaced := false; ; {
-		n, err := g.file.Read(p)
-		if g.read += int64(n); err != io.EOF || replaced {
-			return n, err
-		}
-		if !g.next.caughtUp {
-			g.next.caughtUp = true
-			g.send(g.next)
-		}
-		select {
-		case <-time.After(pollPeriod):
-		case <-g.ctx.Done():
-			return 0, context.Cause(g.ctx)
-		}
-		opened, err := g.file.Stat()
-		if err != nil {
-			return 0, err
-		}
-		// During a rotation the name is briefly missing, and the writer keeps using
-		// the old file while the new one is empty.
-		named, err := os.Stat(g.file.Name())
-		replaced = opened.Size() < g.read || err == nil && !os.SameFile(opened, named) && named.Size() > 0
-	}
-}
-
 // decoded yields the chunks of a stream. For a followed file, the first iteration stops
 // at the current end and the second continues from there.
 func (in *input) decoded(yield func(chunk, error) bool) {
@@ -226,8 +200,10 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	}
 	in.reportFraming(in.decoder.format)
 	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
-		in.warn(fmt.Errorf("%w; skipping the rest", err))
+		in.warn(skippedRest(err))
 	} else if err != nil {
 		yield(chunk{}, err)
 	}
 }
+
+func skippedRest(cause error) error { return fmt.Errorf("%w; skipping the rest", cause) }

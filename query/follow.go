@@ -1,13 +1,9 @@
 package query
 
 import (
-	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"iter"
-	"slices"
-	"sync"
 
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jsonl"
@@ -159,86 +155,6 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	}
 }
 
-// followSources follows a stream or the members of a union. It first reads the stored
-// records in the requested order.
-func (r *run) followSources(emit func(*row) error) error {
-	all := r.inputs
-	r.inputs, r.bulk = slices.DeleteFunc(slices.Clone(all), (*input).pipe), false
-	if r.Take.kind == takeLast {
-		if err := r.last(emit); err != nil {
-			return err
-		}
-	}
-	return r.selected(func(emit func(*row) error) error {
-		if r.Take.kind != takeLast {
-			if err := r.forward(emit); err != nil {
-				return err
-			}
-		}
-		var live []arrivals
-		ends := map[int]map[int]uint64{} // of the partitions of each topic
-		for i, s := range r.source.sources() {
-			if s.topic != nil {
-				ends[i] = map[int]uint64{}
-			}
-		}
-		for _, in := range all {
-			switch {
-			case in.source.topic != nil:
-				ends[in.member][in.id.Partition] = in.next
-			case !in.source.streamed:
-				live = append(live, in.arrivals(in.log.Follow(r.ctx, in.next)))
-			case in.pipe() || in.source.grows():
-				in.window.started = in.window.started || r.Range.From.Kind == AtEnd
-				live = append(live, in.arrivals(in.sequentialRecords))
-			}
-		}
-		for i, from := range ends {
-			live = append(live, r.topicArrivals(i, from))
-		}
-		return r.follow(r.interleave(live))(emit)
-	})(emit)
-}
-
-// interleave yields the records of several sequences in order of arrival.
-func (r *run) interleave(live []arrivals) arrivals {
-	if len(live) == 1 {
-		return live[0]
-	}
-	type message struct {
-		arrival
-		err error
-	}
-	return func(yield func(arrival, error) bool) {
-		messages := make(chan message, 8)
-		var senders sync.WaitGroup
-		for _, from := range live {
-			senders.Go(func() {
-				for rec, err := range from {
-					rec.Data = bytes.Clone(rec.Data)
-					select {
-					case messages <- message{rec, err}:
-					case <-r.ctx.Done():
-						return
-					}
-				}
-			})
-		}
-		r.background.Go(func() {
-			senders.Wait()
-			close(messages)
-		})
-		for m := range messages {
-			if !yield(m.arrival, m.err) {
-				return
-			}
-		}
-		if r.ctx.Err() != nil {
-			yield(arrival{}, context.Cause(r.ctx))
-		}
-	}
-}
-
 // follow classifies records as they arrive.
 func (r *run) follow(live arrivals) stream {
 	return func(emit func(*row) error) error {
@@ -259,7 +175,9 @@ func (r *run) follow(live arrivals) stream {
 					tooEarly[log] = !r.Times.Holds(at)
 				}
 			}
-			if out.Source = rec.member; !tooEarly[log] {
+			// Each new line of a file is its last, so a blank one counts as trailing.
+			trailing := r.trimsBlankLines() && r.OnBad != Skip && r.source.plain && isBlank(rec.Data)
+			if out.Source = rec.member; !tooEarly[log] && !trailing {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err
 				}

@@ -1,9 +1,7 @@
 package query
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"sort"
 
@@ -46,19 +44,25 @@ func (r *run) openInputs() error {
 			continue
 		}
 		in.reportFraming(in.source.format)
-		opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil, Unordered: in.unordered}
-		if r.OnBad == Skip {
-			opts.Skip = in.skipDamage
-		} else if r.OnBad == Report && r.parses() {
-			opts.SkipLarge = in.skipDamage
-		}
-		in.log = l.Log.View(r.ctx, opts)
-		in.resolver = resolver{ctx: r.ctx, log: in.log, times: r.Times}
-		if in.source.topic != nil {
-			in.resolver.log = l.Log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage, Unordered: in.unordered})
-		}
+		in.openViews(l.Log)
 	}
 	return err
+}
+
+// openViews applies the context and policy of the query to a log.
+func (in *input) openViews(log *reader.Log) {
+	r := in.run
+	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil, Unordered: in.unordered}
+	if r.OnBad == Skip {
+		opts.Skip = in.skipDamage
+	} else if r.OnBad == Report && r.parses() {
+		opts.SkipLarge = in.skipDamage
+	}
+	in.log = log.View(r.ctx, opts)
+	in.resolver = resolver{ctx: r.ctx, log: in.log, times: r.Times}
+	if in.source.topic != nil {
+		in.resolver.log = log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage, Unordered: in.unordered})
+	}
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }
@@ -70,7 +74,7 @@ var errSequential = errors.New("the log is not in time order")
 // canTestEachRecord reports whether Times can be applied while a log is read. That
 // saves a second pass, and the memory for the spans.
 func (r *run) canTestEachRecord() bool {
-	return r.timed() && r.wholeRange() && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
+	return r.timed() && r.wholeRange() && !r.merged && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
 }
 
 // unordered is called before a search by time falls back to a scan.
@@ -97,168 +101,6 @@ func (in *input) skipDamage(d reader.Damage) error {
 }
 
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
-
-// need is what an access path must know about the range before it reads.
-type need uint8
-
-const (
-	needStart   need = iota // the range may extend beyond the log
-	needEnd                 // the range lies within the log
-	needOffsets             // the range lies within the log and is given as spans
-)
-
-// resolve finds the part of each input that Range and Times select.
-func (r *run) resolve(n need) error {
-	for _, in := range r.inputs {
-		var err error
-		switch {
-		case in.source.streamed:
-			continue
-		case r.Times.Scan && r.canTestEachRecord():
-			err = errSequential
-		case in.source.topic != nil || r.Follow:
-			// Fix the end of every partition before reading the first.
-			err = cmp.Or(in.loadBounds(), in.resolve(needOffsets))
-		default:
-			err = in.resolve(n)
-		}
-		if errors.Is(err, errSequential) {
-			in.window, in.byteRanges, in.spans, err = newWindow(in), nil, []reader.Span{{To: unlimited}}, nil
-		}
-		if err == nil && in.source.plain && r.trimsBlankLines() {
-			err = in.trimBlankLines()
-		}
-		switch {
-		case errors.Is(err, reader.ErrNoTime):
-			in.noTime = err
-		case err != nil && in.source.topic != nil:
-			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
-		case err != nil:
-			return err
-		}
-	}
-	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.sequential {
-		return nil // only reading shows whether it has timestamps
-	}
-	return r.reportUntimed()
-}
-
-// reportUntimed warns of inputs without timestamps. It fails if there are no others.
-func (r *run) reportUntimed() error {
-	timed := func(in *input) bool {
-		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
-	}
-	for _, in := range r.inputs {
-		if in.noTime == nil {
-			continue
-		}
-		if !slices.ContainsFunc(r.inputs, timed) {
-			return in.noTime
-		}
-		what := "log"
-		if in.source.topic != nil {
-			what = "partition"
-		}
-		in.warn(fmt.Errorf("%w; skipping this %s", in.noTime, what))
-	}
-	return nil
-}
-
-// fileSize returns the size of a plain file in bytes.
-func (in *input) fileSize() int64 {
-	if files := in.log.Info().Segments; len(files) > 0 {
-		return files[0].Bytes
-	}
-	return 0
-}
-
-// trimBlankLines removes the blank lines at the end of a plain file from the part to read.
-func (in *input) trimBlankLines() error {
-	log := in.log.View(in.ctx, reader.ViewOptions{})
-	if last, err := log.Tail(1).Next(); err != nil || !isBlank(last.Data) {
-		return nil // the read reports any error that affects it
-	}
-	var rest records
-	if in.byteRanges != nil {
-		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
-	} else if err := in.loadBounds(); err != nil {
-		return err
-	} else {
-		rest = log.Backward(in.next)
-	}
-	for rec, err := range rest {
-		if err != nil || !isBlank(rec.Data) {
-			break
-		}
-		in.clip(reader.Span{To: rec.Offset})
-		in.clipBytes(reader.Stretch{To: rec.Position})
-	}
-	return nil
-}
-
-func (in *input) resolve(n need) (err error) {
-	r, from, to := in.run, in.run.Range.From, in.run.Range.To
-
-	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
-		switch uncounted, err := in.log.Uncounted(); {
-		case err != nil:
-			return err
-		case !uncounted:
-		case r.timed() && from.Kind == AtStart:
-			if in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times); len(in.byteRanges) <= maxSeeks {
-				return err
-			}
-			in.byteRanges = nil // only spans can be scattered
-		case r.timed(), r.countOnly && !r.matches():
-		case from.Kind == BeforeEnd:
-			return cmp.Or(in.selectAll(), in.keepLast(from.N))
-		case from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast):
-			return in.selectAll()
-		}
-	}
-
-	span := reader.Span{To: unlimited}
-	if from.Kind != AtStart {
-		if span.From, err = in.offset(from); err != nil {
-			return err
-		}
-	}
-	if to.Kind != AtEnd {
-		if span.To, err = in.offset(to); err != nil {
-			return err
-		}
-	}
-	// If the bounds cannot be loaded, the read reports the cause.
-	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !in.source.plain && in.loadBounds() == nil && to.N <= in.start {
-		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
-		in.warn(fmt.Errorf("%s: %w", in.path, gone))
-	}
-	switch {
-	case r.timed():
-		in.spans, err = in.resolver.log.Between(in.ctx, &r.Times)
-	case n == needStart:
-		in.spans = []reader.Span{span}
-	default:
-		err = in.loadBounds()
-		in.spans = []reader.Span{{From: in.start, To: in.next}}
-	}
-	in.clip(span)
-	return err
-}
-
-// selectAll selects the log up to its current end, by bytes if that saves counting lines.
-func (in *input) selectAll() error {
-	uncounted, err := in.log.Uncounted()
-	if uncounted && in.run.OptionalOffsets {
-		if size := in.fileSize(); size > 0 {
-			in.byteRanges = []reader.Stretch{{To: size}}
-			return nil
-		}
-	}
-	err = cmp.Or(err, in.loadBounds())
-	in.spans = []reader.Span{{From: in.start, To: in.next}}
-	return err
-}
 
 // checkRetained fails if a trim has removed the start of a span other than the first.
 // The reader would clamp the span and leave a hole in the results.

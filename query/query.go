@@ -58,8 +58,8 @@ type Query struct {
 	// A partition without timestamps is omitted with a [Warning] event. If no
 	// partition has timestamps, the query fails with [reader.ErrNoTime].
 	// A large log that is not in time order is scanned, with a Warning event. With Range,
-	// Reverse, Follow, Positions or sampling, that scan uses 16 bytes of memory for each
-	// run of selected records.
+	// Reverse, Follow, Positions, sampling or a merge, that scan uses 16 bytes of memory
+	// for each run of selected records.
 	Times reader.TimeRange
 
 	// Order is the order in which partitions and logs are combined.

@@ -96,10 +96,13 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		return Stats{}, err
 	}
 	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd {
-		return Stats{}, fmt.Errorf("%s: a stream cannot be followed from a negative offset; follow its last %d records instead", s.path, from.N)
+		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
+			return Stats{}, fmt.Errorf("%s: a filtered stream cannot be followed from a negative offset; ask for a number of matches instead", s.path)
+		}
+		r.Range.From, r.Take = Bound{Kind: AtStart}, Last(from.N)
 	}
 	if r.source.streamed && r.needsRandomAccess() {
-		if r.source, err = r.source.Spool(ctx, r.Notify); err != nil {
+		if r.source, err = r.source.spool(ctx, r.Notify, r.OnBad); err != nil {
 			return Stats{}, err
 		}
 		defer func() { err = cmp.Or(err, r.source.Close()) }()
@@ -162,7 +165,7 @@ func (r *run) plan() (stream, error) {
 	single := r.source.single() && !r.source.streamed
 	simpleTail := r.Take.kind == takeLast && single && !r.matches()
 	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
-	r.bulk = r.bulk && (r.Take.kind == takeAll || simpleHead || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	r.bulk = r.bulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
 
 	switch {
 	case r.Follow && single:

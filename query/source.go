@@ -53,7 +53,7 @@ type Source struct {
 	format  frame.Format // of a regular file
 
 	streamed bool
-	reader   io.Reader    // nil if the stream is opened by its path
+	reader   io.Reader    // nil for a FIFO, which the query opens
 	consumed *atomic.Bool // a query has started to read the pipe
 }
 

@@ -207,6 +207,7 @@ func TestTruncatedArchive(t *testing.T) {
 		require.Equal(t, "{}\n[]\n", got)
 	}
 	require.EqualValues(t, 2, must(s.Count(t.Context(), &Query{OnBad: Skip})))
+	require.Equal(t, "[]\n{}\n", must(copyText(t, s, &Query{OnBad: Skip, Reverse: true})))
 }
 
 func TestTrailingBlankLines(t *testing.T) {
@@ -252,14 +253,14 @@ func TestFollowUnion(t *testing.T) {
 	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS}}))
 	appendTo(t, topic.PartitionPath(dir, 0), 0, []byte(`{"ts":3}`))
 	const cri = "2026-03-02T08:00:00.000000000Z stdout F "
-	plain, framed := fileSource(t, "{\"ts\":5}\n"), fileSource(t, cri+"{\"ts\":4}\n"+cri+`{"ts"`)
+	plain, framed := fileSource(t, "{\"ts\":5}\n{\"ts\":7}"), fileSource(t, cri+"{\"ts\":4}\n"+cri+`{"ts"`)
 	s := Union(plain, framed, open(t, dir), fileSource(t, gzipped(t, "{\"ts\":1}\n{\"ts\":2}\n")))
 	expect := expecter(t, s, &Query{Follow: true, Take: Last(4)})
 	expect(`{"ts":2}`, `{"ts":3}`, `{"ts":4}`, `{"ts":5}`)
 
 	extendFile(t, framed.path, ":6}\n")
 	expect(`{"ts":6}`)
-	extendFile(t, plain.path, "{\"ts\":7}\n")
+	extendFile(t, plain.path, "\n")
 	expect(`{"ts":7}`)
 	appendTo(t, topic.PartitionPath(dir, 1), 0, []byte(`{"ts":8}`))
 	expect(`{"ts":8}`)
@@ -270,4 +271,26 @@ func TestFollowUnion(t *testing.T) {
 	extendFile(t, framed.path+".1", cri+"{\"ts\":9}\n")
 	extendFile(t, framed.path, cri+"{\"ts\":10}\n")
 	expect(`{"ts":9}`, `{"ts":10}`)
+}
+
+func TestStreamedFileEndsAtItsInitialSize(t *testing.T) {
+	const records = 100_000
+	s := fileSource(t, strings.Repeat(`{"n":1}`, records))
+	stats := must(s.Run(t.Context(), nil, func(rec *Record) error {
+		if rec.ID.Offset == 0 {
+			extendFile(t, s.path, `{"n":2}`)
+		}
+		return nil
+	}))
+	require.EqualValues(t, records, stats.Results)
+}
+
+func TestStreamedFileSurvivesRotation(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an open file cannot be renamed")
+	}
+	s := fileSource(t, gzipped(t, "1\n"))
+	require.NoError(t, os.Rename(s.path, s.path+".1"))
+	extendFile(t, s.path, "2\n")
+	require.Equal(t, "1\n", must(copyText(t, s, nil)))
 }

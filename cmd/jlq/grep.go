@@ -95,7 +95,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if cmd.Flags().Changed("order") && c.order.value == "time" && !c.summary() && !c.offsets.HasOffset() {
 		together = len(logs)
 	}
-	for group := range slices.Chunk(logs, together) {
+	for group := range slices.Chunk(withoutIndexes(logs), together) {
 		matches, err := c.search(cmd, group, patterns)
 		err = c.suppress(err)
 		switch found = found || matches > 0; {

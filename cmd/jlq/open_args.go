@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,6 +55,14 @@ func (a *app) orStdin(logs []string) []string {
 		return []string{stdinArg}
 	}
 	return logs
+}
+
+// withoutIndexes drops the index files that a pattern such as app.jsonl* matches.
+func withoutIndexes(logs []string) []string {
+	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
+		log, isIndex := strings.CutSuffix(path, ".index")
+		return isIndex && slices.Contains(logs, log)
+	})
 }
 
 // stdinFirst makes LOG optional in a command that takes "LOG POSITION…".

@@ -41,10 +41,11 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 ` + logsHelp + `
 
 For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
-record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.`,
+record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.
+Follow only the current file of a rotated set: each rotation replaces the others.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
-  jlq tail -f --order time app.jsonl*
+  jlq tail --order time app.jsonl*
   jlq tail -f --retry --idle-timeout 1m --where '.level == "error"' -B 5 app.jsonl
   jlq tail -f -o 184467 orders | consumer`,
 		Args: a.wantLogs,

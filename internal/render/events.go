@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
@@ -25,7 +26,8 @@ type Events struct {
 	scanned, total int64
 	failed         int
 	following      bool
-	suggested      bool // a hint has named --input
+	suggested      bool        // a hint has named --input
+	timer          *time.Timer // reports skipped early
 	skipped        []*skipped
 }
 
@@ -85,6 +87,12 @@ func (e *Events) Notify(event query.Event) {
 		}
 		if e.skipped[i].add(event); e.following {
 			e.flush()
+		} else if out := e.console.Out; e.timer == nil && out.Terminal && out.Following() {
+			e.timer = time.AfterFunc(2*time.Second, func() { // the pipe may never end
+				e.mu.Lock()
+				defer e.mu.Unlock()
+				e.flush()
+			})
 		}
 	}
 }
@@ -119,7 +127,10 @@ func (e *Events) flush() {
 			e.suggested = true
 		}
 	}
-	e.bar, e.skipped = nil, nil
+	if e.timer != nil {
+		e.timer.Stop()
+	}
+	e.bar, e.skipped, e.timer = nil, nil, nil
 }
 
 // skipped sums up the records of one log that were skipped for one reason.

@@ -1,0 +1,188 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// need is what an access path must know about the range before it reads.
+type need uint8
+
+const (
+	needStart   need = iota // the range may extend beyond the log
+	needEnd                 // the range lies within the log
+	needOffsets             // the range lies within the log and is given as spans
+)
+
+// resolve finds the part of each input that Range and Times select.
+func (r *run) resolve(n need) error {
+	for _, in := range r.inputs {
+		var err error
+		switch {
+		case in.source.streamed:
+			continue
+		case r.Times.Scan && r.canTestEachRecord():
+			err = errSequential
+		case in.source.topic != nil || r.Follow:
+			// Fix the end of every partition before reading the first.
+			err = cmp.Or(in.loadBounds(), in.resolve(needOffsets))
+		default:
+			err = in.resolve(n)
+		}
+		if errors.Is(err, errSequential) {
+			in.window, in.byteRanges, in.spans, err = newWindow(in), nil, []reader.Span{{To: unlimited}}, nil
+		}
+		if err == nil && r.trimsBlankLines() {
+			err = in.trimBlankLines()
+		}
+		switch {
+		case errors.Is(err, reader.ErrNoTime):
+			in.noTime = err
+		case err != nil && in.source.topic != nil:
+			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
+		case err != nil:
+			return err
+		}
+	}
+	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.sequential {
+		return nil // only reading shows whether it has timestamps
+	}
+	return r.reportUntimed()
+}
+
+// reportUntimed warns of inputs without timestamps. It fails if there are no others.
+func (r *run) reportUntimed() error {
+	timed := func(in *input) bool {
+		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
+	}
+	for _, in := range r.inputs {
+		if in.noTime == nil {
+			continue
+		}
+		if !slices.ContainsFunc(r.inputs, timed) {
+			return in.noTime
+		}
+		outcome := "skipping this log"
+		if in.sequential() && in.window.started && in.window.inTime {
+			outcome = "its records were included, as older than any time"
+		} else if in.source.topic != nil {
+			outcome = "skipping this partition"
+		}
+		in.warn(fmt.Errorf("%w; %s", in.noTime, outcome))
+	}
+	return nil
+}
+
+// fileSize returns the size of a plain file in bytes.
+func (in *input) fileSize() int64 {
+	if files := in.log.Info().Segments; len(files) > 0 {
+		return files[0].Bytes
+	}
+	return 0
+}
+
+// lastLine returns the last record of a plain file, if it is readable. The read that
+// follows reports any error that affects it.
+func (in *input) lastLine() (reader.Record, bool) {
+	if in.source.plain {
+		for rec, err := range in.log.View(in.ctx, reader.ViewOptions{}).Tail(1).Records() {
+			rec.Data = bytes.Clone(rec.Data)
+			return rec, err == nil
+		}
+	}
+	return reader.Record{}, false
+}
+
+// trimBlankLines removes the blank lines at the end of a plain file from the part to read.
+func (in *input) trimBlankLines() error {
+	if last, ok := in.lastLine(); !ok || !isBlank(last.Data) {
+		return nil
+	}
+	log := in.log.View(in.ctx, reader.ViewOptions{})
+	var rest records
+	if in.byteRanges != nil {
+		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
+	} else if err := in.loadBounds(); err != nil {
+		return err
+	} else {
+		rest = log.Backward(in.next)
+	}
+	for rec, err := range rest {
+		if err != nil || !isBlank(rec.Data) {
+			break
+		}
+		in.clip(reader.Span{To: rec.Offset})
+		in.clipBytes(reader.Stretch{To: rec.Position})
+	}
+	return nil
+}
+
+func (in *input) resolve(n need) (err error) {
+	r, from, to := in.run, in.run.Range.From, in.run.Range.To
+
+	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
+		switch uncounted, err := in.log.Uncounted(); {
+		case err != nil:
+			return err
+		case !uncounted:
+		case r.timed() && from.Kind == AtStart:
+			if in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times); len(in.byteRanges) <= maxSeeks {
+				return err
+			}
+			in.byteRanges = nil // only spans can be scattered
+		case r.timed(), r.countOnly && !r.matches():
+		case from.Kind == BeforeEnd:
+			return cmp.Or(in.selectAll(), in.keepLast(from.N))
+		case from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast):
+			return in.selectAll()
+		}
+	}
+
+	span := reader.Span{To: unlimited}
+	if from.Kind != AtStart {
+		if span.From, err = in.offset(from); err != nil {
+			return err
+		}
+	}
+	if to.Kind != AtEnd {
+		if span.To, err = in.offset(to); err != nil {
+			return err
+		}
+	}
+	// If the bounds cannot be loaded, the read reports the cause.
+	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !in.source.plain && in.loadBounds() == nil && to.N <= in.start {
+		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
+		in.warn(fmt.Errorf("%s: %w", in.path, gone))
+	}
+	switch {
+	case r.timed():
+		in.spans, err = in.resolver.log.Between(in.ctx, &r.Times)
+	case n == needStart:
+		in.spans = []reader.Span{span}
+	default:
+		err = in.loadBounds()
+		in.spans = []reader.Span{{From: in.start, To: in.next}}
+	}
+	in.clip(span)
+	return err
+}
+
+// selectAll selects the log up to its current end, by bytes if that saves counting lines.
+func (in *input) selectAll() error {
+	uncounted, err := in.log.Uncounted()
+	if uncounted && in.run.OptionalOffsets {
+		if size := in.fileSize(); size > 0 {
+			in.byteRanges = []reader.Stretch{{To: size}}
+			return nil
+		}
+	}
+	err = cmp.Or(err, in.loadBounds())
+	in.spans = []reader.Span{{From: in.start, To: in.next}}
+	return err
+}
