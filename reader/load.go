@@ -160,8 +160,9 @@ func (r *Reader) visible(k uint64) (n uint64, live bool, err error) {
 	src := r.lease.src
 	if w := r.log.live; w != nil && w.Base() == src.Base {
 		// What is not written yet is in memory. What is published later than
-		// this is found in the index by the next turn.
-		next, published := w.Written()-src.Base, w.Published()-src.Base
+		// this is found in the index by the next turn. Written advances just before the
+		// watermark, and a reader that passed the watermark would be out of range.
+		next, published := min(w.Written(), w.Next())-src.Base, w.Published()-src.Base
 		// A roll in between makes these numbers those of another segment; the
 		// index of this one has all of its records then.
 		if w.Base() == src.Base {
