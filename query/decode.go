@@ -62,7 +62,7 @@ func (d *decoder) decode() error {
 	if s.pipe() && s.consumed.Swap(true) {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
-	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes}
+	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe()}
 	if raw == nil || d.follow {
 		file, err := os.Open(s.path)
 		if err != nil {
@@ -83,7 +83,7 @@ func (d *decoder) decode() error {
 		case !s.pipe():
 			raw = io.NewSectionReader(file, 0, info.Size())
 		case info.Mode().IsRegular() && info.Size() > 0:
-			raw = io.LimitReader(file, info.Size())
+			raw, opts.Stored = io.LimitReader(file, info.Size()), true
 		}
 	}
 	text := frame.NewReader(compress.NewReader(raw), opts)

@@ -67,7 +67,7 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 		d.pos = len(data) - len(jsonl.SkipBOM(data))
 	}
 	more := canGrow(data, atEOF)
-	for d.likely = Auto; d.votes+d.lines < enoughVotes && (d.votes > 0 || d.lines == 0 && d.text < maxBanner); {
+	for d.likely, d.lone = Auto, 0; d.votes+d.lines < enoughVotes && (d.votes > 0 || d.lines == 0 && d.text < maxBanner); {
 		n := d.next(data[d.pos:], more)
 		if d.pos += n; n == 0 {
 			if more {

@@ -249,6 +249,22 @@ func TestLivePipe(t *testing.T) {
 	}
 }
 
+func TestSlowStoredInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		glued, rest := rec+rec+"\n", strings.Repeat(rec+"\n", 5)
+		src, w := io.Pipe()
+		go func() {
+			fmt.Fprint(w, glued)
+			time.Sleep(2 * grace)
+			fmt.Fprint(w, rest)
+			w.Close()
+		}()
+		got, err := io.ReadAll(NewReader(src, Options{Stored: true}))
+		require.NoError(t, err)
+		require.Equal(t, glued+rest, string(got))
+	})
+}
+
 func TestReadError(t *testing.T) {
 	for _, l := range layouts {
 		torn, _, _ := strings.Cut(l.item(t, 1, rec), "}")
@@ -326,5 +342,6 @@ func FuzzReader(f *testing.F) {
 	for _, c := range cases {
 		f.Add(expand(c.in), uint8(0), uint8(1))
 	}
+	f.Add("{\x00}\x00x\x00x\x00x\x00x", uint8(0), uint8(0)) // text follows a record, and then an error
 	f.Fuzz(checkAnyInput)
 }

@@ -20,6 +20,7 @@ type Options struct {
 	Kind         Kind // Auto or another of the constants; the encoding is always detected
 	KeepPrefixes bool // Auto reads Prefixed and CRI input as Lines
 	Detected     bool // Kind comes from Detect, so Prefixed strips only the prefixes that Auto would
+	Stored       bool // the input never pauses, so a slow read must not cut detection short
 }
 
 // Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
@@ -92,7 +93,7 @@ func (r *Reader) detect() {
 	}
 	guess := d.guess()
 	holding := guess != Auto || d.lone > r.released
-	if !holding {
+	if !holding || r.opts.Stored {
 		r.deadline = nil
 	} else if r.deadline == nil {
 		r.deadline = time.After(grace)

@@ -125,7 +125,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	counted := &countingReader{r: r}
-	in, blanks := a.newDecoder(counted), blankLines{validate: a.Options.Validate}
+	in, blanks := a.newDecoder(counted, size >= 0), blankLines{validate: a.Options.Validate}
 	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
 	s.fullBatches = size >= 0
 	for first := true; ; first = false {

@@ -16,13 +16,13 @@ type decoder struct {
 	format atomic.Pointer[frame.Format]
 }
 
-func (a *Appender) newDecoder(r io.Reader) *decoder {
+func (a *Appender) newDecoder(r io.Reader, stored bool) *decoder {
 	kind := a.Input
 	// These modes define a result for every line, which a guess must not change.
 	if kind == frame.Auto && (a.Compact || a.Skip != nil || a.Options.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
-	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind})}
+	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored})}
 	d.format.Store(new(frame.Format))
 	return d
 }
