@@ -106,7 +106,7 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 		}
 	} else if idx == nil && format.Plain() && use > Verify { // with an index, this could be garbage from a power loss
 		switch head := bytes.Clone(jsonl.SkipBOM(f.sample(0))); {
-		case !LinesName(path) && (format.Maybe == frame.Array || f.size <= sampleBytes && oneArray(head)):
+		case !LinesName(path) && format.Maybe == frame.Array, filepath.Ext(path) == ".json" && f.size <= sampleBytes && oneArray(head):
 			format.Kind = frame.Array
 		case nulDelimited(head):
 			format.Binary = "NUL-delimited JSON"
