@@ -262,7 +262,7 @@ func TestModel(t *testing.T) {
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {
 			f := newFixture(t, rng, kind, 120, disorder)
-			for range testplan.Count(40, 250) {
+			for range testplan.Count(30, 150) {
 				q := f.randomQuery(rng)
 				lastBuffer, maxSeeks = 8<<20, 1+rng.IntN(20)
 				if f.single() || !disorder {

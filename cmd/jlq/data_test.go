@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/testplan"
 )
 
@@ -47,10 +50,34 @@ func TestSampleData(t *testing.T) {
 			content, err := os.ReadFile(path)
 			require.NoError(t, err)
 			t.Chdir(t.TempDir())
-			require.NoError(t, os.WriteFile("in", content, 0o600))
+			require.NoError(t, os.WriteFile("in.jsonl", content, 0o600))
+			if !storedAsLines(t, content) {
+				otherFormatSample(t, content)
+				return
+			}
 			appendSample(t, content)
 			indexSample(t, content)
 		})
+	}
+}
+
+// storedAsLines reports whether content is read without decoding, as valid JSON lines must be.
+func storedAsLines(t *testing.T, content []byte) bool {
+	format, err := frame.Detect(bytes.NewReader(content), int64(len(content)))
+	require.NoError(t, err)
+	require.True(t, format.Plain() || !valid(linesOf(content)[0]))
+	return format.Plain()
+}
+
+// otherFormatSample checks that a file is protected, and that append stores what cat prints.
+func otherFormatSample(t *testing.T, content []byte) {
+	jlq(t, exitUsage, "index", "in.jsonl")
+	require.NoFileExists(t, "in.jsonl.index")
+	var printed bytes.Buffer
+	if run([]string{"cat", "--where", "true", "-"}, bytes.NewReader(content), &printed, io.Discard) == exitOK {
+		jlq(t, 0, "append", "--sync=os", "log", "in.jsonl")
+		stored, _ := jlq(t, 0, "cat", "log")
+		require.Equal(t, printed.String(), stored)
 	}
 }
 
@@ -103,7 +130,11 @@ func appendSample(t *testing.T, content []byte) {
 	content = bytes.TrimPrefix(content, []byte("\uFEFF"))
 	var good, bad []byte
 	firstBad, count := 0, 0
-	for i, line := range linesOf(content) {
+	lines := linesOf(content)
+	for len(lines) > 0 && len(bytes.Trim(lines[len(lines)-1], " \t\r")) == 0 {
+		lines = lines[:len(lines)-1]
+	}
+	for i, line := range lines {
 		if valid(line) {
 			good = append(append(good, line...), '\n')
 			count++
@@ -116,10 +147,10 @@ func appendSample(t *testing.T, content []byte) {
 	}
 
 	if firstBad > 0 {
-		_, stderr := jlq(t, exitInvalid, "append", "--sync=os", "refused", "in")
-		require.Contains(t, stderr, fmt.Sprintf("in:%d: ", firstBad), "file, line and reason")
+		_, stderr := jlq(t, exitInvalid, "append", "--sync=os", "refused", "in.jsonl")
+		require.Contains(t, stderr, fmt.Sprintf("in.jsonl:%d: ", firstBad), "file, line and reason")
 	}
-	jlq(t, 0, "append", "--sync=os", "--on-bad", "bad", "log", "in")
+	jlq(t, 0, "append", "--sync=os", "--on-bad", "bad", "log", "in.jsonl")
 	if firstBad > 0 {
 		aside, err := os.ReadFile("bad")
 		require.NoError(t, err)
@@ -143,22 +174,27 @@ func appendSample(t *testing.T, content []byte) {
 
 func indexSample(t *testing.T, content []byte) {
 	lines := linesOf(content)
-	jlq(t, 0, "index", "in")
-	jlq(t, 0, "index", "--check", "in")
+	if code := run([]string{"index", "in.jsonl"}, nil, io.Discard, io.Discard); code != exitOK {
+		require.Equal(t, exitUsage, code)
+		require.False(t, slices.ContainsFunc(lines, valid), "only a file without records can pass for another format")
+		require.NoFileExists(t, "in.jsonl.index")
+		return
+	}
+	jlq(t, 0, "index", "--check", "in.jsonl")
 	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isComplete(lines[last]) {
 		lines = lines[:last] // held back until it is complete
 	}
 	for i, line := range lines {
 		if i < 3 || i == len(lines)-1 {
-			out, _ := jlq(t, 0, "get", "in", strconv.Itoa(i))
+			out, _ := jlq(t, 0, "get", "in.jsonl", strconv.Itoa(i))
 			require.Equal(t, string(line)+"\n", out, "line %d", i+1)
 		}
 	}
-	jlq(t, 1, "get", "in", strconv.Itoa(len(lines)))
-	out, _ := jlq(t, 0, "tail", "-n", "2", "in")
+	jlq(t, 1, "get", "in.jsonl", strconv.Itoa(len(lines)))
+	out, _ := jlq(t, 0, "tail", "-n", "2", "in.jsonl")
 	want := bytes.Join(append(lines[max(0, len(lines)-2):len(lines):len(lines)], nil), []byte("\n"))
 	require.Equal(t, string(want), out)
-	after, err := os.ReadFile("in")
+	after, err := os.ReadFile("in.jsonl")
 	require.NoError(t, err)
 	require.Equal(t, content, after, "reading changes nothing")
 }

@@ -31,7 +31,7 @@ func sampleFiles(t *testing.T) (all []sampleFile) {
 	for i, path := range samplePaths(t) {
 		content, err := os.ReadFile(path)
 		require.NoError(t, err)
-		if lines := recordsOf(content); len(lines) > 1 {
+		if lines := recordsOf(content); len(lines) > 1 && storedAsLines(t, content) {
 			f := sampleFile{filepath.Join(dir, fmt.Sprint(i, ".jsonl")), lines}
 			require.NoError(t, os.WriteFile(f.path, content, 0o600))
 			all = append(all, f)

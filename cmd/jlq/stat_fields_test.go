@@ -79,7 +79,7 @@ func TestFieldsOfSampleData(t *testing.T) {
 			return err
 		}
 		var stdout bytes.Buffer
-		if run([]string{"stat", "--fields", "--json", path}, nil, &stdout, new(bytes.Buffer)) != exitOK {
+		if run([]string{"stat", "--fields", "--json", "--input", "lines", path}, nil, &stdout, new(bytes.Buffer)) != exitOK {
 			return nil // not all of it is JSON
 		}
 		report := new(render.FieldsReport)
