@@ -139,6 +139,9 @@ func TestCountByAgreesWithDuckDB(t *testing.T) {
 
 // The files are the sample log and an optional directory of real logs next to the checkout.
 func TestCountByAgreesWithDuckDBOnRealLogs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: the test on generated data covers the concurrent code")
+	}
 	testplan.Slow(t)
 	d := startDuckDB(t)
 	paths, err := filepath.Glob("../../shared/data/*/*.*")
