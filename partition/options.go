@@ -71,6 +71,13 @@ type Options struct {
 	// [ErrNoSegments].
 	Retention Retention
 
+	// Compress converts sealed segments to zstd files in the background, after Open
+	// and after each roll. It never blocks appends. Close waits until every sealed
+	// segment is done, so run [Compress] first on a large existing log. Logger and
+	// [Partition.Stats] report errors. Like Retention, it needs a segment limit or
+	// calls to [Partition.Roll], and fails with [ErrNoSegments] for a plain file.
+	Compress bool
+
 	// Compact stores multi-line JSON on one line instead of rejecting it.
 	Compact bool
 
