@@ -1,8 +1,11 @@
 package partition
 
 import (
+	"fmt"
+
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/shellword"
 )
 
 // chain returns the segments that recovery checks: the one that partition.json
@@ -16,7 +19,19 @@ func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	if err != nil {
 		return nil, err
 	}
-	return found[from:], p.checkOverlap(found[:from], found[from].Base, meta != nil)
+	// A compressed segment is sealed, even if partition.json is lost or out of date.
+	inMeta := meta != nil
+	for i := from; i < len(found); i++ {
+		if found[i].HasCompressed && !found[i].HasPlain {
+			from, inMeta = i+1, false
+		}
+	}
+	if from == len(found) {
+		last := found[from-1]
+		return nil, &segment.CorruptError{Path: last.Compressed(), Offset: last.Base, Err: fmt.Errorf(
+			"the last segment is compressed; restore any later segments, or run: zstd -d --rm %s", shellword.Quote(last.Compressed()))}
+	}
+	return found[from:], p.checkOverlap(found[:from], found[from].Base, inMeta)
 }
 
 // chainFrom returns the index in found of the first segment of the chain.

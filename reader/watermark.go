@@ -93,11 +93,11 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 }
 
 // continued reports whether a segment follows s. The writer publishes all of a
-// segment before it creates the next, so that one starts at next. It may be missing
-// or trimmed while later ones exist, so partition.json is read too, if it has
+// segment before it creates the next, so that one starts at next. It may be missing,
+// compressed or trimmed while later ones exist, so partition.json is read too, if it has
 // changed.
 func (l *Log) continued(s *slot, next uint64) (bool, error) {
-	_, err := l.store.Stat(l.store.Pair(next))
+	_, err := l.store.StatActive(l.store.Pair(next))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
 	}

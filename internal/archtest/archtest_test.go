@@ -38,6 +38,7 @@ var groups = [][]string{
 	{ // Operators on bytes and files. They open no log.
 		"internal/filter", "internal/grep", "internal/jq", "internal/format", "internal/profile", "internal/sample",
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
+		"internal/seekable",
 	},
 	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell"},
 }
@@ -57,7 +58,8 @@ var owners = map[string][]string{
 	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
 	"github.com/itchyny/gojq":       {"internal/jq"},
 	"github.com/ulikunitz/xz":       {"internal/compress"},
-	"github.com/klauspost/compress": {"internal/compress"},
+	"github.com/klauspost/compress": {"internal/compress", "internal/seekable"},
+	"github.com/SaveTheRbtz":        {"internal/seekable"},
 }
 
 // forbidden are imports that nothing may have, and what to use.

@@ -58,7 +58,10 @@ func FindOutside(fsys vfs.FS, m *Meta, found []Files) (a Outside, err error) {
 
 // names are those of the files that are there.
 func (f *Files) names() (names []string) {
-	if f.HasRecords {
+	if f.HasCompressed {
+		names = append(names, f.Compressed())
+	}
+	if f.HasPlain {
 		names = append(names, f.Records)
 	}
 	if f.HasIndex {

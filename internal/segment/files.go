@@ -9,8 +9,11 @@ import (
 // Files records which files of a segment exist.
 type Files struct {
 	Pair
-	HasRecords bool
-	HasIndex   bool
+	HasRecords    bool // in either form
+	HasPlain      bool
+	HasCompressed bool
+	HasIndex      bool
+	HasHashes     bool
 }
 
 // WithRecords returns the pairs whose records file exists.

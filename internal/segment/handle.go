@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/seekable"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -16,6 +17,17 @@ type Handle struct {
 	Idx     vfs.File // nil if there is no index file
 	RecInfo vfs.Info // as it was when opened
 	IdxInfo vfs.Info
+
+	IsCompressed bool
+	Frames       *seekable.Reader // nil unless the segment is compressed and its seek table is intact
+}
+
+// Path returns the path of the file that Rec reads.
+func (h *Handle) Path() string {
+	if h.IsCompressed {
+		return h.Compressed()
+	}
+	return h.Records
 }
 
 // Blob is read access to the records of an open segment, however they are stored.

@@ -11,9 +11,11 @@
 //	00000000000000000000.jsonl     records, one JSON value a line
 //	00000000000000000000.index     big-endian uint64 positions, see package index
 //	00000000000000000000.crc       optional checksums, see package checksum
+//	00000000000000000000.hashes    leaf hashes of an audit log, see package merkle
 //
 // The 20 digits are the segment's base offset. A partition that was rolled
-// has one pair for each segment; the last is active, the others sealed.
+// has one pair for each segment; the last is active, the others sealed. A sealed
+// segment may have a .jsonl.zst file in place of its .jsonl file, see package seekable.
 //
 // A bare file is any other JSON-lines file: one segment with base 0, whose
 // index, if there is one, lies beside it under its full name plus ".index".
@@ -30,14 +32,17 @@ import (
 
 // File names within a partition directory.
 const (
-	MetaName    = "partition.json"
-	TopicName   = "topic.json"
-	TopicLock   = "topic.json.lock" // is made before topic.json, and stays
-	recordsExt  = ".jsonl"
-	indexExt    = ".index"
-	baseDigits  = 20
-	tornInfix   = ".torn-"
-	maxBaseText = "09223372036854775807"
+	MetaName      = "partition.json"
+	TopicName     = "topic.json"
+	TopicLock     = "topic.json.lock" // is made before topic.json, and stays
+	HashesExt     = ".hashes"
+	zstdExt       = ".zst"
+	compressedExt = recordsExt + zstdExt
+	recordsExt    = ".jsonl"
+	indexExt      = ".index"
+	baseDigits    = 20
+	tornInfix     = ".torn-"
+	maxBaseText   = "09223372036854775807"
 )
 
 // MaxOffset bounds the offsets that files may name. No log comes near it, and
@@ -68,15 +73,31 @@ func BarePair(records string) Pair {
 func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	return own || shared || IsChecksumName(name) || name == MetaName
+	return own || shared || IsChecksumName(name) || isAuditName(name) || name == MetaName
 }
 
+// isAuditName reports whether name is that of a file that only audit logs have. Other
+// names with the same prefix, such as audit.jsonl, are the user's.
+func isAuditName(name string) bool {
+	if stem, found := strings.CutSuffix(name, HashesExt); found {
+		_, _, ok := ParseName(stem + recordsExt)
+		return ok
+	}
+	switch strings.TrimRight(name, "0123456789") {
+	case "audit.checkpoint", "audit.history", "audit.tiles", "audit.edge-":
+		return true
+	}
+	return false
+}
+
+// Hashes returns the path of the leaf hashes of an audit log's segment.
+func (p Pair) Hashes() string { return p.stem() + HashesExt }
+
 // ParseName is the inverse of the names that [PairAt] gives: it splits a file
-// name into base and extension. ok is false for every other name.
+// name into base and extension, which may be ".jsonl.zst". ok is false for every other name.
 func ParseName(name string) (base uint64, ext string, ok bool) {
-	stem, ext := name, filepath.Ext(name)
-	stem = strings.TrimSuffix(stem, ext)
-	if len(stem) != baseDigits || (ext != recordsExt && ext != indexExt) {
+	stem := name[:min(len(name), baseDigits)]
+	if ext = name[len(stem):]; ext != recordsExt && ext != indexExt && ext != compressedExt {
 		return 0, "", false
 	}
 	if strings.Trim(stem, "0123456789") != "" || stem > maxBaseText {

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io/fs"
+	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/vfs"
@@ -11,7 +12,8 @@ import (
 // Store lists, opens, stats and removes the segments of one log. Only code that
 // writes segment files (append, roll, recovery and repair) bypasses it, so no
 // other code depends on how records are stored. Sizes and positions always count
-// the bytes of the JSON lines.
+// the bytes of the JSON lines. If a segment is both plain and compressed, the plain
+// file is used.
 //
 // A Store holds no resources and is safe for concurrent use. Methods that are
 // given a segment need only FS. Errors about missing files match [fs.ErrNotExist].
@@ -41,19 +43,60 @@ func (s Store) List() ([]Files, error) {
 	stem := stemOf(s.Place.Path)
 	// The names are sorted, so the files of a segment are adjacent.
 	found := make([]Files, 0, len(names)/2)
+	hashed := "" // the stem of the last .hashes file, which sorts before its segment
 	for _, name := range names {
+		if stem, ok := strings.CutSuffix(name, HashesExt); ok {
+			hashed = stem
+		}
 		base, ext, ok := ParseName(name)
 		if !ok {
 			continue
 		}
 		if n := len(found); n == 0 || found[n-1].Base != base {
-			found = append(found, Files{Pair: pairOf(stem, base)})
+			found = append(found, Files{Pair: pairOf(stem, base), HasHashes: hashed == name[:baseDigits]})
 		}
 		f := &found[len(found)-1]
-		f.HasRecords = f.HasRecords || ext == recordsExt
+		f.HasPlain = f.HasPlain || ext == recordsExt
+		f.HasCompressed = f.HasCompressed || ext == compressedExt
 		f.HasIndex = f.HasIndex || ext == indexExt
 	}
+	for i := range found {
+		f := &found[i]
+		if !f.HasPlain && !f.HasCompressed {
+			// A listing is not atomic, so it can miss both names during a conversion.
+			_, compressed, err := s.statEither(f.Pair, s.FS.Lstat)
+			if ignoreMissing(err) != nil {
+				return nil, err
+			}
+			f.HasPlain, f.HasCompressed = err == nil && !compressed, err == nil && compressed
+		}
+		f.HasRecords = f.HasPlain || f.HasCompressed
+	}
 	return found, nil
+}
+
+// eitherForm calls try for the plain and the compressed file in turn until one exists. A
+// conversion creates one name before it removes the other, so every miss after the
+// first takes another whole conversion. The error for a missing segment names the plain file.
+func (s Store) eitherForm(try func(compressed bool) error) error {
+	const tries = 5
+	for i := 1; ; i++ {
+		if err := try(i%2 == 0); !errors.Is(err, fs.ErrNotExist) || s.Place.Bare || i == tries {
+			return err
+		}
+	}
+}
+
+func (s Store) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.Info, compressed bool, err error) {
+	err = s.eitherForm(func(z bool) (err error) {
+		if compressed = z; z {
+			info, err = stat(p.Compressed())
+		} else {
+			info, err = stat(p.Records)
+		}
+		return err
+	})
+	return info, compressed, err
 }
 
 // Pairs returns the segments that have a records file, in order. A plain file is
@@ -67,10 +110,33 @@ func (s Store) Pairs() ([]Pair, error) {
 }
 
 // Stat returns the size, last append time and identity of a segment's records.
-func (s Store) Stat(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Records) }
+// It reads the seek table of a compressed segment. A conversion changes the identity.
+func (s Store) Stat(p Pair) (vfs.Info, error) {
+	info, compressed, err := s.StatStored(p)
+	if err != nil || !compressed {
+		return info, err
+	}
+	h, err := s.Open(p)
+	if err != nil {
+		return vfs.Info{}, err
+	}
+	return h.RecInfo, h.Close()
+}
 
-// Lstat is like Stat but does not follow a symbolic link.
-func (s Store) Lstat(p Pair) (vfs.Info, error) { return s.FS.Lstat(p.Records) }
+// StatStored describes the file that holds a segment's records, with its size on disk.
+func (s Store) StatStored(p Pair) (info vfs.Info, compressed bool, err error) {
+	return s.statEither(p, s.FS.Stat)
+}
+
+// StatActive is like Stat for a segment that cannot be compressed yet. It is cheaper if
+// the segment does not exist.
+func (s Store) StatActive(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Records) }
+
+// Lstat is like StatStored but does not follow a symbolic link.
+func (s Store) Lstat(p Pair) (vfs.Info, error) {
+	info, _, err := s.statEither(p, s.FS.Lstat)
+	return info, err
+}
 
 // StatIndex describes a segment's index file.
 func (s Store) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
@@ -90,10 +156,22 @@ func (s Store) OrphanRecords(f Files, start uint64) (uint64, error) {
 }
 
 // Open opens a segment for reading. A missing index is not an error.
-func (s Store) Open(p Pair) (*Handle, error) {
+func (s Store) Open(p Pair) (h *Handle, err error) {
+	err = s.eitherForm(func(compressed bool) (err error) {
+		if compressed {
+			h, err = s.OpenCompressed(p)
+		} else {
+			h, err = s.open(p, p.Records)
+		}
+		return err
+	})
+	return h, err
+}
+
+func (s Store) open(p Pair, records string) (*Handle, error) {
 	h := &Handle{Pair: p}
 	var err error
-	if h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, p.Records); err != nil {
+	if h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, records); err != nil {
 		return nil, err
 	}
 	if h.Idx, h.IdxInfo, err = s.OpenIndex(p); ignoreMissing(err) != nil {
@@ -106,9 +184,9 @@ func (s Store) Open(p Pair) (*Handle, error) {
 func (s Store) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegular(s.FS, p.Index) }
 
 // Fresh reports whether h still has the segment's current files open. It does not
-// after an index rebuild, an editor's save or a trim.
+// after an index rebuild, an editor's save, a conversion or a trim.
 func (s Store) Fresh(h *Handle) (bool, error) {
-	now, err := s.Stat(h.Pair)
+	now, _, err := s.StatStored(h.Pair)
 	if err != nil || !now.Same(h.RecInfo) {
 		return false, ignoreMissing(err)
 	}
@@ -123,7 +201,7 @@ func (s Store) Fresh(h *Handle) (bool, error) {
 // or were replaced; the caller then reads through h.
 func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 	mapper, ok := s.FS.(vfs.Mapper)
-	if !ok {
+	if !ok || h.IsCompressed {
 		return idx, rec, false
 	}
 	// The index comes first, so that every record it describes is mapped too.
@@ -136,14 +214,24 @@ func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 }
 
 // Remove removes the files of a segment, in an order that is safe to interrupt: no
-// listing would find a checksum file alone, and readers ignore an index without
+// listing would find a checksum or hash file alone, and readers ignore an index without
 // records. Missing files are not an error.
 func (s Store) Remove(f Files) error {
 	if err := removeChecksums(s.FS, f.Pair); err != nil {
 		return err
 	}
+	if f.HasHashes {
+		if err := ignoreMissing(s.FS.Remove(f.Hashes())); err != nil {
+			return err
+		}
+	}
 	if f.HasRecords {
-		if err := ignoreMissing(s.FS.Remove(f.Records)); err != nil {
+		// A missing plain file may have been compressed since f was listed.
+		err := s.FS.Remove(f.Records)
+		if err == nil && f.HasCompressed || errors.Is(err, fs.ErrNotExist) {
+			err = s.FS.Remove(f.Compressed())
+		}
+		if ignoreMissing(err) != nil {
 			return err
 		}
 	}
