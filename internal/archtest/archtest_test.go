@@ -32,6 +32,7 @@ var groups = [][]string{
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
 	{"internal/check"},
+	{"internal/merkle"},
 	{"reader", "writer"},
 	{"internal/segment"},
 	{"index"},

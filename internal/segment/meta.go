@@ -63,6 +63,10 @@ type Meta struct {
 	// does not cover is none that was left over, but one that somebody put
 	// there, and stays.
 	Dropping Span `json:"dropping,omitzero"`
+
+	// Audit marks an audit log, so that the loss of its checkpoint is noticed, and so
+	// that shared writers learn of it without reading another file.
+	Audit bool `json:"audit,omitzero"`
 }
 
 // Span is a half-open range of offsets.

@@ -1,0 +1,79 @@
+// Package merkle stores and signs the Merkle tree of an audit log. Hashing, proofs
+// and signatures come from golang.org/x/mod/sumdb/tlog and note.
+//
+// The tree is that of RFC 6962, with one leaf for each record. Its files are in the
+// partition directory, and docs/format.md specifies them:
+//
+//	BASE.hashes        the leaves of one segment, removed with that segment
+//	audit.tilesN       the hashes of tree level 8*N, never removed
+//	audit.edge-OFFSET  the trimmed leaves of the tile in which the log starts
+//	audit.history      adoptions and key changes
+//	audit.checkpoint   the signed size and root, and the hash of the history
+//
+// Replacing the checkpoint commits a change. Anything in the other files that the
+// checkpoint does not cover is ignored, and later overwritten.
+package merkle
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// File names in a partition directory.
+const (
+	CheckpointName = "audit.checkpoint"
+	HistoryName    = "audit.history"
+	tilesPrefix    = "audit.tiles"
+	edgePrefix     = "audit.edge-"
+)
+
+var (
+	// ErrNotAudit means that an ordinary log was used as an audit log.
+	ErrNotAudit = errors.New("not an audit log")
+	// ErrNoKey means that an operation needs the signing key.
+	ErrNoKey = errors.New("an audit log needs its signing key")
+	// ErrWrongKey means that a checkpoint was signed with another key.
+	ErrWrongKey = errors.New("wrong key")
+	// ErrMismatch means that audit files are missing or malformed, or that the log
+	// contradicts its checkpoint. An I/O error never matches it.
+	ErrMismatch = errors.New("audit check failed")
+)
+
+// mismatch returns an error about path that matches ErrMismatch.
+func mismatch(path, format string, args ...any) error {
+	return fmt.Errorf("%s: %w: %s", path, ErrMismatch, fmt.Sprintf(format, args...))
+}
+
+// required converts the error from reading a file that an audit log must have.
+func required(path string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return mismatch(path, "the file is missing")
+	case errors.Is(err, vfs.ErrTooLarge):
+		return mismatch(path, "the file is too large")
+	case errors.Is(err, vfs.ErrNotRegular):
+		return mismatch(path, "the file is not a regular file")
+	}
+	return err
+}
+
+func leavesPath(dir string, base uint64) string { return segment.PairAt(dir, base).Hashes() }
+
+func edgePath(dir string, offset uint64) string {
+	return filepath.Join(dir, edgePrefix+strconv.FormatUint(offset, 10))
+}
+
+func tilesPath(dir string, level int) string {
+	return filepath.Join(dir, tilesPrefix+strconv.Itoa(level))
+}
+
+// inherit returns a view of fsys whose new files get the owner and mode of the log.
+func inherit(fsys vfs.FS, dir string) vfs.FS {
+	return vfs.Like(fsys, filepath.Join(dir, segment.MetaName))
+}
