@@ -41,6 +41,9 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
+	if err := p.detectAudit(d.meta); err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
 	mode := p.mode()
 	if d.meta == nil {
 		mode.Start = firstBase(d.found, d.chain)
@@ -60,6 +63,9 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	}
 	report.Created = report.Created && d.meta == nil
 	p.initMeta(d, mode.Following(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
+	if err := p.recoverAudit(next, &report); err != nil {
+		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
+	}
 	// Finish an interrupted trim. Recovery has synced the directory, so the start
 	// offset cannot revert. After a failure, the next trim tries again.
 	if report.Trimmed, err = p.removeDropped(); err != nil {
@@ -154,6 +160,7 @@ func (p *Partition) mode() segment.Meta {
 	w := p.opts.writer()
 	return segment.Meta{
 		Format: segment.Format, Sync: w.Sync.String(), Validate: w.Validate.String(), Batch: w.BatchBytes(),
+		Audit: p.audited.Load(),
 	}
 }
 

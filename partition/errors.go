@@ -5,6 +5,7 @@ import (
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/writer"
@@ -39,6 +40,16 @@ var (
 	// message names the format, such as gzip, UTF-16 or one JSON array. A file of other
 	// text is accepted if it has an index, is named like a log, or is opened with [Frame].
 	ErrForeignFormat = foreign.ErrFormat
+	// ErrNotAudit means that [Options.SigningKey] was given for an ordinary log.
+	ErrNotAudit = merkle.ErrNotAudit
+	// ErrNoKey means that an audit log was opened without [Options.SigningKey]. An empty
+	// AppendBatch reports it too.
+	ErrNoKey = merkle.ErrNoKey
+	// ErrWrongKey means that [Options.SigningKey] is not the audit log's current key.
+	ErrWrongKey = merkle.ErrWrongKey
+	// ErrAuditMismatch means that audit files are missing or damaged, or that the log
+	// contradicts its signed checkpoint.
+	ErrAuditMismatch = merkle.ErrMismatch
 	// ErrNetwork means that the log is on a network file system. See
 	// [Options.AllowNetwork].
 	ErrNetwork = errors.New("on a network file system, where locks and fsync may be unreliable")

@@ -38,6 +38,9 @@ func Open(path string, opts *Options) (*Partition, error) {
 	p := &Partition{opts: o, handoff: newHandoff(o.LockWait, func(err error) {
 		o.Logger.Info("waiting for the write lock", "log", path, "error", err)
 	})}
+	if o.SigningKey != nil {
+		p.signing = &signing{key: o.SigningKey}
+	}
 	if err := p.open(path); err != nil {
 		return nil, errors.Join(err, p.locks.Release())
 	}
@@ -89,6 +92,9 @@ func (p *Partition) open(path string) error {
 	if p.opts.Retention.any() { // before the writer starts, because a roll calls wake
 		p.retention.rolled, p.retention.quit = make(chan struct{}, 1), make(chan struct{})
 	}
+	if p.signing != nil && !p.opts.Shared {
+		p.signing.start(p.warn)
+	}
 	p.write = writer.New(active, p.live, p.owner(), p.opts.writer())
 	if p.opts.Shared {
 		p.leave()
@@ -128,7 +134,7 @@ func (p *Partition) find(path string) error {
 		return err
 	}
 	p.place = place
-	if err := p.refuseLimits(); err != nil {
+	if err := cmp.Or(p.refuseLimits(), p.checkAuditOptions()); err != nil {
 		return err
 	}
 	if err := p.refuseNetwork(); err != nil {
@@ -154,7 +160,7 @@ func (p *Partition) make(path string) error {
 	}
 	p.recovery.Created = true
 	p.place = segment.Place{Path: path, Bare: foreign.LinesName(path)}
-	if err := p.refuseLimits(); err != nil {
+	if err := cmp.Or(p.refuseLimits(), p.checkAuditOptions()); err != nil {
 		return err
 	}
 	if err := p.refuseNetworkIn(vfs.Parent(path)); err != nil {

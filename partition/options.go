@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"io/fs"
 	"log/slog"
 	"time"
@@ -78,6 +79,15 @@ type Options struct {
 	// calls to [Partition.Roll], and fails with [ErrNoSegments] for a plain file.
 	Compress bool
 
+	// SigningKey signs the records of an audit log: within a second of an append, and
+	// in Sync, Roll and Close. A shared writer signs each batch. Sync must be
+	// [SyncAlways]. Open also signs any unsigned records; see [RecoveryReport].
+	//
+	// A new log outside a topic becomes an audit log. Opening any other ordinary log
+	// with a key fails with [ErrNotAudit]; see [InitAudit]. Without the key, an audit log
+	// can be opened, rolled and trimmed, but appends fail with [ErrNoKey].
+	SigningKey *SigningKey
+
 	// Compact stores multi-line JSON on one line instead of rejecting it.
 	Compact bool
 
@@ -140,6 +150,9 @@ type Options struct {
 	// FS replaces the operating system's file system in tests. It is not for use
 	// outside this module.
 	FS vfs.FS
+
+	// initAudit is the context of the InitAudit call that opens the log, if any.
+	initAudit context.Context
 
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64

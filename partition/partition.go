@@ -47,6 +47,8 @@ type Damage = reader.Damage
 //	Rolled         bool   // an interrupted roll was completed
 //	Leftovers      int    // empty segments from failed rolls that were removed
 //	Trimmed        int    // segments from an interrupted trim that were removed
+//	UnsignedFrom   uint64 // first offset of an audit log that was unsigned, and is now signed as adopted
+//	UnsignedTo     uint64 // end of that range, exclusive
 //	WasChecked     string // the previous validation mode, if the new one is stricter
 //	NewlineAdded   bool   // a newline was added to the last line of a plain file
 //	IncompleteTail bool   // that line is not complete JSON
@@ -70,6 +72,8 @@ type Partition struct {
 	meta    *metaWriter // also nil for a plain file
 	locks   segment.Locks
 	handoff *handoff
+	audited atomic.Bool    // the log is an audit log
+	signing *signing       // nil without a signing key
 	pairs   []segment.Pair // the segments that recovery found, until the reader is attached
 
 	// The writer serializes rolls, which guards these fields.
@@ -217,12 +221,16 @@ func (p *Partition) Durable() (next uint64) {
 	return p.write.Durable()
 }
 
-// Sync makes every record that was acknowledged before the call durable.
+// Sync makes every record that was acknowledged before the call durable. In an
+// audit log, it also signs them.
 func (p *Partition) Sync() error {
 	if p.write == nil {
 		return ErrReadOnly
 	}
-	return p.write.Sync()
+	if err := p.write.Sync(); err != nil {
+		return err
+	}
+	return p.signing.flush()
 }
 
 // Close syncs all records, closes the files and releases the lock. Followers end
@@ -243,7 +251,7 @@ func (p *Partition) Close() error {
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
 	if p.write != nil {
-		errs = append(errs, p.write.Close())
+		errs = append(errs, p.write.Close(), p.signing.close())
 	}
 	errs = append(errs, p.log.Close(), p.locks.Release())
 	return errors.Join(errs...)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 )
 
@@ -18,6 +19,8 @@ type trimPlanner struct {
 	holds  []Hold
 	now    time.Time
 	seal   bool // the active segment may be dropped too
+
+	signed *merkle.Checkpoint // if set, later records are kept, because the tree has yet to include them
 }
 
 // trimCandidate is a segment with the values that the limits are compared with.
@@ -62,6 +65,8 @@ func (d *trimPlanner) plan() TrimPlan {
 			reason = "overlaps the next segment; run 'jlq verify' for details"
 		case reason == "":
 			reason = d.keepReason(c)
+		case d.signed != nil && c.end > d.signed.Next():
+			reason = "has unsigned records; a writer with the signing key must adopt them first"
 		case len(holds) > 0:
 			if oldest {
 				plan.Held = holds

@@ -56,6 +56,10 @@ func (p *Partition) owner() writer.Owner {
 	if p.place.Bare {
 		return o
 	}
+	o.Admit = p.admitAudit
+	if p.signing != nil {
+		o.Stored = p.signing.add
+	}
 	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.logDeferredRoll, p.retention.wake, p.meta.current().Created
 	return o
 }
@@ -92,6 +96,9 @@ func (p *Partition) save(position int64, created time.Time) error {
 // nextSegment performs steps 1 to 4 of a roll, as package segment numbers them,
 // and releases the old segment.
 func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
+	if err := p.signing.sign(); err != nil {
+		return nil, err
+	}
 	if err := p.removeLeftovers(); err != nil {
 		return nil, err
 	}

@@ -83,8 +83,11 @@ func (p *Partition) saveChecksums(now *segment.Active) error {
 	return nil
 }
 
-// leave releases the locks after a batch.
+// leave signs a batch of an audit log, and releases the locks.
 func (p *Partition) leave() {
+	if err := p.signing.sign(); err != nil {
+		p.warn(err.Error()) // the records are stored, and the next batch adopts them
+	}
 	if err := p.locks.Release(); err != nil {
 		// Even a failed close releases the lock, and no record depends on it.
 		p.opts.Logger.Warn("cannot release a lock cleanly", "log", p.place.Path, "error", err)
@@ -124,6 +127,10 @@ func (p *Partition) catchUp(now *segment.Active) (t writer.Taken, ok bool, err e
 	if p.place.Bare {
 		return t, true, nil
 	}
+	if s := p.signing; s != nil && (s.needsRecovery || s.signer.Next() != t.Next) {
+		s.needsRecovery = true
+		return t, false, nil
+	}
 	// A roll may have been interrupted before partition.json named the next segment.
 	// Records appended here would overlap that segment.
 	begun, err := now.Begun(p.place.Path, t.Next)
@@ -153,6 +160,9 @@ func (p *Partition) lockDir(now *segment.Active, t *writer.Taken) (ok bool, err 
 	if ok, err := p.lockFile(now.Records); err != nil || !ok {
 		return false, err
 	}
+	if err := p.loadSigner(meta); err != nil {
+		return false, err
+	}
 	p.meta.restart(*meta)
 	t.Position, t.Created = meta.Synced.Position, meta.Created
 	return now.LockedBy(&p.locks) == nil, nil
@@ -172,7 +182,8 @@ func (p *Partition) lockFile(name string) (ok bool, err error) {
 // records.
 func (p *Partition) agrees(meta *segment.Meta, now *segment.Active) bool {
 	mode := p.mode()
-	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch && meta.Synced.Base == now.Base
+	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
+		meta.Audit == mode.Audit && meta.Synced.Base == now.Base
 }
 
 // recoverAgain recovers the log as Open does. If it fails, the next batch

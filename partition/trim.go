@@ -70,7 +70,8 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 // The effect of a power loss before each step:
 //
 //	sync the retained records   nothing has changed
-//	write the new start offset  nothing has changed
+//	save an audit log's edge    nothing has changed
+//	write the new start offset  the edge file repeats hashes that still exist
 //	each unlink                 readers ignore segments below the start, and Open
 //	                            removes those that partition.json lists as dropped
 func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
@@ -187,6 +188,11 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
+		if p.signing == nil { // otherwise each segment is signed when it is sealed
+			if d.signed, err = p.checkpoint(); err != nil {
+				return TrimPlan{}, err
+			}
+		}
 		plan := d.plan()
 
 		// A user may have touched or replaced a sealed segment. Check the cached

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"syscall"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 )
 
@@ -19,8 +20,14 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 	// The plan starts later than m if an earlier trim replaced partition.json and
 	// then failed. The segments of that trim still have to be removed.
 	drop := func(m *segment.Meta) { *m = m.Drops(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
+	commit := func() error {
+		if err := p.withTree(func(t *merkle.Tree) error { return t.SaveEdge(plan.NewStart, p.opts.Mode.Perm()) }); err != nil {
+			return err
+		}
+		return p.meta.change(drop)
+	}
 	store := p.store()
-	err, removed := p.meta.change(drop), 0
+	err, removed := commit(), 0
 	for i := 0; i < plan.dropped() && isDiskFull(err); i++ {
 		removeErr := store.RemoveIndex(store.Pair(plan.Segments[i].Base))
 		if errors.Is(removeErr, fs.ErrNotExist) {
@@ -30,7 +37,7 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 			return errors.Join(err, removeErr)
 		}
 		removed++
-		err = p.meta.change(drop)
+		err = commit()
 	}
 	if err != nil && removed > 0 {
 		err = fmt.Errorf("%w (removed the index of %s to free space; trim again, or run 'jlq repair' to rebuild the indexes)",
@@ -43,7 +50,7 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 // for a failed sync, which must never be retried.
 func isDiskFull(err error) bool {
 	pe, ok := errors.AsType[*fs.PathError](err)
-	return ok && (pe.Op == "open" || pe.Op == "write") &&
+	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") &&
 		(errors.Is(pe.Err, syscall.ENOSPC) || errors.Is(pe.Err, syscall.EDQUOT))
 }
 
@@ -75,6 +82,9 @@ func (p *Partition) removeDropped() (removed int, err error) {
 	}
 	if len(errs) > 0 {
 		return removed, errors.Join(errs...)
+	}
+	if err := p.withTree(func(t *merkle.Tree) error { return t.RemoveEdges(meta.Start) }); err != nil {
+		return removed, err
 	}
 	if err := p.opts.FS.SyncDir(p.place.Path); err != nil {
 		return removed, err

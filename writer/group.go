@@ -127,6 +127,10 @@ func (w *Writer) commitForming(g *group) {
 // commit brings a group to the disk and publishes it. One group is on its way
 // at a time: its caller leads, or has the turn.
 func (w *Writer) commit(g *group) {
+	if err := w.owner.admit(); err != nil {
+		g.result = result{err: err}
+		return
+	}
 	if w.opts.rolls() {
 		w.mu.Lock()
 		w.rollBefore(len(g.ends), int64(len(g.buf)))
@@ -146,6 +150,9 @@ func (w *Writer) commit(g *group) {
 	stored, err := 0, w.Err() // checkFiles may have stopped the writer meanwhile
 	if err == nil {
 		stored, err = w.store(g.buf, g.ends)
+	}
+	if stored > 0 && w.owner.Stored != nil {
+		w.owner.Stored(w.active.Base, g.buf[:g.ends[stored-1]-start])
 	}
 	w.outcome(g, stored, err)
 	w.committing.Unlock()

@@ -27,6 +27,16 @@ type Owner struct {
 	// Rolled is called after a successful roll. It must not block.
 	Rolled func()
 
+	// Admit is called before each batch of a SyncAlways writer, and for an empty append.
+	// Its error fails the append. It may be nil, and it may be called concurrently with
+	// the other functions.
+	Admit func() error
+
+	// Stored receives the lines that a SyncAlways writer has added to the segment at
+	// base. They are durable, and valid only during the call. It may be nil, and it may
+	// be called concurrently with Save.
+	Stored func(base uint64, lines []byte)
+
 	// Relock moves the lock of the records file to the file that has replaced it.
 	// It may be nil.
 	Relock func(records string) error
@@ -58,4 +68,11 @@ type Taken struct {
 	Position  int64           // synced byte position, according to partition.json
 	Created   time.Time       // as in Owner
 	Recovered bool            // recovery ran, so all records are durable
+}
+
+func (o *Owner) admit() error {
+	if o.Admit == nil {
+		return nil
+	}
+	return o.Admit()
 }

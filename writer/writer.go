@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"sync"
@@ -100,7 +101,7 @@ func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
 	case len(data) == 0 && expect == nil:
-		r = result{first: w.Next(), err: w.Err()}
+		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.owner.admit())}
 	case expect != nil || w.lines(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
 		r = w.appendAlone(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():

@@ -21,15 +21,16 @@ const (
 
 // Place holds the paths of a log's consumer group files.
 type Place struct {
-	Path      string // the topic, partition directory or plain file
-	Dir       string // the directory that contains File
-	File      string // offsets.json
-	Lock      string // the file whose lock guards File
-	Groups    string // parent of each group's lock directory
-	Dead      string // directory of the dead letters
-	Topic     string // the topic's name; "" outside a topic
-	Partition int    // the selected partition; -1 for a whole topic
-	Bare      bool   // the log is a plain file
+	Path       string // the topic, partition directory or plain file
+	Dir        string // the directory that contains File
+	File       string // offsets.json
+	Lock       string // the file whose lock guards File
+	Groups     string // parent of each group's lock directory
+	Dead       string // directory of the dead letters
+	Topic      string // the topic's name; "" outside a topic
+	Partition  int    // the selected partition; -1 for a whole topic
+	Partitions int    // the count in topic.json; 0 outside a topic
+	Bare       bool   // the log is a plain file
 }
 
 // Key returns the key of a partition in the offsets file.
@@ -89,18 +90,18 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 	case !info.Mode.IsDir():
 		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	}
-	name, ok, err := readTopic(fsys, path)
+	topic, ok, err := readTopic(fsys, path)
 	if err != nil {
 		return Place{}, err
 	}
 	if ok {
-		return dirAt(path, name, -1), nil
+		return dirAt(path, topic, -1), nil
 	}
 	place, ok, err := inTopic(fsys, path)
 	if err != nil || ok {
 		return place, err
 	}
-	return dirAt(path, "", 0), nil
+	return dirAt(path, topicMeta{}, 0), nil
 }
 
 // locateBare is Locate for a plain file. It fails if there is a separate offsets file
@@ -129,12 +130,12 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, place.File)}
 }
 
-func dirAt(dir, topic string, partition int) Place {
+func dirAt(dir string, topic topicMeta, partition int) Place {
 	file := filepath.Join(dir, fileName)
 	return Place{
 		Path: dir, Dir: dir, File: file, Lock: file + ".lock",
 		Groups: filepath.Join(dir, "groups"), Dead: filepath.Join(dir, "dead"),
-		Topic: topic, Partition: partition,
+		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions,
 	}
 }
 
@@ -193,38 +194,42 @@ func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
 	return dirAt(dir, topic, number), true, nil
 }
 
-// readTopic returns the name in dir's topic.json. ok is false if the file is missing.
-func readTopic(fsys vfs.FS, dir string) (name string, ok bool, err error) {
+// topicMeta is the part of topic.json that a Place needs.
+type topicMeta struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+}
+
+// readTopic reads dir's topic.json. ok is false if the file is missing.
+func readTopic(fsys vfs.FS, dir string) (topic topicMeta, ok bool, err error) {
 	path := filepath.Join(dir, topicName)
 	data, err := vfs.ReadFile(fsys, path, maxTopicBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", false, nil
+		return topicMeta{}, false, nil
 	}
 	if err != nil {
-		return "", false, err
+		return topicMeta{}, false, err
 	}
-	if name, err = parseTopic(data); err != nil {
-		return "", false, &fs.PathError{Op: "open", Path: path, Err: err}
+	if topic, err = parseTopic(data); err != nil {
+		return topicMeta{}, false, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
-	return name, true, nil
+	return topic, true, nil
 }
 
-// parseTopic checks the format of a topic.json and returns the topic name.
-func parseTopic(data []byte) (string, error) {
+// parseTopic checks the format of a topic.json and parses it.
+func parseTopic(data []byte) (topicMeta, error) {
 	var version struct {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(data, &version); err != nil {
-		return "", err
+		return topicMeta{}, err
 	}
 	if version.Format > topicFormat {
-		return "", fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
+		return topicMeta{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
 	}
-	var topic struct {
-		Name string `json:"name"`
-	}
+	var topic topicMeta
 	if err := json.Unmarshal(data, &topic); err != nil {
-		return "", err
+		return topicMeta{}, err
 	}
-	return topic.Name, CheckName(topic.Name)
+	return topic, CheckName(topic.Name)
 }

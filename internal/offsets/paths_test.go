@@ -28,8 +28,8 @@ func TestLocate(t *testing.T) {
 	require.NoError(t, os.WriteFile(at("app.jsonl"), nil, 0o600))
 
 	for name, want := range map[string]Place{
-		"t":         {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partition: -1},
-		"t/0":       {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partition: 0},
+		"t":         {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partitions: 4, Partition: -1},
+		"t/0":       {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partitions: 4, Partition: 0},
 		"t/x":       {Path: at("t/x"), Dir: at("t/x"), File: at("t/x", "offsets.json"), Groups: at("t/x", "groups"), Dead: at("t/x", "dead")},
 		"t/00":      {Path: at("t/00"), Dir: at("t/00"), File: at("t/00", "offsets.json"), Groups: at("t/00", "groups"), Dead: at("t/00", "dead")},
 		"lone":      {Path: at("lone"), Dir: at("lone"), File: at("lone", "offsets.json"), Groups: at("lone", "groups"), Dead: at("lone", "dead")},

@@ -31,6 +31,10 @@ type Report struct {
 	Leftovers int  // segments without records that broken-off rolls left behind, and that were removed
 	Trimmed   int  // segments below the start of the log that were removed, which a crash had kept from it
 
+	// UnsignedFrom to UnsignedTo (half-open) are the offsets of an audit log that had
+	// no signature, and were signed as adopted.
+	UnsignedFrom, UnsignedTo uint64
+
 	WasChecked string // how the records so far were checked, where the new writer checks more
 
 	NewlineAdded   bool // a bare file's last line got its newline
@@ -65,6 +69,9 @@ func (r Report) Lines() []string {
 	}
 	if r.Trimmed > 0 {
 		say("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
+	}
+	if r.UnsignedTo > r.UnsignedFrom {
+		say("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", span(r.UnsignedFrom, r.UnsignedTo))
 	}
 	if r.WasChecked != "" {
 		say("existing records passed only %s validation and are unchanged; new records are validated strictly", r.WasChecked)

@@ -1,0 +1,299 @@
+package partition
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+	"example.com/jlq/writer"
+)
+
+// SigningKey signs the checkpoints of an audit log. Package
+// [example.com/jlq/audit] creates and loads keys. A key is immutable, and several
+// logs can share one. Its methods are:
+//
+//	Public() *PublicKey // the audit.PublicKey that verifies its signatures
+//	String() string     // its name and short hash, never the secret
+type SigningKey = merkle.Key
+
+// InitAudit makes a new or existing partition an audit log, and signs the records
+// that it has with [Options.SigningKey]. It opens the log as [Open] does, and reports
+// to [Options.Progress]. It is safe to interrupt, and to repeat with the same key.
+// For a topic, use package [example.com/jlq/audit].
+func InitAudit(ctx context.Context, path string, opts *Options) error {
+	o := opts.withDefaults()
+	if o.SigningKey == nil {
+		return fmt.Errorf("%s: %w", path, ErrNoKey)
+	}
+	o.initAudit, o.Retention, o.Compress = ctx, Retention{}, false
+	p, err := Open(path, &o)
+	if err != nil {
+		return err
+	}
+	return p.Close()
+}
+
+// RotateKey replaces the signing key of an audit log, which must be open with its
+// current key. Both keys sign the checkpoint that records the change. Writers that
+// have the old key then fail with [ErrWrongKey]. After an error, either key may be
+// current, and the log must be reopened.
+func (p *Partition) RotateKey(next *SigningKey) error {
+	if p.write == nil {
+		return ErrReadOnly
+	}
+	if p.signing == nil || next == nil {
+		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
+	}
+	return p.write.Alone(func(writer.Turn) error { return p.signing.rotate(next) })
+}
+
+// checkAuditOptions rejects options that an audit log cannot have.
+func (p *Partition) checkAuditOptions() error {
+	if p.signing == nil && !p.audited.Load() {
+		return nil
+	}
+	if p.place.Bare {
+		return fmt.Errorf("%s: %w: a plain file cannot be signed; import it into a partition directory", p.place.Path, ErrNotAudit)
+	}
+	if p.opts.Sync != SyncAlways {
+		return fmt.Errorf("%s: %w: an audit log needs the sync mode always, not %s", p.place.Path, fs.ErrInvalid, p.opts.Sync)
+	}
+	return nil
+}
+
+// admitAudit returns an error if an append could not be signed.
+func (p *Partition) admitAudit() error {
+	if p.signing != nil {
+		return p.signing.admit()
+	}
+	if p.audited.Load() {
+		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
+	}
+	return nil
+}
+
+// hasCheckpoint reports whether the log is an audit log, even if a crash, a repair or
+// an older version has left partition.json without the mark.
+func (p *Partition) hasCheckpoint() (bool, error) {
+	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, merkle.CheckpointName))
+	return err == nil, ignoreMissing(err)
+}
+
+// detectAudit determines whether the locked log is an audit log. It runs before
+// recovery, so that a writer with the wrong key or sync mode changes nothing.
+func (p *Partition) detectAudit(meta *segment.Meta) error {
+	if !p.audited.Load() && (meta == nil || !meta.Audit) {
+		if found, err := p.hasCheckpoint(); !found {
+			return err
+		}
+	}
+	p.audited.Store(true)
+	if err := p.checkAuditOptions(); err != nil {
+		return err
+	}
+	return p.loadSigner(meta)
+}
+
+// loadSigner brings the signer up to the log's checkpoint, which another shared writer
+// may have replaced. meta may be nil.
+func (p *Partition) loadSigner(meta *segment.Meta) error {
+	s, fsys, dir := p.signing, p.opts.FS, p.place.Path
+	if s == nil {
+		return nil
+	}
+	c, err := merkle.ReadCheckpoint(fsys, dir)
+	if err != nil {
+		return err
+	}
+	var last *merkle.Checkpoint
+	if s.signer != nil {
+		last = s.signer.Signed()
+	}
+	if last != nil && s.err == nil && bytes.Equal(last.Note, c.Note) {
+		return nil
+	}
+	signer, err := merkle.Load(fsys, dir, p.opts.Mode.Perm(), s.key, c)
+	if err != nil {
+		return err
+	}
+	if last != nil {
+		extends := c.Origin == last.Origin && c.Size >= last.Size && c.HistoryBytes >= last.HistoryBytes
+		if extends && (meta == nil || meta.Start <= last.Next()) { // otherwise the leaves are trimmed
+			tree, err := merkle.OpenTree(fsys, dir, c)
+			if err != nil {
+				return err
+			}
+			root, err := tlog.TreeHash(last.Size, tree)
+			if err != nil {
+				return err
+			}
+			extends = root == last.Root
+		}
+		if !extends {
+			return fmt.Errorf("%s: %w: the log was rolled back or replaced while it was open", dir, ErrAuditMismatch)
+		}
+	}
+	s.signer, s.err = signer, nil
+	return nil
+}
+
+// recoverAudit signs the records below next that recovery found unsigned, and adds
+// them to report. For a new audit log, it writes the first checkpoint.
+//
+// The effect of a power loss before each step:
+//
+//	write the hashes      nothing has changed
+//	write the checkpoint  the hashes are ignored, and the next attempt overwrites them
+//	mark partition.json   the next writer finds the checkpoint and adds the mark
+func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error) {
+	s, dir, explicit := p.signing, p.place.Path, p.opts.initAudit != nil
+	if s == nil {
+		return nil
+	}
+	defer func() { s.err, s.needsRecovery = err, err != nil }() // for the next batch of a shared writer
+	place, err := offsets.Locate(p.opts.FS, dir)
+	if err != nil {
+		return err
+	}
+	var member merkle.Member
+	if place.Topic != "" {
+		member = merkle.Member{Topic: place.Topic, Partition: place.Partition, Partitions: place.Partitions}
+	}
+	if !p.audited.Load() {
+		// Otherwise, removing the audit files would get any content signed.
+		if !explicit && (next > 0 || place.Topic != "") {
+			return fmt.Errorf("%s: %w", dir, ErrNotAudit)
+		}
+		s.signer = merkle.Create(p.opts.FS, dir, p.opts.Mode.Perm(), s.key, p.meta.current().Start)
+		s.signer.Join(member)
+	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
+		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions {
+		s.signer.Join(member) // any other change would approve a moved or removed partition
+	}
+
+	from := s.signer.Next()
+	if next < from {
+		return fmt.Errorf("%s: %w: the signed records from offset %d on are missing", dir, ErrAuditMismatch, next)
+	}
+	if next > from {
+		if err := p.hashStored(s.signer, next); err != nil {
+			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
+		}
+	}
+	if err := s.signer.Adopt(); err != nil {
+		return err
+	}
+	if !p.audited.Swap(true) {
+		return p.meta.change(func(m *segment.Meta) { m.Audit = true })
+	}
+	if next > from {
+		report.UnsignedFrom, report.UnsignedTo = from, next
+	}
+	return nil
+}
+
+// hashStored reads the records that signer lacks, up to offset next, and adds them.
+func (p *Partition) hashStored(signer *merkle.Signer, next uint64) (err error) {
+	meta := p.meta.current()
+	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, MaxRecordBytes: p.lineLimit(&meta)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	if c := signer.Signed(); c != nil && c.Size > 0 && c.Next() > meta.Start {
+		if err := checkLastSigned(p.opts.FS, log, c); err != nil {
+			return err
+		}
+	}
+	ctx := cmp.Or(p.opts.initAudit, context.Background())
+	pairs := segment.Kept(p.pairs, signer.Next())
+	var done, total int64
+	for _, pair := range pairs {
+		info, err := p.store().Stat(pair)
+		if err != nil {
+			return err
+		}
+		total += info.Size
+	}
+	for i, pair := range pairs {
+		end := next
+		if i+1 < len(pairs) {
+			end = pairs[i+1].Base
+		}
+		for block, err := range log.Blocks(signer.Next(), end) {
+			if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+				return err
+			}
+			if signer.Add(pair.Base, block.Data); signer.Full() {
+				if err := signer.Flush(); err != nil {
+					return err
+				}
+			}
+			if done += int64(len(block.Data)); p.opts.Progress != nil && p.opts.initAudit != nil {
+				p.opts.Progress(done, total)
+			}
+		}
+		if signer.Next() != end {
+			return &fs.PathError{Op: "read", Path: pair.Records, Err: ErrIndexMismatch}
+		}
+		if err := signer.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLastSigned checks that the last record of c is in place. After an insertion,
+// the records that appear unsigned are old ones, and must not be signed a second time.
+func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
+	dir := log.Place().Path
+	tree, err := merkle.OpenTree(fsys, dir, c)
+	if err != nil {
+		return err
+	}
+	var signed tlog.Hash
+	if err := tree.Read(0, c.Size-1, signed[:]); err != nil {
+		return err
+	}
+	data, err := log.Get(c.Next() - 1)
+	if err == nil && tlog.RecordHash(data) != signed {
+		err = fmt.Errorf("%s: %w: record %d is not the record that was signed", dir, ErrAuditMismatch, c.Next()-1)
+	}
+	return err
+}
+
+// checkpoint returns the log's checkpoint, or nil if it is not an audit log.
+func (p *Partition) checkpoint() (*merkle.Checkpoint, error) {
+	if p.meta != nil && !p.audited.Load() { // a writer knows without reading
+		return nil, nil
+	}
+	c, err := merkle.ReadCheckpoint(p.opts.FS, p.place.Path)
+	if errors.Is(err, ErrNotAudit) {
+		return nil, nil
+	}
+	return c, err
+}
+
+// withTree calls do with the stored tree if the log is an audit log.
+func (p *Partition) withTree(do func(*merkle.Tree) error) error {
+	c, err := p.checkpoint()
+	if c == nil {
+		return err
+	}
+	tree, err := merkle.OpenTree(p.opts.FS, p.place.Path, c)
+	if err != nil {
+		return err
+	}
+	return do(tree)
+}
