@@ -144,7 +144,7 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 		return nil, err
 	}
 	p, err := partition.Open(d.dir, &partition.Options{
-		MaxRecordBytes: maxLetter, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
+		MaxRecordBytes: maxLetter, Override: partition.AllSettings, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
 	})
 	d.p = p
 	return p, err

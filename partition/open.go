@@ -30,6 +30,9 @@ var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
 // [ErrLocked], or waits if [Options.Shared] is set. It then recovers from any
 // crash; see [Partition.Recovery]. It refuses a file of another format with
 // [ErrForeignFormat].
+//
+// Open applies the log's stored [Config]. If that is invalid, the error is a
+// [*ConfigError].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
@@ -47,7 +50,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if lines := p.recovery.Lines(); len(lines) > 0 {
 		o.Logger.Info(strings.Join(lines, "; "), "log", path)
 	}
-	if o.Retention.any() && !o.hasSegmentLimit() {
+	if o.Retention.any() && !p.opts.hasSegmentLimit() {
 		// The disk would fill up unnoticed, so this is reported even without a Logger.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
 			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
@@ -71,6 +74,9 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 // After an error, the caller must release the locks.
 func (p *Partition) open(path string) error {
 	if err := p.find(path); err != nil {
+		return err
+	}
+	if err := p.applyConfig(); err != nil {
 		return err
 	}
 	active, next, err := p.recoverFirst()

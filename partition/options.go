@@ -88,6 +88,11 @@ type Options struct {
 	// can be opened, rolled and trimmed, but appends fail with [ErrNoKey].
 	SigningKey *SigningKey
 
+	// Override lists the settings whose option applies even if it is zero. For the
+	// others, a zero option selects the value that is stored with the log; see
+	// [Config]. With [AllSettings], Open does not read the stored settings.
+	Override Setting
+
 	// Compact stores multi-line JSON on one line instead of rejecting it.
 	Compact bool
 

@@ -81,6 +81,8 @@ type Partition struct {
 	rollError     string         // why the last roll was deferred; "" if it succeeded
 	unlistedRolls int            // rolls left before the directory is listed again
 
+	configured Setting // the options that came from config.json
+
 	trimming  sync.Mutex // serializes trims
 	retention retentionState
 	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,

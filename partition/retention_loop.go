@@ -49,6 +49,9 @@ func (r *retentionState) wake() {
 
 // retentionLoop applies Options.Retention from Open until Close.
 func (p *Partition) retentionLoop() {
+	if !p.awaitUse(p.retention.quit) {
+		return
+	}
 	policy := TrimPolicy{Retention: p.opts.Retention, brief: true}
 	for closing := false; ; {
 		plan, err := p.trim(&policy, false)

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 
@@ -13,7 +14,7 @@ import (
 const DefaultGroup = "queue"
 
 // DefaultSegmentBytes is the segment size used with Options.DropConsumed if
-// Options.Log sets no segment limit.
+// neither Options.Log nor the log's [partition.Config] sets a segment limit.
 const DefaultSegmentBytes = 16 << 20
 
 // Options configures a queue. A nil *Options selects the defaults, which are the
@@ -66,18 +67,24 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	}
 	out.Delivery.Logger = cmp.Or(out.Delivery.Logger, out.Log.Logger)
 	out.Delivery.Mode = cmp.Or(out.Delivery.Mode, out.Log.Mode)
-	if out.DropConsumed {
-		dropConsumed(&out.Log)
-	}
 	return out, nil
 }
 
 // dropConsumed configures retention to drop sealed segments that no group needs.
-func dropConsumed(log *partition.Options) {
-	if log.SegmentBytes == 0 && log.SegmentRecords == 0 && log.SegmentAge == 0 {
+func dropConsumed(path string, log *partition.Options) error {
+	all := *log
+	if log.Override != partition.AllSettings {
+		stored, _, err := partition.ReadConfig(path, log)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		stored.Apply(&all)
+	}
+	if all.SegmentBytes == 0 && all.SegmentRecords == 0 && all.SegmentAge == 0 {
 		log.SegmentBytes = DefaultSegmentBytes
 	}
 	if log.Retention.MaxSegments == 0 {
 		log.Retention.MaxSegments = 1
 	}
+	return nil
 }

@@ -51,6 +51,9 @@ type Queue[T any] struct {
 // with [partition.ErrLocked] if another process holds the lock.
 func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	o, err := opts.withDefaults()
+	if err == nil && o.DropConsumed {
+		err = dropConsumed(path, &o.Log)
+	}
 	if err != nil {
 		return nil, err
 	}

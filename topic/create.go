@@ -93,7 +93,7 @@ func makePartitions(o *Options, dir string, from, to int, perm fs.FileMode) erro
 			return err
 		}
 		// Opening makes the name of a new directory durable, too.
-		p, err := partition.Open(path, &partition.Options{Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork})
+		p, err := partition.Open(path, &partition.Options{Override: partition.AllSettings, Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork})
 		if err == nil {
 			err = p.Close()
 		}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -64,8 +63,12 @@ in order. Records without the field are distributed round-robin and counted in t
 report. --ack prints record IDs such as orders-0@42.
 
 A partition keeps appending to one segment unless --segment-bytes, --segment-records or
---segment-age is set. These limits are not saved, so pass them on every run. If a new
-segment cannot be created, append prints a warning and continues in the old one.
+--segment-age is set. If a new segment cannot be created, append prints a warning and
+continues in the old one. --compress compresses the sealed segments.
+
+append applies the segment, retention and compression settings that 'jlq config' stored.
+A flag replaces that one setting for this run and stores nothing. A limit of 0, or
+--compress=false, turns the setting off.
 
 --keep-bytes, --keep-records, --keep-segments and --max-age drop the oldest segments
 while append runs; see 'jlq help trim'. The strictest limit applies. The active segment
@@ -94,17 +97,14 @@ type appendCommand struct {
 	ack                   bool
 	key                   fieldFlag
 	max                   sizeFlag
-	segmentBytes          diskSizeFlag
-	segmentRecords        countFlag
-	segmentAge            ageFlag
-	keep                  keepFlags
+	settings              settingFlags
 
 	logs     []*partition.Partition // every partition that can receive records
 	poisoned poisonWarnings
 }
 
 func (a *app) appendCmd() *cobra.Command {
-	c := &appendCommand{app: a, sync: newChoice("always", "interval", "os"), validate: newChoice("strict", "frame"), max: 16 << 20, segmentRecords: -1}
+	c := &appendCommand{app: a, sync: newChoice("always", "interval", "os"), validate: newChoice("strict", "frame"), max: 16 << 20}
 	c.input = newChoice(frame.Kinds...)
 	cmd := &cobra.Command{
 		Use:   "append LOG [FILE…|-]",
@@ -131,10 +131,7 @@ func (a *app) appendCmd() *cobra.Command {
 	f.BoolVar(&c.Options.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
 	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
 	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires")
-	f.Var(&c.segmentBytes, "segment-bytes", "start a new segment before the active one exceeds `BYTES`, such as 64M or 1G")
-	f.Var(&c.segmentRecords, "segment-records", "start a new segment before the active one exceeds `N` records")
-	f.Var(&c.segmentAge, "segment-age", "start a new segment when the first record of the active one is `AGE` old, such as 24h or 7d")
-	c.keep.add(cmd)
+	c.settings.add(cmd, partition.AllSettings)
 	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of new files (default: those of the log, or 0600 for a new log); directories also get search permission")
 	f.BoolVar(&c.Options.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
@@ -144,7 +141,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
-	if err := cmp.Or(c.configure(), checkAppendArgs(path, files)); err != nil {
+	if err := cmp.Or(c.settings.configure("append", path, &c.Options), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
 	// The log is opened first, so that no input is consumed if it cannot be stored.
@@ -181,16 +178,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 func (c *appendCommand) configure() (err error) {
 	o := &c.Options
 	c.poisoned.Handler = c.logger().Handler()
-	o.Logger, o.MaxRecordBytes, o.Retention = slog.New(&c.poisoned), int(c.max), c.keep.retention()
-	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = int64(c.segmentBytes), uint64(max(c.segmentRecords, 0)), time.Duration(c.segmentAge)
-	switch {
-	case c.keep.nothing():
-		return &usageError{err: errors.New("append: a retention limit of 0 would keep no records"), hint: "to remove all records, run 'jlq trim --keep-records 0 --execute LOG'"}
-	case !c.keep.given() && (c.keep.heldBytes != 0 || c.keep.heldAge != 0):
-		return &usageError{err: errors.New("append: --max-held-bytes and --max-held-age require a retention limit"), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
-	case c.keep.given() && o.SegmentBytes == 0 && o.SegmentRecords == 0 && o.SegmentAge == 0:
-		return &usageError{err: errors.New("append: retention drops whole segments, so it requires a segment limit"), hint: "add --segment-bytes, --segment-records or --segment-age"}
-	}
+	o.Logger, o.MaxRecordBytes = slog.New(&c.poisoned), int(c.max)
 	if c.input.value != "auto" {
 		c.Input = frame.Kind(c.input.value)
 	}

@@ -138,6 +138,8 @@ func (a *app) complain(err error) {
 	a.report("%v", err)
 	if usage, ok := errors.AsType[*usageError](err); ok {
 		a.hint(usage.hint)
+	} else if invalid, ok := errors.AsType[*partition.ConfigError](err); ok {
+		a.hint(configHint(invalid))
 	} else if other, ok := errors.AsType[*foreign.Error](err); ok {
 		a.hint(conversionHint(other))
 	} else {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/units"
 )
 
 // sizeFlag is a number of bytes, with or without a unit.
 type sizeFlag int
 
 func (f *sizeFlag) Type() string   { return "BYTES" }
-func (f *sizeFlag) String() string { return sizeText(int64(*f)) }
+func (f *sizeFlag) String() string { return units.Size(int64(*f)) }
 
 func (f *sizeFlag) Set(text string) error {
 	n, err := parseSize(text, maxSize)
@@ -39,7 +39,7 @@ func (f *diskSizeFlag) String() string {
 	if *f == 0 {
 		return ""
 	}
-	return sizeText(int64(*f))
+	return units.Size(int64(*f))
 }
 
 func (f *diskSizeFlag) Set(text string) error {
@@ -50,30 +50,8 @@ func (f *diskSizeFlag) Set(text string) error {
 
 const maxDiskSize = 1 << 60
 
-// parseSize parses a size of 1 to most bytes: 4096, 64K, 16M, 1G, 1T
-// (powers of 1,024).
-func parseSize(text string, most int64) (int64, error) {
-	digits := strings.TrimRight(text, "KMGTiBkb")
-	unit := strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(text[len(digits):]), "B"), "I")
-	shift, ok := map[string]int{"": 0, "B": 0, "K": 10, "M": 20, "G": 30, "T": 40}[unit]
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || !ok {
-		return 0, fmt.Errorf("%q is not a size, such as 4096, 64K or 16M", text)
-	}
-	if n < 1 || n > most>>shift {
-		return 0, fmt.Errorf("%q: want 1 to %s bytes", text, sizeText(most))
-	}
-	return n << shift, nil
-}
-
-// sizeText is the inverse of parseSize.
-func sizeText(n int64) string {
-	units := []string{"", "K", "M", "G", "T"}
-	for n > 0 && n%1024 == 0 && len(units) > 1 {
-		n, units = n/1024, units[1:]
-	}
-	return strconv.FormatInt(n, 10) + units[0]
-}
+// parseSize parses a size of 1 to most bytes.
+func parseSize(text string, most int64) (int64, error) { return units.ParseSize(text, 1, most) }
 
 // choice is an enumerated flag whose first value is the default.
 type choice struct {
@@ -108,18 +86,12 @@ func (f *ageFlag) String() string {
 	return time.Duration(*f).String()
 }
 
-// Set parses a Go duration, optionally preceded by a number of days: 90s, 7d, 1d12h.
 func (f *ageFlag) Set(text string) error {
-	days, rest, found := strings.Cut(text, "d")
-	if !found {
-		days, rest = "0", text
+	d, err := units.ParseAge(text)
+	if err != nil {
+		return err
 	}
-	n, daysErr := strconv.ParseUint(days, 10, 16)
-	d, err := time.ParseDuration(cmp.Or(rest, "0"))
-	if daysErr != nil || err != nil {
-		return fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d", text)
-	}
-	if d += time.Duration(n) * 24 * time.Hour; d <= 0 {
+	if d == 0 {
 		return fmt.Errorf("%q: want a positive duration", text)
 	}
 	*f = ageFlag(d)

@@ -63,6 +63,10 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if slices.Contains(commandLineOnly, flag) {
 		return nil
 	}
+	// A variable that is meant for append must not be stored, or make import drop records.
+	if cmd.Name() == "config" && flag != "json" && flag != "mode" || cmd.Name() == "import" && slices.Contains(settingNames(), flag) {
+		return nil
+	}
 	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
 	return []string{variableName(path + " " + flag), variableName(flag)}
 }

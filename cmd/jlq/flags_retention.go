@@ -1,49 +1,101 @@
 package main
 
 import (
-	"math"
-	"time"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/partition"
 )
 
-// keepFlags are the retention limits of append and trim.
-type keepFlags struct {
-	records, segments countFlag // negative if not set
-	bytes             diskSizeFlag
-	age               ageFlag
-	heldBytes         diskSizeFlag
-	heldAge           ageFlag
+const holdLimits = partition.SettingMaxHeldBytes | partition.SettingMaxHeldAge
+
+// settingUsage describes the flag of each setting.
+var settingUsage = []struct {
+	partition.Setting
+	typ, usage string
+}{
+	{partition.SettingSegmentBytes, "BYTES", "start a new segment before the active one exceeds `BYTES`, such as 64M or 1G"},
+	{partition.SettingSegmentRecords, "N", "start a new segment before the active one exceeds `N` records"},
+	{partition.SettingSegmentAge, "DURATION", "start a new segment when the first record of the active one is `AGE` old, such as 24h or 7d"},
+	{partition.SettingMaxBytes, "BYTES", "drop the oldest segments, keeping at least `BYTES` of records, such as 20G (the index adds 8 bytes per record)"},
+	{partition.SettingMaxRecords, "N", "drop the oldest segments, keeping at least `N` records"},
+	{partition.SettingMaxSegments, "N", "drop the oldest segments, keeping `N`; an empty active segment does not count"},
+	{partition.SettingMaxAge, "DURATION", "drop the oldest segments whose last append is older than `AGE`, such as 36h or 7d"},
+	{partition.SettingMaxHeldBytes, "BYTES", "stop keeping a segment for consumer groups once `BYTES` of newer records exist"},
+	{partition.SettingMaxHeldAge, "DURATION", "stop keeping a segment for consumer groups once its last append is older than `AGE`"},
+	{partition.SettingCompress, "bool", "compress sealed segments (see 'jlq help compress')"},
 }
 
-func (f *keepFlags) add(cmd *cobra.Command) {
-	f.records, f.segments = -1, -1
-	cmd.Flags().Var(&f.records, "keep-records", "drop the oldest segments, keeping at least `N` records")
-	cmd.Flags().Var(&f.bytes, "keep-bytes", "drop the oldest segments, keeping at least `BYTES` of records, such as 20G (the index adds 8 bytes per record)")
-	cmd.Flags().Var(&f.segments, "keep-segments", "drop the oldest segments, keeping `N`; an empty active segment does not count")
-	cmd.Flags().Var(&f.age, "max-age", "drop the oldest segments whose last append is older than `AGE`, such as 36h or 7d")
-	cmd.Flags().Var(&f.heldBytes, "max-held-bytes", "stop keeping a segment for consumer groups once `BYTES` of newer records exist")
-	cmd.Flags().Var(&f.heldAge, "max-held-age", "stop keeping a segment for consumer groups once its last append is older than `AGE`")
-}
-
-// given reports whether a limit is set. The --max-held flags alone drop nothing.
-func (f *keepFlags) given() bool {
-	return f.records >= 0 || f.segments >= 0 || f.bytes != 0 || f.age != 0
-}
-
-// nothing reports whether a limit is 0, which partition.Retention cannot express.
-func (f *keepFlags) nothing() bool { return f.records == 0 || f.segments == 0 }
-
-func (f *keepFlags) retention() partition.Retention {
-	return partition.Retention{
-		MaxRecords:  uint64(max(f.records, 0)),
-		MaxBytes:    int64(f.bytes),
-		MaxSegments: int(min(max(f.segments, 0), math.MaxInt32)),
-		MaxAge:      time.Duration(f.age),
-
-		MaxHeldBytes: int64(f.heldBytes),
-		MaxHeldAge:   time.Duration(f.heldAge),
+// settingNames returns the flag names in the order of settingUsage.
+func settingNames() (names []string) {
+	for _, s := range settingUsage {
+		names = append(names, s.String())
 	}
+	return names
+}
+
+// settingFlags are the segment, retention and compression flags.
+type settingFlags struct {
+	values partition.Config
+	given  partition.Setting // includes the flags that are 0 or false
+}
+
+func (f *settingFlags) add(cmd *cobra.Command, which partition.Setting) {
+	for _, s := range settingUsage {
+		if which&s.Setting == 0 {
+			continue
+		}
+		flag := cmd.Flags().VarPF(parsed(s.typ, func(text string) error {
+			f.given |= s.Setting
+			return f.values.Set(s.Setting, text)
+		}), s.String(), "", s.usage)
+		if s.typ == "bool" {
+			flag.NoOptDefVal = "true"
+		}
+	}
+}
+
+// zero reports whether the flag of one setting was given as 0.
+func (f *settingFlags) zero(s partition.Setting) bool { return f.given&s != 0 && !f.values.Has(s) }
+
+// overlay replaces the settings of c whose flags were given.
+func (f *settingFlags) overlay(c *partition.Config) (err error) {
+	for _, s := range settingUsage {
+		err = cmp.Or(err, c.Set(s.Setting&f.given, cmp.Or(f.values.Get(s.Setting), "0")))
+	}
+	return err
+}
+
+// configure sets the options of a writer of the log at path. It rejects flags that
+// would have no effect, even together with the stored settings.
+func (f *settingFlags) configure(command, path string, o *partition.Options) error {
+	f.values.Apply(o)
+	o.Override = f.given
+	if !f.values.Has(partition.RetentionLimits | holdLimits) {
+		return nil
+	}
+	all, _, err := partition.ReadConfig(path, nil)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = f.overlay(&all)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !all.Has(partition.RetentionLimits):
+		return &usageError{err: fmt.Errorf("%s: --max-held-bytes and --max-held-age require a retention limit", command), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
+	case !all.Has(partition.SegmentLimits):
+		return &usageError{err: fmt.Errorf("%s: retention drops whole segments, so it requires a segment limit", command), hint: "add --segment-bytes, --segment-records or --segment-age"}
+	}
+	return nil
+}
+
+// retentionOf returns the retention settings of c.
+func retentionOf(c partition.Config) partition.Retention {
+	var o partition.Options
+	c.Apply(&o)
+	return o.Retention
 }

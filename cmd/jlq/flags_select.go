@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/units"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -52,7 +53,7 @@ func (f *readFlags) refuseSmall(a *app, cmd *cobra.Command) error {
 		return nil
 	}
 	return &usageError{
-		err:  fmt.Errorf("%s: --max-record %s: must be at least %s, because records of that size are valid", cmd.Name(), f.max.String(), sizeText(jsonl.DefaultMaxBytes)),
+		err:  fmt.Errorf("%s: --max-record %s: must be at least %s, because records of that size are valid", cmd.Name(), f.max.String(), units.Size(jsonl.DefaultMaxBytes)),
 		hint: `to list the largest records, run: jlq cat LOG -F '%S %o\n' | sort -n | tail`,
 	}
 }

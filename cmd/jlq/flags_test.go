@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/units"
 )
 
 func TestParseSize(t *testing.T) {
@@ -52,7 +54,7 @@ func TestAgeFlag(t *testing.T) {
 
 func TestSizeText(t *testing.T) {
 	for n, want := range map[int64]string{0: "0", 1: "1", 1000: "1000", 1024: "1K", 16 << 20: "16M", 1 << 30: "1G"} {
-		require.Equal(t, want, sizeText(n))
+		require.Equal(t, want, units.Size(n))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/grep"
 	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/units"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -143,7 +144,7 @@ func (c *grepCommand) readPatterns(path string) error {
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxBytes+1))
 	if len(data) > maxBytes {
-		return fmt.Errorf("%s: more than %s of patterns", path, sizeText(maxBytes))
+		return fmt.Errorf("%s: more than %s of patterns", path, units.Size(maxBytes))
 	}
 	if text := strings.TrimSuffix(string(data), "\n"); text != "" {
 		c.patterns = append(c.patterns, strings.Split(text, "\n")...)

@@ -34,7 +34,8 @@ line without a newline is skipped.
 
 Records keep their offsets, so LOG must be new or start with the same records. To resume
 an interrupted import, run it again. Exit code 0 means that all records are durable.
-FROM is never modified.
+FROM is never modified. Stored settings apply as in 'jlq append'; see 'jlq help config'.
+JLQ_ variables do not set the segment, retention and compression flags of import.
 
 Offsets are imported for the topic with the same name as LOG. If LOG is not a topic,
 select one entry with --topic, such as topic1-3. EQueue stores the last consumed offset,
@@ -53,6 +54,7 @@ type importCommand struct {
 	topic    string
 	max      sizeFlag
 	network  bool
+	settings settingFlags
 }
 
 func (a *app) importCmd() *cobra.Command {
@@ -74,6 +76,7 @@ func (a *app) importCmd() *cobra.Command {
 	f.BoolVar(&c.wrap, "wrap", false, "store each record as a JSON string")
 	f.StringVar(&c.topic, "topic", "", "import the offsets of `TOPIC` (default: the name of LOG); use TOPIC-N if LOG is not a topic")
 	f.Var(&c.max, "max-record", maxRecordUsage)
+	c.settings.add(cmd, partition.AllSettings)
 	f.BoolVar(&c.network, "allow-network", false, networkUsage)
 	return cmd
 }
@@ -105,9 +108,13 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	if err != nil {
 		return err
 	}
+	opts := partition.Options{Validate: validate, MaxRecordBytes: int(c.max), AllowNetwork: c.network, Logger: c.logger()}
+	if err := c.settings.configure("import", to, &opts); err != nil {
+		return err
+	}
 	var bar *ui.Progress
 	n, err := ingest.ImportRecords(ctx, from, to, ingest.ImportOptions{
-		Log:  partition.Options{Validate: validate, MaxRecordBytes: int(c.max), AllowNetwork: c.network, Logger: c.logger()},
+		Log:  opts,
 		Wrap: c.wrap,
 		Progress: func(pass string) func(done, total int64) {
 			bar.Finish()
@@ -116,6 +123,9 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		},
 	})
 	bar.Finish()
+	if n != nil && n.Dropped > 0 {
+		c.report("%s: retention dropped %s", to, ui.Records(n.Dropped))
+	}
 	switch {
 	case n != nil && n.Existing > 0:
 		c.report("%s: %s imported, %d already present", to, ui.Records(n.Stored), n.Existing)

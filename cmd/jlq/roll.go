@@ -26,7 +26,8 @@ is empty, roll does nothing and exits with code 1.
 On a topic, roll processes every partition. Empty active segments cause exit code 1 only
 if no segment was sealed.
 
-To roll while a writer is running, use 'jlq append --segment-bytes'.`,
+roll drops and compresses nothing, whatever settings are stored with the log. To make
+writers roll by themselves, use 'jlq config --segment-bytes'.`,
 		Example: `  jlq roll orders
   jlq append --segment-bytes 64M orders more.jsonl`,
 		Args: wantArgs(1, 1, "one LOG"),
@@ -45,7 +46,12 @@ func (a *app) roll(path string) error {
 		return damaged(path, noLog(path, err))
 	}
 	files := p.Log().Files()
-	err = p.Roll()
+	sealed := files[len(files)-1]
+	// Once the segment is sealed, another process may compress it.
+	info, err := os.Stat(sealed.Records)
+	if err == nil {
+		err = p.Roll()
+	}
 	_, next := p.Bounds()
 	if closeErr := p.Close(); closeErr != nil && !errors.Is(err, partition.ErrPoisoned) {
 		return errors.Join(err, closeErr)
@@ -53,11 +59,6 @@ func (a *app) roll(path string) error {
 	if errors.Is(err, partition.ErrEmptySegment) {
 		return missing("%s: active segment %d is empty; there is nothing to seal", path, next)
 	}
-	if err != nil {
-		return err
-	}
-	sealed := files[len(files)-1]
-	info, err := os.Stat(sealed.Records)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,10 @@ const trimLong = `trim drops the oldest segments of a partition. By default it i
 which segments would be dropped and why. --execute takes the writer lock and drops them.
 To trim while a writer is running, use 'jlq append --keep-bytes' or a related flag.
 
+Without --before, --max-age or a --keep flag, trim uses the limits that 'jlq config'
+stored. With any of them, it ignores all stored settings. Byte limits count the
+uncompressed size of the records.
+
 If several limits are set, the strictest applies. Only whole segments are dropped, so
 up to one segment more than the limit can remain. If the limits keep none of the active
 segment, it is sealed and dropped too. Offsets never change and are never reused.
@@ -47,7 +51,7 @@ The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock
 type trimCommand struct {
 	*app
 	readFlags
-	keep    keepFlags
+	keep    settingFlags
 	before  string
 	field   fieldFlag
 	execute bool
@@ -75,7 +79,7 @@ func (a *app) trimCmd() *cobra.Command {
 	c.readFlags.add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&c.before, "before", "", "drop segments that end before `OFFSET|@TIME`")
-	c.keep.add(cmd)
+	c.keep.add(cmd, partition.RetentionLimits|holdLimits)
 	c.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
 	f.BoolVar(&c.scan, "scan", false, scanHelp)
 	new(zoneFlag).add(cmd)
@@ -87,8 +91,20 @@ func (a *app) trimCmd() *cobra.Command {
 }
 
 func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
-	if c.before == "" && !c.keep.given() {
-		return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age"}
+	for _, s := range []partition.Setting{partition.SettingMaxBytes, partition.SettingMaxAge} {
+		if c.keep.zero(s) {
+			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}
+		}
+	}
+	if c.before == "" && c.keep.given&partition.RetentionLimits == 0 {
+		stored, _, err := partition.ReadConfig(path, nil)
+		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
+			return noLog(path, err)
+		}
+		if !stored.Has(partition.RetentionLimits) {
+			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
+		}
+		c.keep.values = stored
 	}
 	var before query.Range
 	if c.before != "" {
@@ -146,7 +162,7 @@ func (c *trimCommand) plan(ctx context.Context, path string, before query.Bound)
 		return plan, policy, err
 	}
 	defer p.Close()
-	policy = partition.TrimPolicy{Retention: c.keep.retention(), Force: c.force}
+	policy = partition.TrimPolicy{Retention: retentionOf(c.keep.values), Force: c.force}
 	switch policy.Before = before.N; {
 	case before.Kind == query.AtTime:
 		policy.Before, err = p.Log().TrimOffset(ctx, reader.TimeRange{Since: before.Time, Field: string(c.field), Scan: c.scan})
@@ -160,7 +176,7 @@ func (c *trimCommand) plan(ctx context.Context, path string, before query.Bound)
 		}
 		policy.Before = span.From
 	}
-	if c.keep.nothing() {
+	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
 		policy.Before = math.MaxUint64
 	}
 	plan, err = p.PlanTrim(policy)

@@ -41,7 +41,7 @@ var groups = [][]string{
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
 		"internal/seekable",
 	},
-	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell"},
+	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units"},
 }
 
 // denied lists imports that are forbidden although the order allows them.

@@ -13,7 +13,8 @@ import (
 
 // Reopen opens an existing partition directory for writing. It takes the sync mode,
 // validation and record limit from the last writer instead of opts, so that a roll
-// or trim does not change the guarantees recorded in partition.json.
+// or trim does not change the guarantees recorded in partition.json. It ignores the
+// stored settings, so nothing is dropped or compressed in the background.
 func Reopen(path string, opts partition.Options) (*partition.Partition, error) {
 	place, err := segment.Locate(vfs.OS, path)
 	if err != nil {
@@ -35,6 +36,7 @@ func Reopen(path string, opts partition.Options) (*partition.Partition, error) {
 			return nil, err
 		}
 	}
+	opts.Override = partition.AllSettings
 	return partition.Open(path, &opts)
 }
 

@@ -35,7 +35,7 @@ type ImportOptions struct {
 }
 
 // Imported counts the records in the destination of an import.
-type Imported struct{ Existing, Stored uint64 }
+type Imported struct{ Existing, Stored, Dropped uint64 }
 
 // ImportRecords copies a two-file partition (x.records and x.index) to the log at
 // to, preserving offsets. It validates the whole source before it opens the log.
@@ -97,7 +97,7 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 	if closeErr := p.Close(); err == nil {
 		err = closeErr
 	}
-	return &Imported{Existing: next, Stored: a.Result.Stored}, err
+	return &Imported{Existing: next, Stored: a.Result.Stored, Dropped: p.Stats().Retention.Records}, err
 }
 
 // source is a records file, up to the size that it had when it was opened.

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+const configLong = `config shows the segment, retention and compression settings that are stored with a
+partition or topic. With flags, it stores those settings and keeps the others. --unset
+or a value of 0 removes a setting. JLQ_ variables are never stored. If LOG does not
+exist, storing a setting creates an empty partition. A plain file has no settings.
+
+Every writer applies the stored settings: append, import and Go programs. A writer's own
+flag replaces that one setting for that run. For example, --max-age 0 or
+--compress=false turns it off. 'jlq trim LOG' without limits uses the stored ones.
+
+You can store settings while a writer is running, but they take effect only when it
+opens the log again. Restart it after you raise or remove a retention limit.
+
+config drops and compresses nothing itself, but reports the records that exceed the new
+limits. A writer starts to drop and compress once it has stored a record in the
+partition or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
+
+A topic has one set of settings. The limits apply to each of its partitions separately,
+including those that are added later.
+
+The settings are in LOG/config.json, which you can edit. If that file is invalid, writers
+refuse to start and readers are unaffected. Correct the file, or replace it with --reset.`
+
+type configCommand struct {
+	*app
+	settings             settingFlags
+	unset                partition.Setting
+	mode                 string
+	reset, json, network bool
+}
+
+func (a *app) configCmd() *cobra.Command {
+	c := &configCommand{app: a}
+	cmd := &cobra.Command{
+		Use:        "config LOG",
+		SuggestFor: []string{"settings", "configure", "retention"},
+		Short:      "show or store segment, retention and compression settings",
+		Long:       configLong,
+		Example: `  jlq config orders
+  jlq config --segment-bytes 64M --max-age 365d --compress orders
+  jlq config --unset max-age orders`,
+		Args: wantArgs(1, 1, "one LOG"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if both := c.unset & c.settings.given; both != 0 {
+				return badUsage(cmd, "cannot both set and unset %v", both)
+			}
+			c.settings.given |= c.unset
+			if c.settings.given != 0 || c.reset {
+				return noLog(args[0], c.store(cmd.Context(), args[0]))
+			}
+			_, err := c.show(args[0])
+			return noLog(args[0], err)
+		},
+	}
+	c.settings.add(cmd, partition.AllSettings)
+	f := cmd.Flags()
+	f.Var(parsed("NAMES", c.parseUnset), "unset", "remove the settings with these flag `NAMES`, such as max-age,compress")
+	f.BoolVar(&c.reset, "reset", false, "remove all stored settings first, even if config.json is invalid")
+	f.BoolVar(&c.json, "json", false, "print one JSON object, in bytes and nanoseconds; 0 means not set")
+	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of the files if the log is new (default 0600)")
+	f.BoolVar(&c.network, "allow-network", false, networkUsage)
+	return cmd
+}
+
+func (c *configCommand) parseUnset(text string) error {
+	names := settingNames()
+	for name := range strings.SplitSeq(text, ",") {
+		i := slices.Index(names, strings.ReplaceAll(name, "_", "-"))
+		if i < 0 {
+			return fmt.Errorf("want %s%s", strings.Join(names, ", "), help.DidYouMean(help.Nearest(name, names)))
+		}
+		c.unset |= settingUsage[i].Setting
+	}
+	return nil
+}
+
+// show prints the stored settings and returns them.
+func (c *configCommand) show(path string) (partition.Config, error) {
+	config, file, err := partition.ReadConfig(path, nil)
+	if err == nil && file == "" && !topic.IsTopic(path, nil) {
+		// A mistyped path must not look like a log without settings.
+		var p *partition.Partition
+		if p, err = partition.OpenReader(path, nil); err == nil {
+			err = p.Close()
+		}
+	}
+	if err != nil {
+		return config, err
+	}
+	if c.json {
+		err = c.out.WriteJSON(struct {
+			Log  string `json:"log"`
+			File string `json:"file"`
+			partition.Config
+		}{path, file, config})
+	} else {
+		t := ui.NewTable("ll")
+		for _, s := range settingUsage {
+			t.Add(s.String(), cmp.Or(config.Get(s.Setting), "not set"))
+		}
+		err = c.out.WriteText(t.Text(""))
+	}
+	return config, cmp.Or(err, c.out.Flush())
+}
+
+// store changes the settings, prints them and reports their consequences.
+func (c *configCommand) store(ctx context.Context, path string) error {
+	if path == "-" {
+		return usagef("config: stdin (-) has no settings; specify a partition or topic")
+	}
+	mode, err := parseMode("config", c.mode)
+	if err = cmp.Or(err, checkNewName(path)); err != nil {
+		return err
+	}
+	_, err = os.Stat(path)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
+	if c.reset {
+		err = partition.WriteConfig(path, opts, c.settings.values)
+	} else {
+		err = partition.UpdateConfig(path, opts, c.settings.overlay)
+	}
+	if err != nil {
+		return err
+	}
+	config, err := c.show(path)
+	if err != nil {
+		return err
+	}
+	if isNew {
+		c.report("%s: created an empty partition with these settings", path)
+	} else {
+		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
+	}
+	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) {
+		c.report("%s: retention and compression apply only to sealed segments, and no segment limit is stored", path)
+		c.hint("run 'jlq config --segment-bytes 64M " + shellword.Quote(path) + "' to store one")
+	}
+	if !config.Has(partition.RetentionLimits) {
+		if config.Has(holdLimits) {
+			c.report("%s: max-held-bytes and max-held-age have no effect without a retention limit", path)
+		}
+		return nil
+	}
+	var excess uint64
+	err = c.eachPartition(ctx, path, false, func(path string) error {
+		var plan partition.TrimPlan
+		p, err := partition.OpenReader(path, nil)
+		if err == nil {
+			defer p.Close()
+			plan, err = p.PlanTrim(partition.TrimPolicy{Retention: retentionOf(config)})
+		}
+		if err != nil { // The settings are stored, so the command has not failed.
+			c.report("%s: cannot determine which records exceed the limits: %v", path, err)
+		}
+		for _, s := range plan.Segments {
+			if s.Action == partition.TrimDrop && !s.Active {
+				excess += s.Records
+			}
+		}
+		return nil
+	})
+	if excess > 0 {
+		c.report("%s: with these limits, the next writer can drop %s", path, ui.Records(excess))
+		c.hint("run 'jlq trim " + shellword.Quote(path) + "' to list the segments")
+	}
+	return err
+}
+
+// configHint says how to recover from an invalid config.json.
+func configHint(e *partition.ConfigError) string {
+	return "the log can still be read; correct the file, or run 'jlq config --reset " + shellword.Quote(filepath.Dir(e.Path)) + "' to remove all settings"
+}

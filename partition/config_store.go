@@ -1,0 +1,185 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// ConfigName is the file that holds the [Config] of a partition or topic directory.
+const ConfigName = "config.json"
+
+const maxConfigBytes = 64 << 10
+
+// ConfigError reports an invalid config.json. It stops writers, but not readers.
+// Correct the file, or replace it with [WriteConfig].
+type ConfigError struct {
+	Path string // of the file
+	Err  error  // what is wrong with it
+}
+
+// Error implements error.
+func (e *ConfigError) Error() string { return fmt.Sprintf("%s: invalid settings: %v", e.Path, e.Err) }
+
+// Unwrap returns e.Err.
+func (e *ConfigError) Unwrap() error { return e.Err }
+
+// ReadConfig returns the settings of the partition or topic at path, and the file
+// that holds them. The partitions of a topic share the topic's settings. If there is
+// no such file, as for a plain file, both results are zero. An invalid file is a
+// [*ConfigError]. ReadConfig takes no lock. opts may be nil.
+func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
+	o := opts.withDefaults()
+	dir, err := configDir(o.FS, path)
+	if errors.Is(err, ErrNoSegments) {
+		return Config{}, "", nil
+	}
+	if err != nil {
+		return Config{}, "", err
+	}
+	file = filepath.Join(dir, ConfigName)
+	if dir != path {
+		// Ignoring this file could drop records that its author meant to keep.
+		own := filepath.Join(path, ConfigName)
+		if _, err := o.FS.Lstat(own); err == nil {
+			return Config{}, "", fmt.Errorf("%s: the partitions of a topic share the settings in %s; move or remove this file", own, file)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return Config{}, "", err
+		}
+	}
+	data, err := vfs.ReadFile(o.FS, file, maxConfigBytes)
+	if err == nil {
+		c, err = parseConfig(data)
+	} else if !errors.Is(err, vfs.ErrTooLarge) {
+		return Config{}, "", ignoreMissing(err)
+	}
+	if err == nil {
+		return c, file, nil
+	}
+	// Many programs have a config.json. Nobody must be told to reset one of those.
+	if p, openErr := OpenReader(dir, opts); openErr == nil {
+		err = errors.Join(err, p.Close())
+	} else if errors.Is(openErr, ErrNotLog) {
+		return Config{}, "", openErr
+	}
+	if errors.Is(err, ErrNewerFormat) {
+		return Config{}, "", &fs.PathError{Op: "read", Path: file, Err: err}
+	}
+	return Config{}, "", &ConfigError{Path: file, Err: err}
+}
+
+// configDir returns the directory of the topic that path is a partition of, or else path.
+func configDir(fsys vfs.FS, path string) (string, error) {
+	info, err := fsys.Stat(path)
+	if err != nil {
+		return "", err
+	}
+	if !info.Mode.IsDir() {
+		return "", &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
+	}
+	place, err := offsets.Locate(fsys, path)
+	// A partition remains writable if its topic.json is damaged.
+	if e, ok := errors.AsType[*fs.PathError](err); ok && filepath.Base(e.Path) == segment.TopicName && filepath.Dir(e.Path) != filepath.Clean(path) {
+		if _, statErr := fsys.Stat(e.Path); statErr == nil {
+			return filepath.Dir(e.Path), nil
+		}
+	}
+	return place.Dir, err
+}
+
+// UpdateConfig calls change with the settings of the partition or topic at path,
+// and stores the result atomically and durably unless change fails. It drops no
+// records and works beside a running writer, which keeps its old settings.
+// Concurrent updates take turns, and each waits for up to [Options.LockWait].
+//
+// If there is no log at path, UpdateConfig first creates an empty partition, unless
+// [Options.NoCreate] is set. Mode and AllowNetwork also apply. opts may be nil.
+//
+// The error is a [*ConfigError] if the stored settings are invalid. It matches
+// [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value or
+// for one partition of a topic.
+func UpdateConfig(path string, opts *Options, change func(*Config) error) error {
+	return storeConfig(path, opts, false, change)
+}
+
+// WriteConfig is like [UpdateConfig], but replaces all settings, even invalid ones.
+func WriteConfig(path string, opts *Options, c Config) error {
+	return storeConfig(path, opts, true, func(old *Config) error { *old = c; return nil })
+}
+
+// storeConfig changes config.json under its lock.
+//
+// The effect of a power loss before each step:
+//
+//	create a missing log        nothing has changed
+//	create the lock file        the log exists, with the old settings or none
+//	write and sync a new file   the same; an empty lock file may remain
+//	rename it to config.json    the same; a temporary file may remain and is ignored
+//	sync the directory          the old or the new settings, complete
+func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
+	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
+	o := &p.opts
+	switch dir, err := configDir(o.FS, path); {
+	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
+		if foreign.LinesName(path) {
+			return &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
+		}
+	case err != nil:
+		return err
+	case dir != path:
+		return fmt.Errorf("%s: %w: the partitions of a topic share their settings; configure the topic %s instead", path, fs.ErrInvalid, dir)
+	}
+	if err := p.refuseNetwork(); err != nil {
+		return err
+	}
+	turns := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
+
+	// A topic's own lock also excludes its deletion.
+	file := filepath.Join(path, ConfigName)
+	model, lock := filepath.Join(path, segment.TopicName), filepath.Join(path, segment.TopicLock)
+	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
+		model, lock = filepath.Join(path, segment.MetaName), file+".lock"
+		err = turns.wait(func() error { // another process may be creating the log
+			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			created, err := Open(path, &Options{Override: AllSettings, NoCreate: o.NoCreate, Mode: o.Mode, AllowNetwork: o.AllowNetwork, Logger: o.Logger, FS: o.FS})
+			if err != nil {
+				return err
+			}
+			return created.Close()
+		})
+	}
+	if err != nil {
+		return err
+	}
+	like := vfs.Like(o.FS, model)
+	f, err := like.Open(lock, os.O_RDONLY|os.O_CREATE, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.locks.Release()) }()
+	if err := errors.Join(f.Close(), turns.wait(func() error { return p.locks.Take(o.FS, lock) })); err != nil {
+		return err
+	}
+
+	c, _, err := ReadConfig(path, o)
+	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
+		return err
+	}
+	if err := change(&c); err != nil {
+		return err
+	}
+	data := encodeConfig(c)
+	if _, err := parseConfig(data); err != nil {
+		return fmt.Errorf("%s: %w: %w", path, fs.ErrInvalid, err)
+	}
+	return vfs.ReplaceFile(like, file, data, 0)
+}

@@ -1,0 +1,99 @@
+package partition
+
+import (
+	"io/fs"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs/vfstest"
+)
+
+func TestConfigApply(t *testing.T) {
+	for s := range goldenConfig.fields(AllSettings) {
+		var one Config
+		require.NoError(t, one.Set(s, goldenConfig.Get(s)))
+		require.Zero(t, one.Apply(&Options{Override: s}), s)
+		var o Options
+		require.Equal(t, s, one.Apply(&o))
+		r := o.Retention
+		require.Equal(t, one, Config{o.SegmentBytes, o.SegmentRecords, o.SegmentAge, r.MaxBytes, r.MaxRecords, r.MaxSegments, r.MaxAge, r.MaxHeldBytes, r.MaxHeldAge, o.Compress})
+		require.Equal(t, (^s).String(), goldenConfig.Apply(&o).String(), "a nonzero option wins")
+	}
+}
+
+func TestConfigRetentionAwaitsUse(t *testing.T) {
+	for _, o := range []Options{{}, {Sync: SyncBuffered}, {Sync: SyncOS}, {Shared: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			o.FS = vfstest.NewMem()
+			// dropped stores the limit beside the writer, and returns what that writer dropped.
+			dropped := func(limit uint64, appends int, idle time.Duration) uint64 {
+				p := mustOpen(t, "/p", &o)
+				require.NoError(t, WriteConfig("/p", &o, Config{SegmentRecords: 2, MaxRecords: limit}))
+				_, err := p.Append([]byte(`{`))
+				require.Error(t, err)
+				for range appends {
+					_, err := p.Append([]byte(`{}`))
+					require.NoError(t, err)
+				}
+				time.Sleep(idle)
+				require.NoError(t, p.Close())
+				return p.Stats().Retention.Records
+			}
+			require.Zero(t, dropped(0, 0, 0))
+			require.Zero(t, dropped(5, 9, 0), "a running writer keeps its settings")
+			require.Zero(t, dropped(5, 0, idleStart-time.Second), "a refused append")
+			require.EqualValues(t, 4, dropped(3, 1, 0), "one record")
+			require.EqualValues(t, 2, dropped(3, 0, idleStart+time.Second), "an idle service")
+		})
+	}
+}
+
+func TestConfigConcurrentUpdates(t *testing.T) {
+	const updates = 8
+	path := filepath.Join(t.TempDir(), "new")
+	errs := make(chan error, updates)
+	for range updates {
+		go func() { errs <- UpdateConfig(path, nil, func(c *Config) error { c.MaxSegments++; return nil }) }()
+	}
+	for range updates {
+		require.NoError(t, <-errs)
+	}
+	require.ErrorIs(t, WriteConfig(path, nil, Config{MaxAge: -time.Hour}), fs.ErrInvalid)
+	require.ErrorIs(t, UpdateConfig(path, nil, func(c *Config) error { c.MaxSegments = 1; return fs.ErrExist }), fs.ErrExist)
+	c, _, err := ReadConfig(path, nil)
+	require.NoError(t, err)
+	require.Equal(t, Config{MaxSegments: updates}, c)
+}
+
+// A power loss at any step leaves the old or the new settings, and a usable log.
+func TestConfigCrash(t *testing.T) {
+	for _, old := range []Config{{}, {SegmentRecords: 7}} {
+		for data := range vfstest.DataSubset + 1 {
+			for names := range vfstest.NamesSubset + 1 {
+				for at, done := 1, false; !done; at++ {
+					mem := vfstest.NewMem()
+					if old.Has(AllSettings) {
+						require.NoError(t, WriteConfig("/p", &Options{FS: mem}, old))
+					}
+					point := &crashPoint{at: at}
+					err := WriteConfig("/p", &Options{FS: vfstest.NewFault(mem, point.hook)}, goldenConfig)
+					allowed := []Config{goldenConfig}
+					if done = err == nil; !done {
+						require.ErrorIs(t, err, vfstest.ErrCrashed)
+						allowed = append(allowed, old)
+					}
+					after := &Options{FS: mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(at)})}
+					require.NoError(t, mustOpen(t, "/p", after).Close())
+					require.NoError(t, UpdateConfig("/p", after, func(c *Config) error {
+						require.Contains(t, allowed, *c, "step %d, data %d, names %d", at, data, names)
+						return nil
+					}))
+				}
+			}
+		}
+	}
+}

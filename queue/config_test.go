@@ -1,0 +1,22 @@
+package queue
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/partition"
+)
+
+func TestConfigReplacesDefaultSegmentBytes(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, partition.WriteConfig(dir, nil, partition.Config{SegmentBytes: 1}))
+	q, err := Open(dir, &Options[int]{DropConsumed: true})
+	require.NoError(t, err)
+	for n := range 3 {
+		_, err := q.Log().AppendValue(n)
+		require.NoError(t, err)
+	}
+	require.Len(t, q.Log().Log().Files(), 3)
+	require.NoError(t, q.Close())
+}
