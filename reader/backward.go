@@ -149,7 +149,7 @@ func (r *Reader) loadBack(final bool) error {
 		return nil
 	}
 	if final {
-		posts = risingBack(posts)
+		posts = src.lastFrame(risingBack(posts))
 	}
 	return r.readBlockBack(src, posts[fitBack(posts):], final)
 }
@@ -237,7 +237,7 @@ func (r *Reader) withinLimitBack() error {
 		n := r.block.n
 		r.block.posts, r.block.n = posts[i+1:], n-1-i
 		if r.block.n == 0 {
-			return r.checkLimit(r.lease.src.Records, r.next-r.step, posts[i], length)
+			return r.checkLimit(r.lease.src.Path(), r.next-r.step, posts[i], length)
 		}
 		return nil
 	}

@@ -125,6 +125,9 @@ func (r *Reader) damage(err error, offset uint64) Damage {
 // widen extends an error about one record to the whole run of unreadable records in
 // the direction of reading.
 func (r *Reader) widen(err error, backward bool) error {
+	if e := segment.Undecodable(err); e != nil {
+		return r.lostFrame(*e, backward)
+	}
 	e, ok := errors.AsType[*segment.CorruptError](err)
 	src, ly := r.lease.src, r.log.layout.Load()
 	if !ok || !r.bad.set || r.byLine || r.bad.joint || e.Records > 0 || src.Idx == nil {
@@ -149,7 +152,7 @@ func (r *Reader) widen(err error, backward bool) error {
 	if !run.located {
 		return &wide
 	}
-	wide.Path, wide.Position, wide.End = src.Records, run.start, run.end
+	wide.Path, wide.Position, wide.End = src.Path(), run.start, run.end
 	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
 		wide.End = e.End // unconfirmed, from the index
 	}

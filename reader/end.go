@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/segment"
 )
 
 // The index defines the end of a log, but a power loss can leave zeros or garbage
@@ -79,7 +80,11 @@ func (l *Log) sound(src *source, n uint64) (uint64, error) {
 		if end <= start {
 			return false, nil
 		}
-		return s.startsLine(end)
+		ok, err := s.startsLine(end)
+		if segment.Undecodable(err) != nil {
+			return true, nil // the read that reaches the damage reports it
+		}
+		return ok, err
 	})
 	if err == nil && valid == n {
 		src.proven.Store(n)

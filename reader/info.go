@@ -26,10 +26,13 @@ type SegmentInfo struct {
 	Base       uint64    // offset of its first record
 	Records    string    // path of its records file
 	Index      string    // path of its index, which may not exist
-	Bytes      int64     // size of the records file
+	Bytes      int64     // size of the records, before any compression
 	IndexBytes int64     // size of the index, or 0 if it is missing
 	ModTime    time.Time // modification time of the records file
 	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
+
+	Compressed  bool  // Records is a .jsonl.zst file
+	StoredBytes int64 // size of the records file on disk
 }
 
 // Info returns a current description of the log's files. Values that depend on a
@@ -42,8 +45,8 @@ func (l *Log) Info() Info {
 	info := Info{Bare: l.place.Bare, Start: ly.start}
 	info.note(err)
 	for i, s := range ly.slots {
-		info.Paths = append(info.Paths, s.Records)
 		si := l.segmentInfo(s, &info)
+		info.Paths = append(info.Paths, si.Records)
 		if i+1 < len(ly.slots) {
 			si.Count = ly.slots[i+1].Base - s.Base
 		}
@@ -65,7 +68,11 @@ func (i *Info) note(err error) {
 
 func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 	si := SegmentInfo{Base: s.Base, Records: s.Records, Index: s.Index}
-	st, err := l.store.Stat(s.Pair)
+	st, compressed, err := l.store.StatStored(s.Pair)
+	if si.StoredBytes = st.Size; err == nil && compressed {
+		si.Records, si.Compressed = s.Compressed(), true
+		st, err = l.store.Stat(s.Pair)
+	}
 	if info.note(err); err == nil {
 		si.Bytes, si.ModTime = st.Size, st.ModTime
 	}

@@ -99,6 +99,9 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 	for _, s := range gone {
 		s.src.Swap(nil).release()
 	}
+	if len(ly.slots) > 1 {
+		l.sweeper.start(&l.root)
+	}
 	return ly, nil
 }
 
@@ -117,6 +120,7 @@ func (l *Log) Rolled(base uint64) {
 	ly.away, ly.synced = nil, segment.Mark{Base: base}
 	l.rolled = base
 	l.layout.Store(&ly)
+	l.sweeper.start(&l.root)
 }
 
 // slotsOf makes a slot of each pair, keeping those that old has. gone are the

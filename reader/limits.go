@@ -20,7 +20,7 @@ func (r *Reader) withinLimit(offset uint64) error {
 		}
 		r.block.n = i
 		if i == 0 {
-			return r.checkLimit(r.lease.src.Records, offset, r.block.posts[0], length)
+			return r.checkLimit(r.lease.src.Path(), offset, r.block.posts[0], length)
 		}
 		return nil
 	}
@@ -39,7 +39,7 @@ func (r *Reader) checkLength(src *source, offset uint64, start, end int64) error
 	case end > size && r.log.live == nil:
 		return r.damaged(src.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
 	}
-	return r.checkLimit(src.Records, offset, start, end-start-1)
+	return r.checkLimit(src.Path(), offset, start, end-start-1)
 }
 
 // checkLimit returns an error where length is beyond the limit. partition.json

@@ -78,7 +78,7 @@ func (r *Reader) loaded(err error) error {
 
 // doubtful reports whether err may come from files that were replaced.
 func (r *Reader) doubtful(err error) bool {
-	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed)
+	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
 }
 
 // renew refreshes the layout and reopens the segment of offset if its files were
@@ -145,9 +145,12 @@ func (r *Reader) load(final bool) error {
 		return nil
 	}
 	if final {
-		posts = rising(posts)
+		posts = src.firstFrame(rising(posts))
 	}
 	posts = posts[:r.alignToChecksums(fit(posts))+1]
+	if src.Frames != nil {
+		r.readAhead(src, posts)
+	}
 	return r.readBlock(posts, r.next, final)
 }
 
@@ -259,10 +262,15 @@ func (r *Reader) readBlock(posts []int64, offset uint64, final bool) error {
 }
 
 // readBytes reads positions [start, end) and the byte before.
-func (r *Reader) readBytes(src *source, start, end int64) error {
+func (r *Reader) readBytes(src *source, start, end int64) (err error) {
 	at := max(start-1, 0)
 	buf := r.bytes(int(end-at), at, r.log.opts.Retain)
-	got, err := r.readRecords(src, buf, at)
+	var got int
+	if src.Frames != nil {
+		got, err = src.readFrames(buf, at, start)
+	} else {
+		got, err = r.readRecords(src, buf, at)
+	}
 	r.block.buf, r.block.at = buf[:got], at
 	return err
 }

@@ -38,6 +38,7 @@ type shared struct {
 	layout    atomic.Pointer[layout]
 	open      list.List // of *source; guarded by openFiles.mu
 	stats     counters
+	sweeper   sweeper
 	warnMeta  sync.Once
 	metaPath  string                   // "" in the writer's process
 	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that mentioned no segment after the last
@@ -123,6 +124,7 @@ func (l *Log) Close() error {
 	if l.ended.Swap(true) {
 		return ErrClosed
 	}
+	l.sweeper.stop()
 	var err error
 	for _, src := range openFiles.appendSources(make([]*source, 0, maxOpen), l.shared) {
 		err = errors.Join(err, openFiles.close(src))
@@ -214,7 +216,7 @@ func (l *Log) replace(src *source) error {
 	}
 	if now.RecInfo.Same(src.RecInfo) && now.Idx != nil && src.Idx != nil && now.IdxInfo.Same(src.IdxInfo) {
 		l.log.Info("file was truncated or rewritten; reopening it", "path", s.Records)
-	} else {
+	} else if !now.IsCompressed && !src.IsCompressed {
 		l.log.Info("files were replaced; reading the new ones", "path", s.Records)
 	}
 	if err := openFiles.add(l.shared, now); err != nil {

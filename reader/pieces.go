@@ -54,6 +54,9 @@ func (l *Log) pieceEnd(from, to uint64) uint64 {
 	n := min(pieceRecords, to-from)
 	if s, end := l.layout.Load().find(from); s != nil {
 		n = min(n, end-from)
+		if n, ok := l.compressedPiece(s, from, n); ok {
+			return from + n
+		}
 	}
 	for ; n > 1; n /= 2 {
 		path, first, _, err := l.Locate(from)

@@ -194,7 +194,7 @@ func (l *Log) mapWhenDue(src *source) {
 // program writes may be replaced at any time, and a read from the mapping does
 // not look at names.
 func (l *Log) mayMap(src *source) bool {
-	return src.believed && l.indexed()
+	return src.believed && l.indexed() && !src.IsCompressed
 }
 
 // remap maps the source as it is now. That it cannot be mapped is not an error.
@@ -217,7 +217,8 @@ func (l *Log) remap(src *source) {
 }
 
 // Locate returns the file that holds the record at offset, its byte position there,
-// and its length without the newline.
+// and its length without the newline. In a compressed segment, the position counts
+// decompressed bytes.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
 	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
 		defer h.Release()
@@ -232,5 +233,5 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 		return l.Locate(offset) // it was appended just now, and is in memory
 	}
 	b := &r.block
-	return r.lease.src.Records, b.posts[0], int(b.posts[1] - b.posts[0] - 1), nil
+	return r.lease.src.Path(), b.posts[0], int(b.posts[1] - b.posts[0] - 1), nil
 }

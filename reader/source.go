@@ -138,7 +138,7 @@ func (s *source) readAt(p []byte, at int64) (int, error) {
 
 // corrupt returns a CorruptError for the records starting at offset.
 func (s *source) corrupt(offset uint64, position, end int64, err error) error {
-	return &segment.CorruptError{Path: s.Records, Offset: offset, Position: position, End: max(end, 0), Err: err}
+	return &segment.CorruptError{Path: s.Path(), Offset: offset, Position: position, End: max(end, 0), Err: err}
 }
 
 // mismatch is ErrIndexMismatch with a reason.

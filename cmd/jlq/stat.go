@@ -24,6 +24,8 @@ Record sizes are in bytes and exclude the newline. They come from the index, and
 sampled above 16 million records. A file without an index is scanned. A segment is active
 (the last one), sealed, or missing ("away" in JSON). Its index is ok, missing, behind (some
 lines are not indexed) or damaged. Its last append is the modification time of its file.
+Sizes count uncompressed bytes. If segments are compressed, "stored" is the size of the
+records on disk.
 
 For a compressed file or other stream (see 'jlq help input'), stat describes the decoded
 records.

@@ -23,11 +23,16 @@ func statusText(s *inspect.Status, abridge bool) string {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
-	size := fmt.Sprintf("%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
+	sizes := func() {
+		line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
+		if s.CompressedSegments > 0 {
+			line("stored", "%d (%s), %s", s.StoredBytes, ui.Bytes(s.StoredBytes), ui.Count(s.CompressedSegments, "compressed segment"))
+		}
+	}
 	if s.Kind == inspect.KindTopic {
 		line("topic", "%s (%s)", s.Name, s.Path)
 		line("records", "%d", s.Records)
-		line("bytes", "%s", size)
+		sizes()
 		if len(s.Deleted) > 0 {
 			line("deleted", "%v", s.Deleted)
 		}
@@ -46,7 +51,7 @@ func statusText(s *inspect.Status, abridge bool) string {
 			caveat = "; may be wrong, because the index is damaged"
 		}
 		line("records", "%d, offsets %d to %d (next)%s", l.Records, l.Start, l.Next, caveat)
-		line("bytes", "%s", size)
+		sizes()
 		if z := l.Sizes; z != nil && z.Sampled {
 			line("sizes", "about p50 %d, p99 %d, max %d bytes (sampled)", z.P50, z.P99, z.Max)
 		} else if z != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -91,7 +92,7 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 // awaitLog waits until path is a file, or a directory with the first file of a log.
 func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 	isLogFile := func(e fs.DirEntry) bool {
-		return e.Name() == "topic.json" || e.Name() == "partition.json" || filepath.Ext(e.Name()) == ".jsonl"
+		return e.Name() == "topic.json" || e.Name() == "partition.json" || filepath.Ext(e.Name()) == ".jsonl" || strings.HasSuffix(e.Name(), ".jsonl.zst")
 	}
 	for first := true; ; first = false {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {

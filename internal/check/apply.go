@@ -30,6 +30,9 @@ const joinBytes = 4 << 10
 //
 // The caller updates partition.json after all segments are repaired.
 func (r *repairer) apply(p *plan) (err error) {
+	if p.path != p.Records {
+		return r.applyCompressed(p)
+	}
 	rec, err := r.FS.Open(p.Records, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -52,6 +55,18 @@ func (r *repairer) apply(p *plan) (err error) {
 			return err
 		}
 	}
+	if p.newChecksums {
+		// An editor may not have synced its change, and checksums describe only durable bytes.
+		if err := rec.Sync(); err != nil {
+			return err
+		}
+	}
+	return r.writeSidecars(p, rec)
+}
+
+// writeSidecars replaces the index and the checksums, as far as the plan requires.
+func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
+	src := segment.Stepped(rec, r.step)
 	if p.indexReason != "" {
 		if err := r.writeIndex(p, rec, src); err != nil {
 			return err
@@ -60,10 +75,6 @@ func (r *repairer) apply(p *plan) (err error) {
 	if !p.newChecksums {
 		return nil
 	}
-	// An editor may not have synced its change, and checksums describe only durable bytes.
-	if err := rec.Sync(); err != nil {
-		return err
-	}
 	blocks, err := segment.ComputeChecksums(src, p.end, r.limit())
 	if err != nil {
 		return err
@@ -71,20 +82,20 @@ func (r *repairer) apply(p *plan) (err error) {
 	if err := p.unchanged(rec, p.end); err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(vfs.Like(r.FS, p.Records), p.Checksums(), blocks.Encode(), r.Perm)
+	return vfs.ReplaceFile(vfs.Like(r.FS, p.path), p.Checksums(), blocks.Encode(), r.Perm)
 }
 
 // unchanged fails if another program has replaced or resized the file. Its bytes were
 // not checked, so this precedes every step that could truncate or overwrite them.
-func (p *plan) unchanged(f vfs.File, size int64) error {
+func (p *plan) unchanged(f segment.Blob, size int64) error {
 	info, err := f.Stat()
 	switch {
 	case err != nil:
 		return err
 	case !info.Same(p.info):
-		return &fs.PathError{Op: "repair", Path: f.Name(), Err: segment.ErrReplaced}
+		return &fs.PathError{Op: "repair", Path: p.path, Err: segment.ErrReplaced}
 	case info.Size != size:
-		return &fs.PathError{Op: "repair", Path: f.Name(), Err: segment.ErrForeignWrite}
+		return &fs.PathError{Op: "repair", Path: p.path, Err: segment.ErrForeignWrite}
 	}
 	return nil
 }
@@ -206,11 +217,11 @@ func (p *planner) fill(rec vfs.File, d damage) error {
 
 // writeIndex builds the index in a new file, because readers in other processes may
 // have cached entries of the old one.
-func (r *repairer) writeIndex(p *plan, rec vfs.File, src io.ReaderAt) error {
+func (r *repairer) writeIndex(p *plan, rec segment.Blob, src io.ReaderAt) error {
 	if err := p.unchanged(rec, p.end); err != nil {
 		return err
 	}
-	return vfs.Replace(vfs.Like(r.FS, p.Records), p.Index, r.Perm, func(w io.Writer) error {
+	return vfs.Replace(vfs.Like(r.FS, p.path), p.Index, r.Perm, func(w io.Writer) error {
 		b := index.NewBuilder(w, 0, true)
 		if _, err := io.CopyBuffer(b, io.NewSectionReader(src, 0, p.end), make([]byte, min(p.end+1, blockBytes))); err != nil {
 			return err

@@ -206,7 +206,7 @@ func (c *classifier) offset(n uint64) uint64 { return c.h.Base + max(n, 1) - 1 -
 // reportLine reports a problem in the line with end n. While a mismatch is open the
 // line's offset is unknown, so the problem waits.
 func (c *classifier) reportLine(n uint64, p Problem, advice string) {
-	p.Path, p.Offset = c.h.Records, c.offset(n)
+	p.Path, p.Offset = c.h.Path(), c.offset(n)
 	c.pending = append(c.pending, finding{Problem: p, advice: advice, line: n})
 	if c.align.open == nil || len(c.pending) == maxPending {
 		c.reportPending()

@@ -41,6 +41,9 @@ func EditorHint(dir string, base uint64) string {
 		return ""
 	}
 	defer h.Close() // it was only read
+	if h.IsCompressed {
+		return "" // the commands below would destroy the file
+	}
 	line, err := bufio.NewReaderSize(io.NewSectionReader(h.Rec, 0, h.RecInfo.Size), 64<<10).ReadSlice('\n')
 	if bytes.HasPrefix(line, []byte(jsonl.BOM)) {
 		return fmt.Sprintf(`an editor added a byte order mark, and repair would discard the first record; remove the mark with: sed -i '1s/^\xef\xbb\xbf//' %s`, h.Records)

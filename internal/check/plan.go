@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/checksum"
@@ -48,6 +49,7 @@ func (d *damage) filledEnd() int64 { return max(d.end, d.start+int64(d.slots)) }
 // so that later records keep their positions. Damage at the end of the log is truncated.
 type plan struct {
 	segment.Pair
+	path string   // the records file, which may be compressed
 	info vfs.Info // of the records file when the plan was made
 
 	damages     []damage
@@ -109,6 +111,20 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		return nil, err
 	}
 	defer h.Close() // it was only read
+	blank := &plan{Pair: pair, path: h.Path(), info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}
+	if e := tableError(h); e != nil {
+		blank.unrepairable = e.Err.Error() + "; " + tableAdvice(pair)
+		return blank, nil
+	}
+	if differ, err := r.compareCopies(r.ctx, h); err != nil {
+		return nil, err
+	} else if differ != nil {
+		blank.unrepairable = differ.Reason // the other copy may be intact
+		return blank, nil
+	}
+	if h.IsCompressed {
+		h.Rec = salvaged{h.Rec}
+	}
 	use := foreign.Truncate
 	if !r.Place.Bare {
 		use = foreign.AppendText // in a segment, any other text is a record or damage
@@ -116,7 +132,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	if err := foreign.CheckOpen(r.ctx, pair.Records, h.Rec, h.RecInfo.Size, h.Idx, use); err != nil {
 		return nil, err
 	}
-	p := r.newPlanner(&plan{Pair: pair, info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}, h)
+	p := r.newPlanner(blank, h)
 	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
 	p.readIndex()
 	if err := p.run(); err != nil {
@@ -131,6 +147,9 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	p.planChecksums(r.opts.AddChecksums)
 	for _, group := range p.quarantineGroups() {
 		for _, d := range group {
+			if h.IsCompressed && strings.Contains(d.reason, "NUL byte") {
+				d.reason = "the compressed data is damaged"
+			}
 			d.saved = pair.QuarantinePath(group[0].start)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// badSuffix marks a damaged partition.json. If the name is taken, "-n" is appended.
+// badSuffix marks a damaged file that was replaced. If the name is taken, "-n" is appended.
 const badSuffix = ".bad"
 
 // BadStart begins the Reason of an action that changes the start offset.
@@ -125,7 +125,7 @@ func (r *repairer) execute() error {
 			return err
 		}
 		if !r.Place.Bare { // exclude a writer that opened the file under another name
-			if err := r.locks.Take(r.FS, p.Records); err != nil {
+			if err := r.locks.Take(r.FS, p.path); err != nil {
 				return err
 			}
 		}
@@ -138,12 +138,13 @@ func (r *repairer) execute() error {
 }
 
 // writeMeta replaces partition.json if it is damaged or no longer true.
-func (r *repairer) writeMeta() error {
+func (r *repairer) writeMeta() (err error) {
 	var m segment.Meta
 	switch {
 	case r.badMeta != nil:
 		r.begun = true
-		if err := r.keepBadMeta(); err != nil {
+		// A crash after this leaves a log without partition.json, which is valid.
+		if r.badMetaPath, err = r.keepBad(r.metaPath()); err != nil {
 			return err
 		}
 		// The modes of the last writer are unknown, so the new file claims the weakest.
@@ -193,21 +194,21 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	return m, reason
 }
 
-// keepBadMeta durably renames a damaged partition.json. A crash then leaves a log without
-// that file, which is valid.
-func (r *repairer) keepBadMeta() error {
+// keepBad durably renames a damaged file and returns its new path.
+func (r *repairer) keepBad(path string) (string, error) {
+	kept := path + badSuffix
 	for i := 1; ; i++ {
-		if _, err := r.FS.Lstat(r.badMetaPath); errors.Is(err, fs.ErrNotExist) {
+		if _, err := r.FS.Lstat(kept); errors.Is(err, fs.ErrNotExist) {
 			break
 		} else if err != nil {
-			return err
+			return "", err
 		}
-		r.badMetaPath = fmt.Sprintf("%s%s-%d", r.metaPath(), badSuffix, i)
+		kept = fmt.Sprintf("%s%s-%d", path, badSuffix, i)
 	}
-	if err := r.FS.Rename(r.metaPath(), r.badMetaPath); err != nil {
-		return err
+	if err := r.FS.Rename(path, kept); err != nil {
+		return "", err
 	}
-	return r.FS.SyncDir(r.Place.Path)
+	return kept, r.FS.SyncDir(r.Place.Path)
 }
 
 // step precedes each read of the records.

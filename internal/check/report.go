@@ -38,7 +38,7 @@ func (r *repairer) report(done bool) Report {
 	}
 	for _, p := range r.plans {
 		if p.unrepairable != "" {
-			report.Left = append(report.Left, p.Records+": "+p.unrepairable)
+			report.Left = append(report.Left, p.path+": "+p.unrepairable)
 			if p.missingNext > 0 {
 				report.Missing = append(report.Missing, p.missingNext)
 			}
@@ -63,7 +63,7 @@ func (r *repairer) report(done bool) Report {
 
 func (p *plan) actions(add func(Action)) {
 	for _, d := range p.damages {
-		add(Action{Action: "fill", Path: p.Records, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
+		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
 			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
 	}
 	if p.newline {

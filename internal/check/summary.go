@@ -79,6 +79,9 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 			row = SegmentSummary{seg, info.Segments[i+1].Base - seg.Base, "sealed", "ok"}
 			n = min(index.Count(seg.IndexBytes), row.Offsets)
 		}
+		if seg.Compressed {
+			s.add(ly.checkTable(seg.Base))
+		}
 		var end int64
 		var err error
 		if n > 0 {

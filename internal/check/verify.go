@@ -159,6 +159,11 @@ func (v *verifier) segments() error {
 			v.byLines, v.byIndex = next, next
 		default:
 			v.checkBase(pair, i == 0)
+			if p, err := v.compareCopies(v.ctx, h); err != nil {
+				return errors.Join(err, h.Close())
+			} else if p != nil {
+				v.report(*p)
+			}
 			if err := v.segment(h, i == len(v.pairs)-1); err != nil {
 				return err
 			}
@@ -228,7 +233,13 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 		return nil
 	}
 	if err := c.run(); err != nil {
-		return err
+		e := segment.Undecodable(err)
+		if e == nil {
+			return err
+		}
+		v.byLines, v.byIndex = h.Base+c.indexed, h.Base+c.indexed
+		v.totals.Records, v.totals.Bytes = v.totals.Records+c.indexed, before+c.size
+		return v.damagedFrames(h, e)
 	}
 	v.byLines, v.byIndex = c.offset(c.lines+1), h.Base+c.indexed
 	v.totals.Records += v.byLines - h.Base
@@ -237,7 +248,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	v.totals.Unchecksummed += c.sums.Uncovered(c.size)
 	for _, b := range c.changedRanges(damaged.overlap) {
-		v.report(Problem{Kind: kindChecksum, Path: h.Records, Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
+		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
 			Reason: "checksum mismatch: this range was changed after it was written; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
 	}
 	return nil

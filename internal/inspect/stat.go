@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,27 @@ type Status struct {
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
 	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
+	Compression
+}
+
+// Compression summarizes compressed segments. It is zero if there are none.
+type Compression struct {
+	CompressedSegments int   `json:"compressed_segments,omitempty"`
+	StoredBytes        int64 `json:"stored_bytes,omitempty"` // size of all records files on disk
+}
+
+func compressionOf(partitions ...Partition) (c Compression) {
+	for _, p := range partitions {
+		for _, s := range p.Segments {
+			if c.StoredBytes += cmp.Or(s.StoredBytes, s.Bytes); s.Compressed {
+				c.CompressedSegments++
+			}
+		}
+	}
+	if c.CompressedSegments == 0 {
+		return Compression{}
+	}
+	return c
 }
 
 // MarshalJSON encodes a topic as its Status, and anything else as its only Log.
@@ -69,6 +91,7 @@ type Log struct {
 	Segments   []Segment     `json:"segments"`
 	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
 	Problems   []Problem     `json:"problems,omitempty"`
+	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
 	Diagnosis  string          `json:"-"` // see [check.Summary]
@@ -86,6 +109,9 @@ type Segment struct {
 	State      string    `json:"state"`                // sealed, active or away
 	Index      string    `json:"index"`                // ok, missing, behind, damaged or unknown
 	File       string    `json:"file"`                 // the records file
+
+	Compressed  bool  `json:"compressed,omitempty"`
+	StoredBytes int64 `json:"stored_bytes,omitempty"` // size of File if it is compressed
 }
 
 // Missing reports whether the segment's records file does not exist.
@@ -149,6 +175,7 @@ func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 		s.Bytes += p.Bytes
 		s.IndexBytes += p.IndexBytes
 	}
+	s.Compression = compressionOf(s.Partitions...)
 	return s, nil
 }
 
@@ -219,15 +246,20 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	l.Sizes = sizes.result()
 	for _, s := range sum.Segments {
 		appended := s.ModTime.UTC().Truncate(time.Millisecond)
-		l.Segments = append(l.Segments, Segment{
+		row := Segment{
 			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
 			LastAppend: appended, State: s.State, Index: s.IndexState, File: s.Records,
-		})
+		}
+		if s.Compressed {
+			row.Compressed, row.StoredBytes = true, s.StoredBytes
+		}
+		l.Segments = append(l.Segments, row)
 		l.Bytes += s.Bytes
 		l.IndexBytes += s.IndexBytes
 		if l.Bytes > 0 && appended.After(l.LastAppend) {
 			l.LastAppend = appended
 		}
 	}
+	l.Compression = compressionOf(Partition{Log: l})
 	return l
 }

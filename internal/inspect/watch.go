@@ -227,7 +227,9 @@ func (l *watchedLog) sample(fsys vfs.FS, path string, now time.Time) (rows []Gro
 		if err != nil {
 			return nil, replaced, err
 		}
-		if old.rec.Size > 0 && (!old.rec.Same(s.rec) || s.rec.Size < old.rec.Size) {
+		// Compression replaces the records file of a sealed segment, but not its index.
+		same := old.rec.Same(s.rec) || pair != l.pairs[len(l.pairs)-1] && old.idx.Same(s.idx)
+		if old.rec.Size > 0 && (!same || s.rec.Size < old.rec.Size) {
 			replaced, old = true, watchedSegment{}
 		}
 		g := Growth{Segment: &pair.Base, Bytes: max(0, s.end-old.end), Size: s.rec.Size, appended: s.rec.ModTime}

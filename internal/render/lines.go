@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -26,6 +27,9 @@ type logFiles struct {
 	mu    sync.Mutex
 	files []segment.Pair
 	known uint64 // files covers every offset below this one
+
+	named segment.Pair // the segment of the previous record
+	name  string       // its file, which may be compressed
 }
 
 // NewLines returns a map for the records of inputs.
@@ -66,5 +70,14 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 	if i == 0 {
 		return f.log.Path(), 0 // its segment is no longer part of the log
 	}
-	return f.files[i-1].Records, offset - f.files[i-1].Base + 1
+	if pair := f.files[i-1]; pair != f.named {
+		f.named, f.name = pair, pair.Records
+		if f.log != nil && !f.log.Place().Bare {
+			// A segment that has been trimmed keeps its plain name.
+			if _, compressed, err := f.log.Place().Store(vfs.OS).StatStored(pair); err == nil && compressed {
+				f.name = pair.Compressed()
+			}
+		}
+	}
+	return f.name, offset - f.named.Base + 1
 }

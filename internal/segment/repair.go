@@ -12,7 +12,7 @@ import (
 
 // OpenForRepair is like Open, but rejects links, which are never written through.
 func (s Store) OpenForRepair(p Pair) (*Handle, error) {
-	if err := plain(s.FS, p.Records); err != nil {
+	if err := plain(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
 	}
 	h, err := s.Open(p)

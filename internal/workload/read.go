@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 )
 
@@ -97,16 +101,16 @@ func (r Range) extents() (extents []extent, err error) {
 	}
 	for _, pair := range r.Log.Files() {
 		e := extent{file: pair.Records}
-		if e.file == firstFile {
+		if e.file == firstFile || pair.Compressed() == firstFile {
 			e.from = start
 		} else if pair.Base < r.From || pair.Base >= r.To {
 			continue
 		}
-		info, err := os.Stat(e.file)
+		info, err := r.Log.Place().Store(vfs.OS).Stat(pair)
 		if err != nil {
 			return nil, err
 		}
-		if e.to = info.Size(); e.file == lastFile {
+		if e.to = info.Size; e.file == lastFile || pair.Compressed() == lastFile {
 			e.to = min(e.to, last+int64(length)+1) // a plain file may lack its last newline
 		}
 		extents = append(extents, e)
@@ -135,10 +139,37 @@ func scanRanges(ranges []Range, advance func(int) error) error {
 	return advance(pending)
 }
 
+// recordsFile is what the baselines read.
+type recordsFile interface {
+	io.ReadSeekCloser
+	io.ReaderAt
+}
+
+// openRecords opens a records file, or a segment by either of its names. The baseline of
+// a compressed segment includes the decoding.
+func openRecords(path string) (recordsFile, error) {
+	base, _, ok := segment.ParseName(filepath.Base(path))
+	if !ok {
+		return os.Open(path)
+	}
+	pair := segment.PairAt(filepath.Dir(path), base)
+	if f, err := os.Open(pair.Records); !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+	h, err := segment.Store{FS: vfs.OS}.Open(pair)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		*io.SectionReader
+		io.Closer
+	}{io.NewSectionReader(h.Rec, 0, h.RecInfo.Size), h}, nil
+}
+
 // readExtents is the baseline of scanRanges.
 func readExtents(extents []extent, buf []byte, advance func(int) error) error {
 	for _, e := range extents {
-		f, err := os.Open(e.file)
+		f, err := openRecords(e.file)
 		if err != nil {
 			return err
 		}
@@ -167,11 +198,11 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		log      *reader.Log
 		offset   uint64
 		path     string
-		file     *os.File // nil beyond maxOpenFiles
+		file     recordsFile // nil beyond maxOpenFiles
 		position int64
 		length   int
 	}
-	files := map[string]*os.File{}
+	files := map[string]recordsFile{}
 	defer func() {
 		for _, f := range files {
 			err = cmp.Or(err, f.Close())
@@ -190,7 +221,7 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		if t.file = files[t.path]; t.file == nil && len(files) < maxOpenFiles {
-			if t.file, err = os.Open(t.path); err != nil {
+			if t.file, err = openRecords(t.path); err != nil {
 				return err
 			}
 			files[t.path] = t.file
@@ -218,7 +249,7 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 	}), forEach(func(t *target) (err error) {
 		f := t.file
 		if f == nil {
-			if f, err = os.Open(t.path); err != nil {
+			if f, err = openRecords(t.path); err != nil {
 				return err
 			}
 			defer f.Close()

@@ -1,0 +1,156 @@
+package check
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"example.com/jlq/internal/seekable"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/vfs"
+)
+
+// tableError returns the damage of h's seek table, or nil.
+func tableError(h *segment.Handle) *segment.CorruptError {
+	if !h.IsCompressed || h.Frames != nil {
+		return nil
+	}
+	_, err := h.Rec.ReadAt(nil, 0)
+	return segment.Undecodable(err)
+}
+
+// checkTable returns an error if the seek table of a segment cannot be used.
+func (ly *layout) checkTable(base uint64) error {
+	h, err := ly.Open(ly.Pair(base))
+	if err != nil {
+		return err
+	}
+	defer h.Close() // it was only read
+	if e := tableError(h); e != nil {
+		return e
+	}
+	return nil
+}
+
+// tableAdvice says how to recover from a damaged seek table. A stream decoder does not
+// need the table, but may fail when it gets there.
+func tableAdvice(p segment.Pair) string {
+	z := shellword.Quote(p.Compressed())
+	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: zstd -dc %s > %s; mv %[1]s %[3]s",
+		z, shellword.Quote(p.Records), shellword.Quote(p.Compressed()+badSuffix))
+}
+
+// damagedFrames reports every part of h that cannot be decoded. first is the damage that
+// stopped the classifier.
+func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError) error {
+	advice := "restore the file from a copy, or " + v.repairAdvice()
+	if h.Frames == nil {
+		advice = tableAdvice(h.Pair)
+	}
+	rec := segment.Stepped(h.Rec, func(int64) error { return context.Cause(v.ctx) })
+	for e := first; !v.stopped; {
+		v.report(Problem{Kind: kindChecksum, Path: e.Path, Offset: e.Offset, Records: e.Records, Position: e.Position, Length: e.End - e.Position,
+			Reason: e.Err.Error() + "; " + advice})
+		_, err := io.Copy(io.Discard, io.NewSectionReader(rec, e.End, h.RecInfo.Size-e.End))
+		if e = segment.Undecodable(err); e == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareCopies returns a problem if the plain segment h also has a compressed file with
+// other content. Readers ignore that file, but zstdcat does not.
+func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (*Problem, error) {
+	if i, ok := segment.FindBase(ly.files, h.Base); !ok || !ly.files[i].HasCompressed || h.IsCompressed {
+		return nil, nil
+	}
+	z, err := ly.OpenCompressed(h.Pair)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil // a conversion has finished
+	} else if err != nil {
+		return nil, err
+	}
+	defer z.Close() // it was only read
+	size := h.RecInfo.Size
+	same := z.RecInfo.Size == size
+	a, b := make([]byte, blockBytes), make([]byte, blockBytes)
+	for at := int64(0); same && at < size; at += blockBytes {
+		n := min(blockBytes, size-at)
+		_, plainErr := h.Rec.ReadAt(a[:n], at)
+		_, err := z.Rec.ReadAt(b[:n], at)
+		if err = cmp.Or(context.Cause(ctx), plainErr, err); err != nil && segment.Undecodable(err) == nil {
+			return nil, readError(h.Records, err)
+		}
+		same = err == nil && bytes.Equal(a[:n], b[:n])
+	}
+	if same {
+		return nil, nil
+	}
+	return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Reason: fmt.Sprintf(
+		"%s differs from %s, which jlq reads; move the wrong one out of the directory", filepath.Base(z.Path()), filepath.Base(h.Records))}, nil
+}
+
+// salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.
+type salvaged struct{ segment.Blob }
+
+// ReadAt implements [io.ReaderAt].
+func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
+	for n < len(p) {
+		got, err := s.Blob.ReadAt(p[n:], position+int64(n))
+		n += got
+		damage, ok := errors.AsType[*seekable.DamageError](err)
+		if !ok || damage.Table {
+			return n, err
+		}
+		end := int(min(damage.End-position, int64(len(p))))
+		clear(p[n:end])
+		n = end
+	}
+	return n, nil
+}
+
+// applyCompressed is apply for a compressed segment. If the records must change, it
+// decompresses the segment first:
+//
+//	interrupted step             what the next repair finds
+//	write the plain file         the compressed file, unchanged
+//	rename the compressed file   both files; it stops if they differ, and either can be moved away
+//	apply                        a plain segment with holes
+func (r *repairer) applyCompressed(p *plan) error {
+	h, err := r.Open(p.Pair)
+	if err != nil {
+		return err
+	}
+	if !p.changesRecords() {
+		return errors.Join(r.writeSidecars(p, h.Rec), h.Close())
+	}
+	if err = p.unchanged(h.Rec, p.info.Size); err == nil {
+		err = vfs.Replace(vfs.Like(r.FS, p.path), p.Records, r.Perm, func(w io.Writer) error {
+			_, err := io.Copy(w, io.NewSectionReader(segment.Stepped(salvaged{h.Rec}, r.step), 0, p.info.Size))
+			return err
+		})
+	}
+	if err := errors.Join(err, h.Close()); err != nil {
+		return err
+	}
+	if err := r.locks.Take(r.FS, p.Records); err != nil {
+		return err
+	}
+	kept, err := r.keepBad(p.path)
+	if err != nil {
+		return err
+	}
+	r.Warn(fmt.Sprintf("decompressed segment %d to repair it; the original is kept as %s", p.Base, kept))
+	p.path = p.Records
+	if p.info, err = r.Stat(p.Pair); err != nil {
+		return err
+	}
+	return r.apply(p)
+}
