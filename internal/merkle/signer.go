@@ -45,7 +45,7 @@ type Signer struct {
 }
 
 // Create returns the Signer of a new tree whose first leaf has offset first. The log
-// becomes an audit log at the first call to Sign. A perm of 0 means the log's mode.
+// becomes an audit log at the first call to Adopt. A perm of 0 means the log's mode.
 func Create(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, first uint64) *Signer {
 	// Logs that share a key need distinct origins, or one would be a fork of the other.
 	origin := key.signer.Name() + "/" + strings.ToLower(rand.Text()[:12])
