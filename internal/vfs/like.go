@@ -37,6 +37,13 @@ func PermLike(fsys FS, model string, perm fs.FileMode) (fs.FileMode, error) {
 	return perm, err
 }
 
+// CreateLike creates a file for reading and writing that will take the place of
+// model. It gets the owner, group and exact mode of model, within the limits
+// described at [Like]. The name must not exist.
+func CreateLike(fsys FS, name string, model Info) (File, error) {
+	return ownership{model: &model, inheritsMode: true}.on(fsys).Open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, model.Mode.Perm())
+}
+
 type likeFS struct {
 	FS
 	models []string

@@ -77,6 +77,20 @@ func statPath(op, name string, stat func(string, *unix.Stat_t) error) (Info, err
 	return infoOf(&st), nil
 }
 
+func (f *osFile) SyncModTime(t time.Time) error {
+	ts, err := unix.TimeToTimespec(t)
+	if err == nil {
+		// The portable call that takes a descriptor rounds to microseconds.
+		err = retry(func() error {
+			return unix.UtimesNanoAt(unix.AT_FDCWD, f.Name(), []unix.Timespec{ts, ts}, unix.AT_SYMLINK_NOFOLLOW)
+		})
+	}
+	if err != nil {
+		return &fs.PathError{Op: "chtimes", Path: f.Name(), Err: err}
+	}
+	return f.File.Sync() // fdatasync would omit the time
+}
+
 func (f *osFile) Stat() (Info, error) {
 	var st unix.Stat_t
 	err := f.control("stat", func(fd int) error { return unix.Fstat(fd, &st) })

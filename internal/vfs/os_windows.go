@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/windows"
 )
@@ -128,6 +129,14 @@ func statPath(op, name string, attrs uint32) (Info, error) {
 	}
 	defer f.Close()
 	return f.Stat()
+}
+
+func (f *osFile) SyncModTime(t time.Time) error {
+	written := windows.NsecToFiletime(t.UnixNano())
+	if err := f.control("chtimes", func(h windows.Handle) error { return windows.SetFileTime(h, nil, nil, &written) }); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 // Stat asks for the identity first, because the os package says of a closed

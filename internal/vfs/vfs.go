@@ -81,6 +81,10 @@ type File interface {
 	// does it only for a file that was opened for writing.
 	Sync() error
 
+	// SyncModTime sets the modification time of a file that is open for writing
+	// and has not been renamed. It then makes the time and the bytes durable.
+	SyncModTime(t time.Time) error
+
 	// Stat describes the open file, whatever its name denotes now.
 	Stat() (Info, error)
 

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/vfs"
 )
@@ -264,6 +265,10 @@ func (f *faultFile) Truncate(size int64) error {
 }
 
 func (f *faultFile) Sync() error { return f.f.run(Op{Kind: OpSync, Path: f.Name()}, f.File.Sync) }
+
+func (f *faultFile) SyncModTime(t time.Time) error {
+	return f.f.run(Op{Kind: OpSync, Path: f.Name()}, func() error { return f.File.SyncModTime(t) })
+}
 
 func (f *faultFile) Stat() (vfs.Info, error) {
 	return get(f.f, Op{Kind: OpStat, Path: f.Name()}, f.File.Stat)

@@ -194,6 +194,14 @@ func (f *memFile) Sync() error {
 	})
 }
 
+func (f *memFile) SyncModTime(t time.Time) error {
+	return f.do("sync", func() error {
+		f.node.modTime = t
+		f.node.sync()
+		return nil
+	})
+}
+
 func (f *memFile) Stat() (info vfs.Info, err error) {
 	err = f.do("stat", func() error {
 		info = f.node.info()
