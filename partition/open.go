@@ -54,6 +54,8 @@ func Open(path string, opts *Options) (*Partition, error) {
 		// The disk would fill up unnoticed, so this is reported even without a Logger.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
 			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
+	} else if o.Compress && !p.opts.hasSegmentLimit() {
+		o.Logger.Warn("new records stay uncompressed until the log is rolled, because no segment limit is set", "log", path)
 	}
 	return p, nil
 }
@@ -95,7 +97,7 @@ func (p *Partition) open(path string) error {
 		return errors.Join(err, active.Close())
 	}
 	p.pairs = nil
-	if p.opts.Retention.any() { // before the writer starts, because a roll calls wake
+	if p.opts.Retention.any() || p.opts.Compress { // before the writer starts, because a roll calls wake
 		p.retention.rolled, p.retention.quit = make(chan struct{}, 1), make(chan struct{})
 	}
 	if p.signing != nil && !p.opts.Shared {
@@ -105,7 +107,7 @@ func (p *Partition) open(path string) error {
 	if p.opts.Shared {
 		p.leave()
 	}
-	if p.opts.Retention.any() {
+	if p.opts.Retention.any() || p.opts.Compress {
 		p.retention.running.Go(p.retentionLoop)
 	}
 	return nil

@@ -73,8 +73,8 @@ type Options struct {
 	Retention Retention
 
 	// Compress converts sealed segments to zstd files in the background, after Open
-	// and after each roll. It never blocks appends. Close waits until every sealed
-	// segment is done, so run [Compress] first on a large existing log. Logger and
+	// and after each roll. It never blocks appends. Close releases the lock and then
+	// finishes the work, so run [Compress] first on a large existing log. Logger and
 	// [Partition.Stats] report errors. Like Retention, it needs a segment limit or
 	// calls to [Partition.Roll], and fails with [ErrNoSegments] for a plain file.
 	Compress bool

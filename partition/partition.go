@@ -256,5 +256,6 @@ func (p *Partition) Close() error {
 		errs = append(errs, p.write.Close(), p.signing.close())
 	}
 	errs = append(errs, p.log.Close(), p.locks.Release())
+	p.finishCompression()
 	return errors.Join(errs...)
 }

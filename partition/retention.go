@@ -19,6 +19,9 @@ import (
 type Retention struct {
 	// MaxBytes is the number of bytes of records to keep. It excludes the index,
 	// which takes 8 bytes per record. 0 means no limit.
+	//
+	// It counts uncompressed bytes. Compression therefore lowers disk use, and neither
+	// undoing it nor a delay in it makes retention drop more records.
 	MaxBytes int64
 	// MaxRecords is the number of records to keep. 0 means no limit.
 	MaxRecords uint64
@@ -129,12 +132,15 @@ type Loss struct {
 type TrimSegment struct {
 	Base       uint64    `json:"base"` // first offset
 	Records    uint64    `json:"records"`
-	Bytes      int64     `json:"bytes"`                // size of the records file
+	Bytes      int64     `json:"bytes"`                // uncompressed size of the records file
 	LastAppend time.Time `json:"last_append,omitzero"` // its modification time; zero if unknown
 	Active     bool      `json:"active,omitempty"`     // this is the active segment
 	Away       bool      `json:"away,omitempty"`       // the records file is missing
 	Action     string    `json:"action"`               // TrimDrop or TrimKeep
 	Reason     string    `json:"reason"`               // for display; the wording may change
+
+	// CompressedBytes is the size of the records file on disk if it is compressed, or else 0.
+	CompressedBytes int64 `json:"compressed_bytes,omitempty"`
 }
 
 // Dropped returns the totals of the segments that the plan drops.

@@ -32,9 +32,11 @@ type RetentionStats struct {
 type retentionState struct {
 	rolled, quit chan struct{} // nil if no loop runs
 	running      sync.WaitGroup
+	started      bool // the loop got past awaitUse; read it after running.Wait
 
-	mu    sync.Mutex
-	stats RetentionStats
+	mu          sync.Mutex
+	stats       RetentionStats
+	compression CompressionStats
 	// The last values that were logged, so that each is logged once.
 	loggedError, loggedHolders string
 }
@@ -47,24 +49,35 @@ func (r *retentionState) wake() {
 	}
 }
 
-// retentionLoop applies Options.Retention from Open until Close.
+// retentionLoop applies Options.Retention and Options.Compress from Open until Close.
 func (p *Partition) retentionLoop() {
 	if !p.awaitUse(p.retention.quit) {
 		return
 	}
+	p.retention.started = true
 	policy := TrimPolicy{Retention: p.opts.Retention, brief: true}
 	for closing := false; ; {
-		plan, err := p.trim(&policy, false)
-		p.logTrim(&plan, err)
+		wait := time.Duration(math.MaxInt64)
+		if policy.any() {
+			plan, err := p.trim(&policy, false)
+			p.logTrim(&plan, err)
+			if err != nil || len(plan.Held) > 0 {
+				wait = retryRetention
+			}
+		}
 		if closing {
 			return
 		}
-		wait := time.Duration(math.MaxInt64)
 		if policy.MaxAge > 0 {
-			wait = min(max(policy.MaxAge/8, time.Millisecond), maxAgeRound)
+			wait = min(wait, max(policy.MaxAge/8, time.Millisecond), maxAgeRound)
 		}
-		if err != nil || len(plan.Held) > 0 {
-			wait = min(wait, retryRetention)
+		// Compression comes second, so that it spends no time on dropped segments.
+		if p.opts.Compress {
+			if more, retry := p.compressSealed(); more && !p.closed.Load() {
+				continue
+			} else if retry {
+				wait = min(wait, retryRetention)
+			}
 		}
 		select {
 		case <-time.After(wait):

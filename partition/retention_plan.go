@@ -82,7 +82,7 @@ func (d *trimPlanner) plan() TrimPlan {
 			}
 		}
 		plan.Segments[i] = TrimSegment{
-			Base: c.base, Records: c.end - c.from, Bytes: c.bytes, LastAppend: c.last,
+			Base: c.base, Records: c.end - c.from, Bytes: c.bytes, CompressedBytes: c.compressed, LastAppend: c.last,
 			Active: c.active, Away: c.missing, Action: action, Reason: reason,
 		}
 	}

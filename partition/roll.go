@@ -41,7 +41,7 @@ func (o *Options) hasSegmentLimit() bool {
 // refuseLimits rejects segment and retention limits for a plain file.
 func (p *Partition) refuseLimits() error {
 	o := &p.opts
-	if !p.place.Bare || !o.hasSegmentLimit() && !o.Retention.any() {
+	if !p.place.Bare || !o.hasSegmentLimit() && !o.Retention.any() && !o.Compress {
 		return nil
 	}
 	return &fs.PathError{Op: "open", Path: p.place.Path, Err: ErrNoSegments}

@@ -18,6 +18,8 @@ type Stats struct {
 	Written writer.Stats `json:"written"` // zero for a read-only partition
 
 	Retention RetentionStats `json:"retention"` // zero for a read-only partition
+
+	Compression CompressionStats `json:"compression,omitzero"` // zero without Options.Compress
 }
 
 // Histogram counts values in power-of-two buckets. See [writer.Histogram].
@@ -29,7 +31,7 @@ type Histogram = writer.Histogram
 func (p *Partition) Stats() Stats {
 	s := Stats{Durable: p.Durable(), Read: p.log.Stats()}
 	p.retention.mu.Lock()
-	s.Retention = p.retention.stats
+	s.Retention, s.Compression = p.retention.stats, p.retention.compression
 	p.retention.mu.Unlock()
 	s.Start, s.Next = p.Bounds()
 	if p.write != nil {

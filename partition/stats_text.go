@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// String formats s for display, one subject per line. It omits write and
-// retention figures that are all zero.
+// String formats s for display, one subject per line. It omits write, retention
+// and compression figures that are all zero.
 func (s Stats) String() string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -34,6 +34,9 @@ func (s Stats) String() string {
 	}
 	if r := s.Retention; r.Rounds+r.Segments > 0 {
 		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, heldText(r.Held), becauseText(r.Error))
+	}
+	if c := s.Compression; c.Segments > 0 || len(c.Skipped) > 0 || c.Error != "" {
+		line("compress", "%d segments, %d bytes to %d, skipped %d%s", c.Segments, c.Bytes, c.CompressedBytes, len(c.Skipped), becauseText(c.Error))
 	}
 	r := s.Read
 	line("read", "%d bytes in %d blocks, %d point reads", r.Bytes, r.Blocks, r.Gets)

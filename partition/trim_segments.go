@@ -20,14 +20,15 @@ type trimLog struct {
 
 // trimSeg is one segment of a trimLog.
 type trimSeg struct {
-	base      uint64
-	from, end uint64 // its retained offsets, half-open
-	bytes     int64
-	last      time.Time // of the last append; zero if unknown
-	indexed   uint64    // record count if the index is complete, otherwise 0
-	active    bool
-	missing   bool // there is no records file
-	cached    bool // bytes, last and indexed come from Partition.statCache
+	base       uint64
+	from, end  uint64 // its retained offsets, half-open
+	bytes      int64
+	compressed int64     // size on disk if compressed, otherwise 0
+	last       time.Time // of the last append; zero if unknown
+	indexed    uint64    // record count if the index is complete, otherwise 0
+	active     bool
+	missing    bool // there is no records file
+	cached     bool // the sizes, last and indexed come from Partition.statCache
 }
 
 // trimLog takes a snapshot of the log.
@@ -60,8 +61,10 @@ func (p *Partition) trimLog() (trimLog, error) {
 	log := segmentsFrom(start, next, segment.WithRecords(found))
 	for i := range log.segs {
 		s := &log.segs[i]
-		if v, ok := p.statCache.Load(s.base); ok && !s.active {
-			known := v.(trimSeg)
+		at, _ := segment.FindBase(found, s.base)
+		v, _ := p.statCache.Load(s.base)
+		if known, ok := v.(trimSeg); ok && !s.active && found[at].HasPlain == (known.compressed == 0) {
+			s.compressed = known.compressed
 			s.bytes, s.last, s.indexed, s.cached = known.bytes, known.last, known.indexed, true
 		} else if err := p.statSegment(s); err != nil {
 			return trimLog{}, err
@@ -120,7 +123,11 @@ func (l trimLog) withMissing(orphans []uint64) trimLog {
 // statSegment fills in s from its files and updates the cache.
 func (p *Partition) statSegment(s *trimSeg) error {
 	pair := p.store().Pair(s.base)
-	info, err := p.store().Stat(pair)
+	info, compressed, err := p.store().StatStored(pair)
+	if s.compressed = 0; err == nil && compressed {
+		s.compressed = info.Size
+		info, err = p.store().Stat(pair)
+	}
 	if err != nil {
 		p.statCache.Delete(s.base)
 		s.missing = errors.Is(err, fs.ErrNotExist)

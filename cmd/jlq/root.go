@@ -61,7 +61,7 @@ func (a *app) root() *cobra.Command {
 	root.Version = versionText()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
-		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.verifyCmd(), a.repairCmd(),
+		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
 		a.importCmd(), a.benchCmd(), a.topicCmd(),
 		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
 	root.SetHelpFunc(a.showHelp)

@@ -11,8 +11,6 @@ import (
 
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/partition"
-	"example.com/jlq/query"
-	"example.com/jlq/reader"
 )
 
 const trimLong = `trim drops the oldest segments of a partition. By default it is a dry run that shows
@@ -52,13 +50,11 @@ type trimCommand struct {
 	*app
 	readFlags
 	keep    settingFlags
-	before  string
-	field   fieldFlag
+	before  beforeFlags
 	execute bool
 	force   bool
 	json    bool
 	network bool
-	scan    bool
 }
 
 func (a *app) trimCmd() *cobra.Command {
@@ -78,11 +74,8 @@ func (a *app) trimCmd() *cobra.Command {
 	}
 	c.readFlags.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.before, "before", "", "drop segments that end before `OFFSET|@TIME`")
+	c.before.add(cmd, "drop segments that end before `OFFSET|@TIME`")
 	c.keep.add(cmd, partition.RetentionLimits|holdLimits)
-	c.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
-	f.BoolVar(&c.scan, "scan", false, scanHelp)
-	new(zoneFlag).add(cmd)
 	f.BoolVar(&c.execute, "execute", false, "drop the segments instead of showing a dry run")
 	f.BoolVar(&c.force, "force", false, "also drop records that a consumer group has not consumed")
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
@@ -96,7 +89,7 @@ func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
 			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}
 		}
 	}
-	if c.before == "" && c.keep.given&partition.RetentionLimits == 0 {
+	if c.before.text == "" && c.keep.given&partition.RetentionLimits == 0 {
 		stored, _, err := partition.ReadConfig(path, nil)
 		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
 			return noLog(path, err)
@@ -106,33 +99,14 @@ func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
 		}
 		c.keep.values = stored
 	}
-	var before query.Range
-	if c.before != "" {
-		if before, err = query.ParseRange(c.before, zoneOf(cmd).now()); err == nil && !before.Single {
-			err = fmt.Errorf("%q is a range; expected one OFFSET or @TIME", c.before)
-		}
-		if err != nil {
-			return &usageError{err: fmt.Errorf("trim: --before: %w", err), hint: seeHelp(cmd)}
-		}
-	}
-	if c.field != "" && before.From.Kind != query.AtTime {
-		return &usageError{
-			err:  errors.New("trim: --time-field requires --before @TIME; --max-age uses the time of the last append to a segment"),
-			hint: "for example: jlq trim --before @-24h --time-field " + string(c.field) + " LOG",
-		}
-	}
-	path, whole, err := within(path, before.Partition)
-	if err == nil && whole && before.From.Kind == query.AtOffset {
-		err = ambiguousOffset(path, c.before)
-	}
-	if err != nil {
+	if path, err = c.before.parse(cmd, path); err != nil {
 		return err
 	}
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, before.From) })
+	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path) })
 }
 
-func (c *trimCommand) trim(ctx context.Context, path string, before query.Bound) error {
-	plan, policy, err := c.plan(ctx, path, before)
+func (c *trimCommand) trim(ctx context.Context, path string) error {
+	plan, policy, err := c.plan(ctx, path)
 	if err != nil {
 		return named(path, err)
 	}
@@ -156,25 +130,15 @@ func (c *trimCommand) trim(ctx context.Context, path string, before query.Bound)
 }
 
 // plan is the dry run. It does not take the writer lock.
-func (c *trimCommand) plan(ctx context.Context, path string, before query.Bound) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
+func (c *trimCommand) plan(ctx context.Context, path string) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
 	p, err := c.openReadOnly(path, c.readFlags, nil)
 	if err != nil {
 		return plan, policy, err
 	}
 	defer p.Close()
 	policy = partition.TrimPolicy{Retention: retentionOf(c.keep.values), Force: c.force}
-	switch policy.Before = before.N; {
-	case before.Kind == query.AtTime:
-		policy.Before, err = p.Log().TrimOffset(ctx, reader.TimeRange{Since: before.Time, Field: string(c.field), Scan: c.scan})
-		if err != nil {
-			return plan, policy, err
-		}
-	case c.before != "" && before.Kind != query.AtOffset:
-		span, err := query.Range{From: before}.Resolve(ctx, p.Log(), reader.TimeRange{})
-		if err != nil {
-			return plan, policy, err
-		}
-		policy.Before = span.From
+	if policy.Before, err = c.before.offset(ctx, p.Log()); err != nil {
+		return plan, policy, err
 	}
 	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
 		policy.Before = math.MaxUint64

@@ -39,7 +39,14 @@ func (c *trimCommand) printPlan(path string, plan *partition.TrimPlan) (err erro
 	if plan.HoldsUnknown != "" {
 		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
 	}
-	dropped := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), ui.Bytes(bytes))
+	size, onDisk := ui.Bytes(bytes), int64(0)
+	for _, s := range plan.Segments[:n] {
+		onDisk += cmp.Or(s.CompressedBytes, s.Bytes)
+	}
+	if onDisk != bytes {
+		size += ", " + ui.Bytes(onDisk) + " on disk"
+	}
+	dropped := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), size)
 	switch {
 	case len(plan.Segments) == 0:
 		c.report("%s: nothing to drop: there are no segments", path)
@@ -68,6 +75,8 @@ func trimTable(segments []partition.TrimSegment) string {
 			size, last := ui.Bytes(s.Bytes), "-"
 			if s.Away {
 				size = "missing"
+			} else if s.CompressedBytes > 0 {
+				size += " (" + ui.Bytes(s.CompressedBytes) + " on disk)"
 			}
 			if !s.LastAppend.IsZero() {
 				last = s.LastAppend.Local().Format(time.RFC3339)

@@ -14,6 +14,7 @@ type Files struct {
 	HasCompressed bool
 	HasIndex      bool
 	HasHashes     bool
+	HasTemp       bool // of a conversion
 }
 
 // WithRecords returns the pairs whose records file exists.

@@ -50,6 +50,9 @@ func (s Store) List() ([]Files, error) {
 		}
 		base, ext, ok := ParseName(name)
 		if !ok {
+			if base, ok := parseTemp(name); ok && len(found) > 0 && found[len(found)-1].Base == base {
+				found[len(found)-1].HasTemp = true
+			}
 			continue
 		}
 		if n := len(found); n == 0 || found[n-1].Base != base {
@@ -217,6 +220,12 @@ func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 // listing would find a checksum or hash file alone, and readers ignore an index without
 // records. Missing files are not an error.
 func (s Store) Remove(f Files) error {
+	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
+		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
+			return err
+		}
+		f.HasCompressed = true // it may have just done so
+	}
 	if err := removeChecksums(s.FS, f.Pair); err != nil {
 		return err
 	}

@@ -19,8 +19,10 @@ func (p Pair) Compressed() string { return p.Records + zstdExt }
 //
 // Damage does not make it fail, so that the segment can be listed, skipped and trimmed.
 // Reads of the damaged part return a [*CorruptError] that wraps a [*seekable.DamageError].
-func (s Store) OpenCompressed(p Pair) (*Handle, error) {
-	h, err := s.open(p, p.Compressed())
+func (s Store) OpenCompressed(p Pair) (*Handle, error) { return s.openCompressed(p, p.Compressed()) }
+
+func (s Store) openCompressed(p Pair, name string) (*Handle, error) {
+	h, err := s.open(p, name)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,227 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/internal/segment"
+)
+
+// CompressOptions control [Compress]. The zero value compresses every sealed segment.
+type CompressOptions struct {
+	// Before, if not nil, selects only the segments whose records are all below
+	// this offset.
+	Before *uint64
+
+	// Undo restores the plain files, byte for byte. A writer with
+	// [Options.Compress] compresses them again.
+	Undo bool
+}
+
+// CompressReport is the result of [Compress]. Its JSON keys are stable.
+type CompressReport struct {
+	Segments        int   `json:"segments"`         // segments converted
+	Bytes           int64 `json:"bytes"`            // their uncompressed size
+	CompressedBytes int64 `json:"compressed_bytes"` // their compressed size
+	Unchanged       int   `json:"unchanged"`        // selected segments that already had the requested form
+	Excluded        int   `json:"excluded"`         // sealed segments that Before does not select
+
+	Skipped []SkippedSegment `json:"skipped,omitempty"` // oldest first
+}
+
+// SkippedSegment is a segment that could not be converted safely.
+type SkippedSegment struct {
+	Base    uint64 `json:"base"`    // first offset
+	Damaged bool   `json:"damaged"` // false for a symbolic link
+	Reason  string `json:"reason"`  // for display; the wording may change
+}
+
+// Compress converts the sealed segments of the partition at path to
+// <base>.jsonl.zst in the seekable zstd format, oldest first. Offsets, indexes,
+// checksums and audit proofs do not change. Each new file keeps the modification time
+// and mode of the original, and its owner and group as far as the process may set them.
+//
+// Compress needs neither the writer's lock nor a signing key. It can run beside readers,
+// writers, trims, repairs and other calls of Compress, in any process. It waits for a
+// segment that one of them has locked. It needs free space for one converted segment.
+//
+// Compress skips and reports a segment that is damaged, is a symbolic link, or is edited
+// meanwhile. Any other failure, or the cancellation of ctx, stops it. The report then
+// covers the finished segments. No failure or crash loses a record, and the next call
+// continues the work. The error matches [ErrNoSegments] for a plain file.
+//
+// opts may be nil. Compress uses its Progress, Logger and AllowNetwork.
+func Compress(ctx context.Context, path string, opts *Options, how CompressOptions) (report CompressReport, err error) {
+	p := &Partition{opts: opts.withDefaults()}
+	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {
+		return report, err
+	}
+	if p.place.Bare {
+		return report, &fs.PathError{Op: "compress", Path: path, Err: ErrNoSegments}
+	}
+	if err := p.refuseNetwork(); err != nil {
+		return report, err
+	}
+	pending, err := p.selectSegments(how, &report)
+	if err != nil {
+		return report, err
+	}
+	if err := p.store().RemoveInterrupted(); err != nil {
+		return report, err
+	}
+	var done, total int64
+	sizes := make([]int64, len(pending))
+	for i, pair := range pending {
+		// The sizes serve only to show progress. The conversion reports any error.
+		if info, err := p.store().Stat(pair); err == nil {
+			sizes[i], total = info.Size, total+info.Size
+		}
+	}
+	for i, pair := range pending {
+		progress := func(n int64) {
+			if p.opts.Progress != nil {
+				p.opts.Progress(done+min(n, sizes[i]), total)
+			}
+		}
+		for waited := time.Duration(0); ; waited += busyPoll {
+			if err = p.convert(ctx, pair, how.Undo, progress, &report); !errors.Is(err, ErrLocked) {
+				break
+			}
+			if waited == time.Second {
+				p.opts.Logger.Info("waiting for a locked segment", "log", path, "error", err)
+			}
+			time.Sleep(busyPoll)
+		}
+		if err != nil {
+			return report, err
+		}
+		progress(sizes[i])
+		done += sizes[i]
+	}
+	return report, nil
+}
+
+// busyPoll is the time between attempts to lock a segment.
+const busyPoll = 20 * time.Millisecond
+
+// selectSegments returns the segments to convert, and counts the others in report.
+func (p *Partition) selectSegments(how CompressOptions, report *CompressReport) (pending []segment.Pair, err error) {
+	meta, err := p.readMeta()
+	if _, damaged := errors.AsType[*CorruptError](err); err != nil && (!damaged || !how.Undo) {
+		return nil, err
+	}
+	found, err := p.store().List()
+	switch {
+	case err != nil:
+		return nil, err
+	case meta != nil:
+		found = found[len(segment.FilesBelow(found, meta.Start)):]
+	case len(found) == 0:
+		return nil, &fs.PathError{Op: "compress", Path: p.place.Path, Err: ErrNotLog}
+	case !how.Undo:
+		return nil, &fs.PathError{Op: "compress", Path: p.place.Path,
+			Err: errors.New("partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll' to recreate it")}
+	}
+	for i, f := range found {
+		// Recovery may write the segment that partition.json names, and any later one.
+		// If a user has replaced that file, only Undo makes such a segment writable.
+		sealed := meta != nil && f.Base < meta.Synced.Base && i+1 < len(found)
+		switch {
+		case !f.HasRecords, !sealed && (!how.Undo || f.HasPlain):
+		case how.Before != nil && (i+1 == len(found) || found[i+1].Base > *how.Before):
+			report.Excluded++
+		case how.Undo && f.HasCompressed, !how.Undo && f.HasPlain:
+			pending = append(pending, f.Pair)
+		default:
+			report.Unchanged++
+		}
+	}
+	if len(pending) == 0 {
+		return nil, nil
+	}
+	// The writer may not have synced the roll yet. A power loss would then make a
+	// converted segment the active one again.
+	return pending, p.opts.FS.SyncDir(p.place.Path)
+}
+
+// convert converts one segment and adds the outcome to report. progress receives a
+// share of its uncompressed size. The error matches ErrLocked if the segment is busy.
+func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, progress func(done int64), report *CompressReport) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	var size, verified int64
+	passes := int64(3) // verify, write and compare
+	if undo {
+		passes = 2
+	}
+	c := segment.Conversion{FS: p.opts.FS, Pair: pair, Undo: undo}
+	c.Step = func(done int64) error {
+		progress((verified + done) / passes)
+		return context.Cause(ctx)
+	}
+	c.Check = func(bytes int64) error {
+		size = bytes
+		meta, err := p.retained(pair)
+		if err != nil || undo {
+			return err
+		}
+		if meta == nil || pair.Base >= meta.Synced.Base {
+			return errors.New("partition.json no longer shows that it is sealed")
+		}
+		// Damage is easier to inspect and repair in the plain file.
+		checker := p.checker()
+		checker.Grace, checker.Progress = 0, func(done, _ int64) {
+			verified = done
+			progress(done / passes)
+		}
+		return checker.VerifySealed(ctx, meta, pair)
+	}
+	compressed, err := c.Run()
+	if err != nil {
+		// A trim causes various errors, because it removes the files one by one.
+		if _, gone := p.retained(pair); gone == errTrimmed {
+			if !errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			// The trim removed a file, so its start offset is durable. It overlooks the new
+			// copy if it listed the directory during the rename, or is an earlier version.
+			return p.store().Remove(segment.Files{Pair: pair, HasRecords: true, HasCompressed: true})
+		}
+	}
+	_, damaged := errors.AsType[*CorruptError](err)
+	damaged = damaged || errors.Is(err, segment.ErrEdited) || errors.Is(err, segment.ErrCopiesDiffer)
+	switch {
+	case damaged || errors.Is(err, segment.ErrSymlink):
+		report.Skipped = append(report.Skipped, SkippedSegment{Base: pair.Base, Damaged: damaged, Reason: err.Error()})
+	case isDiskFull(err):
+		return fmt.Errorf("cannot convert segment %d: %w; it is unchanged; free enough space for one converted segment and try again", pair.Base, err)
+	case err != nil:
+		return fmt.Errorf("cannot convert segment %d: %w", pair.Base, err)
+	case compressed == 0:
+		report.Unchanged++
+	default:
+		report.Segments++
+		report.Bytes += size
+		report.CompressedBytes += compressed
+	}
+	return nil
+}
+
+var errTrimmed = errors.New("the segment was trimmed")
+
+// retained returns errTrimmed if a segment is no longer part of the log. Otherwise
+// it returns partition.json, or nil if that is missing or damaged.
+func (p *Partition) retained(pair segment.Pair) (*segment.Meta, error) {
+	meta, err := p.readMeta()
+	if _, damaged := errors.AsType[*CorruptError](err); damaged {
+		return nil, nil
+	}
+	if meta != nil && pair.Base < meta.Start {
+		return nil, errTrimmed
+	}
+	return meta, err
+}

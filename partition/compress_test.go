@@ -1,0 +1,242 @@
+package partition
+
+import (
+	"bytes"
+	"context"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
+)
+
+// oneSealed returns a durable log "p" with 10 sealed and 5 active records.
+func oneSealed(t *testing.T, compressed bool) *vfstest.Mem {
+	mem := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 10, Compress: compressed})
+	_, err := p.AppendBatch(someLines(0, 15))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	return mem
+}
+
+// copyOf returns an independent copy of mem, which can then only be copied again.
+func copyOf(mem *vfstest.Mem) *vfstest.Mem {
+	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
+}
+
+func mustConvert(t *testing.T, fsys vfs.FS, undo bool) CompressReport {
+	t.Helper()
+	r, err := Compress(t.Context(), "p", &Options{FS: fsys}, CompressOptions{Undo: undo})
+	require.NoError(t, err)
+	return r
+}
+
+// firstCopies returns the extensions of the files that hold the records of segment 0.
+func firstCopies(t *testing.T, fsys vfs.FS) string {
+	var found []string
+	for _, name := range slices.Sorted(maps.Keys(taken(t, fsys))) {
+		if ext, ok := strings.CutPrefix(name, "00000000000000000000."); ok && ext != "index" && ext != "crc" {
+			found = append(found, ext)
+		}
+	}
+	return strings.Join(found, " ")
+}
+
+func TestCompressRealFiles(t *testing.T) {
+	dir, sample := filepath.Join(t.TempDir(), "p"), strings.Repeat(readFile(t, "../testdata/sample/shop.jsonl"), 2)
+	p := mustOpen(t, dir, nil)
+	_, err := p.ReadFrom(strings.NewReader(sample))
+	require.NoError(t, err)
+	require.NoError(t, p.Roll())
+	require.NoError(t, p.Close())
+	pair, old := segment.PairAt(dir, 0), time.Unix(1e9, 123456789)
+	require.NoError(t, os.Chtimes(pair.Records, old, old))
+	require.NoError(t, os.Chmod(pair.Records, 0o440))
+	if os.Geteuid() == 0 {
+		require.NoError(t, os.Chown(pair.Records, 1234, 5678))
+	}
+	attributes := func(name string) []any {
+		info, err := vfs.OS.Stat(name)
+		require.NoError(t, err)
+		return []any{info.Mode, info.ModTime.UnixNano(), info.UID, info.GID}
+	}
+	want := attributes(pair.Records)
+
+	var shown int64
+	r, err := Compress(t.Context(), dir, &Options{Progress: func(done, total int64) {
+		require.GreaterOrEqual(t, done, shown)
+		require.EqualValues(t, len(sample), total)
+		shown = done
+	}}, CompressOptions{})
+	require.NoError(t, err)
+	require.Equal(t, CompressReport{Segments: 1, Bytes: shown, CompressedBytes: int64(len(readFile(t, pair.Compressed())))}, r)
+	require.Greater(t, r.Bytes, 8*r.CompressedBytes)
+	require.Equal(t, want, attributes(pair.Compressed()))
+	require.NoFileExists(t, pair.Records)
+
+	for _, tool := range [][]string{{"zstdcat"}, {"zstdgrep", "^{"}} {
+		t.Run(tool[0], func(t *testing.T) {
+			if _, err := exec.LookPath(tool[0]); err != nil {
+				t.Skip(err)
+			}
+			out, err := exec.Command(tool[0], append(tool[1:], pair.Compressed())...).Output()
+			require.NoError(t, err)
+			require.True(t, string(out) == sample)
+		})
+	}
+
+	undone, err := Compress(t.Context(), dir, nil, CompressOptions{Undo: true})
+	require.NoError(t, err)
+	require.Equal(t, r, undone)
+	require.True(t, readFile(t, pair.Records) == sample)
+	require.Equal(t, want, attributes(pair.Records))
+	require.NoFileExists(t, pair.Compressed())
+}
+
+func TestCompressSkipsDamage(t *testing.T) {
+	plain, zst := firstPair.Records, firstPair.Compressed()
+	text := fileText(t, oneSealed(t, false), plain)
+	for name, c := range map[string]struct {
+		compressed, undo      bool
+		file, content, reason string
+	}{
+		"valid edit":          {false, false, plain, strings.Replace(text, "3", "4", 1), "checksum mismatch"},
+		"truncated":           {false, false, plain, text[:16], "record"},
+		"partial plain copy":  {true, false, plain, text[:16], "differ"},
+		"undo, partial copy":  {true, true, plain, text[:16], "differ"},
+		"undo, longer copy":   {true, true, plain, text + "1\n", "differ"},
+		"foreign copy":        {false, false, zst, "junk", "differ"},
+		"undo, no seek table": {true, true, zst, "junk", "seek table"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := oneSealed(t, c.compressed)
+			require.NoError(t, vfs.ReplaceFile(mem, c.file, []byte(c.content), 0o600))
+			before := taken(t, mem)
+			r := mustConvert(t, mem, c.undo)
+			require.Len(t, r.Skipped, 1)
+			require.True(t, r.Skipped[0].Damaged)
+			require.Contains(t, r.Skipped[0].Reason, c.reason)
+			require.Equal(t, before, taken(t, mem))
+		})
+	}
+}
+
+// Recovery may write every segment that partition.json does not show to be sealed.
+func TestCompressOnlySealed(t *testing.T) {
+	mem := oneSealed(t, true)
+	meta, _, err := segment.ReadMeta(mem, "p")
+	require.NoError(t, err)
+	require.NoError(t, mem.Remove("p/partition.json"))
+	require.Equal(t, 1, mustConvert(t, mem, true).Segments)
+	_, err = Compress(t.Context(), "p", &Options{FS: mem}, CompressOptions{})
+	require.ErrorContains(t, err, "partition.json is missing")
+
+	meta.Synced = segment.Mark{}
+	require.NoError(t, segment.WriteMeta(mem, "p", meta, 0))
+	require.Zero(t, mustConvert(t, mem, false))
+	require.Equal(t, "jsonl", firstCopies(t, mem))
+}
+
+func TestCompressWaitsForLockedSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := oneSealed(t, false)
+		repair, err := mem.Lock(firstPair.Records)
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		var logged bytes.Buffer
+		_, err = Compress(ctx, "p", &Options{FS: mem, Logger: slog.New(slog.NewTextHandler(&logged, nil))}, CompressOptions{})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Contains(t, logged.String(), "waiting for a locked segment")
+
+		time.AfterFunc(time.Second, func() { require.NoError(t, repair.Close()) })
+		require.Equal(t, 1, mustConvert(t, mem, false).Segments)
+	})
+}
+
+func TestCompressInBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, stalled := oneSealed(t, false), make(chan struct{})
+		saveInPlace(t, mem, firstPair.Records, "damage\n")
+		var free atomic.Bool
+		var logged bytes.Buffer
+		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind != vfstest.OpWriteAt || !strings.HasSuffix(op.Path, "0.tmp") || free.Load() {
+				return nil
+			}
+			<-stalled
+			return syscall.ENOSPC
+		})
+		p := mustOpen(t, "p", &Options{FS: fsys, SegmentRecords: 10, Compress: true, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		appendLines(t, p, 15, 25)
+		synctest.Wait()
+		appendLines(t, p, 25, 35)          // while the conversion is stuck
+		_, err := p.PlanTrim(TrimPolicy{}) // caches the sizes
+		require.NoError(t, err)
+		close(stalled)
+		time.Sleep(3 * retryRetention)
+		synctest.Wait()
+		require.Contains(t, p.Stats().String(), "skipped 1: cannot convert segment 10")
+		require.Equal(t, 1, strings.Count(logged.String(), "free enough space"))
+
+		free.Store(true)
+		time.Sleep(2 * retryRetention)
+		stats := p.Stats().Compression
+		require.Empty(t, stats.Error)
+		require.EqualValues(t, 2, stats.Segments)
+
+		// Retention counts uncompressed bytes.
+		plan, err := p.ApplyTrim(TrimPolicy{Retention: Retention{MaxBytes: 15*9 + 1}})
+		require.NoError(t, err)
+		require.EqualValues(t, 10, plan.NewStart)
+		require.Equal(t, stats.Bytes, plan.Segments[1].Bytes+plan.Segments[2].Bytes)
+		require.Equal(t, stats.CompressedBytes, plan.Segments[1].CompressedBytes+plan.Segments[2].CompressedBytes)
+		require.NoError(t, p.Close())
+		require.Empty(t, p.Stats().Compression.Skipped)
+		require.Equal(t, 1, strings.Count(logged.String(), "stays uncompressed"))
+	})
+}
+
+// Retention keeps running during a backlog, and Close finishes the backlog.
+func TestCompressBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		slow := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if strings.HasSuffix(op.To, ".zst") {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		})
+		p := mustOpen(t, "p", &Options{FS: slow, SegmentRecords: 1, Compress: true, Retention: Retention{MaxRecords: 7}})
+		appendLines(t, p, 0, 7)
+		time.Sleep(90 * time.Second)
+		appendLines(t, p, 7, 8)
+		time.Sleep(time.Minute)
+		require.EqualValues(t, 1, p.Stats().Start)
+		require.NoError(t, p.Close())
+		require.Equal(t, CompressReport{Unchanged: 6}, mustConvert(t, mem, false))
+	})
+}
+
+func TestCompressRefusesPlainFile(t *testing.T) {
+	opts := &Options{FS: vfstest.NewMem(), Compress: true}
+	_, err := Open("a.jsonl", opts)
+	require.ErrorIs(t, err, ErrNoSegments)
+	_, err = Compress(t.Context(), "a.jsonl", opts, CompressOptions{})
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
