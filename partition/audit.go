@@ -36,7 +36,7 @@ func InitAudit(ctx context.Context, path string, opts *Options) error {
 	if o.SigningKey == nil {
 		return fmt.Errorf("%s: %w", path, ErrNoKey)
 	}
-	o.initAudit, o.Retention, o.Compress = ctx, Retention{}, false
+	o.initAudit, o.Retention, o.Compress, o.Override = ctx, Retention{}, false, AllSettings
 	p, err := Open(path, &o)
 	if err != nil {
 		return err
