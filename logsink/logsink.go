@@ -17,6 +17,11 @@
 // write. If the log needs "jlq repair", the Writer releases its lock, reports
 // each write as failed, and resumes after the repair. It never stores a line
 // after passing it to OnError.
+//
+// # Audit logs
+//
+// Set Options.Log.SigningKey to create or continue an audit log; see package audit.
+// Keep the default sync mode. Lines are signed within a second, and on Sync and Close.
 package logsink
 
 import (
@@ -74,6 +79,7 @@ type Writer struct {
 }
 
 // Open opens or creates the log at path. Its errors are those of [partition.Open].
+// For an audit log without Options.Log.SigningKey, it fails with [partition.ErrNoKey].
 func Open(path string, opts *Options) (*Writer, error) {
 	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
 	if w.opts.Log.FS == nil {

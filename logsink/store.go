@@ -138,6 +138,9 @@ func (w *Writer) reopen() error {
 	if _, damaged := errors.AsType[*partition.CorruptError](err); damaged {
 		err = fmt.Errorf("%w; logging resumes after a repair; run 'jlq repair' to preview it", err)
 		w.refused = refusal{err, time.Now(), modified}
+	} else if errors.Is(err, partition.ErrAuditMismatch) {
+		err = fmt.Errorf("%w; logging resumes after the signed files are restored", err)
+		w.refused = refusal{err, time.Now(), modified}
 	}
 	if err != nil {
 		return err
@@ -149,10 +152,15 @@ func (w *Writer) reopen() error {
 	return nil
 }
 
-func (w *Writer) open() (err error) {
-	if w.log, err = partition.Open(w.path, &w.opts.Log); err != nil {
+func (w *Writer) open() error {
+	p, err := partition.Open(w.path, &w.opts.Log)
+	if err != nil {
 		return err
 	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return errors.Join(errors.Unwrap(err), p.Close())
+	}
+	w.log = p
 	_, w.next = w.log.Bounds()
 	// A last record that is missing or unreadable cannot match a new line.
 	if last, err := w.log.Get(w.next - 1); err == nil {

@@ -166,8 +166,8 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if err != nil {
 		return err
 	}
-	var member merkle.Member
-	if place.Topic != "" {
+	member := p.opts.Member
+	if member.Topic == "" && place.Topic != "" {
 		member = merkle.Member{Topic: place.Topic, Partition: place.Partition, Partitions: place.Partitions}
 	}
 	if !p.audited.Load() {

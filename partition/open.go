@@ -47,9 +47,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if err := p.open(path); err != nil {
 		return nil, errors.Join(err, p.locks.Release())
 	}
-	if lines := p.recovery.Lines(); len(lines) > 0 {
-		o.Logger.Info(strings.Join(lines, "; "), "log", path)
-	}
+	p.logRecovery(&p.recovery)
 	if o.Retention.any() && !p.opts.hasSegmentLimit() {
 		// The disk would fill up unnoticed, so this is reported even without a Logger.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
@@ -58,6 +56,17 @@ func Open(path string, opts *Options) (*Partition, error) {
 		o.Logger.Warn("new records stay uncompressed until the log is rolled, because no segment limit is set", "log", path)
 	}
 	return p, nil
+}
+
+// logRecovery reports what a recovery did, if anything.
+func (p *Partition) logRecovery(report *RecoveryReport) {
+	if lines := report.Lines(); len(lines) > 0 {
+		level := slog.LevelInfo
+		if report.UnsignedTo > 0 { // the records may have been added by hand
+			level = slog.LevelWarn
+		}
+		p.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", p.place.Path)
+	}
 }
 
 // OpenReader opens a log read-only. It takes no lock and writes nothing, so it

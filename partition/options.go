@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
@@ -155,6 +156,10 @@ type Options struct {
 	// FS replaces the operating system's file system in tests. It is not for use
 	// outside this module.
 	FS vfs.FS
+
+	// Member identifies a new audit partition that its topic does not list yet. It is
+	// not for use outside this module.
+	Member merkle.Member
 
 	// initAudit is the context of the InitAudit call that opens the log, if any.
 	initAudit context.Context

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/segment"
@@ -195,9 +194,7 @@ func (p *Partition) recoverAgain() (writer.Taken, error) {
 		return writer.Taken{}, err
 	}
 	p.handoff.contended = time.Now()
-	if lines := report.Lines(); len(lines) > 0 {
-		p.opts.Logger.Info(strings.Join(lines, "; "), "log", p.place.Path)
-	}
+	p.logRecovery(&report)
 	t := writer.Taken{Active: a, Next: next, Recovered: true}
 	if p.meta != nil {
 		t.Created = p.meta.current().Created

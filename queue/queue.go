@@ -48,7 +48,8 @@ type Queue[T any] struct {
 // An existing log becomes a queue of the records that it contains.
 //
 // By default, Open takes the writer's lock and runs crash recovery. It fails
-// with [partition.ErrLocked] if another process holds the lock.
+// with [partition.ErrLocked] if another process holds the lock. For an audit log,
+// it fails with [partition.ErrNoKey] unless Log.SigningKey or ConsumeOnly is set.
 func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	o, err := opts.withDefaults()
 	if err == nil && o.DropConsumed {
@@ -81,6 +82,10 @@ func openLog[T any](path string, o *Options[T]) (*partition.Partition, *group.Gr
 	p, err := open(path, &o.Log)
 	if err != nil {
 		return nil, nil, advise(err, o.ConsumeOnly)
+	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		err = fmt.Errorf("%w; set Options.Log.SigningKey to enqueue, or Options.ConsumeOnly", errors.Unwrap(err))
+		return nil, nil, errors.Join(err, p.Close())
 	}
 	g, err := group.OpenOn(p, o.Group, &o.Delivery)
 	if err == nil && !o.ConsumeOnly {

@@ -61,6 +61,8 @@ func (t *Topic) takes(v *view) error {
 		return v.gone
 	case !t.writes:
 		return partition.ErrReadOnly
+	case v.meta.Audit && t.opts.Partition.SigningKey == nil:
+		return &fs.PathError{Op: "append", Path: t.dir, Err: partition.ErrNoKey}
 	case len(v.targets) == 0:
 		return &fs.PathError{Op: "append", Path: t.dir, Err: ErrNoPartition}
 	}

@@ -20,7 +20,8 @@ const (
 func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone()) }
 
 // AddPartitions adds n empty partitions and returns the new metadata. Most keys
-// then map to a different partition. Existing records are not moved.
+// then map to a different partition. Existing records are not moved. An audit topic
+// requires its current key in Options.Partition.SigningKey.
 //
 // A crash before topic.json is replaced leaves empty partitions, which the next
 // call reuses.
@@ -30,6 +31,10 @@ func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 		if n < 1 || n > MaxPartitions-m.Partitions {
 			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions)}
 		}
+		if err := checkSigner(dir, m, &o); err != nil {
+			return err
+		}
+		m.Audit = o.Partition.SigningKey != nil
 		from := m.Partitions
 		m.Partitions += n
 		for i := from; i < m.Partitions; i++ {
@@ -37,7 +42,7 @@ func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 				return err
 			}
 		}
-		return makePartitions(&o, dir, from, m.Partitions, 0)
+		return makePartitions(&o, dir, m, from, 0)
 	})
 }
 

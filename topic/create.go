@@ -1,12 +1,15 @@
 package topic
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -18,7 +21,8 @@ import (
 var ErrNotEmpty = errors.New("directory contains unrelated files")
 
 // Create creates a topic with the given number of partitions. dir must be empty or
-// not exist. If it is already a topic, the error matches [ErrExists].
+// not exist. If it is already a topic, the error matches [ErrExists]. With
+// Options.Partition.SigningKey, every partition is an audit log; see package audit.
 //
 // An interrupted Create can be repeated. A power loss leaves one of these states:
 //
@@ -29,7 +33,7 @@ var ErrNotEmpty = errors.New("directory contains unrelated files")
 //	sync the parent of dir    a complete topic, or nothing
 func Create(dir string, partitions int, opts *Options) error {
 	o := opts.withDefaults()
-	m := Meta{Name: o.Name, Partitions: partitions}
+	m := Meta{Name: o.Name, Partitions: partitions, Audit: o.Partition.SigningKey != nil}
 	if m.Name == "" {
 		abs, err := filepath.Abs(dir)
 		if err != nil {
@@ -70,7 +74,7 @@ func fill(dir string, m Meta, o *Options) error {
 	if err := refuseUsed(fsys, dir); err != nil {
 		return err // another process made it first
 	}
-	if err := makePartitions(o, dir, 0, m.Partitions, o.dirPerm()); err != nil {
+	if err := makePartitions(o, dir, &m, 0, o.dirPerm()); err != nil {
 		return err
 	}
 	if err := writeMeta(fsys, dir, m, o.filePerm()); err != nil {
@@ -79,22 +83,32 @@ func fill(dir string, m Meta, o *Options) error {
 	return vfs.SyncParent(fsys, dir)
 }
 
-// makePartitions makes the partitions from up to to, durably: topic.json must
-// not name one that a power loss takes away. Each is an empty log, so that it
-// can be read before it is written to.
-func makePartitions(o *Options, dir string, from, to int, perm fs.FileMode) error {
+// makePartitions creates the partitions of m from number from on. They are durable,
+// readable and, in an audit topic, signed before topic.json lists them. The caller
+// has checked that any existing directories are blank.
+func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode) error {
 	mode, err := vfs.PermLike(o.fs(), filepath.Join(dir, segment.TopicName), o.Partition.Mode)
 	if err != nil {
 		return err
 	}
-	for i := from; i < to; i++ {
+	for i := from; i < m.Partitions; i++ {
 		path := PartitionPath(dir, i)
+		// An interrupted attempt may have signed another name or count, or used another key.
+		if audited(o.fs(), path) {
+			if err := removeTree(o.fs(), path); err != nil {
+				return err
+			}
+		}
 		if err := vfs.Like(o.fs(), dir).Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		// Opening makes the name of a new directory durable, too.
-		p, err := partition.Open(path, &partition.Options{Override: partition.AllSettings, Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork})
-		if err == nil {
+		opts := partition.Options{Override: partition.AllSettings, Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork, SigningKey: o.Partition.SigningKey}
+		var p *partition.Partition
+		if m.Audit {
+			opts.Member = merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
+			err = partition.InitAudit(context.Background(), path, &opts)
+		} else if p, err = partition.Open(path, &opts); err == nil {
 			err = p.Close()
 		}
 		if err != nil {
@@ -158,7 +172,9 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		records := filepath.Ext(name) == ".jsonl" && info.Size > 0
+		// The tiles and edge of an audit log outlive its trimmed records.
+		records := info.Size > 0 && (slices.Contains([]string{".jsonl", ".zst", segment.HashesExt}, filepath.Ext(name)) ||
+			strings.HasPrefix(name, "audit.tiles") || strings.HasPrefix(name, "audit.edge"))
 		if records || !ofPartition(name) || strings.Contains(name, ".torn-") {
 			return false, nil
 		}

@@ -43,6 +43,10 @@ type Meta struct {
 
 	Hidden  Hidden `json:"hidden,omitzero"`
 	Deleted []int  `json:"deleted,omitempty"` // deleted partitions, in ascending order
+
+	// Audit means that appending and adding partitions require a signing key. See
+	// package audit.
+	Audit bool `json:"audit,omitempty"`
 }
 
 // Hidden lists the partitions hidden from each audience, in ascending order.

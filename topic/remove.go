@@ -90,7 +90,8 @@ func strangersIn(fsys vfs.FS, path string) (strange []string, err error) {
 // partition's directory: segments, what was set aside of them, what a crash
 // left of a replacement, the lock of some systems.
 func ofPartition(name string) bool {
-	if segment.InPartition(name) || name == "lock" || strings.HasPrefix(name, segment.MetaName+".") {
+	replaced, _, _ := strings.Cut(name, ".tmp")
+	if segment.InPartition(replaced) || name == "lock" || strings.HasPrefix(name, segment.MetaName+".") {
 		return true
 	}
 	const digits = 20

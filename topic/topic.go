@@ -65,6 +65,7 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 // Open opens a topic for appending and reading. It locks and recovers every
 // partition that is visible to producers. If another process holds a lock, the
 // error matches [partition.ErrLocked], unless Options.Partition.Shared is set.
+// For an audit topic without its key, the error matches [partition.ErrNoKey].
 //
 // If the partitions exceed the open-file limit, Open returns a [*CrowdedError]. A
 // shared topic instead opens partitions on demand and closes the one that has been
@@ -75,6 +76,9 @@ func Open(dir string, opts *Options) (*Topic, error) { return openFor(dir, opts,
 func openFor(dir string, opts *Options, files int) (*Topic, error) {
 	t, err := open(dir, opts, true)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.takes(t.now.Load()); errors.Is(err, partition.ErrNoKey) {
 		return nil, err
 	}
 	targets := t.now.Load().targets
@@ -187,6 +191,10 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 	p, err := do(PartitionPath(t.dir, i), &opts)
 	if err != nil {
 		return nil, t.lost(i, err)
+	}
+	// The partition can be an audit log even if topic.json does not say so.
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return nil, errors.Join(errors.Unwrap(err), p.Close())
 	}
 	if old := v.parts[i]; old != nil {
 		err = old.Close() // it was only read

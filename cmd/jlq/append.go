@@ -76,6 +76,9 @@ is never dropped, so these flags require a segment limit. Records that a consume
 has not consumed are kept, up to --max-held-bytes and --max-held-age. append reports
 what it dropped and which groups prevented a drop.
 
+An audit log requires --signing-key and --sync always; see 'jlq help audit'. With a key,
+a new log becomes an audit log, and an existing ordinary log is refused.
+
 By default append locks the log until it exits. It fails with exit code 6 if another
 writer holds the lock. With --shared it locks the log for each batch and waits up to one
 minute for the lock, so batches from several processes can be interleaved. Input that
@@ -86,6 +89,7 @@ settings costs as much as opening the log.`
 const (
 	validateUsage  = "strict requires one RFC 8259 JSON value in UTF-8; frame accepts any non-empty line without NUL bytes"
 	maxRecordUsage = "maximum size of a record in bytes"
+	modeUsage      = "`OCTAL` permissions of new files (default: those of the log, or 0600 for a new log); directories also get search permission"
 	networkUsage   = "allow writing to a network file system, where locks and fsync may be unreliable"
 )
 
@@ -98,6 +102,7 @@ type appendCommand struct {
 	key                   fieldFlag
 	max                   sizeFlag
 	settings              settingFlags
+	signingKey            signingKeyFlag
 
 	logs     []*partition.Partition // every partition that can receive records
 	poisoned poisonWarnings
@@ -132,7 +137,8 @@ func (a *app) appendCmd() *cobra.Command {
 	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
 	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires")
 	c.settings.add(cmd, partition.AllSettings)
-	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of new files (default: those of the log, or 0600 for a new log); directories also get search permission")
+	f.StringVar(&c.mode, "mode", "", modeUsage)
+	c.signingKey.add(cmd)
 	f.BoolVar(&c.Options.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }
@@ -209,6 +215,12 @@ func (c *appendCommand) configure() (err error) {
 	if o.Validate, err = partition.ParseValidate(c.validate.value); err != nil {
 		return err
 	}
+	if o.SigningKey, err = c.signingKey.load(); err != nil {
+		return err
+	}
+	if o.SigningKey != nil && o.Sync != partition.SyncAlways {
+		return &usageError{fmt.Errorf("append: --sync %s cannot be combined with a signing key, because only durable records are signed", o.Sync), "use --sync always"}
+	}
 	o.Mode, err = parseMode("append", c.mode)
 	return err
 }
@@ -266,7 +278,7 @@ func (c *appendCommand) openDestination(path string) (log io.Closer, err error) 
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
 	c.Options.Progress = bar.Set
-	p, err := partition.Open(path, &c.Options)
+	p, err := ingest.Open(path, &c.Options)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
@@ -100,10 +101,12 @@ func exitCode(err error) int {
 		return exitPipe
 	case errors.Is(err, context.Canceled):
 		return exitCanceled
+	case errors.Is(err, audit.ErrMismatch):
+		return exitInvalid
 	case errors.Is(err, partition.ErrIndexMismatch):
 		return exitIndex
 	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err),
-		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime):
+		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime), errors.Is(err, audit.ErrUnsigned):
 		return exitMissing
 	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
 		return exitInvalid

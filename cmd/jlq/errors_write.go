@@ -17,8 +17,11 @@ import (
 	"example.com/jlq/partition"
 )
 
-// damaged adds a hint to the error from opening a damaged log for writing.
+// damaged adds a hint to the error from opening a damaged log, or an audit log, for writing.
 func damaged(path string, err error) error {
+	if hint := auditHint(path, err); hint != "" {
+		return &usageError{err: err, hint: hint}
+	}
 	if away, ok := errors.AsType[*partition.SegmentAwayError](err); ok {
 		return &usageError{err: err, hint: render.MissingSegmentHint(path, away.Base)}
 	}

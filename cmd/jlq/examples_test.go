@@ -18,8 +18,8 @@ import (
 	"example.com/jlq/internal/help"
 )
 
-// exampleWorld makes what the examples talk about, in one of three shapes: orders
-// is a partition, a topic of four partitions, or not there yet. $1 says which.
+// exampleWorld makes what the examples talk about, in one of four shapes: orders
+// is a partition, a topic of four partitions, not there yet, or an audit log. $1 says which.
 const exampleWorld = `set -e
 now=$(date -u +%Y-%m-%dT%H:%M:%SZ)
 n=0; while [ $n -lt 120 ]; do
@@ -35,6 +35,12 @@ case $1 in
 partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2 ;;
 topic) jlq topic create orders --partitions 4; jlq append --sync os orders more.jsonl ;;
 nothing) exit ;;
+audit)
+	jlq audit keygen example.com/shop shop.key; jlq audit keygen example.com/shop next.key
+	jlq append --signing-key shop.key ledger more.jsonl; cp -R ledger orders
+	jlq audit checkpoint ledger > saved.checkpoint; jlq audit prove ledger 42 > 42.tlog-proof
+	jlq get ledger 42 > record.json
+	exit ;;
 esac
 jlq group commit --partition 0 orders billing 1
 jlq consume -g billing -n 1 --max-attempts 1 --exec false orders || true
@@ -59,7 +65,7 @@ func TestExamples(t *testing.T) {
 	}
 	bin := exampleBin(t)
 	worlds := map[string]string{}
-	for _, kind := range []string{"partition", "topic", "nothing"} {
+	for _, kind := range []string{"partition", "topic", "nothing", "audit"} {
 		worlds[kind] = t.TempDir()
 		out, code := runExample(bash, t.TempDir(), worlds[kind], exampleWorld, kind)
 		require.Zero(t, code, "%s: %s", kind, out)
@@ -137,6 +143,8 @@ func requireExample(t *testing.T, bash, bin string, worlds map[string]string, li
 	}
 	kind := "partition"
 	switch {
+	case strings.Contains(line, "jlq audit "), strings.Contains(line, "shop.key"):
+		kind = "audit"
 	case creates.MatchString(line):
 		kind = "nothing"
 	case aboutTopic.MatchString(line):

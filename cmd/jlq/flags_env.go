@@ -20,7 +20,7 @@ const envPrefix = "JLQ_"
 // move data or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-network", "before", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "input", "level", "offset", "partition", "partitions", "regexp", "renumber",
+	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "renumber",
 }
 
 // execVariables are passed to the command of --exec and set no flag.
@@ -92,7 +92,7 @@ func environmentText(root *cobra.Command, environ []string) string {
 		case !slices.Contains(known, name):
 			entry += "   no flag has this name" + help.DidYouMean(help.Nearest(name, known))
 		}
-		text += "  " + entry + "\n"
+		text += "  " + redact(entry) + "\n"
 	}
 	if text == "" {
 		return "No JLQ_ variable is currently set.\n"

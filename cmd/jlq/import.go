@@ -55,6 +55,7 @@ type importCommand struct {
 	max      sizeFlag
 	network  bool
 	settings settingFlags
+	key      signingKeyFlag
 }
 
 func (a *app) importCmd() *cobra.Command {
@@ -78,6 +79,7 @@ func (a *app) importCmd() *cobra.Command {
 	f.Var(&c.max, "max-record", maxRecordUsage)
 	c.settings.add(cmd, partition.AllSettings)
 	f.BoolVar(&c.network, "allow-network", false, networkUsage)
+	c.key.add(cmd)
 	return cmd
 }
 
@@ -112,6 +114,9 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	if err := c.settings.configure("import", to, &opts); err != nil {
 		return err
 	}
+	if opts.SigningKey, err = c.key.load(); err != nil {
+		return err
+	}
 	var bar *ui.Progress
 	n, err := ingest.ImportRecords(ctx, from, to, ingest.ImportOptions{
 		Log:  opts,
@@ -135,7 +140,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
 	case errors.Is(err, ingest.ErrNotUTF8):
 		return &usageError{err: err, hint: "use --validate frame instead of --wrap to store the record unchanged"}
-	case errors.As(err, new(*partition.CorruptError)), errors.As(err, new(*partition.SegmentAwayError)):
+	case errors.As(err, new(*partition.CorruptError)), errors.As(err, new(*partition.SegmentAwayError)), auditHint(to, err) != "":
 		return damaged(to, err)
 	case errors.Is(err, partition.ErrTooLarge):
 		return &usageError{err: err, hint: "use --max-record to raise the size limit"}

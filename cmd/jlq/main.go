@@ -17,6 +17,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -79,10 +80,12 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 }
 
 // report prints a message to stderr.
-func (a *app) report(format string, args ...any) { a.ui.Report(format, args...) }
+func (a *app) report(format string, args ...any) {
+	a.ui.Report("%s", redact(fmt.Sprintf(format, args...)))
+}
 
 // hint suggests an action, unless text is empty.
-func (a *app) hint(text string) { a.ui.Hint(text) }
+func (a *app) hint(text string) { a.ui.Hint(redact(text)) }
 
 // logger reports what the library does on its own, such as crash recovery.
 func (a *app) logger() *slog.Logger { return a.ui.Logger(slog.LevelInfo) }

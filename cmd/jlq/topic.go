@@ -41,6 +41,7 @@ func (a *app) topicCreateCmd() *cobra.Command {
 		name    string
 		mode    string
 		network bool
+		keyFile signingKeyFlag
 	)
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
@@ -50,7 +51,9 @@ record ID and defaults to the directory name. It has 1 to 63 characters from a-z
 dot, underscore and hyphen, and starts with a letter or digit.
 
 If the directory is already a topic or contains other files, create changes nothing and
-exits with code 2. To complete an interrupted create, run it again.`,
+exits with code 2. To complete an interrupted create, run it again.
+
+With --signing-key, the topic is an audit log; see 'jlq help audit'.`,
 		Example: `  jlq topic create orders --partitions 4
   jlq topic create /var/log/shop --name orders -p 8`,
 		Args: wantArgs(1, 1, "one TOPIC"),
@@ -59,7 +62,11 @@ exits with code 2. To complete an interrupted create, run it again.`,
 			if err != nil {
 				return err
 			}
-			opts := &topic.Options{Name: name, Partition: partition.Options{Mode: perm, AllowNetwork: network, Logger: a.logger()}}
+			key, err := keyFile.load()
+			if err != nil {
+				return err
+			}
+			opts := &topic.Options{Name: name, Partition: partition.Options{Mode: perm, AllowNetwork: network, SigningKey: key, Logger: a.logger()}}
 			switch err := topic.Create(args[0], n, opts); {
 			case errors.Is(err, topic.ErrName):
 				return &usageError{err: err, hint: "use --name to choose a valid topic name"}
@@ -69,6 +76,9 @@ exits with code 2. To complete an interrupted create, run it again.`,
 				return err
 			}
 			a.report("%s: created with %s", args[0], ui.Count(n, "partition"))
+			if key != nil {
+				a.report("%s: now an audit log, signed by %s", args[0], key.Public().ID())
+			}
 			return nil
 		},
 	}
@@ -76,11 +86,13 @@ exits with code 2. To complete an interrupted create, run it again.`,
 	cmd.Flags().StringVar(&name, "name", "", "topic `NAME` (default: the directory name)")
 	cmd.Flags().StringVar(&mode, "mode", "", "`OCTAL` permissions of new files (default 0600); directories also get search permission")
 	cmd.Flags().BoolVar(&network, "allow-network", false, networkUsage)
+	keyFile.add(cmd)
 	return cmd
 }
 
 func (a *app) topicAddCmd() *cobra.Command {
 	n := 1
+	var keyFile signingKeyFlag
 	cmd := &cobra.Command{
 		Use:   "add-partition TOPIC",
 		Short: "add partitions to a topic",
@@ -88,18 +100,25 @@ func (a *app) topicAddCmd() *cobra.Command {
 including deleted ones. Running processes start to use them within one second.
 
 Adding partitions maps most keys to a different partition. New records may then be
-consumed before older records with the same key.`,
+consumed before older records with the same key.
+
+An audit topic requires --signing-key, and its new partitions are audit logs too.`,
 		Example: "  jlq topic add-partition orders\n  jlq topic add-partition orders -n 4",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			m, err := topic.AddPartitions(args[0], n, &topic.Options{Partition: partition.Options{Logger: a.logger()}})
+			key, err := keyFile.load()
 			if err != nil {
-				return topicError(args[0], err)
+				return err
+			}
+			m, err := topic.AddPartitions(args[0], n, &topic.Options{Partition: partition.Options{SigningKey: key, Logger: a.logger()}})
+			if err != nil {
+				return damaged(args[0], topicError(args[0], err))
 			}
 			a.report("%s: added %s starting at number %d; the topic now has %d", args[0], ui.Count(n, "partition"), m.Partitions-n, len(m.All()))
 			return nil
 		},
 	}
 	cmd.Flags().IntVarP(&n, "number", "n", 1, "add `N` partitions")
+	keyFile.add(cmd)
 	return cmd
 }

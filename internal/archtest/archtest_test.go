@@ -28,7 +28,7 @@ var groups = [][]string{
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
 	},
 	{"cmd/jlq", "internal/ui", "internal/render", "internal/help", "internal/complete", "internal/workload"},
-	{"query", "internal/ingest", "internal/inspect", "internal/shell"},
+	{"audit", "query", "internal/ingest", "internal/inspect", "internal/shell"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
 	{"internal/check"},

@@ -1,43 +1,68 @@
 package ingest
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
 
-// Reopen opens an existing partition directory for writing. It takes the sync mode,
-// validation and record limit from the last writer instead of opts, so that a roll
-// or trim does not change the guarantees recorded in partition.json. It ignores the
-// stored settings, so nothing is dropped or compressed in the background.
+// Open is like [partition.Open], but fails at once for an audit log without its key.
+func Open(path string, opts *partition.Options) (*partition.Partition, error) {
+	// Opening would record the modes of opts in partition.json. It reports any other error.
+	if opts.SigningKey == nil {
+		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) {
+			return nil, err
+		}
+	}
+	p, err := partition.Open(path, opts)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return nil, errors.Join(errors.Unwrap(err), p.Close())
+	}
+	return p, nil
+}
+
+// Reopen opens an existing partition directory for writing, with the options
+// that [Inherit] returns.
 func Reopen(path string, opts partition.Options) (*partition.Partition, error) {
-	place, err := segment.Locate(vfs.OS, path)
+	place, err := segment.Locate(cmp.Or(opts.FS, vfs.OS), path)
 	if err != nil {
 		return nil, err
 	}
 	if place.Bare {
 		return nil, fmt.Errorf("%s: %w", path, partition.ErrNoSegments)
 	}
-	meta, known, err := segment.ReadMeta(vfs.OS, path)
-	if err != nil {
+	if opts, err = Inherit(path, opts); err != nil {
 		return nil, err
 	}
-	if known {
-		opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
-		if opts.Sync, err = partition.ParseSync(meta.Sync); err != nil {
-			return nil, err
-		}
-		if opts.Validate, err = partition.ParseValidate(meta.Validate); err != nil {
-			return nil, err
-		}
-	}
-	opts.Override = partition.AllSettings
 	return partition.Open(path, &opts)
+}
+
+// Inherit returns opts with the sync mode, validation and record limit of the last
+// writer of the partition in dir, so that maintenance does not change the guarantees
+// recorded in partition.json. The result overrides the stored settings, so nothing is
+// dropped or compressed in the background.
+func Inherit(dir string, opts partition.Options) (partition.Options, error) {
+	opts.Override = partition.AllSettings
+	meta, known, err := segment.ReadMeta(cmp.Or(opts.FS, vfs.OS), dir)
+	if err != nil || !known {
+		return opts, err
+	}
+	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
+	if opts.Sync, err = partition.ParseSync(meta.Sync); err == nil {
+		opts.Validate, err = partition.ParseValidate(meta.Validate)
+	}
+	return opts, err
 }
 
 // CheckOutside returns an error if f, opened as name, is a file of one of logs.

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
@@ -53,6 +54,10 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 	if opts.Progress == nil {
 		opts.Progress = func(string) func(_, _ int64) { return func(_, _ int64) {} }
 	}
+	// Validating a large source takes long, so an unusable key is reported first.
+	if err := merkle.CheckSigner(vfs.OS, to, opts.Log.SigningKey); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, merkle.ErrWrongKey) {
+		return nil, err
+	}
 	src := &source{opts, from, f, info.Size}
 	lock := strings.TrimSuffix(from, ".records") + ".lock"
 	if _, err := os.Lstat(lock); err == nil {
@@ -65,7 +70,7 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 		return nil, err
 	}
 
-	p, err := partition.Open(to, &opts.Log)
+	p, err := Open(to, &opts.Log)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,71 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/vfs"
+)
+
+// Checkpoint returns the latest signed checkpoint of a partition. For a topic, it
+// concatenates the checkpoints of all partitions, including hidden ones. It checks
+// neither signatures nor records; [Verify] does.
+func Checkpoint(path string) ([]byte, error) {
+	dirs, _, err := partitions(vfs.OS, path)
+	if err != nil {
+		return nil, err
+	}
+	if len(dirs) == 0 {
+		return nil, fmt.Errorf("%s: the topic has no partitions, so it has no checkpoint", path)
+	}
+	var text []byte
+	for _, dir := range dirs {
+		c, err := durableCheckpoint(vfs.OS, dir)
+		if err != nil {
+			return nil, err
+		}
+		text = append(text, c.Note...)
+	}
+	return text, nil
+}
+
+// durableCheckpoint reads a checkpoint that is safe to hand out. The writer may not
+// have synced its rename yet, and a power loss would then look like a rollback.
+func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
+	c, err := merkle.ReadCheckpoint(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	// Read-only media reject the sync and have nothing to lose.
+	if err := fsys.SyncDir(dir); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
+		return nil, err
+	}
+	return c, nil
+}
+
+// splitCheckpoints parses one or more concatenated checkpoints. It does not check
+// their signatures.
+func splitCheckpoints(text []byte) (list []*merkle.Checkpoint, err error) {
+	for rest := normalize(string(text)); rest != ""; {
+		_, after, _ := strings.Cut(rest, "\n\n")
+		for strings.HasPrefix(after, "— ") {
+			_, after, _ = strings.Cut(after, "\n")
+		}
+		c, err := merkle.ParseCheckpoint([]byte(rest[:len(rest)-len(after)]))
+		if err != nil {
+			return nil, fmt.Errorf("saved checkpoint %d: %w", len(list)+1, err)
+		}
+		list, rest = append(list, c), strings.TrimLeft(after, "\n")
+	}
+	return list, nil
+}
+
+// normalize undoes what editors and mail programs do to a checkpoint or proof.
+// Signed text cannot contain a carriage return, so the meaning does not change.
+func normalize(text string) string {
+	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
+	return strings.ReplaceAll(text, "\r\n", "\n") + "\n"
+}

@@ -1,0 +1,132 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// Init makes the partition or topic at path an audit log, permanently. It signs the
+// existing records with opts.SigningKey. If path does not exist, Init creates a
+// partition. A plain file cannot be an audit log, and a topic is converted as a whole.
+//
+// An existing log keeps its validation mode and record limit. opts.Sync is ignored,
+// because an audit log always uses [partition.SyncAlways].
+//
+// Init fails with [partition.ErrLocked] if a writer has the log open. Calling it again
+// with the same key is safe and completes an interrupted call. With another key, it
+// fails with [ErrWrongKey].
+func Init(ctx context.Context, path string, opts *partition.Options) error {
+	o, err := writerOptions(path, opts)
+	if err != nil {
+		return err
+	}
+	dirs, m, err := partitions(o.FS, path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		o.Sync = partition.SyncAlways
+		return partition.InitAudit(ctx, path, &o)
+	case err != nil:
+		return err
+	case m != nil:
+		if err := topic.RequireAudit(path, &topic.Options{Partition: o}); err != nil {
+			return err
+		}
+		// Partitions may have been added meanwhile. From here on, new ones are signed.
+		if dirs, _, err = partitions(o.FS, path); err != nil {
+			return err
+		}
+	default:
+		place, err := offsets.Locate(o.FS, path)
+		if err != nil {
+			return err
+		}
+		if place.Topic != "" {
+			return fmt.Errorf("%s is a partition of a topic; initialize the whole topic, %s", path, place.Path)
+		}
+	}
+	for _, dir := range dirs {
+		o, err := ingest.Inherit(dir, o)
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		o.Sync = partition.SyncAlways
+		if err := partition.InitAudit(ctx, dir, &o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Rotate replaces the key of a partition or topic, opts.SigningKey, with next. It
+// returns the handover checkpoint, which both keys sign, in the form of [Checkpoint].
+// Later checkpoints are signed only by next. Earlier proofs still need the old public key.
+//
+// Rotate fails with [partition.ErrLocked] if a writer has the log open. To complete an
+// interrupted rotation, call it again with the same keys before appending. For a
+// partition that already uses next, it returns the latest checkpoint.
+func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.Options) ([]byte, error) {
+	o, err := writerOptions(path, opts)
+	if err != nil {
+		return nil, err
+	}
+	if next == nil || next.Public().String() == o.SigningKey.Public().String() {
+		return nil, fmt.Errorf("%s: %w: the new key must differ from the current key", path, fs.ErrInvalid)
+	}
+	dirs, _, err := partitions(o.FS, path)
+	if err != nil {
+		return nil, err
+	}
+	// All keys are checked first, so that a mistake cannot leave a topic with three keys.
+	pending := make([]bool, len(dirs))
+	for i, dir := range dirs {
+		err := merkle.CheckSigner(o.FS, dir, next)
+		if pending[i] = errors.Is(err, ErrWrongKey); pending[i] {
+			err = merkle.CheckSigner(o.FS, dir, o.SigningKey)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	var handover []byte
+	for i, dir := range dirs {
+		err := context.Cause(ctx)
+		if err == nil && pending[i] {
+			var p *partition.Partition
+			if p, err = ingest.Reopen(dir, o); err == nil {
+				err = errors.Join(p.RotateKey(next), p.Close())
+			}
+		}
+		if err != nil && i > 0 {
+			err = fmt.Errorf("%w; only some partitions use the new key, so repeat the rotation with the same keys", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		c, err := durableCheckpoint(o.FS, dir)
+		if err != nil {
+			return nil, err
+		}
+		handover = append(handover, c.Note...)
+	}
+	return handover, nil
+}
+
+// writerOptions returns a copy of opts that has a key and a file system.
+func writerOptions(path string, opts *partition.Options) (partition.Options, error) {
+	o := *cmp.Or(opts, &partition.Options{})
+	if o.SigningKey == nil {
+		return o, fmt.Errorf("%s: %w", path, ErrNoKey)
+	}
+	o.FS = cmp.Or(o.FS, vfs.OS)
+	return o, nil
+}

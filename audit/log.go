@@ -1,0 +1,48 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/topic"
+)
+
+// Errors to test for with [errors.Is].
+var (
+	// ErrNotAudit means that the log is not an audit log. See [Init].
+	ErrNotAudit = merkle.ErrNotAudit
+	// ErrNoKey means that the operation requires a signing key.
+	ErrNoKey = merkle.ErrNoKey
+	// ErrWrongKey means that the log or proof is not signed by the given key.
+	ErrWrongKey = merkle.ErrWrongKey
+	// ErrMismatch means that records, audit files or a proof are missing, malformed
+	// or different from what was signed. An I/O error never matches it.
+	ErrMismatch = merkle.ErrMismatch
+	// ErrUnsigned means that no checkpoint covers a record yet.
+	ErrUnsigned = errors.New("not signed yet")
+)
+
+// partitions returns the partition directories of the log at path. For a topic,
+// dirs[k] is partition m.All()[k]. Otherwise m is nil.
+func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err error) {
+	switch place, err := segment.Locate(fsys, path); {
+	case errors.Is(err, segment.ErrTopic):
+	case err != nil:
+		return nil, nil, err
+	case place.Bare:
+		return nil, nil, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
+	default:
+		return []string{path}, nil, segment.RefuseLost(fsys, path)
+	}
+	meta, err := topic.ReadMeta(fsys, path)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, i := range meta.All() {
+		dirs = append(dirs, topic.PartitionPath(path, i))
+	}
+	return dirs, &meta, nil
+}

@@ -1,0 +1,134 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/topic"
+)
+
+const proofHeader = "c2sp.org/tlog-proof@v1"
+
+// inclusionProof is the content of a c2sp.org/tlog-proof file.
+type inclusionProof struct {
+	index      int64 // of the leaf
+	hashes     tlog.RecordProof
+	checkpoint *merkle.Checkpoint
+}
+
+func (p *inclusionProof) encode() []byte {
+	text := fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index)
+	for _, h := range p.hashes {
+		text = fmt.Appendln(text, h)
+	}
+	return append(append(text, '\n'), p.checkpoint.Note...)
+}
+
+// parseProof never quotes text in an error, because it could be a secret key.
+func parseProof(text []byte) (*inclusionProof, error) {
+	head, note, complete := strings.Cut(normalize(string(text)), "\n\n")
+	line, head, _ := strings.Cut(head, "\n")
+	if line != proofHeader {
+		return nil, errors.New("the first line is not " + proofHeader)
+	}
+	if !complete {
+		return nil, errors.New("the checkpoint is missing")
+	}
+	line, head, _ = strings.Cut(head, "\n")
+	if extra, ok := strings.CutPrefix(line, "extra "); ok { // not signed, so not used
+		if _, err := base64.StdEncoding.DecodeString(extra); err != nil {
+			return nil, errors.New("the extra line is not base64")
+		}
+		line, head, _ = strings.Cut(head, "\n")
+	}
+	index, err := strconv.ParseInt(strings.TrimPrefix(line, "index "), 10, 64)
+	if err != nil || index < 0 || line != fmt.Sprint("index ", index) {
+		return nil, errors.New("the index line is missing or invalid")
+	}
+	p := &inclusionProof{index: index}
+	for head != "" {
+		line, head, _ = strings.Cut(head, "\n")
+		h, err := tlog.ParseHash(line)
+		if err != nil || h.String() != line {
+			return nil, fmt.Errorf("hash %d is not 32 bytes in base64", len(p.hashes)+1)
+		}
+		p.hashes = append(p.hashes, h)
+	}
+	p.checkpoint, err = merkle.ParseCheckpoint([]byte(note))
+	return p, err
+}
+
+// proves reports whether the hashes lead from record to the checkpoint's root.
+func (p *inclusionProof) proves(record []byte) bool {
+	return tlog.CheckRecord(p.hashes, p.checkpoint.Size, p.checkpoint.Root, p.index, tlog.RecordHash(record)) == nil
+}
+
+// Inclusion is what a valid proof establishes. The signature covers every field.
+type Inclusion struct {
+	// Origin identifies the partition and is the first line of its checkpoints. If
+	// a key signs several logs, compare Origin with the one that you expect.
+	Origin string
+
+	ID   topic.ID  // of the record; outside a topic, only Offset is set
+	Time time.Time // when the checkpoint was signed, by the signer's clock
+
+	// MaybeAdopted reports that the record lies between the first and the last
+	// record that a writer found unsigned. [Verify] lists the exact ranges.
+	MaybeAdopted bool
+}
+
+// Check validates a proof from [Prove] without the log. record must be the exact
+// bytes of the record, optionally followed by one newline. Neither slice is retained.
+//
+// If none of keys signed the proof, the error matches [ErrWrongKey]. If the proof is
+// malformed or belongs to another record, it matches [ErrMismatch].
+func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
+	if len(keys) == 0 || slices.Contains(keys, nil) {
+		return Inclusion{}, fmt.Errorf("%w: checking a proof requires a public key", fs.ErrInvalid)
+	}
+	p, err := parseProof(proof)
+	if err != nil {
+		return Inclusion{}, mismatchError("invalid proof: " + err.Error())
+	}
+	c := p.checkpoint
+	if err := c.Verify(keys...); err != nil {
+		return Inclusion{}, err
+	}
+	offset := c.First + uint64(p.index)
+	record = bytes.TrimSuffix(record, []byte("\n"))
+	why := "the record or the proof was changed, or the proof is for another record"
+	switch {
+	case p.proves(record):
+		return Inclusion{
+			Origin: c.Origin, ID: topic.ID{Topic: c.Member.Topic, Partition: c.Member.Partition, Offset: offset}, Time: c.Time,
+			MaybeAdopted: c.Adopted.From <= offset && offset < c.Adopted.To,
+		}, nil
+	case len(record) == 0:
+		why = "the input is empty"
+	case bytes.Contains(record, []byte("\n")):
+		why = "the input has several lines; pass one record exactly as it is stored"
+	case p.proves(bytes.TrimSuffix(record, []byte("\r"))):
+		why = "a carriage return was added to the end of the record"
+	case p.proves(append(slices.Clip(record), '\r')):
+		why = "a carriage return was removed from the end of the record"
+	case p.proves(bytes.TrimPrefix(record, []byte("\ufeff"))):
+		why = "a byte order mark was added to the record"
+	}
+	return Inclusion{}, mismatchError(fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, why))
+}
+
+// mismatchError matches ErrMismatch, whose own text is about a log's files.
+type mismatchError string
+
+func (e mismatchError) Error() string { return string(e) }
+func (e mismatchError) Unwrap() error { return ErrMismatch }

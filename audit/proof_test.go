@@ -1,0 +1,181 @@
+package audit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+func numberedRecord(offset uint64) []byte { return fmt.Appendf(nil, `{"n":%d}`, offset) }
+
+// provableLog opens the audit log "log" with n signed records, 100 to a segment.
+func provableLog(t testing.TB, n uint64) (*vfstest.Mem, *partition.Partition, *SigningKey) {
+	mem, key := vfstest.NewMem(), memoryKey(t)
+	p, err := partition.Open("log", &partition.Options{FS: mem, SigningKey: key, SegmentRecords: 100})
+	require.NoError(t, err)
+	var records [][]byte
+	for i := range n {
+		records = append(records, numberedRecord(i))
+	}
+	_, err = p.AppendBatch(records)
+	require.NoError(t, errors.Join(err, p.Sync()))
+	t.Cleanup(func() { require.NoError(t, p.Close()) })
+	return mem, p, key
+}
+
+func requireProvable(t testing.TB, fsys vfs.FS, key *SigningKey, offset uint64) []byte {
+	t.Helper()
+	proof, err := prove(t.Context(), fsys, "log", offset)
+	require.NoError(t, err)
+	in, err := Check(proof, numberedRecord(offset), key.Public())
+	require.NoError(t, err)
+	require.Equal(t, topic.ID{Offset: offset}, in.ID)
+	require.False(t, in.MaybeAdopted)
+	return proof
+}
+
+func TestProveAndCheck(t *testing.T) {
+	for _, n := range []uint64{1, 2, 256, 257, 600} {
+		mem, _, key := provableLog(t, n)
+		for _, offset := range []uint64{0, n / 2, n - 1} {
+			_, err := Check(requireProvable(t, mem, key, offset), numberedRecord(offset+1), key.Public())
+			require.ErrorIs(t, err, ErrMismatch)
+		}
+		_, err := prove(t.Context(), mem, "log", n)
+		require.ErrorAs(t, err, new(*partition.RangeError))
+	}
+}
+
+func TestCheckProofSyntax(t *testing.T) {
+	mem, _, key := provableLog(t, 5)
+	proof, record := requireProvable(t, mem, key, 2), numberedRecord(2)
+	for _, c := range []struct{ old, new, want string }{
+		{"\n", "\r\n", ""},
+		{"c2sp.org", "\ufeffc2sp.org", ""},
+		{"index ", "extra YQ==\nindex ", ""},
+		{"\n— ", "\n— witness AAAAAAAA\n— ", ""},
+		{"index ", "extra !\nindex ", "extra line"},
+		{"@v1", "@v2", "first line"},
+		{"index 2", "index 02", "index line"},
+		{"index 2", "index -2", "index line"},
+		{"index 2", "2", "index line"},
+		{"index 2", "index 3", "does not match"},
+		{"index 2", "index 9223372036854775807", "does not match"},
+		{"index 2", "index 2\nAAAA", "hash 1"},
+		{"\n\n", "\n", "checkpoint is missing"},
+		{"\n5\n", "\n6\n", "signature"},
+	} {
+		_, err := Check(bytes.ReplaceAll(proof, []byte(c.old), []byte(c.new)), record, key.Public())
+		if c.want == "" {
+			require.NoError(t, err, c.new)
+		} else {
+			require.ErrorIs(t, err, ErrMismatch, c.new)
+			require.ErrorContains(t, err, c.want)
+		}
+	}
+	_, err := Check(proof, record, memoryKey(t).Public())
+	require.ErrorIs(t, err, ErrWrongKey)
+	_, err = Check(proof, record)
+	require.ErrorIs(t, err, fs.ErrInvalid)
+}
+
+// FuzzCheck requires that no edit of a proof changes what it proves.
+func FuzzCheck(f *testing.F) {
+	mem, _, key := provableLog(f, 5)
+	proof := requireProvable(f, mem, key, 2)
+	want, err := Check(proof, numberedRecord(2), key.Public())
+	require.NoError(f, err)
+	r := testplan.Rand(f)
+	for range testplan.Count(100, 1000) {
+		f.Add(uint16(r.IntN(len(proof))), uint8(r.IntN(3)), []byte{"\n\r 019A=\xff"[r.IntN(9)]})
+	}
+	f.Fuzz(func(t *testing.T, position uint16, remove uint8, insert []byte) {
+		at := int(position) % len(proof)
+		edited := slices.Concat(proof[:at], insert, proof[min(at+int(remove), len(proof)):])
+		if got, err := Check(edited, numberedRecord(2), key.Public()); err == nil {
+			require.Equal(t, want, got)
+		} else if !errors.Is(err, ErrWrongKey) {
+			require.ErrorIs(t, err, ErrMismatch)
+		}
+		// Checkpoints that parse alone also parse when they are concatenated.
+		_, note, _ := bytes.Cut(edited, []byte("\n\n"))
+		if list, err := splitCheckpoints(note); err == nil && list[0].Origin == want.Origin {
+			twice, err := splitCheckpoints(bytes.Repeat(list[0].Note, 2))
+			require.NoError(t, err)
+			require.Equal(t, []*merkle.Checkpoint{list[0], list[0]}, twice)
+		}
+	})
+}
+
+func TestProveWaitsForTheSignature(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, p, key := provableLog(t, 1)
+		old, err := merkle.ReadCheckpoint(mem, "log")
+		require.NoError(t, err)
+		_, err = p.Append(numberedRecord(1))
+		require.NoError(t, err)
+		requireProvable(t, mem, key, 1)
+
+		require.NoError(t, vfs.ReplaceFile(mem, "log/"+merkle.CheckpointName, old.Note, 0))
+		_, err = prove(t.Context(), mem, "log", 1)
+		require.ErrorIs(t, err, ErrUnsigned)
+	})
+}
+
+// A trim runs before each file operation of Prove in turn.
+func TestProveDuringTrim(t *testing.T) {
+	for _, offset := range []uint64{50, 210} {
+		for n, reached := 1, true; reached; n += testplan.Count(3, 1) {
+			mem, p, key := provableLog(t, 260)
+			reached = false
+			fsys := vfstest.NewFault(mem, func(op vfstest.Op) (err error) {
+				if op.N == n {
+					reached = true
+					_, err = p.ApplyTrim(partition.TrimPolicy{Retention: partition.Retention{MaxSegments: 1}})
+				}
+				return err
+			})
+			proof, err := prove(t.Context(), fsys, "log", offset)
+			if offset < 200 && err != nil {
+				require.ErrorAs(t, err, new(*partition.RangeError), n)
+				continue
+			}
+			require.NoError(t, err, n)
+			_, err = Check(proof, numberedRecord(offset), key.Public())
+			require.NoError(t, err)
+		}
+	}
+}
+
+func TestReturnedCheckpointSurvivesPowerLoss(t *testing.T) {
+	mem, opts := vfstest.NewMem(), partition.Options{SigningKey: memoryKey(t)}
+	killed := false
+	opts.FS = vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if killed {
+			return syscall.EIO
+		}
+		killed = strings.HasSuffix(op.To, merkle.CheckpointName)
+		return nil
+	})
+	require.ErrorIs(t, Init(t.Context(), "log", &opts), syscall.EIO)
+	saved, err := durableCheckpoint(mem, "log")
+	require.NoError(t, err)
+	found, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost}), "log")
+	require.NoError(t, err)
+	require.Equal(t, saved, found)
+}
