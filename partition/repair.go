@@ -50,6 +50,9 @@ type RepairReport struct {
 // were lost. Damage at the end of the last segment is truncated. An index that does not
 // match the records is rebuilt. Valid records that do not match their checksums are
 // accepted and get new checksums.
+//
+// A compressed segment whose records must change is decompressed first, and the original
+// is kept as <base>.jsonl.zst.bad. One with a damaged seek table is left unchanged.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	p := &Partition{opts: opts.withDefaults()}
 	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,7 @@ sampled above 16 million records. A file without an index is scanned. A segment 
 (the last one), sealed, or missing ("away" in JSON). Its index is ok, missing, behind (some
 lines are not indexed) or damaged. Its last append is the modification time of its file.
 Sizes count uncompressed bytes. If segments are compressed, "stored" is the size of the
-records on disk.
+records on disk. For an audit log, stat shows the offsets that the checkpoint covers.
 
 For a compressed file or other stream (see 'jlq help input'), stat describes the decoded
 records.
@@ -181,7 +182,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 			if hasType[*partition.CorruptError](problem.Err) {
 				code, repairable = max(code, exitInvalid), true
 			}
-			if hasType[*partition.SegmentAwayError](problem.Err) {
+			if hasType[*partition.SegmentAwayError](problem.Err) || errors.Is(problem.Err, partition.ErrAuditMismatch) {
 				code = max(code, exitInvalid)
 			}
 		}

@@ -71,6 +71,9 @@ func statusText(s *inspect.Status, abridge bool) string {
 		case l.Kind == inspect.KindPartition:
 			line("writer", "unknown: partition.json is missing")
 		}
+		if a := l.Audit; a != nil {
+			line("audit", "offsets %d to %d (next) signed at %s; stat does not check the signature", a.First, a.Next, appendTimeText(a.Time))
+		}
 		line("segments", "%d", len(l.Segments))
 		if len(l.Segments) > 0 {
 			b.WriteString(segmentTable(l, abridge).Text("  "))

@@ -41,9 +41,8 @@ func (ly *layout) checkTable(base uint64) error {
 // tableAdvice says how to recover from a damaged seek table. A stream decoder does not
 // need the table, but may fail when it gets there.
 func tableAdvice(p segment.Pair) string {
-	z := shellword.Quote(p.Compressed())
-	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: zstd -dc %s > %s; mv %[1]s %[3]s",
-		z, shellword.Quote(p.Records), shellword.Quote(p.Compressed()+badSuffix))
+	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && zstd -dc < %[2]s > %s",
+		shellword.Quote(p.Compressed()), shellword.Quote(p.Compressed()+badSuffix), shellword.Quote(p.Records))
 }
 
 // damagedFrames reports every part of h that cannot be decoded. first is the damage that

@@ -89,7 +89,7 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 		}
 		inside := is(filepath.Join(p.Path(), segment.MetaName))
 		for _, pair := range p.Log().Files() {
-			inside = inside || is(pair.Records) || is(pair.Index)
+			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}
 		if inside {
 			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
@@ -91,12 +93,33 @@ type Log struct {
 	Segments   []Segment     `json:"segments"`
 	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
 	Problems   []Problem     `json:"problems,omitempty"`
+	Audit      *Audit        `json:"audit,omitempty"` // nil unless this is an audit log
 	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
 	Diagnosis  string          `json:"-"` // see [check.Summary]
 	MetaErr    error           `json:"-"` // why partition.json is unusable
 	Outside    segment.Outside `json:"-"` // segments restored below Start
+}
+
+// Audit is what the checkpoint of an audit log states. Its signature is not checked.
+type Audit struct {
+	Origin string    `json:"origin"`
+	First  uint64    `json:"first"` // first signed offset, which may be trimmed
+	Next   uint64    `json:"next"`  // first unsigned offset
+	Time   time.Time `json:"time"`
+}
+
+// readAudit returns nil for an ordinary partition.
+func readAudit(dir string) (*Audit, error) {
+	switch c, err := merkle.ReadCheckpoint(vfs.OS, dir); {
+	case err == nil:
+		return &Audit{c.Origin, c.First, c.Next(), c.Time}, nil
+	case errors.Is(err, merkle.ErrNotAudit):
+		return nil, nil
+	default:
+		return nil, err
+	}
 }
 
 // Segment describes one segment.
@@ -241,6 +264,10 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 		if len(sum.Problems) == 0 && len(info.Segments) > 0 {
 			problems = append(problems, sizes.addUnindexed(info.Segments[0]))
 		}
+	} else if sum.Meta == nil || sum.Meta.Audit {
+		var err error
+		l.Audit, err = readAudit(path)
+		problems = append(problems, err)
 	}
 	l.addProblems(problems...)
 	l.Sizes = sizes.result()
