@@ -38,6 +38,9 @@ func (p *inclusionProof) encode() []byte {
 func parseProof(text []byte) (*inclusionProof, error) {
 	head, note, complete := strings.Cut(normalize(string(text)), "\n\n")
 	line, head, _ := strings.Cut(head, "\n")
+	if line == "" {
+		return nil, errors.New("it is empty")
+	}
 	if line != proofHeader {
 		return nil, errors.New("the first line is not " + proofHeader)
 	}

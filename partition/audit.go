@@ -77,7 +77,7 @@ func (p *Partition) admitAudit() error {
 	if p.signing != nil {
 		return p.signing.admit()
 	}
-	if p.audited.Load() {
+	if p.audited.Load() || p.inAuditTopic.Load() {
 		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
 	}
 	return nil
@@ -95,6 +95,11 @@ func (p *Partition) hasCheckpoint() (bool, error) {
 func (p *Partition) detectAudit(meta *segment.Meta) error {
 	if !p.audited.Load() && (meta == nil || !meta.Audit) {
 		if found, err := p.hasCheckpoint(); !found {
+			// The conversion of a topic may have been interrupted before this partition.
+			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered && meta != nil {
+				place, err := offsets.Locate(p.opts.FS, p.place.Path)
+				p.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
+			}
 			return err
 		}
 	}

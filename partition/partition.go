@@ -67,14 +67,15 @@ type Partition struct {
 	closed   atomic.Bool
 
 	// These fields are zero in a read-only partition.
-	write   *writer.Writer
-	live    *segment.Live
-	meta    *metaWriter // also nil for a plain file
-	locks   segment.Locks
-	handoff *handoff
-	audited atomic.Bool    // the log is an audit log
-	signing *signing       // nil without a signing key
-	pairs   []segment.Pair // the segments that recovery found, until the reader is attached
+	write        *writer.Writer
+	live         *segment.Live
+	meta         *metaWriter // also nil for a plain file
+	locks        segment.Locks
+	handoff      *handoff
+	audited      atomic.Bool    // the log is an audit log
+	inAuditTopic atomic.Bool    // it is not, but its topic is
+	signing      *signing       // nil without a signing key
+	pairs        []segment.Pair // the segments that recovery found, until the reader is attached
 
 	// The writer serializes rolls, which guards these fields.
 	rollLeftovers []segment.Pair // files that failed rolls may have left

@@ -91,6 +91,8 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 		for _, pair := range p.Log().Files() {
 			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}
+		// The name identifies compressed segments and audit files.
+		inside = inside || segment.InPartition(info.Name()) && is(filepath.Join(p.Path(), info.Name()))
 		if inside {
 			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)
 		}

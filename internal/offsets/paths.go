@@ -30,6 +30,7 @@ type Place struct {
 	Topic      string // the topic's name; "" outside a topic
 	Partition  int    // the selected partition; -1 for a whole topic
 	Partitions int    // the count in topic.json; 0 outside a topic
+	Audit      bool   // topic.json requires a signing key
 	Bare       bool   // the log is a plain file
 }
 
@@ -135,7 +136,7 @@ func dirAt(dir string, topic topicMeta, partition int) Place {
 	return Place{
 		Path: dir, Dir: dir, File: file, Lock: file + ".lock",
 		Groups: filepath.Join(dir, "groups"), Dead: filepath.Join(dir, "dead"),
-		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions,
+		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Audit: topic.Audit,
 	}
 }
 
@@ -198,6 +199,7 @@ func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
 type topicMeta struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
+	Audit      bool   `json:"audit"`
 }
 
 // readTopic reads dir's topic.json. ok is false if the file is missing.
