@@ -47,6 +47,14 @@ func Example() {
 	_, err = audit.Check(proof, []byte(`{"refund":420}`), public)
 	fmt.Println("changed:", errors.Is(err, audit.ErrMismatch))
 
+	// With the log itself, the auditor can verify every record. A checkpoint that was
+	// kept elsewhere also exposes a rollback.
+	saved, err := audit.Checkpoint(path)
+	check(err)
+	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{public}, Checkpoint: saved})
+	check(err)
+	fmt.Println("verified:", report.Partitions[0].Verified.Len(), "unsigned:", report.Partitions[0].Unsigned.Len())
+
 	// Both keys sign the checkpoint that hands the log over to a new key.
 	next, err := audit.GenerateKey("example.com/shop", filepath.Join(dir, "next.key"))
 	check(err)
@@ -56,5 +64,6 @@ func Example() {
 	// Output:
 	// proved offset 0
 	// changed: true
+	// verified: 1 unsigned: 0
 	// signatures: 2
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
@@ -38,6 +39,9 @@ Records that are valid but do not match their checksum were changed after they w
 written. repair cannot restore the original: it accepts the current content and
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
+
+repair never changes the hashes or the checkpoint of an audit log. If a signed record was
+changed or lost, verify fails until the original is restored from a copy.
 
 If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
 up to the save. To undo the edit, stop the writer and run this in the log's directory:
@@ -73,6 +77,10 @@ func (a *app) repairCmd() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
+			}
+			if isAuditLog(args[0]) {
+				c.report("%s is an audit log: repair does not check signatures, and cannot make changed or lost records verify", args[0])
+				c.hint("run 'jlq verify " + shellword.Quote(args[0]) + "' to check them; keep a copy of damaged files as evidence")
 			}
 			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 		},

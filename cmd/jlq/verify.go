@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -21,14 +22,16 @@ import (
 type verifyCommand struct {
 	*app
 	readFlags
-	json bool
+	json       bool
+	publicKeys []string
+	checkpoint string
 }
 
 func (a *app) verifyCmd() *cobra.Command {
 	c := &verifyCommand{app: a}
 	cmd := &cobra.Command{
 		Use:   "verify LOG",
-		Short: "check a log for damage",
+		Short: "check a log for damage, and an audit log for tampering",
 		Long: `verify reads the whole log and prints each problem with its offset, position, length
 and remedy. It finds invalid records, index mismatches, torn tails, NUL bytes and missing
 segments. The exit code is 4 if there is a problem. A byte order mark and the blank lines
@@ -49,13 +52,32 @@ of jlq (see 'jlq repair --add-checksums'). A plain file has no checksums.
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
 records, position, length and reason. A note also has "note":true. The blank lines that
 repair left have the kind "gap" and one more key, "saved": the path of the file to which
-repair copied the damaged bytes.`,
+repair copied the damaged bytes.
+
+An audit log (see 'jlq help audit') is also compared with its signed checkpoint. verify names
+the first record that was edited, inserted, deleted, reordered or truncated. If the stored
+hashes were changed too, it names a range. A wrong key and missing audit files also fail.
+Without --public-key, it uses the log's own key, which proves nothing about who signed.
+
+Only --checkpoint detects a rollback, or a log that was changed and signed again. The file
+holds one or more earlier outputs of 'jlq audit checkpoint'. The log's current public key
+is enough, even if the key was rotated since.
+
+The summary states which records were verified, trimmed, unsigned, adopted, or written before
+'jlq audit init'. Unsigned records and the leftovers of a crash do not fail. With --json, each
+partition ends with a note of the kind "audit". Its "audit" object has the keys ok, trusted,
+path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted, saved and
+omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclude M.`,
 		Example: `  jlq verify orders
-  jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c`,
+  jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
+  jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
+			}
+			if compare := cmd.Flags().Changed("checkpoint"); compare || len(c.publicKeys) > 0 || isAuditLog(args[0]) {
+				return c.runAudit(cmd.Context(), args[0], compare)
 			}
 			err := c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 			if other, ok := errors.AsType[*foreign.Error](err); ok && other.Format.Compression == "" {
@@ -67,6 +89,8 @@ repair copied the damaged bytes.`,
 	}
 	c.readFlags.add(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
+	cmd.Flags().StringArrayVar(&c.publicKeys, "public-key", nil, "require an audit log signed by the key in `FILE` (repeatable)")
+	cmd.Flags().StringVar(&c.checkpoint, "checkpoint", "", "require that the log extends the checkpoint saved in `FILE`")
 	return cmd
 }
 
@@ -110,17 +134,10 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		return err
 	}
 
-	summary := "no problems"
-	if problems > 0 {
-		summary = ui.Count(problems, "problem")
-	}
-	if notes > 0 {
-		summary += " and " + ui.Count(notes, "note")
-	}
 	if read.Unchecksummed > 0 {
 		advice = " (" + ui.Bytes(read.Unchecksummed) + " without a checksum)" + advice
 	}
-	c.report("%s: %s in %s, %s%s", path, summary, ui.Records(read.Records), ui.Bytes(read.Bytes), advice)
+	c.report("%s: %s%s", path, verifySummary(problems, notes, read), advice)
 	if problems == 0 {
 		return nil
 	}
@@ -136,6 +153,17 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 	return silent(exitInvalid)
 }
 
+func verifySummary(problems, notes int, read partition.Verified) string {
+	summary := "no problems"
+	if problems > 0 {
+		summary = ui.Count(problems, "problem")
+	}
+	if notes > 0 {
+		summary += " and " + ui.Count(notes, "note")
+	}
+	return fmt.Sprintf("%s in %s, %s", summary, ui.Records(read.Records), ui.Bytes(read.Bytes))
+}
+
 // show prints a problem: "a.jsonl: record 3, 13 bytes from position 20: ...".
 func (c *verifyCommand) show(p partition.Problem) (err error) {
 	var line []byte
@@ -148,13 +176,21 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 		if p.Records > 0 {
 			where = check.RecordRange(p.Offset, p.Records)
 		}
-		if p.Note {
-			where = "note: " + where
-		}
 		if p.Length > 0 {
 			length = ui.Count(p.Length, "byte") + " from "
 		}
-		line = format.AppendVisible(nil, fmt.Appendf(nil, "%s: %s, %sposition %d: %s", p.Path, where, length, p.Position, p.Reason))
+		switch {
+		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
+			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)
+		case p.Records > 0:
+			where += ": "
+		default:
+			where = ""
+		}
+		if p.Note {
+			where = "note: " + where
+		}
+		line = format.AppendVisible(nil, []byte(p.Path+": "+where+p.Reason))
 	}
 	if err := c.out.WriteLine(line, "\n"); err != nil || !c.out.Terminal {
 		return err

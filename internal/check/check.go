@@ -35,6 +35,8 @@ type Log struct {
 	// before it reports the incomplete append as damage.
 	Grace time.Duration
 
+	Observer *Observer // for Verify only; may be nil
+
 	block int64 // bytes per scan task; 0 means blockBytes
 }
 

@@ -49,6 +49,7 @@ type classifier struct {
 	// The workers read these and the fields above.
 	size, block int64
 	limit       int
+	known       byteRange // lines that need no parsing; see Observer.Segment
 	quarantined func() (segment.Asides, error)
 
 	_ [64]byte // keeps what changes with every line out of the workers' cache lines
@@ -135,6 +136,9 @@ func (c *classifier) startIndex() {
 
 // takeBatch classifies the next lines.
 func (c *classifier) takeBatch(b *batch) {
+	if c.Observer != nil {
+		c.fail(c.Observer.Leaves(b.hashes))
+	}
 	flagged := b.flagged
 	for i, end := range b.ends {
 		start := c.pos

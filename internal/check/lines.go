@@ -25,6 +25,7 @@ var scanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
 // batch holds the validated lines that start in one block of a records file.
 type batch struct {
 	ends    []int64 // position after each complete line
+	hashes  []byte  // leaf hash of each complete line, for the Observer
 	flagged []flaggedLine
 	rest    *segment.Scanner // the remaining lines, if flagged is full
 	err     error
@@ -78,7 +79,7 @@ func (c *classifier) scanLines() error {
 
 // fillBatch replaces the lines in b with the next ones from b.rest.
 func (c *classifier) fillBatch(b *batch) error {
-	b.ends, b.flagged = b.ends[:0], b.flagged[:0]
+	b.ends, b.hashes, b.flagged = b.ends[:0], b.hashes[:0], b.flagged[:0]
 	var l segment.Line
 	for len(b.flagged) < maxFlagged {
 		if err := b.rest.Scan(&l); err == io.EOF {
@@ -94,8 +95,9 @@ func (c *classifier) fillBatch(b *batch) error {
 			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{
 				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})
 		}
+		known := l.Start < c.known.end && l.Start >= c.known.start
 		// Nearly every line is valid and cannot be blank.
-		if !l.Whole || len(data) == 0 || data[0] == ' ' || c.validate(l.Start, data) != nil {
+		if !l.Whole || len(data) == 0 || data[0] == ' ' || !known && c.validate(l.Start, data) != nil {
 			p, err := c.lineProblem(&l, data)
 			if err != nil {
 				return err
@@ -106,6 +108,11 @@ func (c *classifier) fillBatch(b *batch) error {
 		}
 		if l.Whole {
 			b.ends = append(b.ends, l.End)
+			if c.Observer != nil {
+				if err := c.hashLine(b, &l); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil

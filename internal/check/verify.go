@@ -209,6 +209,12 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	defer h.Close() // it was only read
 	var damaged byteRanges
 	c, before := v.newClassifier(v.ctx, h, active), v.totals.Bytes
+	if v.Observer != nil {
+		var err error
+		if c.known.start, c.known.end, err = v.Observer.Segment(h, active); err != nil {
+			return err
+		}
+	}
 	c.onProgress = func(position int64) {
 		if v.totals.Bytes = before + position; v.Progress != nil {
 			v.Progress(v.totals.Bytes, max(v.bytes, v.totals.Bytes))

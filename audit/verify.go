@@ -1,0 +1,173 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/topic"
+)
+
+// VerifyOptions configures [Verify].
+type VerifyOptions struct {
+	// PublicKeys are the trusted keys. One of them must have signed the log's current
+	// checkpoint.
+	PublicKeys []*PublicKey
+
+	// UseLogKey allows PublicKeys to be empty. The log is then checked against the key
+	// that its own history names. That finds accidents, but proves nothing about who
+	// signed the log.
+	UseLogKey bool
+
+	// Checkpoint, unless it is nil, holds one or more earlier results of [Checkpoint].
+	// The log must extend each of them. They must be signed by one of PublicKeys, or by
+	// a key in the log's authenticated history. An empty non-nil slice is an error.
+	Checkpoint []byte
+
+	// MaxRecordBytes is as in partition.Options.
+	MaxRecordBytes int
+
+	// Progress, if not nil, receives the bytes read so far and the size of the partition
+	// in dir. It is called on another goroutine, but never concurrently.
+	Progress func(dir string, done, total int64)
+
+	// FS replaces the file system in tests. It is not for use outside this module.
+	FS vfs.FS
+}
+
+// Verify checks that a partition or topic holds exactly the records that were signed.
+// It hashes the lines of the segment files, and also makes the checks of
+// [example.com/jlq/partition.Partition.Verify]. It includes hidden partitions.
+//
+// The error is nil only if the log passes. If the log fails, the error is [Report.Err]
+// and the report is complete. Any other error means that Verify could not finish; it
+// matches [ErrNotAudit] if the log has no audit files. Unsigned, adopted and trimmed
+// records do not fail, so check the report for those that you do not expect.
+//
+// Verify changes nothing and takes no lock, so the log may be appended to, trimmed and
+// compressed meanwhile. It uses all processors and a bounded amount of memory.
+func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, err error) {
+	o := *cmp.Or(opts, &VerifyOptions{})
+	o.FS = cmp.Or(o.FS, vfs.OS)
+	if len(o.PublicKeys) == 0 && !o.UseLogKey || slices.Contains(o.PublicKeys, nil) {
+		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
+	}
+	var saved []*merkle.Checkpoint
+	if o.Checkpoint != nil {
+		if saved, err = splitCheckpoints(o.Checkpoint); len(saved) == 0 {
+			return r, cmp.Or(err, fmt.Errorf("%w: the saved checkpoint is empty", ErrMismatch))
+		}
+	}
+	dirs, m, err := partitions(o.FS, path)
+	if err != nil {
+		return r, err
+	}
+	if ok, err := audited(o.FS, dirs, m); !ok {
+		return r, cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNotAudit))
+	}
+	place, err := offsets.Locate(o.FS, path)
+	if err != nil {
+		return r, err
+	}
+	numbers := []int{place.Partition}
+	if m != nil {
+		numbers, r.Deleted = m.All(), m.Deleted
+	} else if place.Topic != "" {
+		// One partition can be compared with the checkpoint of its whole topic.
+		sibling := func(c *merkle.Checkpoint) bool {
+			return c.Member.Topic == place.Topic && c.Member.Partition != place.Partition
+		}
+		if own := slices.DeleteFunc(slices.Clone(saved), sibling); len(own) > 0 {
+			saved = own
+		}
+	}
+
+	signedCount := 0
+	for k, dir := range dirs {
+		v := verifier{opts: &o, dir: dir, member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
+		saved = slices.DeleteFunc(saved, func(c *merkle.Checkpoint) bool {
+			own := m == nil || c.Member.Topic == m.Name && c.Member.Partition == numbers[k]
+			if own {
+				v.saved = append(v.saved, c)
+			}
+			return own
+		})
+		if err := v.run(ctx); err != nil {
+			return r, err
+		}
+		if v.Key != "" && v.head.Member.Topic == place.Topic {
+			signedCount = max(signedCount, v.head.Member.Partitions)
+		}
+		r.Partitions = append(r.Partitions, v.PartitionReport)
+	}
+	if m == nil {
+		return r, r.Err()
+	}
+
+	fail := func(kind, format string, args ...any) {
+		r.Problems = append(r.Problems, Problem{Kind: kind, Path: path, Reason: fmt.Sprintf(format, args...)})
+	}
+	now, err := topic.ReadMeta(o.FS, path) // partitions may have been added meanwhile
+	if err != nil {
+		return r, err
+	}
+	if signedCount > now.Partitions {
+		fail(KindMember, "partition %d was removed: the topic was signed with %d partitions, but topic.json lists %d", now.Partitions, signedCount, now.Partitions)
+	}
+	if len(dirs) == 0 {
+		fail(KindMember, "all partitions were deleted, so there is no signature to verify")
+	}
+	for _, c := range saved {
+		if c.Member.Topic == m.Name {
+			fail(KindOrigin, "partition %d (origin %s) is in the saved checkpoint, but no longer exists", c.Member.Partition, c.Origin)
+		} else {
+			fail(KindOrigin, "the saved checkpoint belongs to another log: %s is %s", c.Origin, memberText(c.Member))
+		}
+	}
+	return r, r.Err()
+}
+
+// Enabled reports whether the partition or topic at path has a checkpoint, or is marked
+// as an audit log. It verifies nothing.
+func Enabled(path string) (bool, error) {
+	dirs, m, err := partitions(vfs.OS, path)
+	if errors.Is(err, ErrNotAudit) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return audited(vfs.OS, dirs, m)
+}
+
+func audited(fsys vfs.FS, dirs []string, m *topic.Meta) (_ bool, first error) {
+	if m != nil && m.Audit {
+		return true, nil
+	}
+	for _, dir := range dirs {
+		// A checkpoint that exists counts even if it cannot be read.
+		_, err := fsys.Lstat(filepath.Join(dir, merkle.CheckpointName))
+		if err != nil {
+			_, err = merkle.ReadCheckpoint(fsys, dir)
+		}
+		if err == nil || errors.Is(err, ErrMismatch) {
+			return true, nil
+		} else if !errors.Is(err, ErrNotAudit) {
+			first = cmp.Or(first, err)
+		}
+	}
+	return false, first
+}
+
+func memberText(m merkle.Member) string {
+	if m.Topic == "" {
+		return "a log outside any topic"
+	}
+	return fmt.Sprintf("partition %d of topic %s", m.Partition, m.Topic)
+}

@@ -1,0 +1,99 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/jlq/partition"
+)
+
+// Problem is one finding of [Verify]. Its Kind is a constant of this package, or one
+// of package partition for the ordinary checks. A Problem whose Note field is set,
+// such as the torn tail after a crash, does not fail the verification.
+type Problem = partition.Problem
+
+// Values of Problem.Kind.
+const (
+	KindChanged    = "changed"    // the record at Offset is the first that differs from what was signed
+	KindUnverified = "unverified" // the first difference is among these records, or in their stored hashes
+	KindMissing    = "missing"    // signed records are missing, or another segment overlaps them
+	KindAuditFile  = "audit-file" // an audit file is missing or damaged
+	KindSignature  = "signature"  // a checkpoint has no valid signature by an accepted key
+	KindOrigin     = "origin"     // a saved checkpoint belongs to another log or a removed partition
+	KindRollback   = "rollback"   // the log is older than a saved checkpoint
+	KindFork       = "fork"       // the log contradicts a saved checkpoint
+	KindMember     = "member"     // a partition is missing from its topic or does not belong there
+)
+
+// Range is the half-open range of offsets [From, To).
+type Range struct {
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+}
+
+// Len returns the number of offsets in r.
+func (r Range) Len() uint64 { return max(r.From, r.To) - r.From }
+
+// Report is the result of [Verify].
+type Report struct {
+	Partitions []PartitionReport // in order; exactly one unless the log is a topic
+	Deleted    []int             // partitions that topic.json, which is not signed, lists as deleted
+	Problems   []Problem         // findings that belong to no entry of Partitions
+}
+
+// PartitionReport describes one partition. If its checkpoint cannot be authenticated,
+// Key and Verified are empty, and the other fields are only what the files claim.
+type PartitionReport struct {
+	Path   string    `json:"path"`
+	Origin string    `json:"origin"`        // identifies the log; empty without a checkpoint
+	Time   time.Time `json:"time,omitzero"` // of the checkpoint, by the writer's clock
+	Key    string    `json:"key"`           // name and hash of the key that signed the checkpoint
+
+	Signed   Range   `json:"signed"`   // covered by the checkpoint
+	Verified Range   `json:"verified"` // present and as signed; ends before the first affected record
+	Trimmed  Range   `json:"trimmed"`  // removed from the start, which needs no key
+	Unsigned Range   `json:"unsigned"` // complete lines after the checkpoint, indexed or not
+	PreInit  Range   `json:"pre_init"` // written before the log became an audit log, and signed then
+	Adopted  []Range `json:"adopted"`  // found unsigned by a writer, which then signed them
+
+	// Saved has an entry for each saved checkpoint that the log is consistent with.
+	Saved []Comparison `json:"saved"`
+
+	// Problems starts with the findings of the audit checks. It holds at most 1,000
+	// findings of the ordinary checks. Omitted counts the rest, except for notes.
+	Problems []Problem          `json:"-"`
+	Omitted  int                `json:"omitted"`
+	Totals   partition.Verified `json:"-"` // of the ordinary checks
+}
+
+// Comparison describes a successful comparison with a saved checkpoint.
+type Comparison struct {
+	Time       time.Time `json:"time"`       // of the saved checkpoint
+	Matched    Range     `json:"matched"`    // the same in both checkpoints
+	Uncompared Range     `json:"uncompared"` // its last records, at most 255, if their hashes were trimmed
+}
+
+// Err returns nil if the log passed. Otherwise it returns an error that describes the
+// first problem and matches [ErrMismatch].
+func (r Report) Err() error {
+	for _, p := range append(slices.Clip(r.Partitions), PartitionReport{Problems: r.Problems}) {
+		if err := p.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Err is like [Report.Err] for one partition.
+func (r PartitionReport) Err() error {
+	for _, p := range r.Problems {
+		if !p.Note {
+			return fmt.Errorf("%s: %w: %s", p.Path, ErrMismatch, p.Reason)
+		}
+	}
+	if r.Omitted > 0 {
+		return fmt.Errorf("%s: %w: the log is damaged", r.Path, ErrMismatch)
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/partition"
+	"example.com/jlq/writer"
+)
+
+const (
+	maxProblems = 1000
+	chunkBytes  = 32 * tileBytes
+
+	// writerGrace can be short, because an unfinished append is only a note.
+	writerGrace = 2 * time.Millisecond
+)
+
+// chunk holds consecutive leaf hashes, from the start of a tile.
+type chunk struct{ leaves []byte }
+
+var chunks = sync.Pool{New: func() any { return &chunk{make([]byte, 0, chunkBytes)} }}
+
+// scanner runs the ordinary checks, and collects the leaf hashes of the signed lines.
+// It numbers the lines of a segment by counting them from its base.
+type scanner struct {
+	v    *verifier
+	want Range // the signed records that were not trimmed
+	rest chunk // leaves that have not been passed on
+
+	done     bool
+	err      error
+	problems []Problem
+	gap      Range   // the first wanted records that are not in their place; else empty and at want.To
+	end      uint64  // offset after the last line of the log
+	segments []Range // offsets of the hashed lines of each segment
+	indexed  uint64  // offset after the last entry of the current segment's index
+	active   bool    // the current segment is the last
+	durable  int64   // position in the active segment from which a crash can damage it
+}
+
+// run passes each full chunk to yield, up to the first gap.
+func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
+	v := s.v
+	next, line := s.want.From, uint64(0) // offsets of the next leaf and of the next line
+	observer := &check.Observer{
+		Segment: func(h *segment.Handle, active bool) (from, to int64, err error) {
+			line = h.Base
+			if base := min(max(h.Base, s.want.From), s.want.To); s.gap.Len() == 0 {
+				s.gap = Range{min(base, next), max(base, next)} // a hole or an overlap
+				s.segments = append(s.segments, Range{h.Base, h.Base})
+			}
+			return s.enter(h, active)
+		},
+		Leaves: func(hashes []byte) error {
+			first := line
+			line += uint64(len(hashes) / tlog.HashSize)
+			s.end = max(s.end, line)
+			end := min(line, s.want.To)
+			if s.gap.Len() > 0 || end <= next {
+				return nil
+			}
+			hashes, next = hashes[(next-first)*tlog.HashSize:(end-first)*tlog.HashSize], end
+			s.segments[len(s.segments)-1].To = end
+			for len(hashes) > 0 {
+				n := min(len(hashes), chunkBytes-len(s.rest.leaves))
+				s.rest.leaves, hashes = append(s.rest.leaves, hashes[:n]...), hashes[n:]
+				if len(s.rest.leaves) == chunkBytes {
+					full := chunks.Get().(*chunk)
+					full.leaves, s.rest.leaves = s.rest.leaves, full.leaves[:0]
+					if !yield(full) {
+						return cmp.Or(context.Cause(ctx), context.Canceled)
+					}
+				}
+			}
+			return nil
+		},
+	}
+	limit := writer.Options{MaxRecordBytes: v.opts.MaxRecordBytes}.BatchBytes() - 1
+	log := check.Log{Store: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
+		Warn: func(string) {}} // the only warning is about what a repair would accept
+	if v.opts.Progress != nil {
+		log.Progress = func(done, total int64) { v.opts.Progress(v.dir, done, total) }
+	}
+	s.done, s.err = true, log.Verify(ctx, (*check.Totals)(&v.Totals), s.report)
+	if s.gap.Len() == 0 {
+		s.gap = Range{next, s.want.To}
+	}
+}
+
+// enter starts a segment. It returns the positions of records that the writer validated
+// before it signed them, because parsing them again costs more than hashing them. If
+// the index misstates these positions, the verification fails anyway.
+func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err error) {
+	v := s.v
+	s.active, s.indexed = active, h.Base+index.Count(h.IdxInfo.Size)
+	if active && !h.IsCompressed {
+		if s.durable, err = segment.Promised(h, h.RecInfo.Size, h.IdxInfo.Size, v.meta); err != nil {
+			return 0, 0, err
+		}
+	}
+	valid := Range{max(h.Base, s.want.From, v.PreInit.To), min(s.indexed, s.want.To)}
+	for _, adopted := range v.Adopted {
+		if adopted.From < valid.To {
+			valid.From = max(valid.From, adopted.To)
+		}
+	}
+	if valid.Len() == 0 || v.Key == "" {
+		return 0, 0, nil
+	}
+	entries := index.NewCursor(h.Idx)
+	first, err := entries.At(valid.From - h.Base)
+	if err != nil {
+		return 0, 0, err
+	}
+	last, err := entries.At(valid.To - h.Base)
+	return int64(first), int64(last), err
+}
+
+// report records a finding of the ordinary checks. What a crash or a running writer
+// leaves after the signed records becomes a note.
+func (s *scanner) report(p check.Problem) bool {
+	unsigned := s.active && p.Offset >= s.want.To
+	switch p.Kind {
+	case partition.KindRecord, partition.KindNUL, partition.KindTail, partition.KindAhead, partition.KindShift, partition.KindSplit:
+		p.Note = unsigned && p.Position >= s.durable
+	case partition.KindIndex: // without records, it is about the size of the index
+		p.Note = unsigned || s.active && p.Records == 0 && s.indexed >= s.want.To
+	case partition.KindBehind, partition.KindEntry:
+		p.Note = unsigned
+	case partition.KindMeta: // without partition.json, lost segments would look trimmed
+		p.Note = false
+	}
+	if len(s.problems) < maxProblems {
+		s.problems = append(s.problems, Problem(p))
+	} else if !p.Note {
+		s.v.Omitted++
+	}
+	return true
+}
+
+// locate sets the file and byte range of p to those of the hashed line at p.Offset.
+func (s *scanner) locate(ctx context.Context, p *Problem) error {
+	base := s.segments[slices.IndexFunc(s.segments, func(r Range) bool { return p.Offset < r.To })].From
+	store := s.v.store()
+	h, err := store.Open(store.Pair(base))
+	if err != nil {
+		return err
+	}
+	defer h.Close() // it was only read
+	p.Path = h.Path()
+	lines := segment.NewScanner(segment.Stepped(h.Rec, func(int64) error { return context.Cause(ctx) }), 0, h.RecInfo.Size, 0)
+	var l segment.Line
+	for range p.Offset - base + 1 {
+		if err := lines.Scan(&l); err == io.EOF || segment.Undecodable(err) != nil {
+			return nil // the finding stands without its position
+		} else if err != nil {
+			return err
+		}
+	}
+	p.Position, p.Length = l.Start, l.End-l.Start
+	return nil
+}

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/topic"
+)
+
+const maxSavedBytes = 64 << 20
+
+// auditKinds are the kinds of problems that need not have a position.
+var auditKinds = []string{
+	audit.KindChanged, audit.KindUnverified, audit.KindMissing, audit.KindAuditFile, audit.KindSignature,
+	audit.KindOrigin, audit.KindRollback, audit.KindFork, audit.KindMember,
+}
+
+// auditSummary is the JSON line that ends the output for a partition. It has the keys of
+// a note, so that a program that reads problems can skip it.
+type auditSummary struct {
+	audit.Problem
+	Audit auditResult `json:"audit"`
+}
+
+type auditResult struct {
+	OK      bool `json:"ok"`
+	Trusted bool `json:"trusted"`
+	audit.PartitionReport
+}
+
+// isAuditLog reports false for a log that cannot be read. Opening it as an ordinary log
+// then gives a better error.
+func isAuditLog(path string) bool {
+	enabled, err := audit.Enabled(path)
+	return err == nil && enabled
+}
+
+// runAudit verifies an audit log, and compares it with c.checkpoint if compare is set.
+func (c *verifyCommand) runAudit(ctx context.Context, path string, compare bool) (err error) {
+	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
+	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
+		return err
+	}
+	if compare {
+		if opts.Checkpoint, err = readSaved(c.checkpoint); err != nil {
+			return fmt.Errorf("--checkpoint: %w", err)
+		}
+	}
+	current, bar := path, c.ui.Progress("verify "+path)
+	opts.Progress = func(dir string, done, total int64) {
+		if dir != current {
+			bar.Finish()
+			current, bar = dir, c.ui.Progress("verify "+dir)
+		}
+		bar.Set(done, total)
+	}
+	report, err := audit.Verify(ctx, path, &opts)
+	bar.Finish()
+	switch {
+	case errors.Is(err, audit.ErrNotAudit):
+		report.Problems = []audit.Problem{{Kind: audit.KindAuditFile, Path: path,
+			Reason: "not an audit log: it was never signed, or its audit files were removed; no records were verified"}}
+	case errors.Is(err, audit.ErrMismatch) && report.Err() == nil:
+		return &usageError{fmt.Errorf("%s: %w", c.checkpoint, err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
+	case err != nil && !errors.Is(err, audit.ErrMismatch):
+		return noLog(path, err)
+	}
+
+	for _, p := range report.Partitions {
+		if err := c.showPartition(p, compare); err != nil {
+			return err
+		}
+	}
+	for _, i := range report.Deleted {
+		report.Problems = append(report.Problems, audit.Problem{Kind: audit.KindMember, Path: topic.PartitionPath(path, i), Note: true,
+			Reason: fmt.Sprintf("partition %d was deleted according to topic.json, which is not signed", i)})
+	}
+	for _, p := range report.Problems {
+		if err := c.show(p); err != nil {
+			return err
+		}
+	}
+	if err := c.out.Flush(); err != nil {
+		return err
+	}
+	if opts.UseLogKey && len(report.Partitions) > 0 {
+		c.report("%s: the key came from the log itself, so this proves nothing about who signed it; pass --public-key", path)
+	}
+	if report.Err() == nil {
+		return nil
+	}
+	c.report("%s: verification failed", path)
+	return silent(exitInvalid)
+}
+
+// readSaved reads a file or pipe. An empty one yields a non-nil slice, which Verify rejects.
+func readSaved(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // it was only read
+	data, err := io.ReadAll(io.LimitReader(f, maxSavedBytes+1))
+	if len(data) > maxSavedBytes {
+		return nil, fmt.Errorf("%s is too large to be a checkpoint", path)
+	}
+	return append([]byte{}, data...), err
+}
+
+// showPartition prints the problems of a partition, and then what was and was not verified.
+func (c *verifyCommand) showPartition(p audit.PartitionReport, compare bool) error {
+	notes := 0
+	for _, found := range p.Problems {
+		if found.Note {
+			notes++
+		}
+		if err := c.show(found); err != nil {
+			return err
+		}
+	}
+	verified := fmt.Sprintf("verified %s; trimmed: %s; unsigned: %s", offsetsText(p.Verified, "no records"), offsetsText(p.Trimmed, "none"), offsetsText(p.Unsigned, "none"))
+	if c.json {
+		note := audit.Problem{Kind: "audit", Path: p.Path, Offset: p.Verified.From, Records: p.Verified.Len(), Reason: verified, Note: true}
+		if err := c.out.WriteJSON(auditSummary{note, auditResult{p.Err() == nil, len(c.publicKeys) > 0 && p.Key != "", p}}); err != nil {
+			return err
+		}
+	}
+	if err := c.out.Flush(); err != nil {
+		return err
+	}
+
+	say := func(format string, args ...any) { c.report("%s: %s", p.Path, fmt.Sprintf(format, args...)) }
+	sayRange := func(label string, r audit.Range) {
+		if r.Len() > 0 {
+			say("%s: %s", label, offsetsText(r, ""))
+		}
+	}
+	say("%s", verifySummary(len(p.Problems)-notes+p.Omitted, notes, p.Totals))
+	if p.Omitted > 0 {
+		say("%s not shown", ui.Count(p.Omitted, "problem"))
+	}
+	if p.Key != "" {
+		say("origin %s, signed at %s by %s", p.Origin, p.Time.Format(time.RFC3339), p.Key)
+	} else if p.Origin != "" {
+		say("the unauthenticated checkpoint claims origin %s, signed at %s", p.Origin, p.Time.Format(time.RFC3339))
+	}
+	say("%s", verified)
+	sayRange("not verified", audit.Range{From: p.Verified.To, To: p.Signed.To})
+	sayRange("written before 'jlq audit init' and signed then", p.PreInit)
+	for _, r := range p.Adopted {
+		sayRange("found unsigned and adopted by a writer", r)
+	}
+	for _, s := range p.Saved {
+		say("consistent with the saved checkpoint of %s: %s compared", s.Time.Format(time.RFC3339), offsetsText(s.Matched, "no records"))
+		sayRange("trimmed, so not compared with that checkpoint", s.Uncompared)
+	}
+	if compare && len(p.Saved) == 0 && p.Err() == nil {
+		say("the saved checkpoint does not cover this partition, so a rollback of it would not be detected")
+	}
+	if slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
+		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
+	}) {
+		c.hint("keep these files as evidence, and restore the signed records from a copy")
+	}
+	return nil
+}
+
+// offsetsText formats r as "records 3 to 5", or returns empty.
+func offsetsText(r audit.Range, empty string) string {
+	if r.Len() == 0 {
+		return empty
+	}
+	return check.RecordRange(r.From, r.Len())
+}
