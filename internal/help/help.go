@@ -43,7 +43,7 @@ var (
 		{"Consumer group", "group commit-every no-commit no-wait"},
 		{"Running a command", "exec parallel max-attempts retry-delay"},
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
-		{"Segments and retention", "segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
+		{"Segments and retention", "compress segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},
 		{"Input and bad records", "input on-bad max-record"},
 		{"Other", ""},
