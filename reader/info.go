@@ -32,7 +32,7 @@ type SegmentInfo struct {
 	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
 
 	Compressed  bool  // Records is a .jsonl.zst file
-	StoredBytes int64 // size of the records file on disk
+	StoredBytes int64 // size of that file; 0 for a plain segment
 }
 
 // Info returns a current description of the log's files. Values that depend on a
@@ -69,8 +69,8 @@ func (i *Info) note(err error) {
 func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 	si := SegmentInfo{Base: s.Base, Records: s.Records, Index: s.Index}
 	st, compressed, err := l.store.StatStored(s.Pair)
-	if si.StoredBytes = st.Size; err == nil && compressed {
-		si.Records, si.Compressed = s.Compressed(), true
+	if err == nil && compressed {
+		si.Records, si.Compressed, si.StoredBytes = s.Compressed(), true, st.Size
 		st, err = l.store.Stat(s.Pair)
 	}
 	if info.note(err); err == nil {

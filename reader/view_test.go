@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -100,9 +101,10 @@ func TestEarliestRacesWithTrim(t *testing.T) {
 		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
 		hundreds(t, d, 100, 200, 300)
 		d.write(t, segment.MetaName, meta(100, 300))
+		trim := sync.OnceFunc(func() { drop(t, d, 200, 300, 100) })
 		log := disk{vfstest.NewFault(d.fs, func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "100.jsonl") {
-				drop(t, d, 200, 300, 100)
+				trim()
 			}
 			return nil
 		}), d.dir}.open(t, "", Options{})

@@ -52,6 +52,9 @@ func checkNewName(path string) error {
 
 // conversionHint says how to get the records of a refused file into a log.
 func conversionHint(e *foreign.Error) string {
+	if dir, err := check.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == ".zst" {
+		return "the file is a compressed segment; specify its log, " + shellword.Quote(dir) + ", instead"
+	}
 	path, flags, more := shellword.Quote(e.Path), "", ""
 	switch f := e.Format; {
 	case f.Binary != "":

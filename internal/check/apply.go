@@ -55,12 +55,6 @@ func (r *repairer) apply(p *plan) (err error) {
 			return err
 		}
 	}
-	if p.newChecksums {
-		// An editor may not have synced its change, and checksums describe only durable bytes.
-		if err := rec.Sync(); err != nil {
-			return err
-		}
-	}
 	return r.writeSidecars(p, rec)
 }
 
@@ -74,6 +68,12 @@ func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
 	}
 	if !p.newChecksums {
 		return nil
+	}
+	// An editor may not have synced its change, and checksums describe only durable bytes.
+	if plain, ok := rec.(vfs.File); ok {
+		if err := plain.Sync(); err != nil {
+			return err
+		}
 	}
 	blocks, err := segment.ComputeChecksums(src, p.end, r.limit())
 	if err != nil {

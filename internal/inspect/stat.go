@@ -273,14 +273,11 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	l.Sizes = sizes.result()
 	for _, s := range sum.Segments {
 		appended := s.ModTime.UTC().Truncate(time.Millisecond)
-		row := Segment{
+		l.Segments = append(l.Segments, Segment{
 			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
 			LastAppend: appended, State: s.State, Index: s.IndexState, File: s.Records,
-		}
-		if s.Compressed {
-			row.Compressed, row.StoredBytes = true, s.StoredBytes
-		}
-		l.Segments = append(l.Segments, row)
+			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
+		})
 		l.Bytes += s.Bytes
 		l.IndexBytes += s.IndexBytes
 		if l.Bytes > 0 && appended.After(l.LastAppend) {
