@@ -21,6 +21,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"time"
 
 	format "github.com/SaveTheRbtz/zstd-seekable-format-go/pkg"
 	"github.com/klauspost/compress/zstd"
@@ -201,7 +202,11 @@ func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
 			return err
 		}
 	}
-	defer decoders.Put(decoder)
+	// A decoder has a channel, so one that was made in a testing/synctest bubble would
+	// crash the next test that used it. The clock of a bubble has no monotonic reading.
+	if now := time.Now(); ok || now != now.Round(0) {
+		defer decoders.Put(decoder)
+	}
 	// With spare capacity, the decoder can use its faster copy routines.
 	const spare = 64
 	size := int(e.DecompressedSize)
