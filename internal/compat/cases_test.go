@@ -20,56 +20,71 @@ const prose = "~"
 // type of their values is compared.
 var volatile = regexp.MustCompile(`\.(last_append|created|time|reason|age_seconds|problem|problems\[\d+\])$`)
 
-// commands run in order on each fixture. Arguments are separated by spaces.
-var commands = slices.Concat(
-	product(
-		[]string{
-			"cat log", "cat -r --ids log", "tail -n 7 log", "tail -n 7 --where .amount>100 log", "head -n 7 --where .amount>100 log",
-			"count --where .amount>100 log", `filter log .level=="debug"`, `filter -r log .level=="debug"`,
-			"grep --offsets payment log", "sample -n 5 --seed 1 log",
-		},
-		[]string{"", "-o 190:210", "-o -20", "-o @2026-03-02T08:05:00Z:", "--since 2026-03-02T08:03 --until 2026-03-02T08:09", "--on-bad skip"},
-	),
-	product(
-		[]string{"head -n 30 log"},
-		[]string{"-F json", "-F pretty", "-F log", "-F csv --fields ts,msg,amount", "-F tsv --fields ts,user.id", `-F %i,%o,%S,%{msg}\n`, "--jq {order,amount}"},
-	),
-	[]string{
-		"get log 0 250 -1",
-		"get -C 1 log log-0@5",
-		"cat --step 50 --order partition log",
-		"filter -r -n 5 -C 1 log .amount>300",
-		"filter --on-bad fail log exists(.order)",
-		"count log",
-		"count --since 2026-03-02T08:05 log",
-		"count --next log",
-		"sample -n 5 --seed 3 --where .amount>100 log",
-		"cat -r --step 50 log",
-		"grep -r -m 5 payment log",
-		"grep -c -i -v PAYMENT log",
-		"grep -E -a -H -C 1 -m 3 refused log",
-		"grep --only-matching -w thermos|gloves log",
-		"sample -p 0.1 --seed 2 log",
-		"seek log @2026-03-02T08:05:00Z",
-		prose + "seek --check log",
-		"stat --json log",
-		"stat --fields --json log",
-		"verify --json log",
-		"topic show --json log",
-		"group show --json log early",
-		"group list --json log",
-		"dead list --json log",
-
-		// The remaining commands change the log.
-		`consume -g early --where .service=="mail" log`,
-		"append --ack log more",
-		prose + "repair --execute log",
-		prose + "roll log",
-		prose + "trim --keep-segments 2 --force --execute log",
-		"cat --ids log",
-		prose + "verify log",
-	},
+// The main read commands run once with each of these options.
+var (
+	basicOptions = []string{"", "--since 2026-03-02T08:03 --until 2026-03-02T08:09"}
+	allOptions   = append([]string{"-o 190:210", "-o -20", "-o @2026-03-02T08:05:00Z:", "--on-bad skip"}, basicOptions...)
 )
+
+// fullComparison also has the commands that only the latest release accepts.
+var fullComparison = append([]string{
+	"count --by level --every 5m --stats amount log",
+	"count --by service,msg --top 3 log",
+	"cat --level warn log input",
+}, commands(allOptions)...)
+
+// commands returns what runs on each fixture, in order. Arguments are separated by spaces.
+func commands(options []string) []string {
+	return slices.Concat(
+		product(
+			[]string{
+				"cat log", "cat -r --ids log", "tail -n 7 log", "tail -n 7 --where .amount>100 log", "head -n 7 --where .amount>100 log",
+				"count --where .amount>100 log", `filter log .level=="debug"`, `filter -r log .level=="debug"`,
+				"grep --offsets payment log", "sample -n 5 --seed 1 log",
+			},
+			options,
+		),
+		product(
+			[]string{"head -n 30 log"},
+			[]string{"-F json", "-F pretty", "-F log", "-F csv --fields ts,msg,amount", "-F tsv --fields ts,user.id", `-F %i,%o,%S,%{msg}\n`, "--jq {order,amount}"},
+		),
+		[]string{
+			"get log 0 250 -1",
+			"get -C 1 log log-0@5",
+			"cat --step 50 --order partition log",
+			"filter -r -n 5 -C 1 log .amount>300",
+			"filter --on-bad fail log exists(.order)",
+			"count log",
+			"count --since 2026-03-02T08:05 log",
+			"count --next log",
+			"sample -n 5 --seed 3 --where .amount>100 log",
+			"cat -r --step 50 log",
+			"grep -r -m 5 payment log",
+			"grep -c -i -v PAYMENT log",
+			"grep -E -a -H -C 1 -m 3 refused log",
+			"grep --only-matching -w thermos|gloves log",
+			"sample -p 0.1 --seed 2 log",
+			"seek log @2026-03-02T08:05:00Z",
+			prose + "seek --check log",
+			"stat --json log",
+			"stat --fields --json log",
+			"verify --json log",
+			"topic show --json log",
+			"group show --json log early",
+			"group list --json log",
+			"dead list --json log",
+
+			// The remaining commands change the log.
+			`consume -g early --where .service=="mail" log`,
+			"append --ack log more",
+			prose + "repair --execute log",
+			prose + "roll log",
+			prose + "trim --keep-segments 2 --force --execute log",
+			"cat --ids log",
+			prose + "verify log",
+		},
+	)
+}
 
 func product(commands, flags []string) (all []string) {
 	for _, command := range commands {

@@ -36,7 +36,7 @@ var (
 
 const (
 	root   = "../.."
-	latest = "e52b43f" // the newest release
+	latest = "244e845" // the newest release
 )
 
 // difference is one incompatibility. Release files refer to it by name.
@@ -56,13 +56,17 @@ func TestReleases(t *testing.T) {
 			tree := extract(t, release)
 			old := build(t, tree)
 
-			found := compareAPI(t, tree, api)
-			found = append(found, compareFlags(t, old, current)...)
-			// Results on logs that the working tree wrote are the same in every round.
-			output, neverSucceeded := compareOutput(t, old, current, commands, release == latest)
+			// Each release passed the full comparison with its predecessor, so only
+			// the latest needs it. The others still have files and flags of their own.
+			found, selected := compareFlags(t, old, current), commands(basicOptions)
+			if release == latest {
+				found, selected = append(found, compareAPI(t, tree, api)...), fullComparison
+			}
+			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
 			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
 			found = append(found, output...)
-			for _, problem := range unexplained(found, intended(t, release)) {
+			own, included := intended(t, release)
+			for _, problem := range unexplained(found, own, included) {
 				t.Error(problem)
 			}
 			if t.Failed() {
@@ -78,7 +82,7 @@ func TestBinary(t *testing.T) {
 	}
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
-	selected := slices.DeleteFunc(slices.Clone(commands), func(c string) bool { return !pattern.MatchString(c) })
+	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
 	found, _ := compareOutput(t, *earlier, build(t, root), selected, true)
 	for _, d := range found {
@@ -86,13 +90,16 @@ func TestBinary(t *testing.T) {
 	}
 }
 
-// intended returns the text of a release file with its include lines expanded.
-func intended(t *testing.T, release string) string {
+// intended returns the text of a release file, and that of the files it includes.
+func intended(t *testing.T, release string) (own, included string) {
 	text, err := os.ReadFile(filepath.Join("releases", release+".txt"))
 	require.NoError(t, err)
-	return regexp.MustCompile(`(?m)^include \S+`).ReplaceAllStringFunc(string(text), func(line string) string {
-		return intended(t, strings.Fields(line)[1])
+	own = regexp.MustCompile(`(?m)^include \S+`).ReplaceAllStringFunc(string(text), func(line string) string {
+		direct, indirect := intended(t, strings.Fields(line)[1])
+		included += direct + "\n" + indirect
+		return ""
 	})
+	return own, included
 }
 
 // extract returns a directory with the source of a release.
@@ -125,11 +132,11 @@ func tool(t *testing.T, dir, name string, args ...string) string {
 }
 
 // unexplained describes the differences that the text of a release file does not
-// list. It also reports entries that match nothing, because they would hide a
-// later regression.
-func unexplained(found []difference, intended string) (problems []string) {
+// list. It also reports the file's own entries that match nothing, because they
+// would hide a later regression.
+func unexplained(found []difference, own, included string) (problems []string) {
 	listed := make([]bool, len(found))
-	for line := range strings.Lines(intended) {
+	for line := range strings.Lines(own + "\n" + included) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
@@ -145,7 +152,7 @@ func unexplained(found []difference, intended string) (problems []string) {
 				listed[i], used = true, true
 			}
 		}
-		if !used {
+		if !used && strings.Contains(own, line) {
 			problems = append(problems, "entry matches no difference: "+line)
 		}
 	}
@@ -159,8 +166,9 @@ func unexplained(found []difference, intended string) (problems []string) {
 
 func TestOnlyListedDifferencesPass(t *testing.T) {
 	found := []difference{{"file: cat", "a"}, {"file: cat -r", "b"}}
-	require.Empty(t, unexplained(found, "# comment\n\nfile: cat.* => was wrong\n"))
-	require.Equal(t, []string{"file: cat -r\nb"}, unexplained(found, "file: cat => was wrong"))
-	require.Equal(t, []string{"entry matches no difference: x => y"}, unexplained(nil, "x => y"))
-	require.Len(t, unexplained(found, ".*"), 3, "an entry without a reason allows nothing")
+	require.Empty(t, unexplained(found, "# comment\n\nfile: cat.* => was wrong\n", ""))
+	require.Empty(t, unexplained(found, "", "file: cat.* => was wrong\nx => y"))
+	require.Equal(t, []string{"file: cat -r\nb"}, unexplained(found, "file: cat => was wrong", ""))
+	require.Equal(t, []string{"entry matches no difference: x => y"}, unexplained(nil, "x => y", ""))
+	require.Len(t, unexplained(found, ".*", ""), 3, "an entry without a reason allows nothing")
 }
