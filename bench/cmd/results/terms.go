@@ -170,6 +170,36 @@ var verifyTerms = map[string]terms{
 	"jlq-one": {note: "Verify with GOMAXPROCS=1"},
 }
 
+var auditAppendTerms = map[string]terms{
+	"plain":        {note: "an ordinary partition"},
+	"audit":        {note: "hashes each record and signs in the background"},
+	"plain-shared": {note: "an ordinary partition with Options.Shared"},
+	"audit-shared": {note: "a shared writer syncs the hashes and replaces the checkpoint for every batch"},
+}
+
+var auditVerifyTerms = map[string]terms{
+	"sha256":     {note: "each processor reads an equal part of the records file and hashes it as one message"},
+	"sha256-one": {note: "the same with GOMAXPROCS=1"},
+	"jlq":        {note: "audit.Verify on every processor: two hashes per record, one for the leaf and one for the tree"},
+	"jlq-one":    {note: "the same with GOMAXPROCS=1"},
+}
+
+var compressTerms = map[string]terms{
+	"jlq":  {note: "`jlq compress`: independent frames and a seek table, synced and read back"},
+	"zstd": {note: "`zstd` at its default level: one frame, so no random access; no sync", unfair: true},
+}
+
+var compressedGetTerms = map[string]terms{
+	"frame": {note: "lower bound: decodes one frame of the same file from memory"},
+	"jlq":   {note: "GetInto"},
+}
+
+var compressedScanTerms = map[string]terms{
+	"zstdcat": {note: "the C decoder on the same file"},
+	"jlq":     {note: "`jlq cat`; lines are checked against the index"},
+	"jlq-one": {note: "the same with GOMAXPROCS=1"},
+}
+
 var filterTerms = map[string]terms{
 	"read":     {note: "lower bound: read(2) in blocks of 256 KiB, no parsing"},
 	"naive":    {note: "bufio.Scanner and encoding/json into a struct of the two fields, one goroutine; amounts are floats"},

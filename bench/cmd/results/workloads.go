@@ -34,6 +34,11 @@ const (
 	memory    = "MiB"
 	half      = "p50-µs" // half of the records took no longer
 	nearlyAll = "p99-µs"
+
+	storedBytes  = "B/rec"
+	extraBytes   = "extra-B/rec"
+	proofBytes   = "B/proof"
+	timesSmaller = "times-smaller"
 )
 
 var workloads = []workload{
@@ -186,6 +191,37 @@ var workloads = []workload{
 		title: "Verify a log of 256 MB",
 		text:  "A million JSON records in the page cache. jlq validates blocks on all processors and checks line boundaries against the index.",
 	}}},
+	{"AuditAppend", false, []part{auditAppends("100"), auditAppends("4000")}},
+	{"Audit", false, []part{{
+		prefix: "Audit/verify", unit: perRecord, also: []string{bytesRate}, bases: []string{"sha256", "sha256-one"}, terms: auditVerifyTerms,
+		title: "Verify an audit log of 256 MB",
+		text:  "A million JSON records in the page cache.",
+	}, {
+		prefix: "Audit/verify-1k", unit: perRecord, also: []string{bytesRate}, bases: []string{"sha256", "sha256-one"}, terms: auditVerifyTerms,
+		title: "Verify an audit log with records of 1 kB",
+		text:  "The same data as 250,000 records, each an array of four.",
+	}, {
+		prefix: "Audit/size", unit: storedBytes, also: []string{extraBytes}, bases: []string{"plain"},
+		title: "Disk space of an audit log",
+		text:  "The total size of all files for a million JSON records, with and without audit.",
+	}, {
+		prefix: "Audit/prove", unit: perRun, also: []string{proofBytes},
+		title: "Prove one of a million records",
+		text:  "The proof of the first record, which has the longest path. Its size includes the signed checkpoint.",
+	}}},
+	{"Compress", false, []part{
+		compresses("sample", "The sample log: 3,000 records, 695 kB."),
+		compresses("json", "100,000 JSON records, 25.6 MB. Their random IDs and words compress less well."),
+	}},
+	{"Compressed", false, []part{{
+		prefix: "Compressed/get", unit: perRecord, bases: []string{"frame"}, terms: compressedGetTerms,
+		title: "Random read in a compressed segment",
+		text:  "1,000 reads among a million JSON records in the page cache.",
+	}, {
+		prefix: "Compressed/scan", unit: perRecord, also: []string{bytesRate}, bases: []string{"zstdcat"}, terms: compressedScanTerms,
+		title: "Scan a compressed segment",
+		text:  "Each command prints a million JSON records to `wc -l`. Times include startup, and rates refer to the uncompressed size.",
+	}}},
 	{"Filter", false, []part{{
 		prefix: "Filter/level", unit: perRecord, also: []string{bytesRate}, bases: []string{"naive", "read"}, terms: filterTerms,
 		title: "Filter a log of 256 MB by .level == \"error\"",
@@ -263,6 +299,24 @@ var workloads = []workload{
 		title: "The original's workloads: write while reading",
 		text:  "One goroutine follows the log while another appends; the time ends when the reader has the last record.",
 	}}},
+}
+
+// auditAppends is the table for one batch size.
+func auditAppends(size string) part {
+	return part{
+		prefix: "AuditAppend/batch=" + size, unit: perRecord, bases: []string{"plain", "plain-shared"}, terms: auditAppendTerms,
+		title: "Append to an audit log in batches of " + size,
+		text:  "100,000 JSON records under SyncAlways. The time includes Close, which signs the last records.",
+	}
+}
+
+// compresses is the table for one data set.
+func compresses(name, text string) part {
+	return part{
+		prefix: "Compress/" + name, unit: storedBytes, also: []string{timesSmaller, perRun}, bases: []string{"zstd"}, terms: compressTerms,
+		title: "Compress a segment: " + name,
+		text:  text + " Sizes are those of the records file; the index is not compressed. Times include startup.",
+	}
 }
 
 // countsBy is the table for one grouped count.
