@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/profile"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -36,7 +37,7 @@ const (
 var flagKinds = map[string]string{
 	"offset": "OFFSET", "before": "OFFSET", "where": "EXPR", "group": "GROUP",
 	"fields": "FIELDS", "time-field": "FIELDS", "key": "FIELDS", "tag-field": "FIELDS", "by": "FIELDS", "stats": "FIELDS",
-	"since": "TIME", "until": "TIME", "zone": "ZONE", "level": "LEVEL",
+	"since": "TIME", "until": "TIME", "zone": "ZONE", "level": "LEVEL", "unset": "SETTINGS",
 }
 
 // Register adds completion to the arguments and flags of cmd. choices returns the
@@ -93,7 +94,7 @@ func candidates(ctx context.Context, root *cobra.Command, kind string, args []st
 	case "LOG", "LOG…", "FILE":
 		rotated := strings.Fields("gz zst bz2 xz 1 2 3 4 5 6 7 8 9")
 		return append(help.LogExtensions(), rotated...), cobra.ShellCompDirectiveFilterFileExt
-	case "FILE…", "FROM":
+	case "FILE…", "FROM", "PROOF":
 		return nil, cobra.ShellCompDirectiveDefault
 	case "TOPIC", "DIR":
 		return nil, cobra.ShellCompDirectiveFilterDirs
@@ -103,6 +104,8 @@ func candidates(ctx context.Context, root *cobra.Command, kind string, args []st
 		return prefixed(typed[:strings.LastIndexAny(typed, " \t(!&|=<>")+1]+".", fields(ctx, args)), noSpace
 	case "FIELDS":
 		return prefixed(typed[:strings.LastIndexByte(typed, ',')+1], fields(ctx, args)), noSpace
+	case "SETTINGS":
+		offers = prefixed(typed[:strings.LastIndexByte(typed, ',')+1], strings.Split(partition.AllSettings.String(), ","))
 	case "TIME":
 		offers = times()
 	case "@TIME…":
