@@ -17,8 +17,10 @@ var (
 	// Durations and modification times differ between runs. Timestamps in
 	// records have a fraction, so they are still compared.
 	volatile = regexp.MustCompile(`\([0-9.]+ s\)|\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+	// Each run has new keys, and therefore new key IDs, origins, signatures and history hashes.
+	random = regexp.MustCompile(`(?m)(example\.com/shop|^history \d+)(?:\+[0-9a-f]{8}(?:\+[\w+/]{44})?|/[a-z2-7]{12}| [\w+/]{43,}=)`)
 	// A command that uses one of these is skipped if it is not installed.
-	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(jq|duckdb|python3)\b`)
+	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(jq|duckdb|python3|zstdcat|zstdgrep)\b`)
 )
 
 // shell runs commands with jlq on the path, in a directory that has the sample logs.
@@ -94,7 +96,10 @@ func missingTool(command string) string {
 
 // matches compares two outputs. A "…" line in want matches any number of lines.
 func matches(want, got string) bool {
-	normalize := func(s string) string { return "\n" + volatile.ReplaceAllString(strings.TrimSpace(s), "TIME") + "\n" }
+	normalize := func(s string) string {
+		s = random.ReplaceAllString(strings.TrimSpace(s), "$1 RANDOM")
+		return "\n" + volatile.ReplaceAllString(s, "TIME") + "\n"
+	}
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(normalize(want)), "\n…\n", `\n(?s:.*\n)?`)
 	return regexp.MustCompile(`\A` + pattern + `\z`).MatchString(normalize(got))
 }

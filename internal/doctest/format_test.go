@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/partition"
@@ -23,7 +24,7 @@ func TestFormatNamesEveryJSONKey(t *testing.T) {
 	page := read(t, "docs/format.md")
 	for _, stored := range []any{
 		segment.Meta{}, segment.Mark{}, segment.Span{}, topic.Meta{}, topic.Hidden{},
-		offsets.File{}, offsets.Entry{}, offsets.Progress{}, group.Letter{}, group.MemberInfo{},
+		offsets.File{}, offsets.Entry{}, offsets.Progress{}, group.Letter{}, group.MemberInfo{}, merkle.Event{},
 	} {
 		for field := range reflect.TypeOf(stored).Fields() {
 			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -97,6 +98,23 @@ func TestPythonReader(t *testing.T) {
 			require.Equal(t, numbered(lines, 10), string(out))
 		})
 	}
+
+	t.Run("compressed", func(t *testing.T) {
+		if _, err := exec.LookPath("zstd"); err != nil {
+			t.Skip(err)
+		}
+		_, err := partition.Compress(t.Context(), log, nil, partition.CompressOptions{})
+		require.NoError(t, err)
+		require.Equal(t, numbered(lines, 10), run(t, root, "python3", "-c", script, log))
+
+		plain := filepath.Join(log, "00000000000000000020.jsonl")
+		require.NoError(t, os.Truncate(plain+".zst", 100))
+		require.Error(t, exec.Command("python3", "-c", script, log).Run())
+
+		// The plain file takes precedence.
+		require.NoError(t, os.WriteFile(plain, []byte(strings.Join(lines[20:30], "")), 0o600))
+		require.Equal(t, numbered(lines, 10), run(t, root, "python3", "-c", script, log))
+	})
 }
 
 // numbered returns the lines from start on, as the Python reader prints them.
