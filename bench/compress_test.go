@@ -66,7 +66,7 @@ func BenchmarkCompressed(b *testing.B) {
 		frames := zstdFrames(b, file)
 		order := Shuffled(len(frames), reads)
 		var m Meter
-		var buf []byte
+		buf := make([]byte, 1<<20) // spare capacity lets the decoder use its faster copy
 		for b.Loop() {
 			m.Measure(reads, func() {
 				for _, i := range order {

@@ -190,7 +190,7 @@ var compressTerms = map[string]terms{
 }
 
 var compressedGetTerms = map[string]terms{
-	"frame": {note: "lower bound: decodes one frame of the same file from memory"},
+	"frame": {note: "decodes one frame of the same file from memory"},
 	"jlq":   {note: "GetInto"},
 }
 
