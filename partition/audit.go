@@ -102,6 +102,10 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 			}
 			return err
 		}
+		// An init may have died before it synced the name. The mark must not outlast it.
+		if err := p.opts.FS.SyncDir(p.place.Path); err != nil {
+			return err
+		}
 	}
 	p.audited.Store(true)
 	if err := p.checkAuditOptions(); err != nil {

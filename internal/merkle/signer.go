@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -165,12 +166,24 @@ func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 //
 // The effect of a power loss before each step:
 //
-//	write and sync the hashes  the records are unsigned, and the next writer adopts them
+//	sync the index             the records are unsigned, and the next writer adopts them
+//	write and sync the hashes  the same
 //	replace the history        the same; the new hashes are ignored
 //	replace the checkpoint     the same; the new event is ignored
 func (s *Signer) Sign() error {
 	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
 		return nil
+	}
+	// Otherwise a power loss could hide signed records from readers, which looks like
+	// tampering. Recovery has synced the index of adopted records.
+	if s.head.Size > s.signed.Size {
+		f, err := s.fs.Open(segment.PairAt(s.dir, s.base).Index, os.O_RDWR, 0)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a removed index is rebuilt
+			return err
+		}
 	}
 	return s.sign()
 }
@@ -198,6 +211,10 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		return err
 	}
 	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, CheckpointName), c.Note, s.perm); err != nil {
+		if pe, ok := errors.AsType[*fs.PathError](err); ok && pe.Path == filepath.Clean(s.dir) {
+			// The checkpoint is already replaced, so this must not pass for a retryable write.
+			return &fs.PathError{Op: "sync", Path: pe.Path, Err: pe.Err}
+		}
 		return err
 	}
 	s.signed = &c
