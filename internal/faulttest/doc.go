@@ -3,6 +3,7 @@
 // without gaps, and the log still accepts appends. It contains only tests.
 //
 //	oracle_test.go         the oracle; control_*test.go check that it detects violations
+//	oracle_audit_test.go   its checks of signatures, adoptions and proofs
 //	harness_test.go        builds jlq, feeds it records and collects acknowledgements
 //	crash_states_test.go   the file states that crashes leave
 //	trace_*                fails or kills a process at its n-th system call (ptrace)

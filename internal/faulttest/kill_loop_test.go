@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -244,6 +245,7 @@ var programLogs = map[string][]string{
 	"p": nil, "f.jsonl": nil,
 	rolled:  {"--segment-bytes", "20000"},
 	trimmed: {"--segment-bytes", "20000", "--keep-records", strconv.Itoa(kept)},
+	audited: {"--segment-bytes", "20000", "--keep-records", strconv.Itoa(kept), "--compress"},
 }
 
 // kept is how many records stay in a log that drops segments.
@@ -254,16 +256,24 @@ const kept = 500
 func TestKillProgram(t *testing.T) {
 	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		for name, flags := range programLogs {
+			if name == audited && mode != "always" {
+				continue
+			}
 			t.Run(mode+" "+name, func(t *testing.T) {
 				rng := testplan.Rand(t)
 				path := filepath.Join(t.TempDir(), name)
 				a := begun(t, path)
-				if name == trimmed {
+				drops := slices.Contains(flags, "--keep-records")
+				if drops {
 					a.keep = kept
+				}
+				if name == audited {
+					require.NoError(t, signed(path, a))
+					flags = append(slices.Clone(flags), "--signing-key", filepath.Join(filepath.Dir(path), "old.key"))
 				}
 				w := startWitness(t, path)
 				enough := func() bool {
-					return (flags == nil || len(mustPairs(t, path)) > 1) && (name != trimmed || count(a.prior, isDropped) > 0)
+					return (flags == nil || len(mustPairs(t, path)) > 1) && (!drops || count(a.prior, isDropped) > 0)
 				}
 				for round, longer := range roundsUntil(enough) {
 					s := newSource(strconv.Itoa(round))
@@ -279,7 +289,7 @@ func TestKillProgram(t *testing.T) {
 				require.NoError(t, w.agrees(a.prior))
 				pairs := mustPairs(t, path)
 				require.Equal(t, flags != nil, len(pairs) > 1)
-				require.Equal(t, name == trimmed, count(a.prior, isDropped) > 0)
+				require.Equal(t, drops, count(a.prior, isDropped) > 0)
 				t.Logf("%d records, %d of them dropped, %d segments", len(a.prior), count(a.prior, isDropped), len(pairs))
 			})
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
@@ -46,6 +47,8 @@ type account struct {
 	// halves are the offsets of lines in a bare file that a killed writer left
 	// half, and that are no records for ever.
 	halves []uint64
+
+	audit *auditAccount // nil for an ordinary log
 }
 
 // check opens the log that a fault left and returns what is wrong with it. It
@@ -56,7 +59,7 @@ func (a *account) check(path string) error {
 	if err != nil && !a.unread {
 		return fmt.Errorf("read before recovery: %w", err)
 	}
-	p, err := partition.Open(path, nil)
+	p, err := a.audit.open(path)
 	if err != nil {
 		return fmt.Errorf("open to append: %w", err)
 	}
@@ -65,7 +68,7 @@ func (a *account) check(path string) error {
 		return err
 	}
 	a.prior, a.sources = after, nil
-	return a.checkSettled(path, after)
+	return errors.Join(a.audit.check(path, after), a.checkSettled(path, after))
 }
 
 // readBefore reads as another process would, and changes nothing. A log that
@@ -273,7 +276,7 @@ func checkFiles(path string, want []string) error {
 	}
 	names, err := os.ReadDir(filepath.Dir(pairs[0].Records))
 	for _, name := range names {
-		if !known.MatchString(name.Name()) {
+		if !known.MatchString(name.Name()) && !knownOptional.MatchString(name.Name()) {
 			err = errors.Join(err, fmt.Errorf("a file that nobody knows: %s", name.Name()))
 		}
 	}
@@ -289,6 +292,11 @@ func checkPair(pair segment.Pair, want []string) error {
 	}
 	for name, want := range map[string][]byte{pair.Records: records, pair.Index: index} {
 		got, err := os.ReadFile(name)
+		if errors.Is(err, fs.ErrNotExist) && name == pair.Records {
+			if got, err = os.ReadFile(pair.Compressed()); err == nil {
+				got, err = zstd.DecodeTo(nil, got)
+			}
+		}
 		if err != nil {
 			return err
 		}
@@ -301,6 +309,9 @@ func checkPair(pair segment.Pair, want []string) error {
 
 // known are the names of the files of a log; a crash may leave temporary ones.
 var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.tmp(-\d+)?)?)$`)
+
+// knownOptional matches the files that audit logs and compression add.
+var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|audit\.(tiles\d|(checkpoint|history|edge-\d+)(\.tmp)?))$`)
 
 // pairOf names the files of a log whose name ends in .jsonl if it is a bare
 // file; of a partition, those of its first segment as it was made.
@@ -318,12 +329,12 @@ func pairsOf(path string) (pairs []segment.Pair, err error) {
 	}
 	names, err := os.ReadDir(path)
 	for _, name := range names {
-		base, digits := strings.CutSuffix(name.Name(), ".jsonl")
+		base, digits := strings.CutSuffix(strings.TrimSuffix(name.Name(), ".zst"), ".jsonl")
 		if n, err := strconv.ParseUint(base, 10, 64); digits && err == nil {
 			pairs = append(pairs, segment.PairAt(path, n))
 		}
 	}
-	return pairs, err // ReadDir sorts, and the names have one length
+	return slices.Compact(pairs), err // ReadDir sorts, and the names have one length
 }
 
 func mustPairs(t testing.TB, path string) []segment.Pair {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/jlq/internal/segment"
 )
 
 // command is one that changes the segments of a log and appends nothing.
@@ -17,7 +19,7 @@ type command struct {
 	args    []string // the log is p
 	keep    int      // records that have to stay
 	prepare func(dir string) (*account, error)
-	done    func(a *account, segments int) bool // whether it did what it is for
+	done    func(a *account, pairs []segment.Pair) bool // whether it did what it is for
 }
 
 func (c *command) String() string { return c.name }
@@ -42,7 +44,7 @@ func (c *command) attempt(jlq, dir string, f *fault) (*traced, error) {
 		return run, err
 	}
 	pairs, err := pairsOf(path)
-	if run.status.Exited() && run.status.ExitStatus() == 0 && !c.done(a, len(pairs)) {
+	if run.status.Exited() && run.status.ExitStatus() == 0 && !c.done(a, pairs) {
 		err = errors.Join(err, fmt.Errorf("it says that it is done: %s", run.stderr))
 	}
 	return run, err
@@ -85,7 +87,7 @@ func (c call) changes() bool {
 	return slices.Contains([]string{"write", "fsync", "fdatasync", "renameat", "unlinkat"}, c.name) && !strings.Contains(c.file, ".tmp")
 }
 
-func rolledOne(_ *account, segments int) bool { return segments == 4 }
+func rolledOne(_ *account, pairs []segment.Pair) bool { return len(pairs) == 4 }
 
 // TestRollCommandFaults fails and kills jlq roll at every system call.
 func TestRollCommandFaults(t *testing.T) {
@@ -93,8 +95,8 @@ func TestRollCommandFaults(t *testing.T) {
 	runMatrix(t, []*command{{"roll", args, 0, leftRolled(unspoilt), rolledOne}}, 60)
 }
 
-func droppedTwo(a *account, segments int) bool {
-	return segments == 1 && count(a.prior, isDropped) == 6
+func droppedTwo(a *account, pairs []segment.Pair) bool {
+	return len(pairs) == 1 && count(a.prior, isDropped) == 6
 }
 
 // TestTrimFaults fails and kills jlq trim at every system call, of a log that

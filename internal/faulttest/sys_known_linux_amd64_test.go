@@ -38,7 +38,7 @@ func TestCallsKnown(t *testing.T) {
 		if log != "p" {
 			spoil = wrongEntries
 		} else {
-			commands = append(commands, "roll", "append --segment-records 1")
+			commands = append(commands, "roll", "append --segment-records 1 --compress")
 		}
 		for _, command := range commands {
 			dir := t.TempDir()

@@ -60,6 +60,7 @@ var knownCalls = map[uint64]struct {
 	unix.SYS_LINKAT:     {"linkat", 0, 1},
 	unix.SYS_FCHMOD:     {"fchmod", 0, -1},
 	unix.SYS_FCHMODAT:   {"fchmodat", 0, 1},
+	unix.SYS_UTIMENSAT:  {"utimensat", 0, 1},
 	unix.SYS_FLOCK:      {"flock", 0, -1},
 	unix.SYS_FTRUNCATE:  {"ftruncate", 0, -1},
 	unix.SYS_FSYNC:      {"fsync", 0, -1},
