@@ -22,7 +22,7 @@
 //
 // A test that needs root or a missing tool is skipped; with CI=true it fails.
 // Package testplan selects the sample and the seed. The system call matrix has
-// about 23,000 cases, so even a full run takes a seeded sample of about 1,900.
+// about 31,000 cases, so even a full run takes a seeded sample of about 2,000.
 // To run every case, and longer kill loops:
 //
 //	TESTPLAN_FULL=1 JLQ_FAULTS=all go test -timeout 0 ./internal/faulttest/...
