@@ -37,7 +37,9 @@ type auditScenario struct {
 
 var auditScenarios = []auditScenario{
 	{name: "init-new", setup: func(*auditRun) {}},
-	{name: "init-trimmed", setup: func(r *auditRun) { r.prepare(false, stepAppend(3), stepTrim(3), stepAppend(250), stepRoll, stepAppend(10)) }},
+	{name: "init-trimmed", setup: func(r *auditRun) {
+		r.prepare(false, stepAppend(3), stepTrim(3), stepAppend(250), stepRoll, stepAppend(10))
+	}},
 	{name: "create", setup: func(*auditRun) {}, key: true, work: []auditStep{stepAppend(2)}},
 	{name: "append", setup: almostOneTile, key: true, work: []auditStep{stepAppend(2), stepWait, stepAppend(20), stepSync}},
 	{name: "roll", setup: almostOneTile, key: true, opts: Options{SegmentRecords: 255}, work: []auditStep{stepAppend(1), stepAppend(2)}},

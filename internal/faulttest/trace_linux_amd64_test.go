@@ -201,6 +201,11 @@ func (tr *tracer) enter(tid int, info *callInfo) {
 	if path != tr.dir && !strings.HasPrefix(path, tr.dir+"/") {
 		return
 	}
+	if info.nr == unix.SYS_UNLINKAT {
+		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+			return // os.Remove would retry with rmdir, and report ENOENT instead of the fault
+		}
+	}
 	c := call{name: k.name, file: filepath.Base(path)}
 	if path == tr.dir {
 		c.file = "."

@@ -99,10 +99,11 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 	return r.wantFailure(f, s)
 }
 
-// putOff reports whether the process warned that a roll, a trim or saving
+// putOff reports whether the process warned that a roll, a trim, signing or saving
 // checksums failed, and why.
 func (r *traced) putOff(f *fault) bool {
 	told := strings.Contains(r.stderr, "appends continue in the current one") || strings.Contains(r.stderr, "will retry") ||
+		strings.Contains(r.stderr, "cannot sign the stored records") ||
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }
