@@ -78,9 +78,9 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 // configDir returns the directory of the topic that path is a partition of, or else path.
 func configDir(fsys vfs.FS, path string) (string, error) {
 	// Every writer calls this, and the name of most logs rules out a topic.
-	name := filepath.Base(path)
+	name := filepath.Base(filepath.Clean(path))
 	if _, numbered := offsets.ParsePartition(name); !numbered && name != "." && name != ".." {
-		if info, err := fsys.Lstat(path); err == nil && info.Mode.IsDir() {
+		if info, err := fsys.Lstat(filepath.Clean(path)); err == nil && info.Mode.IsDir() {
 			return path, nil
 		}
 	}

@@ -155,8 +155,8 @@ func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
 	if err != nil || ok {
 		return place, ok, err
 	}
-	full := path
-	if base := filepath.Base(path); base == "." || base == ".." {
+	full := filepath.Clean(path) // a trailing slash would hide a symbolic link
+	if base := filepath.Base(full); base == "." || base == ".." {
 		if full, err = filepath.Abs(path); err != nil {
 			return Place{}, false, err
 		}
@@ -183,7 +183,7 @@ func followed(fsys vfs.FS, path string) (string, error) {
 
 // partitionOf locates path if it has the form DIR/NUMBER and DIR is a topic.
 func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
-	number, ok := ParsePartition(filepath.Base(path))
+	number, ok := ParsePartition(filepath.Base(filepath.Clean(path)))
 	if !ok {
 		return Place{}, false, nil
 	}

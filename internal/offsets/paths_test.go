@@ -159,3 +159,18 @@ func TestLocateBadTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestLocateIgnoresTrailingSlash(t *testing.T) {
+	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	topicOf(t, dir, ordersTopic)
+	part := filepath.Join(dir, "1")
+	require.NoError(t, os.Mkdir(part, 0o700))
+	if err := os.Symlink(part, link); err != nil {
+		t.Skip(err)
+	}
+	for _, path := range []string{link + "/", link + "/.", part + "/", part + "/."} {
+		place, err := Locate(vfs.OS, path)
+		require.NoError(t, err)
+		require.Equal(t, "orders-1", place.Key(place.Partition), path)
+	}
+}
