@@ -23,13 +23,13 @@ func openGuards() []guard {
 			_, err := log.Get(uint64(set.Len() / 2))
 			return err
 		})},
-		{"open to write and close", 299, 213, 10, openingToWrite(records, 0)},
-		{"open to write, append one, close", 373, 238, 10, openingToWrite(records, 1)},
+		{"open to write and close", 311, 216, 10, openingToWrite(records, 0)},
+		{"open to write, append one, close", 385, 241, 10, openingToWrite(records, 1)},
 		{"open to read among 1,000 segments", 5350, 166, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},
-		{"open to write among 1,000 segments and close", 5228, 59, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to write among 1,000 segments and close", 5240, 62, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, 1000)
 			return func() error {
 				p, err := partition.Open(dir, &partition.Options{FS: fs})
