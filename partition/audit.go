@@ -195,6 +195,9 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if next < from {
 		return fmt.Errorf("%s: %w: the signed records from offset %d on are missing", dir, ErrAuditMismatch, next)
 	}
+	if start := p.meta.current().Start; start > from {
+		return fmt.Errorf("%s: %w: records %d to %d were trimmed before they were signed", dir, ErrAuditMismatch, from, start-1)
+	}
 	if next > from {
 		if err := p.hashStored(s.signer, next); err != nil {
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)

@@ -310,3 +310,15 @@ func TestAuditSigningFails(t *testing.T) {
 		require.Equal(t, kind == vfstest.OpSync, l.requireSigned(3).Adopted.Records == 2)
 	}
 }
+
+func TestAuditRefusesStartAfterCheckpoint(t *testing.T) {
+	l := newSignedLog(t)
+	opts := Options{FS: l.fs, SigningKey: l.key}
+	p := l.open(opts)
+	empty := l.read(merkle.CheckpointName)
+	l.append(p, 3)
+	require.NoError(t, errors.Join(p.Trim(3), p.Close()))
+	l.write(merkle.CheckpointName, empty)
+	_, err := Open(signedDir, &opts)
+	require.ErrorIs(t, err, ErrAuditMismatch)
+}

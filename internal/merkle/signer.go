@@ -174,9 +174,13 @@ func (s *Signer) Sign() error {
 	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
 		return nil
 	}
-	// Otherwise a power loss could hide signed records from readers, which looks like
-	// tampering. Recovery has synced the index of adopted records.
-	if s.head.Size > s.signed.Size {
+	return s.sign()
+}
+
+func (s *Signer) sign(cosigners ...note.Signer) (err error) {
+	// Sync the index, or a power loss could hide signed records from readers, which looks
+	// like tampering. Adopted records are flushed already, and recovery synced their index.
+	if s.head.Size > s.flushed {
 		f, err := s.fs.Open(segment.PairAt(s.dir, s.base).Index, os.O_RDWR, 0)
 		if err == nil {
 			err = errors.Join(f.Sync(), f.Close())
@@ -185,10 +189,6 @@ func (s *Signer) Sign() error {
 			return err
 		}
 	}
-	return s.sign()
-}
-
-func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	if err := s.Flush(); err != nil {
 		return err
 	}
