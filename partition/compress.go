@@ -220,8 +220,16 @@ func (p *Partition) retained(pair segment.Pair) (*segment.Meta, error) {
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
 		return nil, nil
 	}
-	if meta != nil && pair.Base < meta.Start {
+	if meta == nil || pair.Base >= meta.Start {
+		return meta, err
+	}
+	// The log may start within the segment.
+	found, err := p.store().List()
+	if err != nil {
+		return nil, err
+	}
+	if found = found[len(segment.FilesBelow(found, meta.Start)):]; len(found) == 0 || found[0].Base != pair.Base {
 		return nil, errTrimmed
 	}
-	return meta, err
+	return meta, nil
 }

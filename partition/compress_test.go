@@ -240,3 +240,12 @@ func TestCompressRefusesPlainFile(t *testing.T) {
 	_, err = Compress(t.Context(), "a.jsonl", opts, CompressOptions{})
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
+
+func TestCompressSegmentThatHoldsStart(t *testing.T) {
+	mem, meta := oneSealed(t, true), "p/"+segment.MetaName
+	text := strings.Replace(fileText(t, mem, meta), `"start":0`, `"start":3`, 1)
+	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte(text), 0))
+	for _, undo := range []bool{true, false} {
+		require.Equal(t, 1, mustConvert(t, mem, undo).Segments)
+	}
+}
