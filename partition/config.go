@@ -1,14 +1,9 @@
 package partition
 
 import (
-	"fmt"
-	"iter"
-	"math"
-	"strconv"
-	"strings"
 	"time"
 
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/settings"
 )
 
 // Config holds the settings that are stored with a partition or a topic. Each field
@@ -35,9 +30,9 @@ type Config struct {
 }
 
 // Setting identifies a field of [Config]. Combine settings with | to form a set.
-type Setting uint32
+type Setting = settings.Mask
 
-// The settings, and common sets of them.
+// The settings in the order of the fields of [Config], and common sets of them.
 const (
 	SettingSegmentBytes Setting = 1 << iota
 	SettingSegmentRecords
@@ -55,98 +50,9 @@ const (
 	AllSettings     = ^Setting(0)
 )
 
-// configField is a setting's flag name and a pointer to its value.
-type configField struct {
-	name  string
-	value any
-}
-
-// fields returns the fields of c that are in set.
-func (c *Config) fields(set Setting) iter.Seq2[Setting, configField] {
-	return func(yield func(Setting, configField) bool) {
-		for i, f := range []configField{ // in the order of the constants
-			{"segment-bytes", &c.SegmentBytes}, {"segment-records", &c.SegmentRecords}, {"segment-age", &c.SegmentAge},
-			{"keep-bytes", &c.MaxBytes}, {"keep-records", &c.MaxRecords}, {"keep-segments", &c.MaxSegments}, {"max-age", &c.MaxAge},
-			{"max-held-bytes", &c.MaxHeldBytes}, {"max-held-age", &c.MaxHeldAge}, {"compress", &c.Compress},
-		} {
-			if s := Setting(1) << i; set&s != 0 && !yield(s, f) {
-				return
-			}
-		}
-	}
-}
-
-// String returns the flag names of the settings in s, such as "keep-bytes,max-age".
-func (s Setting) String() string {
-	var names []string
-	for _, f := range new(Config).fields(s) {
-		names = append(names, f.name)
-	}
-	return strings.Join(names, ",")
-}
-
-// Set parses text as the value of the settings in s. The syntax is that of the
-// flags, such as "64M", "1000", "7d" or "true". "0" unsets any setting. After an
-// error, c is unchanged.
-func (c *Config) Set(s Setting, text string) (err error) {
-	next := *c
-	for _, f := range next.fields(s) {
-		switch v := f.value.(type) {
-		case *int64:
-			*v, err = units.ParseSize(text, 0, math.MaxInt64)
-		case *time.Duration:
-			*v, err = units.ParseAge(text)
-		case *uint64:
-			if *v, err = strconv.ParseUint(text, 10, 64); err != nil {
-				err = fmt.Errorf("%q is not a number of records", text)
-			}
-		case *int:
-			if *v, err = strconv.Atoi(text); err != nil || *v < 0 {
-				err = fmt.Errorf("%q is not a number of segments", text)
-			}
-		case *bool:
-			if *v, err = strconv.ParseBool(text); err != nil {
-				err = fmt.Errorf("%q is not true or false", text)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	*c = next
-	return nil
-}
-
-// Get returns the first nonzero setting in s, in the syntax of [Config.Set]. It
-// returns "" if there is none.
-func (c Config) Get(s Setting) string {
-	for _, f := range c.fields(s) {
-		var text string
-		switch v := f.value.(type) {
-		case *int64:
-			text = units.Size(*v)
-		case *time.Duration:
-			text = units.Age(*v)
-		case *uint64:
-			text = strconv.FormatUint(*v, 10)
-		case *int:
-			text = strconv.Itoa(*v)
-		case *bool:
-			text = strconv.FormatBool(*v)
-		}
-		if text != "0" && text != "false" {
-			return text
-		}
-	}
-	return ""
-}
-
-// Has reports whether any setting in s is nonzero.
-func (c Config) Has(s Setting) bool { return c.Get(s) != "" }
-
-// Apply copies each nonzero setting to o if its option is zero and not in
+// apply copies each nonzero setting to o if its option is zero and not in
 // o.Override. It returns the settings that it copied.
-func (c Config) Apply(o *Options) Setting {
+func (c Config) apply(o *Options) Setting {
 	r := &o.Retention
 	return fillOption(o, SettingSegmentBytes, &o.SegmentBytes, c.SegmentBytes) |
 		fillOption(o, SettingSegmentRecords, &o.SegmentRecords, c.SegmentRecords) |
@@ -178,7 +84,7 @@ func (p *Partition) applyConfig() error {
 	if err != nil {
 		return err
 	}
-	p.configured = c.Apply(&p.opts)
+	p.configured = c.apply(&p.opts)
 	if p.configured&RetentionLimits != 0 && !p.opts.hasSegmentLimit() {
 		p.warn("the stored retention limits drop only sealed segments, and no segment limit is set; store one with 'jlq config --segment-bytes'")
 	}

@@ -10,15 +10,13 @@ import (
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/vfs"
 )
 
-// ConfigName is the file that holds the [Config] of a partition or topic directory.
-const ConfigName = "config.json"
-
 const maxConfigBytes = 64 << 10
 
-// ConfigError reports an invalid config.json. It stops writers, but not readers.
+// ConfigError reports an invalid jlq-config.json. It stops writers, but not readers.
 // Correct the file, or replace it with [WriteConfig].
 type ConfigError struct {
 	Path string // of the file
@@ -44,30 +42,25 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 	if err != nil {
 		return Config{}, "", err
 	}
-	file = filepath.Join(dir, ConfigName)
+	file = filepath.Join(dir, segment.ConfigName)
 	if dir != path {
 		// Ignoring this file could drop records that its author meant to keep.
-		own := filepath.Join(path, ConfigName)
+		own := filepath.Join(path, segment.ConfigName)
 		if _, err := o.FS.Lstat(own); err == nil {
 			return Config{}, "", fmt.Errorf("%s: the partitions of a topic share the settings in %s; move or remove this file", own, file)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return Config{}, "", err
 		}
 	}
+	var values settings.Values
 	data, err := vfs.ReadFile(o.FS, file, maxConfigBytes)
 	if err == nil {
-		c, err = parseConfig(data)
+		values, err = settings.Parse(data)
 	} else if !errors.Is(err, vfs.ErrTooLarge) {
 		return Config{}, "", ignoreMissing(err)
 	}
 	if err == nil {
-		return c, file, nil
-	}
-	// Many programs have a config.json. Nobody must be told to reset one of those.
-	if p, openErr := OpenReader(dir, opts); openErr == nil {
-		err = errors.Join(err, p.Close())
-	} else if errors.Is(openErr, ErrNotLog) {
-		return Config{}, "", openErr
+		return Config(values), file, nil
 	}
 	if errors.Is(err, ErrNewerFormat) {
 		return Config{}, "", &fs.PathError{Op: "read", Path: file, Err: err}
@@ -121,14 +114,14 @@ func WriteConfig(path string, opts *Options, c Config) error {
 	return storeConfig(path, opts, true, func(old *Config) error { *old = c; return nil })
 }
 
-// storeConfig changes config.json under its lock.
+// storeConfig changes jlq-config.json under its lock.
 //
 // The effect of a power loss before each step:
 //
 //	create a missing log        nothing has changed
 //	create the lock file        the log exists, with the old settings or none
 //	write and sync a new file   the same; an empty lock file may remain
-//	rename it to config.json    the same; a temporary file may remain and is ignored
+//	rename it to jlq-config.json    the same; a temporary file may remain and is ignored
 //	sync the directory          the old or the new settings, complete
 func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
 	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
@@ -149,7 +142,7 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 	turns := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
 
 	// A topic's own lock also excludes its deletion.
-	file := filepath.Join(path, ConfigName)
+	file := filepath.Join(path, segment.ConfigName)
 	model, lock := filepath.Join(path, segment.TopicName), filepath.Join(path, segment.TopicLock)
 	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
 		model, lock = filepath.Join(path, segment.MetaName), file+".lock"
@@ -184,8 +177,8 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 	if err := change(&c); err != nil {
 		return err
 	}
-	data := encodeConfig(c)
-	if _, err := parseConfig(data); err != nil {
+	data := settings.Encode(settings.Values(c))
+	if _, err := settings.Parse(data); err != nil {
 		return fmt.Errorf("%s: %w: %w", path, fs.ErrInvalid, err)
 	}
 	return vfs.ReplaceFile(like, file, data, 0)

@@ -9,19 +9,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
+var goldenConfig = Config{
+	SegmentBytes: 64 << 20, SegmentRecords: 1e6, SegmentAge: 90 * time.Minute,
+	MaxBytes: 20 << 30, MaxRecords: 5e9, MaxSegments: 400, MaxAge: 365 * 24 * time.Hour,
+	MaxHeldBytes: 1000, MaxHeldAge: 36 * time.Hour, Compress: true,
+}
+
 func TestConfigApply(t *testing.T) {
-	for s := range goldenConfig.fields(AllSettings) {
+	for s := SettingSegmentBytes; s <= SettingCompress; s <<= 1 {
 		var one Config
-		require.NoError(t, one.Set(s, goldenConfig.Get(s)))
-		require.Zero(t, one.Apply(&Options{Override: s}), s)
+		require.NoError(t, (*settings.Values)(&one).Set(s, settings.Values(goldenConfig).Get(s)))
+		require.Zero(t, one.apply(&Options{Override: s}), s)
 		var o Options
-		require.Equal(t, s, one.Apply(&o))
+		require.Equal(t, s, one.apply(&o))
 		r := o.Retention
 		require.Equal(t, one, Config{o.SegmentBytes, o.SegmentRecords, o.SegmentAge, r.MaxBytes, r.MaxRecords, r.MaxSegments, r.MaxAge, r.MaxHeldBytes, r.MaxHeldAge, o.Compress})
-		require.Equal(t, (^s).String(), goldenConfig.Apply(&o).String(), "a nonzero option wins")
+		require.Equal(t, (^s).String(), goldenConfig.apply(&o).String(), "a nonzero option wins")
 	}
 }
 
@@ -76,7 +83,7 @@ func TestConfigCrash(t *testing.T) {
 			for names := range vfstest.NamesSubset + 1 {
 				for at, done := 1, false; !done; at++ {
 					mem := vfstest.NewMem()
-					if old.Has(AllSettings) {
+					if old != (Config{}) {
 						require.NoError(t, WriteConfig("/p", &Options{FS: mem}, old))
 					}
 					point := &crashPoint{at: at}

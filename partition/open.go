@@ -163,7 +163,7 @@ func (p *Partition) find(path string) error {
 // refuseSegment rejects a segment file as a plain file. Writing to it would
 // bypass the partition's lock and durable watermark.
 func (p *Partition) refuseSegment() error {
-	if !p.place.Bare || !segment.InPartition(filepath.Base(p.place.Path)) {
+	if !p.place.Bare || !segment.OwnedByPartition(p.opts.FS, p.place.Path) {
 		return nil
 	}
 	return &fs.PathError{Op: "open", Path: p.place.Path,

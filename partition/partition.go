@@ -82,7 +82,7 @@ type Partition struct {
 	rollError     string         // why the last roll was deferred; "" if it succeeded
 	unlistedRolls int            // rolls left before the directory is listed again
 
-	configured Setting // the options that came from config.json
+	configured Setting // the options that came from jlq-config.json
 
 	trimming  sync.Mutex // serializes trims
 	retention retentionState

@@ -52,7 +52,7 @@ type RepairReport struct {
 // accepted and get new checksums.
 //
 // A compressed segment whose records must change is decompressed first, and the original
-// is kept as <base>.jsonl.zst.bad. One with a damaged seek table is left unchanged.
+// is kept as <base>.zst.bad. One with a damaged seek table is left unchanged.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	p := &Partition{opts: opts.withDefaults()}
 	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {

@@ -155,7 +155,7 @@ func TestZstdDamagedFrames(t *testing.T) {
 	require.Empty(t, z.repair().Left)
 	require.Empty(t, z.problems())
 	require.Equal(t, 70, z.intact(z.open(nil).Records(0)))
-	require.FileExists(t, z.Compressed()+".bad")
+	require.FileExists(t, filepath.Join(z.dir, "00000000000000000000.zst.bad"), "the name must not match *.jsonl*")
 }
 
 func TestZstdInterruptedRepair(t *testing.T) {

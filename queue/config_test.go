@@ -20,3 +20,15 @@ func TestConfigReplacesDefaultSegmentBytes(t *testing.T) {
 	require.Len(t, q.Log().Log().Files(), 3)
 	require.NoError(t, q.Close())
 }
+
+func TestDropConsumedKeepsStoredSegmentCount(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, partition.WriteConfig(dir, nil, partition.Config{MaxSegments: 5}))
+	var log partition.Options
+	require.NoError(t, dropConsumed(dir, &log))
+	require.Equal(t, 5, log.Retention.MaxSegments)
+
+	log = partition.Options{Override: partition.SettingMaxSegments}
+	require.NoError(t, dropConsumed(dir, &log))
+	require.Equal(t, 1, log.Retention.MaxSegments)
+}

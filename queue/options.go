@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/partition"
 )
 
@@ -39,7 +40,8 @@ type Options[T any] struct {
 
 	// DropConsumed removes segments once the group has consumed them. By default the
 	// log keeps all records. Open rejects this option for a plain file, which has no
-	// segments.
+	// segments. MaxSegments, in Log.Retention or the stored settings, keeps that many
+	// segments even if they are consumed.
 	DropConsumed bool
 
 	// ConsumeOnly opens an existing queue without the writer's lock, so that another
@@ -72,19 +74,20 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 
 // dropConsumed configures retention to drop sealed segments that no group needs.
 func dropConsumed(path string, log *partition.Options) error {
-	all := *log
+	var stored settings.Values
 	if log.Override != partition.AllSettings {
-		stored, _, err := partition.ReadConfig(path, log)
+		c, _, err := partition.ReadConfig(path, log)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		stored.Apply(&all)
+		stored = settings.Values(c)
 	}
-	if all.SegmentBytes == 0 && all.SegmentRecords == 0 && all.SegmentAge == 0 {
+	if err := stored.Set(log.Override, "0"); err != nil {
+		return err
+	}
+	if log.SegmentBytes == 0 && log.SegmentRecords == 0 && log.SegmentAge == 0 && !stored.Has(partition.SegmentLimits) {
 		log.SegmentBytes = DefaultSegmentBytes
 	}
-	if log.Retention.MaxSegments == 0 {
-		log.Retention.MaxSegments = 1
-	}
+	log.Retention.MaxSegments = cmp.Or(log.Retention.MaxSegments, stored.MaxSegments, 1)
 	return nil
 }

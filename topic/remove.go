@@ -9,7 +9,6 @@ import (
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
-	"example.com/jlq/partition"
 )
 
 // sweep removes what a deletion that was cut short left of deleted partitions:
@@ -120,7 +119,7 @@ func strangers(fsys vfs.FS, dir string, m *Meta) (strange []string, err error) {
 
 // ofTopic reports whether a name beside the partitions is one that jlq makes.
 func ofTopic(name string) bool {
-	for _, own := range []string{segment.TopicName, offsetsName, partition.ConfigName} {
+	for _, own := range []string{segment.TopicName, offsetsName, segment.ConfigName} {
 		if name == own || strings.HasPrefix(name, own+".") {
 			return true
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
@@ -39,7 +40,7 @@ partition or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
 
-The settings are in LOG/config.json, which you can edit. If that file is invalid, writers
+The settings are in LOG/jlq-config.json, which you can edit. If it is invalid, writers
 refuse to start and readers are unaffected. Correct the file, or replace it with --reset.`
 
 type configCommand struct {
@@ -76,7 +77,7 @@ func (a *app) configCmd() *cobra.Command {
 	c.settings.add(cmd, partition.AllSettings)
 	f := cmd.Flags()
 	f.Var(parsed("NAMES", c.parseUnset), "unset", "remove the settings with these flag `NAMES`, such as max-age,compress")
-	f.BoolVar(&c.reset, "reset", false, "remove all stored settings first, even if config.json is invalid")
+	f.BoolVar(&c.reset, "reset", false, "remove all stored settings first, even if jlq-config.json is invalid")
 	f.BoolVar(&c.json, "json", false, "print one JSON object, in bytes and nanoseconds; 0 means not set")
 	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of the files if the log is new (default 0600)")
 	f.BoolVar(&c.network, "allow-network", false, networkUsage)
@@ -96,8 +97,9 @@ func (c *configCommand) parseUnset(text string) error {
 }
 
 // show prints the stored settings and returns them.
-func (c *configCommand) show(path string) (partition.Config, error) {
-	config, file, err := partition.ReadConfig(path, nil)
+func (c *configCommand) show(path string) (settings.Values, error) {
+	stored, file, err := partition.ReadConfig(path, nil)
+	config := settings.Values(stored)
 	if err == nil && file == "" && !topic.IsTopic(path, nil) {
 		// A mistyped path must not look like a log without settings.
 		var p *partition.Partition
@@ -113,7 +115,7 @@ func (c *configCommand) show(path string) (partition.Config, error) {
 			Log  string `json:"log"`
 			File string `json:"file"`
 			partition.Config
-		}{path, file, config})
+		}{path, file, stored})
 	} else {
 		t := ui.NewTable("ll")
 		for _, s := range settingUsage {
@@ -137,7 +139,7 @@ func (c *configCommand) store(ctx context.Context, path string) error {
 	isNew := errors.Is(err, fs.ErrNotExist)
 	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
 	if c.reset {
-		err = partition.WriteConfig(path, opts, c.settings.values)
+		err = partition.WriteConfig(path, opts, partition.Config(c.settings.values))
 	} else {
 		err = partition.UpdateConfig(path, opts, c.settings.overlay)
 	}
@@ -188,7 +190,7 @@ func (c *configCommand) store(ctx context.Context, path string) error {
 	return err
 }
 
-// configHint says how to recover from an invalid config.json.
+// configHint says how to recover from an invalid jlq-config.json.
 func configHint(e *partition.ConfigError) string {
 	return "the log can still be read; correct the file, or run 'jlq config --reset " + shellword.Quote(filepath.Dir(e.Path)) + "' to remove all settings"
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/partition"
 )
 
@@ -40,7 +41,7 @@ func settingNames() (names []string) {
 
 // settingFlags are the segment, retention and compression flags.
 type settingFlags struct {
-	values partition.Config
+	values settings.Values
 	given  partition.Setting // includes the flags that are 0 or false
 }
 
@@ -65,7 +66,7 @@ func (f *settingFlags) zero(s partition.Setting) bool { return f.given&s != 0 &&
 // overlay replaces the settings of c whose flags were given.
 func (f *settingFlags) overlay(c *partition.Config) (err error) {
 	for _, s := range settingUsage {
-		err = cmp.Or(err, c.Set(s.Setting&f.given, cmp.Or(f.values.Get(s.Setting), "0")))
+		err = cmp.Or(err, (*settings.Values)(c).Set(s.Setting&f.given, cmp.Or(f.values.Get(s.Setting), "0")))
 	}
 	return err
 }
@@ -73,16 +74,16 @@ func (f *settingFlags) overlay(c *partition.Config) (err error) {
 // configure sets the options of a writer of the log at path. It rejects flags that
 // would have no effect, even together with the stored settings.
 func (f *settingFlags) configure(command, path string, o *partition.Options) error {
-	f.values.Apply(o)
-	o.Override = f.given
+	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = f.values.SegmentBytes, f.values.SegmentRecords, f.values.SegmentAge
+	o.Retention, o.Compress, o.Override = retentionOf(f.values), f.values.Compress, f.given
 	if !f.values.Has(partition.RetentionLimits | holdLimits) {
 		return nil
 	}
-	all, _, err := partition.ReadConfig(path, nil)
+	stored, _, err := partition.ReadConfig(path, nil)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = f.overlay(&all)
+		err = f.overlay(&stored)
 	}
-	switch {
+	switch all := settings.Values(stored); {
 	case err != nil:
 		return err
 	case !all.Has(partition.RetentionLimits):
@@ -94,8 +95,9 @@ func (f *settingFlags) configure(command, path string, o *partition.Options) err
 }
 
 // retentionOf returns the retention settings of c.
-func retentionOf(c partition.Config) partition.Retention {
-	var o partition.Options
-	c.Apply(&o)
-	return o.Retention
+func retentionOf(c settings.Values) partition.Retention {
+	return partition.Retention{
+		MaxBytes: c.MaxBytes, MaxRecords: c.MaxRecords, MaxSegments: c.MaxSegments, MaxAge: c.MaxAge,
+		MaxHeldBytes: c.MaxHeldBytes, MaxHeldAge: c.MaxHeldAge,
+	}
 }

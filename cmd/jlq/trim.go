@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/settings"
 	"example.com/jlq/partition"
 )
 
@@ -94,10 +95,9 @@ func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
 		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
 			return noLog(path, err)
 		}
-		if !stored.Has(partition.RetentionLimits) {
+		if c.keep.values = settings.Values(stored); !c.keep.values.Has(partition.RetentionLimits) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}
-		c.keep.values = stored
 	}
 	if path, err = c.before.parse(cmd, path); err != nil {
 		return err

@@ -31,7 +31,7 @@ var groups = [][]string{
 	{"audit", "query", "internal/ingest", "internal/inspect", "internal/shell"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
-	{"internal/check"},
+	{"internal/check", "internal/settings"},
 	{"internal/merkle"},
 	{"reader", "writer"},
 	{"internal/segment"},

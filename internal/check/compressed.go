@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"example.com/jlq/internal/seekable"
 	"example.com/jlq/internal/segment"
@@ -38,11 +39,17 @@ func (ly *layout) checkTable(base uint64) error {
 	return nil
 }
 
+// badCompressed returns the path at which a damaged compressed file is kept. It must not
+// match *.jsonl*, the pattern with which users read a log.
+func badCompressed(p segment.Pair) string {
+	return strings.TrimSuffix(p.Records, ".jsonl") + ".zst" + badSuffix
+}
+
 // tableAdvice says how to recover from a damaged seek table. A stream decoder does not
 // need the table, but may fail when it gets there.
 func tableAdvice(p segment.Pair) string {
 	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && zstd -dc < %[2]s > %s",
-		shellword.Quote(p.Compressed()), shellword.Quote(p.Compressed()+badSuffix), shellword.Quote(p.Records))
+		shellword.Quote(p.Compressed()), shellword.Quote(badCompressed(p)), shellword.Quote(p.Records))
 }
 
 // damagedFrames reports every part of h that cannot be decoded. first is the damage that
@@ -77,6 +84,12 @@ func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (*Proble
 		return nil, err
 	}
 	defer z.Close() // it was only read
+	if e := tableError(z); e != nil && seekable.LacksTable(e) {
+		// A user's archive is harmless, unless it could pass for signed records.
+		signed := ly.Observer != nil || ly.meta != nil && ly.meta.Audit
+		return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Note: !signed,
+			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, nil
+	}
 	size := h.RecInfo.Size
 	same := z.RecInfo.Size == size
 	a, b := make([]byte, blockBytes), make([]byte, blockBytes)
@@ -142,7 +155,7 @@ func (r *repairer) applyCompressed(p *plan) error {
 	if err := r.locks.Take(r.FS, p.Records); err != nil {
 		return err
 	}
-	kept, err := r.keepBad(p.path)
+	kept, err := r.keepBad(p.path, badCompressed(p.Pair))
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func PartitionOf(path string) (string, error) {
 		return "", err
 	case !place.Bare:
 		return path, nil
-	case segment.InPartition(filepath.Base(path)):
+	case segment.OwnedByPartition(vfs.OS, path):
 		return filepath.Dir(path), nil
 	}
 	return "", nil

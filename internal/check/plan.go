@@ -118,7 +118,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	if differ, err := r.compareCopies(r.ctx, h); err != nil {
 		return nil, err
-	} else if differ != nil {
+	} else if differ != nil && !differ.Note {
 		blank.unrepairable = differ.Reason // the other copy may be intact
 		return blank, nil
 	}

@@ -144,7 +144,7 @@ func (r *repairer) writeMeta() (err error) {
 	case r.badMeta != nil:
 		r.begun = true
 		// A crash after this leaves a log without partition.json, which is valid.
-		if r.badMetaPath, err = r.keepBad(r.metaPath()); err != nil {
+		if r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath); err != nil {
 			return err
 		}
 		// The modes of the last writer are unknown, so the new file claims the weakest.
@@ -194,16 +194,16 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	return m, reason
 }
 
-// keepBad durably renames a damaged file and returns its new path.
-func (r *repairer) keepBad(path string) (string, error) {
-	kept := path + badSuffix
+// keepBad durably renames a damaged file without replacing another, and returns its new path.
+func (r *repairer) keepBad(path, to string) (string, error) {
+	kept := to
 	for i := 1; ; i++ {
 		if _, err := r.FS.Lstat(kept); errors.Is(err, fs.ErrNotExist) {
 			break
 		} else if err != nil {
 			return "", err
 		}
-		kept = fmt.Sprintf("%s%s-%d", path, badSuffix, i)
+		kept = fmt.Sprintf("%s-%d", to, i)
 	}
 	if err := r.FS.Rename(path, kept); err != nil {
 		return "", err

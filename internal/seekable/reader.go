@@ -59,6 +59,11 @@ func (e *DamageError) Error() string {
 	return "a zstd frame is damaged (" + e.Reason + ")"
 }
 
+var errNoTable = &DamageError{Table: true, Reason: "the file is truncated, or another program compressed it"}
+
+// LacksTable reports whether err describes a file that does not end in a seek table.
+func LacksTable(err error) bool { return errors.Is(err, errNoTable) }
+
 func badTable(reason string, args ...any) error {
 	return &DamageError{Table: true, Reason: fmt.Sprintf(reason, args...)}
 }
@@ -76,7 +81,7 @@ type Reader struct {
 // an error of file.
 func NewReader(file io.ReaderAt, size int64) (*Reader, error) {
 	if size < headerBytes+footerBytes {
-		return nil, badTable("the file is too short")
+		return nil, errNoTable
 	}
 	footer := make([]byte, footerBytes)
 	if err := readFull(file, footer, size-footerBytes); err != nil {
@@ -89,7 +94,7 @@ func NewReader(file io.ReaderAt, size int64) (*Reader, error) {
 	start := size - footerBytes - frames*entryBytes - headerBytes
 	switch {
 	case binary.LittleEndian.Uint32(footer[5:]) != footerMagic:
-		return nil, badTable("the file is truncated, or another program compressed it")
+		return nil, errNoTable
 	case frames > maxFrames || start < 0:
 		return nil, badTable("it lists %d frames", frames)
 	}

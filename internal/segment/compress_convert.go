@@ -16,7 +16,7 @@ import (
 var (
 	ErrSymlink      = errors.New("the file is a symbolic link; move its target into the log first")
 	ErrEdited       = errors.New("another program changed the file during the conversion; run 'jlq verify' and try again")
-	ErrCopiesDiffer = errors.New("the .jsonl and .jsonl.zst files differ, and jlq reads the .jsonl file; move the wrong one out of the log")
+	ErrCopiesDiffer = errors.New("the .jsonl and .jsonl.zst files differ, or another program made the .jsonl.zst file; move one of them out of the log")
 )
 
 var errReadBack = errors.New("the new file does not read back as it was written; the original is unchanged; check the disk")

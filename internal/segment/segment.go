@@ -22,12 +22,15 @@
 package segment
 
 import (
+	"errors"
+	"io/fs"
 	"math"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/vfs"
 )
 
 // File names within a partition directory.
@@ -35,6 +38,7 @@ const (
 	MetaName      = "partition.json"
 	TopicName     = "topic.json"
 	TopicLock     = "topic.json.lock" // is made before topic.json, and stays
+	ConfigName    = "jlq-config.json" // users may keep their own config.json with a log
 	HashesExt     = ".hashes"
 	zstdExt       = ".zst"
 	compressedExt = recordsExt + zstdExt
@@ -74,6 +78,17 @@ func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
 	return own || shared || IsChecksumName(name) || isAuditName(name) || name == MetaName
+}
+
+// OwnedByPartition reports whether the file at path belongs to a partition. A plain log
+// may have the name of an audit file, so those names count only beside partition.json.
+func OwnedByPartition(fsys vfs.FS, path string) bool {
+	name := filepath.Base(path)
+	if !isAuditName(name) {
+		return InPartition(name)
+	}
+	_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), MetaName))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // isAuditName reports whether name is that of a file that only audit logs have. Other

@@ -238,7 +238,7 @@ func (s Store) Remove(f Files) error {
 		// A missing plain file may have been compressed since f was listed.
 		err := s.FS.Remove(f.Records)
 		if err == nil && f.HasCompressed || errors.Is(err, fs.ErrNotExist) {
-			err = s.FS.Remove(f.Compressed())
+			err = s.removeCompressed(f.Pair)
 		}
 		if ignoreMissing(err) != nil {
 			return err

@@ -34,6 +34,26 @@ func (s Store) openCompressed(p Pair, name string) (*Handle, error) {
 	return h, nil
 }
 
+// removeCompressed removes a segment's compressed file, unless it has no seek table. Such
+// a file may be an archive that a user made with zstd to outlive retention.
+func (s Store) removeCompressed(p Pair) error {
+	if f, info, err := vfs.OpenRegular(s.FS, p.Compressed()); err == nil {
+		frames, err := seekable.NewReader(f, info.Size)
+		if err == nil {
+			frames.Close()
+		}
+		if closeErr := f.Close(); closeErr != nil || seekable.LacksTable(err) {
+			return closeErr
+		}
+		if err != nil && !errors.As(err, new(*seekable.DamageError)) {
+			return err
+		}
+	} else if ignoreMissing(err) != nil {
+		return err
+	}
+	return s.FS.Remove(p.Compressed())
+}
+
 // zstdBlob is the Blob of a compressed segment.
 type zstdBlob struct {
 	file     Blob

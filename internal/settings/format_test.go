@@ -1,6 +1,7 @@
-package partition
+package settings
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -10,18 +11,18 @@ import (
 	"example.com/jlq/internal/testplan"
 )
 
-var goldenConfig = Config{
+var goldenConfig = Values{
 	SegmentBytes: 64 << 20, SegmentRecords: 1e6, SegmentAge: 90 * time.Minute,
 	MaxBytes: 20 << 30, MaxRecords: 5e9, MaxSegments: 400, MaxAge: 365 * 24 * time.Hour,
 	MaxHeldBytes: 1000, MaxHeldAge: 36 * time.Hour, Compress: true,
 }
 
 func TestConfigGolden(t *testing.T) {
-	data, err := os.ReadFile("testdata/config-v1/config.json")
+	data, err := os.ReadFile("testdata/config-v1/jlq-config.json")
 	require.NoError(t, err)
-	require.Equal(t, string(data), string(encodeConfig(goldenConfig)))
+	require.Equal(t, string(data), string(Encode(goldenConfig)))
 	for _, text := range []string{string(data), "\ufeff" + string(data) + "\r\n"} {
-		c, err := parseConfig([]byte(text))
+		c, err := Parse([]byte(text))
 		require.NoError(t, err)
 		require.Equal(t, goldenConfig, c)
 	}
@@ -50,7 +51,7 @@ var invalidConfigs = map[string]string{
 
 func TestConfigInvalid(t *testing.T) {
 	for text, want := range invalidConfigs {
-		_, err := parseConfig([]byte(text))
+		_, err := Parse([]byte(text))
 		require.ErrorContains(t, err, want, text)
 	}
 }
@@ -60,32 +61,29 @@ func TestConfigRoundTrip(t *testing.T) {
 	multiple := func(unit int64) int64 { return r.Int64() >> r.IntN(64) / unit * unit }
 	age := func(unit time.Duration) time.Duration { return time.Duration(multiple(int64(unit))) }
 	for range testplan.Count(300, 5000) {
-		want := Config{
+		want := Values{
 			multiple(1), r.Uint64(), age(1), multiple(1 << r.IntN(50)), r.Uint64N(3), r.Int(),
 			age(24 * time.Hour), multiple(1024), age(time.Minute), r.IntN(2) == 0,
 		}
-		got, err := parseConfig(encodeConfig(want))
+		got, err := Parse(Encode(want))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
 }
 
 func FuzzConfig(f *testing.F) {
-	f.Add(encodeConfig(goldenConfig))
+	f.Add(Encode(goldenConfig))
 	for text := range invalidConfigs {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, err := parseConfig(data)
+		c, err := Parse(data)
 		if err != nil {
 			require.Zero(t, c)
 			return
 		}
-		var o Options
-		c.Apply(&o)
-		require.NoError(t, o.Retention.check())
-		require.NoError(t, o.writer().Check())
-		again, err := parseConfig(encodeConfig(c))
+		require.NotContains(t, fmt.Sprint(c), "-", "no setting is negative")
+		again, err := Parse(Encode(c))
 		require.NoError(t, err)
 		require.Equal(t, c, again)
 	})

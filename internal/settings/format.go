@@ -1,4 +1,4 @@
-package partition
+package settings
 
 import (
 	"bytes"
@@ -9,18 +9,19 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/spell"
 )
 
 const configFormat = 1
 
-// key returns the name of the setting in config.json.
-func (f configField) key() string { return strings.ReplaceAll(f.name, "-", "_") }
+// key returns the name of the setting in jlq-config.json.
+func (f field) key() string { return strings.ReplaceAll(f.name, "-", "_") }
 
-// encodeConfig returns the content of config.json, with one nonzero setting per line.
-func encodeConfig(c Config) []byte {
+// Encode returns the content of jlq-config.json, with one nonzero setting per line.
+func Encode(c Values) []byte {
 	data := fmt.Appendf(nil, "{\n  \"format\": %d", configFormat)
-	for s, f := range c.fields(AllSettings) {
+	for s, f := range c.fields(all) {
 		text := c.Get(s)
 		if text == "" {
 			continue
@@ -33,44 +34,44 @@ func encodeConfig(c Config) []byte {
 	return append(data, "\n}\n"...)
 }
 
-// parseConfig parses config.json. People edit this file and it deletes records, so
+// Parse parses jlq-config.json. People edit this file and it deletes records, so
 // unknown and repeated keys are errors, unlike in the other metadata files.
-func parseConfig(data []byte) (Config, error) {
+func Parse(data []byte) (Values, error) {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	var values map[string]json.RawMessage
 	err := json.Unmarshal(data, &values)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return Config{}, fmt.Errorf("line %d: %w", 1+bytes.Count(data[:max(syntax.Offset-1, 0)], []byte("\n")), err)
+		return Values{}, fmt.Errorf("line %d: %w", 1+bytes.Count(data[:max(syntax.Offset-1, 0)], []byte("\n")), err)
 	}
 	if err != nil || values == nil {
-		return Config{}, errors.New("the file must hold one JSON object")
+		return Values{}, errors.New("the file must hold one JSON object")
 	}
 	if text, ok := values["format"]; ok {
 		switch format, err := strconv.Atoi(string(text)); {
 		case err != nil || format < 1:
-			return Config{}, fmt.Errorf("format must be the number %d", configFormat)
+			return Values{}, fmt.Errorf("format must be the number %d", configFormat)
 		case format > configFormat:
-			return Config{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, format, configFormat)
+			return Values{}, fmt.Errorf("%w: format %d; the highest supported format is %d", segment.ErrNewerFormat, format, configFormat)
 		}
 	}
 
 	// The map hides repeated keys, so read the members in order.
-	var c Config
+	var c Values
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber()
 	if _, err := dec.Token(); err != nil {
-		return Config{}, err
+		return Values{}, err
 	}
 	for dec.More() {
 		var value any
 		token, err := dec.Token()
 		if err = cmp.Or(err, dec.Decode(&value)); err != nil {
-			return Config{}, err
+			return Values{}, err
 		}
 		key := fmt.Sprint(token)
 		raw, first := values[key]
 		if !first {
-			return Config{}, fmt.Errorf("%q appears twice", key)
+			return Values{}, fmt.Errorf("%q appears twice", key)
 		}
 		delete(values, key)
 		if key == "format" {
@@ -78,22 +79,22 @@ func parseConfig(data []byte) (Config, error) {
 		}
 		s, err := settingOfKey(key)
 		if err != nil {
-			return Config{}, err
+			return Values{}, err
 		}
 		text, quoted := value.(string)
 		if !quoted {
 			text = string(raw)
 		}
 		if err := c.Set(s, text); err != nil {
-			return Config{}, fmt.Errorf("%s: %w", key, err)
+			return Values{}, fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return c, nil
 }
 
-func settingOfKey(key string) (Setting, error) {
+func settingOfKey(key string) (Mask, error) {
 	var suggestion string
-	for s, f := range new(Config).fields(AllSettings) {
+	for s, f := range new(Values).fields(all) {
 		if key == f.key() {
 			return s, nil
 		}
