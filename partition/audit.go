@@ -30,7 +30,7 @@ type SigningKey = merkle.Key
 // InitAudit makes a new or existing partition an audit log, and signs the records
 // that it has with [Options.SigningKey]. It opens the log as [Open] does, and reports
 // to [Options.Progress]. It is safe to interrupt, and to repeat with the same key.
-// For a topic, use package [example.com/jlq/audit].
+// Prefer [example.com/jlq/audit.Init], which also refuses a damaged log and handles topics.
 func InitAudit(ctx context.Context, path string, opts *Options) error {
 	o := opts.withDefaults()
 	if o.SigningKey == nil {
@@ -137,17 +137,9 @@ func (p *Partition) loadSigner(meta *segment.Meta) error {
 		return err
 	}
 	if last != nil {
-		extends := c.Origin == last.Origin && c.Size >= last.Size && c.HistoryBytes >= last.HistoryBytes
-		if extends && (meta == nil || meta.Start <= last.Next()) { // otherwise the leaves are trimmed
-			tree, err := merkle.OpenTree(fsys, dir, c)
-			if err != nil {
-				return err
-			}
-			root, err := tlog.TreeHash(last.Size, tree)
-			if err != nil {
-				return err
-			}
-			extends = root == last.Root
+		extends, err := merkle.Extends(fsys, dir, c, last, cmp.Or(meta, &segment.Meta{}).Start)
+		if err != nil {
+			return err
 		}
 		if !extends {
 			return fmt.Errorf("%s: %w: the log was rolled back or replaced while it was open", dir, ErrAuditMismatch)

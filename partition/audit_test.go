@@ -322,3 +322,66 @@ func TestAuditRefusesStartAfterCheckpoint(t *testing.T) {
 	_, err := Open(signedDir, &opts)
 	require.ErrorIs(t, err, ErrAuditMismatch)
 }
+
+// A writer that opens the log after a rollback cannot notice it, but one that was open must.
+func TestAuditSharedWriterRefusesAFork(t *testing.T) {
+	for _, changed := range []string{"trimmed record", "history"} {
+		t.Run(changed, func(t *testing.T) {
+			l := newSignedLog(t)
+			opts := Options{SigningKey: l.key, Shared: true}
+			l.fill(opts, 0)
+			empty := l.read(merkle.CheckpointName)
+			l.fill(opts, 300)
+			if changed == "history" {
+				l.write(merkle.CheckpointName, empty) // p adopts 300 records, and other 301
+			}
+			p := l.open(opts)
+
+			l.write(merkle.CheckpointName, empty)
+			lines, start := l.read(firstStem+".jsonl")+"{}\n", uint64(0)
+			if changed == "trimmed record" {
+				lines, start = strings.Replace(lines, "0", "7", 1), 301
+			}
+			l.write(firstStem+".jsonl", lines)
+			other := l.open(opts)
+			require.NoError(t, errors.Join(other.Trim(start), other.Close()))
+
+			_, err := p.Append([]byte("{}"))
+			require.ErrorIs(t, err, ErrAuditMismatch)
+			require.NoError(t, p.Close())
+		})
+	}
+}
+
+func TestAuditSharedWriterContinuesAfterTrim(t *testing.T) {
+	l := newSignedLog(t)
+	opts := Options{SigningKey: l.key, Shared: true}
+	p, other := l.open(opts), l.open(opts)
+	for _, n := range []int{1, 300, 211, 600, 1} {
+		l.append(other, n)
+		_, next := other.Bounds()
+		require.NoError(t, other.Trim(next))
+		l.append(p, 1)
+	}
+	require.NoError(t, errors.Join(p.Close(), other.Close()))
+	l.requireSigned(1118)
+}
+
+func TestAuditSharedSyncSignsOrFails(t *testing.T) {
+	l := newSignedLog(t)
+	var full atomic.Bool
+	l.fs = vfstest.NewFault(l.fs, func(op vfstest.Op) error {
+		if full.Load() && op.Kind == vfstest.OpWriteAt && strings.HasSuffix(op.Path, ".hashes") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	p := l.open(Options{SigningKey: l.key, Shared: true})
+	full.Store(true)
+	l.append(p, 2)
+	require.ErrorIs(t, p.Sync(), syscall.ENOSPC)
+	full.Store(false)
+	require.NoError(t, p.Sync())
+	l.requireSigned(2)
+	require.NoError(t, p.Close())
+}
