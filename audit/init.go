@@ -22,6 +22,9 @@ import (
 // An existing log keeps its validation mode and record limit. opts.Sync is ignored,
 // because an audit log always uses [partition.SyncAlways].
 //
+// Init first verifies the existing records. If they are damaged, it signs nothing and
+// returns a [*partition.CorruptError].
+//
 // Init fails with [partition.ErrLocked] if a writer has the log open. Calling it again
 // with the same key is safe and completes an interrupted call. With another key, it
 // fails with [ErrWrongKey].
@@ -38,6 +41,9 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 	case err != nil:
 		return err
 	case m != nil:
+		if err := refuseDamage(ctx, dirs, o); err != nil {
+			return err
+		}
 		if err := topic.RequireAudit(path, &topic.Options{Partition: o}); err != nil {
 			return err
 		}
@@ -53,6 +59,9 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		if place.Topic != "" {
 			return fmt.Errorf("%s is a partition of a topic; initialize the whole topic, %s", path, place.Path)
 		}
+		if err := refuseDamage(ctx, dirs, o); err != nil {
+			return err
+		}
 	}
 	for _, dir := range dirs {
 		o, err := ingest.Inherit(dir, o)
@@ -61,6 +70,35 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		}
 		o.Sync = partition.SyncAlways
 		if err := partition.InitAudit(ctx, dir, &o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refuseDamage recovers and verifies the partitions that are not signed yet. Signed
+// damage would fail verification permanently, because a repair changes the records.
+func refuseDamage(ctx context.Context, dirs []string, o partition.Options) error {
+	o.SigningKey, o.Retention, o.Compress = nil, partition.Retention{}, false
+	for _, dir := range dirs {
+		if _, err := merkle.ReadCheckpoint(o.FS, dir); err == nil {
+			continue
+		} else if !errors.Is(err, ErrNotAudit) {
+			return err
+		}
+		p, err := ingest.Reopen(dir, o)
+		if err != nil {
+			return err
+		}
+		for found, err := range p.Verify(ctx) {
+			if err == nil && !found.Note {
+				err = &partition.CorruptError{Path: found.Path, Offset: found.Offset, Records: found.Records, Position: found.Position, Err: errors.New(found.Reason)}
+			}
+			if err != nil {
+				return errors.Join(err, p.Close())
+			}
+		}
+		if err := p.Close(); err != nil {
 			return err
 		}
 	}

@@ -101,3 +101,36 @@ func TestInitAfterTrim(t *testing.T) {
 	require.NoError(t, Init(t.Context(), "log", &partition.Options{FS: mem, SigningKey: key}))
 	require.Contains(t, string(requireProvable(t, mem, key, 3)), "\nindex 1\n")
 }
+
+func TestInitRefusesDamage(t *testing.T) {
+	for _, damage := range []string{`{"n":x}`, `{"n":7}`} { // only the checksum reveals the second
+		l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SegmentRecords: 2}}
+		l.append(0, 3)
+		l.replace(ledgerPair(0).Records, `{"n":1}`, damage)
+		l.opts.SigningKey = memoryKey(t)
+		require.ErrorAs(t, Init(t.Context(), ledgerDir, &l.opts), new(*partition.CorruptError))
+		_, err := l.verify(l.opts.FS)
+		require.ErrorIs(t, err, ErrNotAudit)
+
+		_, err = partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: l.opts.FS}, partition.RepairOptions{Execute: true})
+		require.NoError(t, err)
+		l.extend(ledgerPair(2).Records, `{"torn`) // a crash is not damage
+		require.NoError(t, Init(t.Context(), ledgerDir, &l.opts))
+		require.Equal(t, Range{0, 3}, l.passes().Verified)
+	}
+}
+
+func TestVerifyPartitionThatIsNewerThanTheSavedCheckpoint(t *testing.T) {
+	mem, key := vfstest.NewMem(), memoryKey(t)
+	opts := &topic.Options{Partition: partition.Options{FS: mem, SigningKey: key}}
+	require.NoError(t, topic.Create("t", 1, opts))
+	saved, err := merkle.ReadCheckpoint(mem, "t/0")
+	require.NoError(t, err)
+	_, err = topic.AddPartitions("t", 1, opts)
+	require.NoError(t, err)
+	verify := &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: saved.Note}
+	_, err = Verify(t.Context(), "t", verify)
+	require.NoError(t, err)
+	_, err = Verify(t.Context(), "t/1", verify)
+	require.ErrorContains(t, err, "covers only other partitions")
+}

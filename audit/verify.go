@@ -76,6 +76,9 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if err != nil {
 		return r, err
 	}
+	fail := func(kind, format string, args ...any) {
+		r.Problems = append(r.Problems, Problem{Kind: kind, Path: path, Reason: fmt.Sprintf(format, args...)})
+	}
 	numbers := []int{place.Partition}
 	if m != nil {
 		numbers, r.Deleted = m.All(), m.Deleted
@@ -84,8 +87,8 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		sibling := func(c *merkle.Checkpoint) bool {
 			return c.Member.Topic == place.Topic && c.Member.Partition != place.Partition
 		}
-		if own := slices.DeleteFunc(slices.Clone(saved), sibling); len(own) > 0 {
-			saved = own
+		if saved = slices.DeleteFunc(saved, sibling); len(saved) == 0 && o.Checkpoint != nil {
+			fail(KindOrigin, "the saved checkpoint covers only other partitions; if this one was added later, verify the whole topic")
 		}
 	}
 
@@ -111,9 +114,6 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		return r, r.Err()
 	}
 
-	fail := func(kind, format string, args ...any) {
-		r.Problems = append(r.Problems, Problem{Kind: kind, Path: path, Reason: fmt.Sprintf(format, args...)})
-	}
 	now, err := topic.ReadMeta(o.FS, path) // partitions may have been added meanwhile
 	if err != nil {
 		return r, err

@@ -105,6 +105,7 @@ func (a *app) auditInitCmd() *cobra.Command {
 does not exist, init creates a partition. A plain file cannot be an audit log.
 
 This cannot be undone. From then on, every append needs --signing-key and --sync always.
+init refuses a damaged log, because a repair would later count as tampering. Repair it first.
 
 Stop the writers of LOG first. If init is interrupted, run it again with the same key. A topic
 refuses appends until all of its partitions are converted.`,
@@ -178,7 +179,7 @@ func (a *app) auditRotateCmd() *cobra.Command {
 		Short: "replace the signing key of an audit log",
 		Long: `rotate replaces the log's current key, --signing-key, with --new-key. It prints the handover
 checkpoint, which both keys sign. Save it and give it to auditors with the new public key.
-Earlier checkpoints and proofs still need the old public key.
+That key also verifies earlier checkpoints. Earlier proofs still need the old public key.
 
 Stop the writers of LOG first, and restart them with the new key. If rotate is interrupted, run
 it again with the same keys before you append.`,

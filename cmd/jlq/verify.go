@@ -22,9 +22,9 @@ import (
 type verifyCommand struct {
 	*app
 	readFlags
-	json       bool
-	publicKeys []string
-	checkpoint string
+	json        bool
+	publicKeys  []string
+	checkpoints []string
 }
 
 func (a *app) verifyCmd() *cobra.Command {
@@ -76,8 +76,8 @@ omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclu
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
-			if compare := cmd.Flags().Changed("checkpoint"); compare || len(c.publicKeys) > 0 || isAuditLog(args[0]) {
-				return c.runAudit(cmd.Context(), args[0], compare)
+			if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 || isAuditLog(args[0]) {
+				return c.runAudit(cmd.Context(), args[0])
 			}
 			err := c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 			if other, ok := errors.AsType[*foreign.Error](err); ok && other.Format.Compression == "" {
@@ -90,7 +90,7 @@ omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclu
 	c.readFlags.add(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	cmd.Flags().StringArrayVar(&c.publicKeys, "public-key", nil, "require an audit log signed by the key in `FILE` (repeatable)")
-	cmd.Flags().StringVar(&c.checkpoint, "checkpoint", "", "require that the log extends the checkpoint saved in `FILE`")
+	cmd.Flags().StringArrayVar(&c.checkpoints, "checkpoint", nil, "require that the log extends the checkpoints in `FILE` (repeatable)")
 	return cmd
 }
 

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/jlq/audit"
@@ -43,16 +45,18 @@ func isAuditLog(path string) bool {
 	return err == nil && enabled
 }
 
-// runAudit verifies an audit log, and compares it with c.checkpoint if compare is set.
-func (c *verifyCommand) runAudit(ctx context.Context, path string, compare bool) (err error) {
+// runAudit verifies an audit log, and compares it with the saved checkpoints.
+func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
 	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
 		return err
 	}
-	if compare {
-		if opts.Checkpoint, err = readSaved(c.checkpoint); err != nil {
+	for _, file := range c.checkpoints {
+		saved, err := readSaved(file)
+		if err != nil {
 			return fmt.Errorf("--checkpoint: %w", err)
 		}
+		opts.Checkpoint = append(append(opts.Checkpoint, saved...), '\n')
 	}
 	current, bar := path, c.ui.Progress("verify "+path)
 	opts.Progress = func(dir string, done, total int64) {
@@ -69,13 +73,13 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string, compare bool)
 		report.Problems = []audit.Problem{{Kind: audit.KindAuditFile, Path: path,
 			Reason: "not an audit log: it was never signed, or its audit files were removed; no records were verified"}}
 	case errors.Is(err, audit.ErrMismatch) && report.Err() == nil:
-		return &usageError{fmt.Errorf("%s: %w", c.checkpoint, err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
+		return &usageError{fmt.Errorf("%s: %w", strings.Join(c.checkpoints, ", "), err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
 	case err != nil && !errors.Is(err, audit.ErrMismatch):
 		return noLog(path, err)
 	}
 
 	for _, p := range report.Partitions {
-		if err := c.showPartition(p, compare); err != nil {
+		if err := c.showPartition(p); err != nil {
 			return err
 		}
 	}
@@ -101,7 +105,7 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string, compare bool)
 	return silent(exitInvalid)
 }
 
-// readSaved reads a file or pipe. An empty one yields a non-nil slice, which Verify rejects.
+// readSaved reads a file or pipe. It rejects an empty one, which would go unnoticed among others.
 func readSaved(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -112,11 +116,14 @@ func readSaved(path string) ([]byte, error) {
 	if len(data) > maxSavedBytes {
 		return nil, fmt.Errorf("%s is too large to be a checkpoint", path)
 	}
-	return append([]byte{}, data...), err
+	if data = bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\ufeff"))); err == nil && len(data) == 0 {
+		err = fmt.Errorf("%s: %w: the file is empty; pass the output of 'jlq audit checkpoint'", path, audit.ErrMismatch)
+	}
+	return data, err
 }
 
 // showPartition prints the problems of a partition, and then what was and was not verified.
-func (c *verifyCommand) showPartition(p audit.PartitionReport, compare bool) error {
+func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	notes := 0
 	for _, found := range p.Problems {
 		if found.Note {
@@ -162,7 +169,7 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport, compare bool) err
 		say("consistent with the saved checkpoint of %s: %s compared", s.Time.Format(time.RFC3339), offsetsText(s.Matched, "no records"))
 		sayRange("trimmed, so not compared with that checkpoint", s.Uncompared)
 	}
-	if compare && len(p.Saved) == 0 && p.Err() == nil {
+	if len(c.checkpoints) > 0 && len(p.Saved) == 0 && p.Err() == nil {
 		say("the saved checkpoint does not cover this partition, so a rollback of it would not be detected")
 	}
 	if slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
