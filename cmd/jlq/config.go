@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/units"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -164,6 +165,10 @@ func (c *configCommand) store(ctx context.Context, path string) error {
 			c.report("%s: max-held-bytes and max-held-age have no effect without a retention limit", path)
 		}
 		return nil
+	}
+	// Retention is often specified in months, and this mistake would delete the log.
+	if minutes, ok := strings.CutSuffix(units.Age(c.settings.values.MaxAge), "m"); ok {
+		c.report("%s: max-age is %s minutes, not months", path, minutes)
 	}
 	var excess uint64
 	err = c.eachPartition(ctx, path, false, func(path string) error {

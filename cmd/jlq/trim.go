@@ -116,6 +116,9 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 			plan, err = p.ApplyTrim(policy)
 			err = cmp.Or(err, p.Close())
 		}
+		if errors.Is(err, partition.ErrLocked) {
+			return &usageError{err, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
+		}
 		if err != nil && !plan.Done {
 			return damaged(path, err)
 		}

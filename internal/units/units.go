@@ -46,7 +46,7 @@ func ParseAge(text string) (time.Duration, error) {
 	n, daysErr := strconv.ParseUint(days, 10, 16)
 	d, err := time.ParseDuration(cmp.Or(rest, "0"))
 	if daysErr != nil || err != nil || text == "" {
-		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d", text)
+		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d; give months and years in days", text)
 	}
 	if d += time.Duration(n) * day; d < 0 {
 		return 0, fmt.Errorf("%q: want a positive duration", text)
