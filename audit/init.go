@@ -40,26 +40,19 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		return partition.InitAudit(ctx, path, &o)
 	case err != nil:
 		return err
-	case m != nil:
-		if err := refuseDamage(ctx, dirs, o); err != nil {
-			return err
-		}
+	}
+	if err := refuseMember(o.FS, path); err != nil {
+		return err
+	}
+	if err := refuseDamage(ctx, dirs, o); err != nil {
+		return err
+	}
+	if m != nil {
 		if err := topic.RequireAudit(path, &topic.Options{Partition: o}); err != nil {
 			return err
 		}
 		// Partitions may have been added meanwhile. From here on, new ones are signed.
 		if dirs, _, err = partitions(o.FS, path); err != nil {
-			return err
-		}
-	default:
-		place, err := offsets.Locate(o.FS, path)
-		if err != nil {
-			return err
-		}
-		if place.Topic != "" {
-			return fmt.Errorf("%s is a partition of a topic; initialize the whole topic, %s", path, place.Path)
-		}
-		if err := refuseDamage(ctx, dirs, o); err != nil {
 			return err
 		}
 	}
@@ -74,6 +67,15 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		}
 	}
 	return nil
+}
+
+// refuseMember rejects one partition of a topic, because all partitions share a key.
+func refuseMember(fsys vfs.FS, path string) error {
+	place, err := offsets.Locate(fsys, path)
+	if err == nil && place.Topic != "" && place.Partition >= 0 {
+		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", path, place.Path)
+	}
+	return err
 }
 
 // refuseDamage recovers and verifies the partitions that are not signed yet. Signed
@@ -105,7 +107,7 @@ func refuseDamage(ctx context.Context, dirs []string, o partition.Options) error
 	return nil
 }
 
-// Rotate replaces the key of a partition or topic, opts.SigningKey, with next. It
+// Rotate replaces the key of a log or a whole topic, opts.SigningKey, with next. It
 // returns the handover checkpoint, which both keys sign, in the form of [Checkpoint].
 // Later checkpoints are signed only by next. Earlier proofs still need the old public key.
 //
@@ -122,6 +124,9 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 	}
 	dirs, _, err := partitions(o.FS, path)
 	if err != nil {
+		return nil, err
+	}
+	if err := refuseMember(o.FS, path); err != nil {
 		return nil, err
 	}
 	// All keys are checked first, so that a mistake cannot leave a topic with three keys.

@@ -3,6 +3,7 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
@@ -32,6 +33,8 @@ func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err err
 	case errors.Is(err, segment.ErrTopic):
 	case err != nil:
 		return nil, nil, err
+	case place.Bare && segment.OwnedByPartition(fsys, path):
+		return nil, nil, fmt.Errorf("%s is one file of a partition; use its directory, %s", path, filepath.Dir(path))
 	case place.Bare:
 		return nil, nil, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
 	default:

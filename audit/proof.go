@@ -104,7 +104,9 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 		return Inclusion{}, mismatchError("invalid proof: " + err.Error())
 	}
 	c := p.checkpoint
-	if err := c.Verify(keys...); err != nil {
+	if err := c.Verify(keys...); errors.Is(err, ErrWrongKey) {
+		return Inclusion{}, fmt.Errorf("%w; if the key was rotated, use the one that was current when the proof was made", err)
+	} else if err != nil {
 		return Inclusion{}, err
 	}
 	offset := c.First + uint64(p.index)

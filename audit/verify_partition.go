@@ -167,6 +167,9 @@ func (v *verifier) authenticate() (err error) {
 		keys = logKeys[len(logKeys)-1:]
 	}
 	if err := head.Verify(keys...); err != nil {
+		if errors.Is(err, ErrWrongKey) {
+			err = fmt.Errorf("%w; if the key was rotated, get the new public key from the log's owner", err)
+		}
 		v.fail(KindSignature, Range{}, "%v", err)
 		return nil
 	}
@@ -251,6 +254,8 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 			}
 		}
 	}
+	// Stored hashes stood in for missing records, which were therefore not compared.
+	v.Saved = slices.DeleteFunc(v.Saved, func(c Comparison) bool { return c.Matched.To > gap.From })
 	if t.unreadable != nil || !t.matches() {
 		return t.unreadable
 	}

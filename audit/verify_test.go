@@ -249,6 +249,18 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 	}
 }
 
+func TestVerifyDoesNotMatchMissingRecords(t *testing.T) {
+	l := newLedger(t, 9)
+	l.save()
+	l.append(9, 10)
+	l.save()
+	l.edit(0, "{\"n\":9}\n", "", 0)
+	r, err := l.verify(l.opts.FS)
+	require.ErrorIs(t, err, ErrMismatch)
+	require.Len(t, r.Partitions[0].Saved, 1)
+	require.Equal(t, Range{0, 9}, r.Partitions[0].Saved[0].Matched)
+}
+
 func TestVerifyAtTileBoundaries(t *testing.T) {
 	l, size := newLedger(t, 0), uint64(0)
 	for i, next := range []uint64{0, 1, 255, 256, 257, 512, 600, 768} {

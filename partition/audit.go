@@ -72,6 +72,19 @@ func (p *Partition) checkAuditOptions() error {
 	return nil
 }
 
+// refuseNewMember prevents the creation of a partition that its topic would not list or
+// could not verify. Package topic creates the directories of its own partitions.
+func (p *Partition) refuseNewMember() error {
+	if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); !numbered {
+		return nil
+	}
+	parent, err := offsets.Locate(p.opts.FS, vfs.Parent(p.place.Path))
+	if err == nil && parent.Partition < 0 && (parent.Audit || p.signing != nil) { // a damaged topic.json does not block a partition
+		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", p.place.Path, parent.Topic)
+	}
+	return nil
+}
+
 // admitAudit returns an error if an append could not be signed.
 func (p *Partition) admitAudit() error {
 	if p.signing != nil {
@@ -96,7 +109,7 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 	if !p.audited.Load() && (meta == nil || !meta.Audit) {
 		if found, err := p.hasCheckpoint(); !found {
 			// The conversion of a topic may have been interrupted before this partition.
-			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered && meta != nil {
+			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered {
 				place, err := offsets.Locate(p.opts.FS, p.place.Path)
 				p.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
 			}

@@ -184,6 +184,9 @@ func (p *Partition) make(path string) error {
 		return err
 	}
 	if !p.place.Bare {
+		if err := p.refuseNewMember(); err != nil {
+			return err
+		}
 		if err := p.opts.FS.Mkdir(path, vfs.DirPerm(p.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}

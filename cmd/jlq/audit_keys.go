@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -13,7 +14,19 @@ import (
 type signingKeyFlag string
 
 func (f *signingKeyFlag) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(f), "signing-key", "", "sign the log with the secret key in `FILE` (see 'jlq help audit')")
+	cmd.Flags().Var(f, "signing-key", "sign the log with the secret key in `FILE` (see 'jlq help audit')")
+}
+
+func (f *signingKeyFlag) String() string { return string(*f) }
+func (f *signingKeyFlag) Type() string   { return "string" }
+
+// Set rejects an empty path, or an unset shell variable would create an unsigned log.
+func (f *signingKeyFlag) Set(path string) error {
+	if path == "" {
+		return errors.New("the path is empty")
+	}
+	*f = signingKeyFlag(path)
+	return nil
 }
 
 // load returns nil if the flag is not set.
