@@ -237,6 +237,7 @@ func TestRetentionGoesOn(t *testing.T) {
 			appendLines(t, p, i, i+1)
 		}
 		time.Sleep(time.Minute)
+		synctest.Wait() // a retry is due at this instant, and must end before removals succeed
 		require.NotEmpty(t, p.Stats().Retention.Error)
 		start, _ := p.Bounds()
 		require.EqualValues(t, 30, start, "they are no part of the log although they are there")
