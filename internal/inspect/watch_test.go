@@ -172,10 +172,12 @@ func TestWatchRetention(t *testing.T) {
 // While the directory is unchanged, a sample costs a few stat calls.
 func TestWatchCostsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		counted := vfstest.NewFault(vfstest.NewMem(), nil)
-		p := openWatched(t, counted, 2)
+		mem := vfstest.NewMem()
+		p := openWatched(t, mem, 2)
 		appendRecords(t, p, 401)
+		require.NoError(t, p.Close())
 		time.Sleep(time.Minute)
+		counted := vfstest.NewFault(mem, nil)
 		w, err := Watch("log", &Options{fs: counted}, nil)
 		require.NoError(t, err)
 		before := len(counted.Ops())
@@ -189,7 +191,6 @@ func TestWatchCostsStats(t *testing.T) {
 		for _, op := range ops {
 			require.Equal(t, vfstest.OpStat, op.Kind)
 		}
-		require.NoError(t, p.Close())
 	})
 }
 
