@@ -22,8 +22,9 @@ type CompressionStats struct {
 	Skipped []SkippedSegment `json:"skipped,omitempty"`
 }
 
-// compressRound is how long a round keeps starting on segments. Retention runs
-// between rounds, so a backlog cannot make the log outgrow its limits.
+// compressRound is how long a round waits for a compressor, and how long it then keeps
+// starting on segments. Retention runs between rounds, so a backlog in this or another
+// partition cannot make the log outgrow its limits.
 const compressRound = time.Second
 
 // compressors bounds the memory and CPU use of a process with many partitions.
@@ -31,9 +32,16 @@ var compressors = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
 // compressSealed runs one round of Options.Compress, and records and logs the outcome.
 // It reports whether the round ran out of time, and whether a segment failed or was busy.
-func (p *Partition) compressSealed() (more, retry bool) {
-	compressors <- struct{}{}
-	defer func() { <-compressors }()
+// If ctx is canceled, it abandons the current segment.
+func (p *Partition) compressSealed(ctx context.Context) (more, retry bool) {
+	select {
+	case compressors <- struct{}{}:
+		defer func() { <-compressors }()
+	case <-time.After(compressRound):
+		return true, false
+	case <-ctx.Done():
+		return false, false
+	}
 	r, deadline := &p.retention, time.Now().Add(compressRound)
 	stats := r.compression // rounds are its only writer, and they do not overlap
 
@@ -48,11 +56,14 @@ func (p *Partition) compressSealed() (more, retry bool) {
 		if slices.ContainsFunc(stats.Skipped, func(s SkippedSegment) bool { return s.Base == pending[i].Base }) {
 			continue
 		}
-		if err = p.convert(context.Background(), pending[i], false, func(int64) {}, &report); errors.Is(err, ErrLocked) {
+		if err = p.convert(ctx, pending[i], false, func(int64) {}, &report); errors.Is(err, ErrLocked) {
 			err, retry = nil, true
 		} else {
 			more = err == nil && i+1 < len(pending) && time.Now().After(deadline)
 		}
+	}
+	if errors.Is(err, context.Canceled) {
+		err = nil // finishCompression repeats the conversion
 	}
 	if report.Segments > 0 && !p.closed.Load() {
 		p.log.ReleaseStale() // a removed file takes up space while it is open
@@ -80,11 +91,11 @@ func (p *Partition) finishCompression() {
 	if !p.opts.Compress || !p.retention.started {
 		return
 	}
-	more, _ := p.compressSealed()
+	more, _ := p.compressSealed(context.Background())
 	if more {
 		p.opts.Logger.Info("compressing the remaining sealed segments", "log", p.place.Path)
 	}
 	for more {
-		more, _ = p.compressSealed()
+		more, _ = p.compressSealed(context.Background())
 	}
 }

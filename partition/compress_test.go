@@ -249,3 +249,54 @@ func TestCompressSegmentThatHoldsStart(t *testing.T) {
 		require.Equal(t, 1, mustConvert(t, mem, undo).Segments)
 	}
 }
+
+// While other partitions use every compressor, retention continues and Close releases the lock.
+func TestCompressWaitsForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer func(old chan struct{}) { compressors = old }(compressors)
+		compressors = make(chan struct{}, 1)
+		compressors <- struct{}{}
+		mem := vfstest.NewMem()
+		p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 1, Compress: true, Retention: Retention{MaxRecords: 3}})
+		synctest.Wait()
+		appendLines(t, p, 0, 7)
+		time.Sleep(2 * compressRound)
+		synctest.Wait()
+		require.EqualValues(t, 4, p.Stats().Start)
+
+		closed := make(chan error)
+		go func() { closed <- p.Close() }()
+		synctest.Wait()
+		require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
+		<-compressors
+		require.NoError(t, <-closed)
+		require.Equal(t, CompressReport{Unchanged: 2}, mustConvert(t, mem, false))
+	})
+}
+
+// Close interrupts a conversion, and repeats it after it has released the lock.
+func TestCloseInterruptsCompression(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, step := vfstest.NewMem(), make(chan struct{})
+		slow := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if strings.HasSuffix(op.Path, "0000.tmp") && op.Kind == vfstest.OpOpen || strings.HasSuffix(op.To, ".zst") {
+				<-step
+			}
+			return nil
+		})
+		var logged strings.Builder
+		p := mustOpen(t, "p", &Options{FS: slow, SegmentRecords: 1, Compress: true, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		appendLines(t, p, 0, 2)
+		synctest.Wait()
+		closed := make(chan error)
+		go func() { closed <- p.Close() }()
+		synctest.Wait()
+		step <- struct{}{}
+		synctest.Wait()
+		require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
+		close(step)
+		require.NoError(t, <-closed)
+		require.Equal(t, CompressReport{Unchanged: 1}, mustConvert(t, mem, false))
+		require.Empty(t, logged.String())
+	})
+}

@@ -107,7 +107,7 @@ func (p *Partition) open(path string) error {
 	}
 	p.pairs = nil
 	if p.opts.Retention.any() || p.opts.Compress { // before the writer starts, because a roll calls wake
-		p.retention.rolled, p.retention.quit = make(chan struct{}, 1), make(chan struct{})
+		p.retention.rolled = make(chan struct{}, 1)
 	}
 	if p.signing != nil && !p.opts.Shared {
 		p.signing.start(p.warn)
@@ -117,7 +117,9 @@ func (p *Partition) open(path string) error {
 		p.leave()
 	}
 	if p.opts.Retention.any() || p.opts.Compress {
-		p.retention.running.Go(p.retentionLoop)
+		ctx, stop := context.WithCancel(context.Background())
+		p.retention.stop = stop
+		p.retention.running.Go(func() { p.retentionLoop(ctx) })
 	}
 	return nil
 }

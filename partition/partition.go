@@ -246,8 +246,8 @@ func (p *Partition) Close() error {
 	if p.handoff != nil {
 		p.handoff.stop()
 	}
-	if p.retention.quit != nil {
-		close(p.retention.quit)
+	if p.retention.stop != nil {
+		p.retention.stop()
 		p.retention.running.Wait()
 	}
 	// Wait for a running trim: nothing may change the log after the lock is released.

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"math"
 	"strings"
 	"sync"
@@ -30,9 +31,10 @@ type RetentionStats struct {
 
 // retentionState is the state of the retention loop and the statistics of all trims.
 type retentionState struct {
-	rolled, quit chan struct{} // nil if no loop runs
-	running      sync.WaitGroup
-	started      bool // the loop got past awaitUse; read it after running.Wait
+	rolled  chan struct{}      // nil if no loop runs
+	stop    context.CancelFunc // ends the loop; nil if none runs
+	running sync.WaitGroup
+	started bool // the loop got past awaitUse; read it after running.Wait
 
 	mu          sync.Mutex
 	stats       RetentionStats
@@ -49,9 +51,9 @@ func (r *retentionState) wake() {
 	}
 }
 
-// retentionLoop applies Options.Retention and Options.Compress from Open until Close.
-func (p *Partition) retentionLoop() {
-	if !p.awaitUse(p.retention.quit) {
+// retentionLoop applies Options.Retention and Options.Compress until Close cancels ctx.
+func (p *Partition) retentionLoop(ctx context.Context) {
+	if !p.awaitUse(ctx.Done()) {
 		return
 	}
 	p.retention.started = true
@@ -73,7 +75,7 @@ func (p *Partition) retentionLoop() {
 		}
 		// Compression comes second, so that it spends no time on dropped segments.
 		if p.opts.Compress {
-			if more, retry := p.compressSealed(); more && !p.closed.Load() {
+			if more, retry := p.compressSealed(ctx); more && !p.closed.Load() {
 				continue
 			} else if retry {
 				wait = min(wait, retryRetention)
@@ -82,7 +84,7 @@ func (p *Partition) retentionLoop() {
 		select {
 		case <-time.After(wait):
 		case <-p.retention.rolled:
-		case <-p.retention.quit:
+		case <-ctx.Done():
 			// A final round makes the result independent of when Close is called.
 			closing = true
 		}
