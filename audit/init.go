@@ -37,7 +37,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		o.Sync = partition.SyncAlways
-		return partition.InitAudit(ctx, path, &o)
+		return partition.InitAudit(ctx, path, merkle.Member{}, &o)
 	case err != nil:
 		return err
 	}
@@ -62,7 +62,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 			return err
 		}
 		o.Sync = partition.SyncAlways
-		if err := partition.InitAudit(ctx, dir, &o); err != nil {
+		if err := partition.InitAudit(ctx, dir, merkle.Member{}, &o); err != nil {
 			return err
 		}
 	}

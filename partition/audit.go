@@ -30,13 +30,17 @@ type SigningKey = merkle.Key
 // InitAudit makes a new or existing partition an audit log, and signs the records
 // that it has with [Options.SigningKey]. It opens the log as [Open] does, and reports
 // to [Options.Progress]. It is safe to interrupt, and to repeat with the same key.
-// Prefer [example.com/jlq/audit.Init], which also refuses a damaged log and handles topics.
-func InitAudit(ctx context.Context, path string, opts *Options) error {
+// member is zero, except for a new partition that its topic does not list yet.
+//
+// It is not for use outside this module. Call [example.com/jlq/audit.Init], which also
+// refuses a damaged log and handles topics.
+func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Options) error {
 	o := opts.withDefaults()
 	if o.SigningKey == nil {
 		return fmt.Errorf("%s: %w", path, ErrNoKey)
 	}
-	o.initAudit, o.Retention, o.Compress, o.Override = ctx, Retention{}, false, AllSettings
+	o.initAudit, o.member = ctx, member
+	o.Retention, o.Compress, o.Override = Retention{}, false, AllSettings
 	p, err := Open(path, &o)
 	if err != nil {
 		return err
@@ -52,7 +56,12 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	if p.write == nil {
 		return ErrReadOnly
 	}
-	if p.signing == nil || next == nil {
+	switch {
+	case next == nil:
+		return fmt.Errorf("%s: %w: the new key is nil", p.place.Path, fs.ErrInvalid)
+	case !p.audited.Load():
+		return fmt.Errorf("%s: %w", p.place.Path, ErrNotAudit)
+	case p.signing == nil:
 		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
 	}
 	return p.write.Alone(func(writer.Turn) error { return p.signing.rotate(next) })
@@ -115,7 +124,8 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 			}
 			return err
 		}
-		// An init may have died before it synced the name. The mark must not outlast it.
+		// An interrupted init may not have synced the checkpoint's name. That name must
+		// be durable before partition.json marks the log.
 		if err := p.opts.FS.SyncDir(p.place.Path); err != nil {
 			return err
 		}
@@ -180,7 +190,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if err != nil {
 		return err
 	}
-	member := p.opts.Member
+	member := p.opts.member
 	if member.Topic == "" && place.Topic != "" {
 		member = merkle.Member{Topic: place.Topic, Partition: place.Partition, Partitions: place.Partitions}
 	}

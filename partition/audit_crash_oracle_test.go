@@ -106,7 +106,7 @@ func (r *auditRun) open(fsys vfs.FS, opts Options, key bool) (*Partition, error)
 }
 
 func (r *auditRun) init(fsys vfs.FS) error {
-	return InitAudit(r.t.Context(), signedDir, &Options{FS: fsys, SigningKey: r.keys[0], MaxRecordBytes: crashRecord})
+	return InitAudit(r.t.Context(), signedDir, merkle.Member{}, &Options{FS: fsys, SigningKey: r.keys[0], MaxRecordBytes: crashRecord})
 }
 
 // perform runs all steps, even after an error, and closes p.

@@ -243,7 +243,7 @@ func TestCrashAuditBeforeMark(t *testing.T) {
 			}
 			return point.hook(op)
 		})
-		require.ErrorIs(t, InitAudit(t.Context(), signedDir, &Options{FS: fsys, SigningKey: l.key}), vfstest.ErrCrashed)
+		require.ErrorIs(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: fsys, SigningKey: l.key}), vfstest.ErrCrashed)
 	}
 	for seed := range uint64(32) {
 		_, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}), signedDir)

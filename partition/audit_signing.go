@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// signDelay is how long appends are gathered for one checkpoint. It leaves most of
-	// the promised second for the fsyncs.
+	// signDelay is how long appends are gathered for one checkpoint. It leaves 750 ms of
+	// the one-second limit for the fsyncs.
 	signDelay = 250 * time.Millisecond
 
 	// maxUnhashed is the number of queued bytes at which an append waits for hashing.

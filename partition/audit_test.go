@@ -204,7 +204,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 	}
 	l.fill(Options{SegmentRecords: 64}, 600)
 	trim(64)
-	require.NoError(t, InitAudit(t.Context(), signedDir, &Options{FS: l.fs, SigningKey: l.key}))
+	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: l.fs, SigningKey: l.key}))
 	for _, before := range []uint64{128, 256, 320, 448, 600} {
 		trim(before)
 		require.EqualValues(t, 64, l.requireSigned(600).First)
@@ -258,7 +258,7 @@ func TestAuditStopsOutdatedSharedWriters(t *testing.T) {
 	keyless := l.open(Options{Shared: true})
 	l.append(keyless, 1)
 	opts := Options{FS: l.fs, SigningKey: l.key, Shared: true}
-	require.NoError(t, InitAudit(t.Context(), signedDir, &opts))
+	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &opts))
 	refuses(keyless, ErrNoKey)
 
 	old, p := l.open(opts), l.open(opts)
@@ -383,5 +383,17 @@ func TestAuditSharedSyncSignsOrFails(t *testing.T) {
 	full.Store(false)
 	require.NoError(t, p.Sync())
 	l.requireSigned(2)
+	require.NoError(t, p.Close())
+}
+
+func TestRotateKeyErrors(t *testing.T) {
+	l := newSignedLog(t)
+	p := mustOpen(t, signedDir, &Options{FS: l.fs})
+	require.ErrorIs(t, p.RotateKey(l.key), ErrNotAudit)
+	require.NoError(t, p.Close())
+	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: l.fs, SigningKey: l.key}))
+	p = mustOpen(t, signedDir, &Options{FS: l.fs})
+	require.ErrorIs(t, p.RotateKey(l.key), ErrNoKey)
+	require.ErrorIs(t, p.RotateKey(nil), fs.ErrInvalid)
 	require.NoError(t, p.Close())
 }

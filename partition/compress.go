@@ -170,7 +170,7 @@ func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, p
 			return err
 		}
 		if meta == nil || pair.Base >= meta.Synced.Base {
-			return errors.New("partition.json no longer shows that it is sealed")
+			return errors.New("partition.json no longer lists the segment as sealed")
 		}
 		// Damage is easier to inspect and repair in the plain file.
 		checker := p.checker()

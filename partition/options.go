@@ -85,8 +85,9 @@ type Options struct {
 	// [SyncAlways]. Open also signs any unsigned records; see [RecoveryReport].
 	//
 	// A new log outside a topic becomes an audit log. Opening any other ordinary log
-	// with a key fails with [ErrNotAudit]; see [InitAudit]. Without the key, an audit log
-	// can be opened, rolled and trimmed, but appends fail with [ErrNoKey].
+	// with a key fails with [ErrNotAudit]; see [example.com/jlq/audit.Init]. Without the
+	// key, an audit log can be opened, rolled and trimmed, but appends fail with
+	// [ErrNoKey].
 	SigningKey *SigningKey
 
 	// Override lists the settings whose option applies even if it is zero. For the
@@ -157,12 +158,9 @@ type Options struct {
 	// outside this module.
 	FS vfs.FS
 
-	// Member identifies a new audit partition that its topic does not list yet. It is
-	// not for use outside this module.
-	Member merkle.Member
-
-	// initAudit is the context of the InitAudit call that opens the log, if any.
+	// initAudit and member are the arguments of the InitAudit call that opens the log, if any.
 	initAudit context.Context
+	member    merkle.Member
 
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64

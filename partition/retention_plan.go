@@ -20,7 +20,7 @@ type trimPlanner struct {
 	now    time.Time
 	seal   bool // the active segment may be dropped too
 
-	signed *merkle.Checkpoint // if set, later records are kept, because the tree has yet to include them
+	signed *merkle.Checkpoint // if set, the records after it are kept, because they are unsigned
 }
 
 // trimCandidate is a segment with the values that the limits are compared with.

@@ -11,14 +11,16 @@ import (
 )
 
 // RequireAudit sets Meta.Audit, so that the topic refuses producers without a key. It
-// is the first step of audit.Init, which then converts the partitions. Call that
-// function instead. A power loss during it leaves one of these states:
+// is the first step of audit.Init, which then converts the partitions. A power loss
+// during audit.Init leaves one of these states:
 //
 //	before this step     state
 //	update topic.json    an ordinary topic
 //	convert a partition  Open fails with or without the key; call audit.Init again
 //
 // Nothing changes if a partition is locked, missing or signed by another key.
+//
+// It is not for use outside this module.
 func RequireAudit(dir string, opts *Options) error {
 	o := opts.withDefaults()
 	if o.Partition.SigningKey == nil {

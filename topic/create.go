@@ -106,8 +106,8 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 		opts := partition.Options{Override: partition.AllSettings, Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork, SigningKey: o.Partition.SigningKey}
 		var p *partition.Partition
 		if m.Audit {
-			opts.Member = merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
-			err = partition.InitAudit(context.Background(), path, &opts)
+			member := merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
+			err = partition.InitAudit(context.Background(), path, member, &opts)
 		} else if p, err = partition.Open(path, &opts); err == nil {
 			err = p.Close()
 		}
