@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/merkle"
@@ -113,7 +114,9 @@ func refuseDamage(ctx context.Context, dirs []string, o partition.Options) error
 //
 // Rotate fails with [partition.ErrLocked] if a writer has the log open. To complete an
 // interrupted rotation, call it again with the same keys before appending. For a
-// partition that already uses next, it returns the latest checkpoint.
+// partition that already uses next, it returns the latest checkpoint. If the old key
+// signed no partition's latest checkpoint, the error matches [ErrWrongKey]. If the log
+// has used next before, it matches [fs.ErrInvalid].
 func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.Options) ([]byte, error) {
 	o, err := writerOptions(path, opts)
 	if err != nil {
@@ -130,7 +133,7 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 		return nil, err
 	}
 	// All keys are checked first, so that a mistake cannot leave a topic with three keys.
-	pending := make([]bool, len(dirs))
+	pending, oldKeySigned := make([]bool, len(dirs)), false
 	for i, dir := range dirs {
 		err := merkle.CheckSigner(o.FS, dir, next)
 		if pending[i] = errors.Is(err, ErrWrongKey); pending[i] {
@@ -139,6 +142,21 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 		if err != nil {
 			return nil, err
 		}
+		c, err := merkle.ReadCheckpoint(o.FS, dir)
+		if err != nil {
+			return nil, err
+		}
+		oldKeySigned = oldKeySigned || c.Verify(o.SigningKey.Public()) == nil
+		events, err := merkle.ReadHistory(o.FS, dir, c)
+		if err != nil {
+			return nil, err
+		}
+		if pending[i] && slices.ContainsFunc(events, func(e merkle.Event) bool { return e.Key == next.Public().String() }) {
+			return nil, fmt.Errorf("%s: %w: %s was retired by an earlier rotation; generate a new key", dir, fs.ErrInvalid, next)
+		}
+	}
+	if !oldKeySigned && len(dirs) > 0 {
+		return nil, fmt.Errorf("%s: %w: %s is already the signing key, and %s did not sign the latest checkpoint; nothing was changed", path, ErrWrongKey, next, o.SigningKey)
 	}
 	var handover []byte
 	for i, dir := range dirs {

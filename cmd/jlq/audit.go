@@ -182,7 +182,7 @@ checkpoint, which both keys sign. Save it and give it to auditors with the new p
 That key also verifies earlier checkpoints. Earlier proofs still need the old public key.
 
 Stop the writers of LOG first, and restart them with the new key. If rotate is interrupted, run
-it again with the same keys before you append.`,
+it again with the same keys before you append. A retired key cannot become the key again.`,
 		Example: `  jlq audit rotate ledger --signing-key shop.key --new-key next.key > handover.checkpoint
   JLQ_SIGNING_KEY=shop.key jlq audit rotate ledger --new-key next.key`,
 		Args: wantArgs(1, 1, "one LOG"),
@@ -199,7 +199,9 @@ it again with the same keys before you append.`,
 				return fmt.Errorf("--new-key: %w", err)
 			}
 			text, err := audit.Rotate(cmd.Context(), args[0], next, opts)
-			if err != nil {
+			if errors.Is(err, audit.ErrWrongKey) {
+				return &usageError{err, "--signing-key takes the log's current key, and --new-key takes its replacement"}
+			} else if err != nil {
 				return auditError(args[0], noLog(args[0], err))
 			}
 			a.report("%s: the signing key is now %s", args[0], next.Public().ID())
