@@ -49,23 +49,19 @@ func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
 // splitCheckpoints parses one or more concatenated checkpoints. It does not check
 // their signatures.
 func splitCheckpoints(text []byte) (list []*merkle.Checkpoint, err error) {
-	for rest := normalize(string(text)); rest != ""; {
+	if err := checkEncoding(text); err != nil {
+		return nil, &merkle.MismatchError{Reason: "saved checkpoint: " + err.Error()}
+	}
+	for rest := normalize(text); rest != ""; {
 		_, after, _ := strings.Cut(rest, "\n\n")
 		for strings.HasPrefix(after, "— ") {
 			_, after, _ = strings.Cut(after, "\n")
 		}
 		c, err := merkle.ParseCheckpoint([]byte(rest[:len(rest)-len(after)]))
 		if err != nil {
-			return nil, fmt.Errorf("saved checkpoint %d: %w", len(list)+1, err)
+			return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", len(list)+1, err)
 		}
 		list, rest = append(list, c), strings.TrimLeft(after, "\n")
 	}
 	return list, nil
-}
-
-// normalize undoes what editors and mail programs do to a checkpoint or proof.
-// Signed text cannot contain a carriage return, so the meaning does not change.
-func normalize(text string) string {
-	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
-	return strings.ReplaceAll(text, "\r\n", "\n") + "\n"
 }

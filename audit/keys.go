@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,10 +27,7 @@ type SigningKey = merkle.Key
 //	ID() string     // the name and a short hash, for messages
 type PublicKey = merkle.PublicKey
 
-const (
-	secretPrefix = "PRIVATE+KEY+"
-	maxKeyBytes  = 16 << 10
-)
+const maxKeyBytes = 16 << 10
 
 // GenerateKey creates a key. It writes the secret to path with mode 0600, and the
 // public key to path+".pub". Both files are durable when it returns. If either
@@ -73,10 +71,10 @@ func generateKey(fsys vfs.FS, name, path string) (_ *SigningKey, err error) {
 	return merkle.ParseKey(secret)
 }
 
-// ParseSigningKey parses the content of a secret key file. Errors never quote text.
+// ParseSigningKey parses the content of a secret key file. An error never includes the input.
 func ParseSigningKey(text string) (*SigningKey, error) { return merkle.ParseKey(text) }
 
-// ParsePublicKey parses the content of a public key file. Errors never quote text.
+// ParsePublicKey parses the content of a public key file. An error never includes the input.
 func ParsePublicKey(text string) (*PublicKey, error) { return merkle.ParsePublicKey(text) }
 
 // LoadSigningKey reads a secret key from a file or named pipe.
@@ -86,7 +84,7 @@ func LoadSigningKey(path string) (*SigningKey, error) { return loadKey(path, Par
 func LoadPublicKey(path string) (*PublicKey, error) { return loadKey(path, ParsePublicKey) }
 
 func loadKey[K any](path string, parse func(string) (*K, error)) (*K, error) {
-	if strings.Contains(path, secretPrefix) { // the error of Open would quote it
+	if strings.Contains(path, merkle.SecretPrefix) { // the error of Open would quote it
 		return nil, errors.New("expected the path of a key file but found the text of a secret key; save the key in a file")
 	}
 	f, err := os.Open(path)
@@ -100,7 +98,7 @@ func loadKey[K any](path string, parse func(string) (*K, error)) (*K, error) {
 	}
 	key, err := parse(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, cmp.Or(checkEncoding(text), err))
 	}
 	return key, nil
 }

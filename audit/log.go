@@ -17,7 +17,8 @@ var (
 	ErrNotAudit = merkle.ErrNotAudit
 	// ErrNoKey means that the operation requires a signing key.
 	ErrNoKey = merkle.ErrNoKey
-	// ErrWrongKey means that the log or proof is not signed by the given key.
+	// ErrWrongKey means that the log or proof is not signed by the given key. [Verify]
+	// instead reports a [KindSignature] problem, and its error matches ErrMismatch.
 	ErrWrongKey = merkle.ErrWrongKey
 	// ErrMismatch means that records, audit files or a proof are missing, malformed
 	// or different from what was signed. An I/O error never matches it.

@@ -36,7 +36,10 @@ func (p *inclusionProof) encode() []byte {
 
 // parseProof never quotes text in an error, because it could be a secret key.
 func parseProof(text []byte) (*inclusionProof, error) {
-	head, note, complete := strings.Cut(normalize(string(text)), "\n\n")
+	if err := checkEncoding(text); err != nil {
+		return nil, err
+	}
+	head, note, complete := strings.Cut(normalize(text), "\n\n")
 	line, head, _ := strings.Cut(head, "\n")
 	if line == "" {
 		return nil, errors.New("it is empty")
@@ -101,7 +104,7 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 	}
 	p, err := parseProof(proof)
 	if err != nil {
-		return Inclusion{}, mismatchError("invalid proof: " + err.Error())
+		return Inclusion{}, &merkle.MismatchError{Reason: "invalid proof: " + err.Error()}
 	}
 	c := p.checkpoint
 	if err := c.Verify(keys...); errors.Is(err, ErrWrongKey) {
@@ -112,7 +115,7 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 	offset := c.First + uint64(p.index)
 	record = bytes.TrimSuffix(record, []byte("\n"))
 	why := "the record or the proof was changed, or the proof is for another record"
-	switch {
+	switch encodingErr := checkEncoding(record); {
 	case p.proves(record):
 		return Inclusion{
 			Origin: c.Origin, ID: topic.ID{Topic: c.Member.Topic, Partition: c.Member.Partition, Offset: offset}, Time: c.Time,
@@ -120,6 +123,8 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 		}, nil
 	case len(record) == 0:
 		why = "the input is empty"
+	case encodingErr != nil:
+		why = encodingErr.Error()
 	case bytes.Contains(record, []byte("\n")):
 		why = "the input has several lines; pass one record exactly as it is stored"
 	case p.proves(bytes.TrimSuffix(record, []byte("\r"))):
@@ -129,11 +134,5 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 	case p.proves(bytes.TrimPrefix(record, []byte("\ufeff"))):
 		why = "a byte order mark was added to the record"
 	}
-	return Inclusion{}, mismatchError(fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, why))
+	return Inclusion{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, why)}
 }
-
-// mismatchError matches ErrMismatch, whose own text is about a log's files.
-type mismatchError string
-
-func (e mismatchError) Error() string { return string(e) }
-func (e mismatchError) Unwrap() error { return ErrMismatch }

@@ -2,14 +2,18 @@ package audit
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,6 +70,7 @@ func TestCheckProofSyntax(t *testing.T) {
 	proof, record := requireProvable(t, mem, key, 2), numberedRecord(2)
 	for _, c := range []struct{ old, new, want string }{
 		{"\n", "\r\n", ""},
+		{"\n", " \t\n", ""},
 		{"c2sp.org", "\ufeffc2sp.org", ""},
 		{"index ", "extra YQ==\nindex ", ""},
 		{"\n— ", "\n— witness AAAAAAAA\n— ", ""},
@@ -95,6 +100,45 @@ func TestCheckProofSyntax(t *testing.T) {
 }
 
 // FuzzCheck requires that no edit of a proof changes what it proves.
+func TestConcatenatedCheckpoints(t *testing.T) {
+	mem, _, _ := provableLog(t, 5)
+	c, err := merkle.ReadCheckpoint(mem, "log")
+	require.NoError(t, err)
+	edited := "\ufeff" + strings.ReplaceAll(string(c.Note), "\n", " \r\n")
+	list, err := splitCheckpoints([]byte(edited + edited + "\n\n" + string(c.Note)))
+	require.NoError(t, err)
+	require.Equal(t, []*merkle.Checkpoint{c, c, c}, list)
+
+	_, err = splitCheckpoints(slices.Concat(bytes.TrimSpace(c.Note), c.Note))
+	require.ErrorIs(t, err, ErrMismatch)
+	require.ErrorContains(t, err, "start on a new line")
+}
+
+func TestUTF16InputIsNamed(t *testing.T) {
+	encode := func(text []byte) (out []byte) {
+		for _, unit := range utf16.Encode([]rune("\ufeff" + string(text))) {
+			out = binary.LittleEndian.AppendUint16(out, unit)
+		}
+		return out
+	}
+	mem, _, key := provableLog(t, 5)
+	proof, record := requireProvable(t, mem, key, 2), numberedRecord(2)
+	c, err := merkle.ReadCheckpoint(mem, "log")
+	require.NoError(t, err)
+
+	_, proofErr := Check(encode(proof), record, key.Public())
+	_, recordErr := Check(proof, encode(append(record, '\n')), key.Public())
+	_, savedErr := Verify(t.Context(), "log", &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: encode(c.Note)})
+	for _, err := range []error{proofErr, recordErr, savedErr} {
+		require.ErrorIs(t, err, ErrMismatch)
+		require.ErrorContains(t, err, "UTF-16LE")
+	}
+	path := filepath.Join(t.TempDir(), "key.pub")
+	require.NoError(t, os.WriteFile(path, encode([]byte(key.Public().String())), 0o600))
+	_, err = LoadPublicKey(path)
+	require.ErrorContains(t, err, "UTF-16LE")
+}
+
 func FuzzCheck(f *testing.F) {
 	mem, _, key := provableLog(f, 5)
 	proof := requireProvable(f, mem, key, 2)

@@ -73,11 +73,11 @@ func proveOnce(fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
 	record, err := log.Get(offset)
 	switch outside, ok := errors.AsType[*partition.RangeError](err); {
 	case ok && outside.Next <= offset && offset < c.Next():
-		return nil, mismatchError(fmt.Sprintf("%s: record %d was signed, but the log ends at offset %d", dir, offset, outside.Next))
+		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d was signed, but the log ends at offset %d", dir, offset, outside.Next)}
 	case err != nil:
 		return nil, err
 	case offset < c.First:
-		return nil, mismatchError(fmt.Sprintf("%s: record %d precedes the first signed record, %d", dir, offset, c.First))
+		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d precedes the first signed record, %d", dir, offset, c.First)}
 	case offset >= c.Next():
 		return nil, fmt.Errorf("%s: record %d is %w", dir, offset, ErrUnsigned)
 	}
@@ -90,7 +90,7 @@ func proveOnce(fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
 		return nil, err
 	}
 	if !p.proves(record) {
-		return nil, mismatchError(fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset))
+		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset)}
 	}
 	return p.encode(), nil
 }

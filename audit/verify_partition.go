@@ -39,11 +39,11 @@ func (v *verifier) fail(kind string, records Range, format string, args ...any) 
 
 // damaged reports err if it is about the content of an audit file, and otherwise returns it.
 func (v *verifier) damaged(err error) error {
-	if !errors.Is(err, ErrMismatch) {
+	e, ok := errors.AsType[*merkle.MismatchError](err)
+	if !ok {
 		return err
 	}
-	path, reason, _ := strings.Cut(err.Error(), ": "+ErrMismatch.Error()+": ")
-	v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: path, Reason: reason + "; restore the audit files from a copy"})
+	v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: e.Path, Reason: e.Reason + "; restore the audit files from a copy"})
 	return nil
 }
 
@@ -66,8 +66,8 @@ func (v *verifier) run(ctx context.Context) error {
 			return nil
 		}
 		_, now, startErr := v.readStart()
-		overtaken := now > v.Verified.To || slices.ContainsFunc(v.Problems, func(p Problem) bool { return !p.Note && p.Offset < now })
-		if startErr != nil || now == start || !overtaken {
+		trimmedDuringRead := now > v.Verified.To || slices.ContainsFunc(v.Problems, func(p Problem) bool { return !p.Note && p.Offset < now })
+		if startErr != nil || now == start || !trimmedDuringRead {
 			return cmp.Or(err, startErr)
 		}
 	}

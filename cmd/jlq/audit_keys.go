@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/merkle"
 )
 
 // signingKeyFlag is the path given to --signing-key.
@@ -56,7 +57,7 @@ func loadPublicKeys(paths []string) (keys []*audit.PublicKey, err error) {
 // redact removes secret keys from a message. Messages quote arguments, variables and
 // invalid input, and any of these can be a key by mistake.
 func redact(text string) string {
-	before, key, found := strings.Cut(text, "PRIVATE+KEY+")
+	before, key, found := strings.Cut(text, merkle.SecretPrefix)
 	if !found {
 		return text
 	}

@@ -78,7 +78,7 @@ func openUnverified(data []byte) (*note.Note, error) {
 	if unverified, ok := errors.AsType[*note.UnverifiedNoteError](err); ok {
 		return unverified.Note, nil
 	}
-	return nil, fmt.Errorf("%w: not a signed checkpoint", ErrMismatch)
+	return nil, mismatch("", "not a signed checkpoint")
 }
 
 // ParseCheckpoint parses a checkpoint without verifying its signatures. It retains
@@ -91,7 +91,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 	c := &Checkpoint{Note: data}
 	lines := strings.Split(strings.TrimSuffix(n.Text, "\n"), "\n")
 	if len(lines) < 3 {
-		return nil, fmt.Errorf("%w: the checkpoint lacks a size or a root hash", ErrMismatch)
+		return nil, mismatch("", "the checkpoint lacks a size or a root hash")
 	}
 	for i, line := range lines {
 		var hash string
@@ -122,7 +122,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 			_, err = fmt.Sscanf(value, "%d %d %d", &c.Adopted.Records, &c.Adopted.From, &c.Adopted.To)
 		}
 		if err != nil || !valid {
-			return nil, fmt.Errorf("%w: line %d of the checkpoint is invalid", ErrMismatch, i+1)
+			return nil, mismatch("", "line %d of the checkpoint is invalid", i+1)
 		}
 	}
 	return c, nil
@@ -174,7 +174,7 @@ func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
 	}
 	c, err := ParseCheckpoint(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, mismatch(path, "%v", err)
 	}
 	return c, nil
 }

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-const (
-	privatePrefix = "PRIVATE+KEY+"
-	maxNameBytes  = 200
-)
+// SecretPrefix starts the text of every signing key.
+const SecretPrefix = "PRIVATE+KEY+"
+
+const maxNameBytes = 200
 
 // Key is an Ed25519 signing key. It is immutable, and printing it shows only its ID.
 type Key struct {
@@ -41,7 +41,7 @@ func GenerateKey(name string) (private, public string, err error) {
 	return note.GenerateKey(rand.Reader, name)
 }
 
-// ParseKey parses a signing key. Its errors never contain text.
+// ParseKey parses a signing key. An error never includes the input.
 func ParseKey(text string) (*Key, error) {
 	signer, err := note.NewSigner(trimKey(text))
 	if err != nil {
@@ -67,10 +67,10 @@ func ParseKey(text string) (*Key, error) {
 	return &Key{signer, public}, nil
 }
 
-// ParsePublicKey parses a public key. Its errors never contain text.
+// ParsePublicKey parses a public key. An error never includes the input.
 func ParsePublicKey(text string) (*PublicKey, error) {
 	text = trimKey(text)
-	if strings.HasPrefix(text, privatePrefix) {
+	if strings.HasPrefix(text, SecretPrefix) {
 		return nil, errors.New("this is a signing key, not a public key")
 	}
 	verifier, err := note.NewVerifier(text)

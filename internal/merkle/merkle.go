@@ -45,9 +45,26 @@ var (
 	ErrMismatch = errors.New("audit check failed")
 )
 
-// mismatch returns an error about path that matches ErrMismatch.
+// MismatchError is an [ErrMismatch] whose parts a report can show separately.
+type MismatchError struct {
+	Path   string // the file or directory; empty for a proof or a saved checkpoint
+	Reason string
+}
+
+// Error implements error.
+func (e *MismatchError) Error() string {
+	if e.Path == "" {
+		return e.Reason
+	}
+	return fmt.Sprintf("%s: %v: %s", e.Path, ErrMismatch, e.Reason)
+}
+
+// Unwrap returns [ErrMismatch].
+func (e *MismatchError) Unwrap() error { return ErrMismatch }
+
+// mismatch returns a [*MismatchError] about path, which may be empty.
 func mismatch(path, format string, args ...any) error {
-	return fmt.Errorf("%s: %w: %s", path, ErrMismatch, fmt.Sprintf(format, args...))
+	return &MismatchError{Path: path, Reason: fmt.Sprintf(format, args...)}
 }
 
 // required converts the error from reading a file that an audit log must have.

@@ -1,9 +1,12 @@
 package merkle
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,6 +51,42 @@ func TestKeyErrors(t *testing.T) {
 		_, err = ParseKey(private[:n])
 		require.EqualError(t, err, "not a valid signing key")
 	}
+}
+
+func FuzzKey(f *testing.F) {
+	private, public, err := GenerateKey("k")
+	require.NoError(f, err)
+	f.Add(private)
+	f.Add(public)
+	f.Fuzz(func(t *testing.T, text string) {
+		// The messages are fixed, so that they cannot reveal a secret.
+		if key, err := ParseKey(text); err != nil {
+			require.Contains(t, []string{"not a valid signing key", "this is a public key, not a signing key"}, err.Error())
+		} else {
+			sig, err := key.signer.Sign([]byte("text"))
+			require.NoError(t, err)
+			require.True(t, key.public.verifier.Verify([]byte("text"), sig))
+		}
+		if key, err := ParsePublicKey(text); err != nil {
+			require.Contains(t, []string{"not a valid public key", "this is a signing key, not a public key"}, err.Error())
+		} else {
+			require.Contains(t, text, key.String())
+		}
+	})
+}
+
+func FuzzHistory(f *testing.F) {
+	f.Add([]byte(`{"time":"2026-12-25T11:55:04Z","event":"adopt","from":3000,"to":3001}` + "\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		fsys := vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(fsys, HistoryName, data, 0o600))
+		events, err := ReadHistory(fsys, ".", &Checkpoint{HistoryBytes: len(data), HistoryHash: sha256.Sum256(data)})
+		if err != nil {
+			require.ErrorIs(t, err, ErrMismatch)
+			return
+		}
+		require.Len(t, events, len(slices.Collect(bytes.Lines(data))))
+	})
 }
 
 func TestCheckpointRoundTrip(t *testing.T) {

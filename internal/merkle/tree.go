@@ -112,7 +112,7 @@ func (t *Tree) readLeaves(offset uint64, dst []byte) error {
 			return err
 		}
 		if n == 0 {
-			return mismatch(t.dir, "the stored hash of record %d is missing", offset)
+			return mismatch(t.dir, "the hash of record %d is missing from its segment's %s file", offset, segment.HashesExt)
 		}
 		offset, dst = offset+uint64(n/tlog.HashSize), dst[n:]
 	}
