@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
@@ -175,7 +176,7 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 		require.NoError(t, err)
 		requireProvable(t, mem, key, 1)
 
-		require.NoError(t, vfs.ReplaceFile(mem, "log/"+merkle.CheckpointName, old.Note, 0))
+		require.NoError(t, vfs.ReplaceFile(mem, "log/"+segment.CheckpointName, old.Note, 0))
 		_, err = prove(t.Context(), mem, "log", 1)
 		require.ErrorIs(t, err, ErrUnsigned)
 	})
@@ -213,7 +214,7 @@ func TestReturnedCheckpointSurvivesPowerLoss(t *testing.T) {
 		if killed {
 			return syscall.EIO
 		}
-		killed = strings.HasSuffix(op.To, merkle.CheckpointName)
+		killed = strings.HasSuffix(op.To, segment.CheckpointName)
 		return nil
 	})
 	require.ErrorIs(t, Init(t.Context(), "log", &opts), syscall.EIO)

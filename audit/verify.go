@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
@@ -152,7 +153,7 @@ func audited(fsys vfs.FS, dirs []string, m *topic.Meta) (_ bool, first error) {
 	}
 	for _, dir := range dirs {
 		// A checkpoint that exists counts even if it cannot be read.
-		_, err := fsys.Lstat(filepath.Join(dir, merkle.CheckpointName))
+		_, err := fsys.Lstat(filepath.Join(dir, segment.CheckpointName))
 		if err != nil {
 			_, err = merkle.ReadCheckpoint(fsys, dir)
 		}

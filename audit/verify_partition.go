@@ -263,7 +263,7 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 		if leaf, ok := t.differs[level]; ok {
 			file := "its " + segment.HashesExt + " file"
 			if level > 0 {
-				file = fmt.Sprint("audit.tiles", level)
+				file = fmt.Sprint(segment.TilesPrefix, level)
 			}
 			v.fail(KindAuditFile, t.span(level, leaf), "the records are intact, but the hash for record %d in %s is damaged, so proofs can fail; restore that file from a copy", t.span(level, leaf).From, file)
 		}

@@ -96,7 +96,7 @@ func (l *ledger) remove(paths ...string) {
 	}
 }
 
-func (l *ledger) save() { l.saved = append(l.saved, l.read(ledgerFile(merkle.CheckpointName))...) }
+func (l *ledger) save() { l.saved = append(l.saved, l.read(ledgerFile(segment.CheckpointName))...) }
 
 // edit changes a segment and makes its index agree. It also recomputes the stored
 // hashes of the given number of levels, at most 2.
@@ -197,9 +197,9 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 		"damaged tile":            {func(l *ledger) { l.patch(tiles, 32, junk) }, KindAuditFile, Range{256, 512}, Range{0, 1000}},
 		"no leaves":               {func(l *ledger) { l.remove(last.Hashes()) }, KindAuditFile, Range{}, Range{0, 1000}},
 		"no edge":                 {func(l *ledger) { l.trim(300); l.remove(ledgerFile("audit.edge-256")) }, KindAuditFile, Range{}, Range{300, 300}},
-		"no history":              {func(l *ledger) { l.remove(ledgerFile(merkle.HistoryName)) }, KindAuditFile, Range{}, Range{0, 1000}},
-		"no checkpoint":           {func(l *ledger) { l.remove(ledgerFile(merkle.CheckpointName)) }, KindAuditFile, Range{}, Range{}},
-		"edited checkpoint":       {func(l *ledger) { l.replace(ledgerFile(merkle.CheckpointName), "\n1000\n", "\n999\n") }, KindSignature, Range{}, Range{}},
+		"no history":              {func(l *ledger) { l.remove(ledgerFile(segment.HistoryName)) }, KindAuditFile, Range{}, Range{0, 1000}},
+		"no checkpoint":           {func(l *ledger) { l.remove(ledgerFile(segment.CheckpointName)) }, KindAuditFile, Range{}, Range{}},
+		"edited checkpoint":       {func(l *ledger) { l.replace(ledgerFile(segment.CheckpointName), "\n1000\n", "\n999\n") }, KindSignature, Range{}, Range{}},
 		"wrong key":               {func(l *ledger) { l.opts.SigningKey = memoryKey(l) }, KindSignature, Range{}, Range{}},
 		"no partition.json":       {func(l *ledger) { l.remove(meta) }, partition.KindMeta, Range{}, Range{0, 1000}},
 		"start after the end":     {func(l *ledger) { l.replace(meta, `"start":0`, `"start":1001`) }, KindMissing, Range{1000, 1001}, Range{1001, 1001}},
@@ -236,7 +236,7 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 			l.opts.SigningKey = next
 			signer, err := note.NewSigner(private)
 			require.NoError(l, err)
-			text, _, _ := strings.Cut(string(l.read(ledgerFile(merkle.CheckpointName))), "\n\n")
+			text, _, _ := strings.Cut(string(l.read(ledgerFile(segment.CheckpointName))), "\n\n")
 			l.saved, err = note.Sign(&note.Note{Text: text + "\nfirst 7\n"}, signer)
 			require.NoError(l, err)
 		}, KindFork, Range{}, Range{0, 1000}},

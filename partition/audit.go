@@ -108,7 +108,7 @@ func (p *Partition) admitAudit() error {
 // hasCheckpoint reports whether the log is an audit log, even if a crash, a repair or
 // an older version has left partition.json without the mark.
 func (p *Partition) hasCheckpoint() (bool, error) {
-	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, merkle.CheckpointName))
+	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, segment.CheckpointName))
 	return err == nil, ignoreMissing(err)
 }
 

@@ -77,7 +77,7 @@ func (r *auditRun) fork(t *testing.T, what string, do func(*auditRun)) {
 func (r *auditRun) observe(hook func(vfstest.Op) error) *vfstest.Fault {
 	var mu sync.Mutex
 	return vfstest.NewFault(r.mem, func(op vfstest.Op) error {
-		if err := hook(op); err != nil || filepath.Base(op.To) != merkle.CheckpointName {
+		if err := hook(op); err != nil || filepath.Base(op.To) != segment.CheckpointName {
 			return err
 		}
 		note, err := vfs.ReadFile(r.mem, op.Path, 1<<20)

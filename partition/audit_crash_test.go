@@ -214,7 +214,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 	l.fill(Options{SigningKey: l.key}, 1)
 	var full atomic.Bool
 	l.fs = vfstest.NewFault(l.fs, func(op vfstest.Op) error {
-		if filepath.Base(op.To) == merkle.CheckpointName {
+		if filepath.Base(op.To) == segment.CheckpointName {
 			full.Store(true)
 		} else if op.Kind == vfstest.OpSyncDir && full.Swap(false) {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
@@ -235,7 +235,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 // after it renames the checkpoint, and the next writer after it marks partition.json.
 func TestCrashAuditBeforeMark(t *testing.T) {
 	l, mem := newSignedLog(t), vfstest.NewMem()
-	for _, last := range []string{merkle.CheckpointName, segment.MetaName} {
+	for _, last := range []string{segment.CheckpointName, segment.MetaName} {
 		var point crashPoint
 		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if filepath.Base(op.To) == last {

@@ -147,12 +147,12 @@ func TestAuditRefusesOpen(t *testing.T) {
 		"other key":          {func(l *signedLog, o *Options) { o.SigningKey = newSignedLog(t).key }, ErrWrongKey},
 		"weak sync":          {func(l *signedLog, o *Options) { o.Sync = SyncOS }, fs.ErrInvalid},
 		"weak sync, no key":  {func(l *signedLog, o *Options) { o.Sync, o.SigningKey = SyncInterval, nil }, fs.ErrInvalid},
-		"no checkpoint":      {func(l *signedLog, o *Options) { l.remove(merkle.CheckpointName) }, ErrAuditMismatch},
-		"no mark either":     {func(l *signedLog, o *Options) { l.remove(merkle.CheckpointName, segment.MetaName) }, ErrNotAudit},
+		"no checkpoint":      {func(l *signedLog, o *Options) { l.remove(segment.CheckpointName) }, ErrAuditMismatch},
+		"no mark either":     {func(l *signedLog, o *Options) { l.remove(segment.CheckpointName, segment.MetaName) }, ErrNotAudit},
 		"no hashes":          {func(l *signedLog, o *Options) { l.remove(firstStem + ".hashes") }, ErrAuditMismatch},
 		"other hashes":       {func(l *signedLog, o *Options) { l.write(firstStem+".hashes", strings.Repeat("x", 96)) }, ErrAuditMismatch},
-		"other history":      {func(l *signedLog, o *Options) { l.write(merkle.HistoryName, " "+l.read(merkle.HistoryName)) }, ErrAuditMismatch},
-		"changed checkpoint": {func(l *signedLog, o *Options) { l.write(merkle.CheckpointName, "x"+l.read(merkle.CheckpointName)) }, ErrAuditMismatch},
+		"other history":      {func(l *signedLog, o *Options) { l.write(segment.HistoryName, " "+l.read(segment.HistoryName)) }, ErrAuditMismatch},
+		"changed checkpoint": {func(l *signedLog, o *Options) { l.write(segment.CheckpointName, "x"+l.read(segment.CheckpointName)) }, ErrAuditMismatch},
 		"truncation":         {func(l *signedLog, o *Options) { reindexed(l, l.read(firstStem + ".jsonl")[:16]) }, ErrAuditMismatch},
 		"insertion":          {func(l *signedLog, o *Options) { reindexed(l, "{}\n"+l.read(firstStem+".jsonl")) }, ErrAuditMismatch},
 	} {
@@ -270,7 +270,7 @@ func TestAuditStopsOutdatedSharedWriters(t *testing.T) {
 
 	l.append(p, 1)
 	l.requireSigned(2)
-	l.write(merkle.CheckpointName, string(handover.Note))
+	l.write(segment.CheckpointName, string(handover.Note))
 	refuses(p, ErrAuditMismatch)
 }
 
@@ -278,10 +278,10 @@ func TestAuditStopsIfCheckpointIsReplaced(t *testing.T) {
 	l, other := newSignedLog(t), newSignedLog(t)
 	other.fill(Options{SigningKey: l.key}, 1)
 	p := l.open(Options{SigningKey: l.key})
-	l.write(merkle.CheckpointName, other.read(merkle.CheckpointName))
+	l.write(segment.CheckpointName, other.read(segment.CheckpointName))
 	l.append(p, 1)
 	require.ErrorIs(t, p.Close(), ErrAuditMismatch)
-	require.Equal(t, other.read(merkle.CheckpointName), l.read(merkle.CheckpointName))
+	require.Equal(t, other.read(segment.CheckpointName), l.read(segment.CheckpointName))
 }
 
 func TestAuditSigningFails(t *testing.T) {
@@ -315,10 +315,10 @@ func TestAuditRefusesStartAfterCheckpoint(t *testing.T) {
 	l := newSignedLog(t)
 	opts := Options{FS: l.fs, SigningKey: l.key}
 	p := l.open(opts)
-	empty := l.read(merkle.CheckpointName)
+	empty := l.read(segment.CheckpointName)
 	l.append(p, 3)
 	require.NoError(t, errors.Join(p.Trim(3), p.Close()))
-	l.write(merkle.CheckpointName, empty)
+	l.write(segment.CheckpointName, empty)
 	_, err := Open(signedDir, &opts)
 	require.ErrorIs(t, err, ErrAuditMismatch)
 }
@@ -330,14 +330,14 @@ func TestAuditSharedWriterRefusesAFork(t *testing.T) {
 			l := newSignedLog(t)
 			opts := Options{SigningKey: l.key, Shared: true}
 			l.fill(opts, 0)
-			empty := l.read(merkle.CheckpointName)
+			empty := l.read(segment.CheckpointName)
 			l.fill(opts, 300)
 			if changed == "history" {
-				l.write(merkle.CheckpointName, empty) // p adopts 300 records, and other 301
+				l.write(segment.CheckpointName, empty) // p adopts 300 records, and other 301
 			}
 			p := l.open(opts)
 
-			l.write(merkle.CheckpointName, empty)
+			l.write(segment.CheckpointName, empty)
 			lines, start := l.read(firstStem+".jsonl")+"{}\n", uint64(0)
 			if changed == "trimmed record" {
 				lines, start = strings.Replace(lines, "0", "7", 1), 301

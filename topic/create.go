@@ -174,7 +174,7 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 		}
 		// The tiles and edge of an audit log outlive its trimmed records.
 		records := info.Size > 0 && (slices.Contains([]string{".jsonl", ".zst", segment.HashesExt}, filepath.Ext(name)) ||
-			strings.HasPrefix(name, "audit.tiles") || strings.HasPrefix(name, "audit.edge"))
+			strings.HasPrefix(name, segment.TilesPrefix) || strings.HasPrefix(name, segment.EdgePrefix))
 		if records || !ofPartition(name) || strings.Contains(name, ".torn-") {
 			return false, nil
 		}

@@ -89,7 +89,10 @@ func strangersIn(fsys vfs.FS, path string) (strange []string, err error) {
 // partition's directory: segments, what was set aside of them, what a crash
 // left of a replacement, the lock of some systems.
 func ofPartition(name string) bool {
-	replaced, _, _ := strings.Cut(name, ".tmp")
+	replaced, attempt, _ := strings.Cut(name, ".tmp")
+	if strings.Trim(attempt, "-0123456789") != "" { // temporary names end in .tmp or .tmp-N
+		replaced = name
+	}
 	if segment.InPartition(replaced) || name == "lock" || strings.HasPrefix(name, segment.MetaName+".") {
 		return true
 	}

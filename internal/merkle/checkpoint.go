@@ -156,7 +156,7 @@ func (c *Checkpoint) Verify(keys ...*PublicKey) error {
 // there is none, the error matches [ErrMismatch] if partition.json marks the log as an
 // audit log, and [ErrNotAudit] otherwise.
 func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
-	path := filepath.Join(dir, CheckpointName)
+	path := filepath.Join(dir, segment.CheckpointName)
 	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		meta, _, metaErr := segment.ReadMeta(fsys, dir)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -37,7 +38,7 @@ func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
 }
 
 func readHistory(fsys vfs.FS, dir string, c *Checkpoint) (events []Event, data []byte, err error) {
-	path := filepath.Join(dir, HistoryName)
+	path := filepath.Join(dir, segment.HistoryName)
 	if data, err = vfs.ReadFile(fsys, path, maxHistoryBytes); err != nil {
 		return nil, nil, required(path, err)
 	}

@@ -25,14 +25,6 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// File names in a partition directory.
-const (
-	CheckpointName = "audit.checkpoint"
-	HistoryName    = "audit.history"
-	tilesPrefix    = "audit.tiles"
-	edgePrefix     = "audit.edge-"
-)
-
 var (
 	// ErrNotAudit means that an ordinary log was used as an audit log.
 	ErrNotAudit = errors.New("not an audit log")
@@ -83,11 +75,11 @@ func required(path string, err error) error {
 func leavesPath(dir string, base uint64) string { return segment.PairAt(dir, base).Hashes() }
 
 func edgePath(dir string, offset uint64) string {
-	return filepath.Join(dir, edgePrefix+strconv.FormatUint(offset, 10))
+	return filepath.Join(dir, segment.EdgePrefix+strconv.FormatUint(offset, 10))
 }
 
 func tilesPath(dir string, level int) string {
-	return filepath.Join(dir, tilesPrefix+strconv.Itoa(level))
+	return filepath.Join(dir, segment.TilesPrefix+strconv.Itoa(level))
 }
 
 // inherit returns a view of fsys whose new files get the owner and mode of the log.

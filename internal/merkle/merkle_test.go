@@ -16,6 +16,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/testplan"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
@@ -79,7 +80,7 @@ func FuzzHistory(f *testing.F) {
 	f.Add([]byte(`{"time":"2026-12-25T11:55:04Z","event":"adopt","from":3000,"to":3001}` + "\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fsys := vfstest.NewMem()
-		require.NoError(t, vfs.ReplaceFile(fsys, HistoryName, data, 0o600))
+		require.NoError(t, vfs.ReplaceFile(fsys, segment.HistoryName, data, 0o600))
 		events, err := ReadHistory(fsys, ".", &Checkpoint{HistoryBytes: len(data), HistoryHash: sha256.Sum256(data)})
 		if err != nil {
 			require.ErrorIs(t, err, ErrMismatch)

@@ -47,7 +47,7 @@ func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 	}
 	t := &Tree{fs: fsys, dir: dir, head: c}
 	for _, name := range names {
-		if digits, ok := strings.CutPrefix(name, edgePrefix); ok {
+		if digits, ok := strings.CutPrefix(name, segment.EdgePrefix); ok {
 			if offset, err := strconv.ParseUint(digits, 10, 63); err == nil {
 				t.edges = append(t.edges, offset)
 			}

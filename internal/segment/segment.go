@@ -49,6 +49,14 @@ const (
 	maxBaseText   = "09223372036854775807"
 )
 
+// Names of the files of an audit log; see package merkle. A number follows each prefix.
+const (
+	CheckpointName = "audit.checkpoint"
+	HistoryName    = "audit.history"
+	TilesPrefix    = "audit.tiles"
+	EdgePrefix     = "audit.edge-"
+)
+
 // MaxOffset bounds the offsets that files may name. No log comes near it, and
 // records that are counted from there do not wrap around.
 const MaxOffset = math.MaxInt64
@@ -98,11 +106,10 @@ func isAuditName(name string) bool {
 		_, _, ok := ParseName(stem + recordsExt)
 		return ok
 	}
-	switch strings.TrimRight(name, "0123456789") {
-	case "audit.checkpoint", "audit.history", "audit.tiles", "audit.edge-":
-		return true
+	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
+		return prefix == TilesPrefix || prefix == EdgePrefix
 	}
-	return false
+	return name == CheckpointName || name == HistoryName
 }
 
 // Hashes returns the path of the leaf hashes of an audit log's segment.
