@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/units"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -69,7 +68,7 @@ func (a *app) configCmd() *cobra.Command {
 			}
 			c.settings.given |= c.unset
 			if c.settings.given != 0 || c.reset {
-				return noLog(args[0], c.store(cmd.Context(), args[0]))
+				return noLog(args[0], c.store(cmd, args[0]))
 			}
 			_, err := c.show(args[0])
 			return noLog(args[0], err)
@@ -128,7 +127,7 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 }
 
 // store changes the settings, prints them and reports their consequences.
-func (c *configCommand) store(ctx context.Context, path string) error {
+func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	if path == "-" {
 		return usagef("config: stdin (-) has no settings; specify a partition or topic")
 	}
@@ -167,11 +166,11 @@ func (c *configCommand) store(ctx context.Context, path string) error {
 		return nil
 	}
 	// Retention is often specified in months, and this mistake would delete the log.
-	if minutes, ok := strings.CutSuffix(units.Age(c.settings.values.MaxAge), "m"); ok {
+	if minutes, ok := strings.CutSuffix(cmd.Flag("max-age").Value.String(), "m"); ok && !strings.ContainsFunc(minutes, unicode.IsLetter) {
 		c.report("%s: max-age is %s minutes, not months", path, minutes)
 	}
 	var excess uint64
-	err = c.eachPartition(ctx, path, false, func(path string) error {
+	err = c.eachPartition(cmd.Context(), path, false, func(path string) error {
 		var plan partition.TrimPlan
 		p, err := partition.OpenReader(path, nil)
 		if err == nil {
