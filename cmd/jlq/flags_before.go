@@ -31,7 +31,13 @@ func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err error) {
 	var before query.Range
 	if f.text != "" {
-		if before, err = query.ParseRange(f.text, zoneOf(cmd).now()); err != nil {
+		now := zoneOf(cmd).now()
+		if before, err = query.ParseRange(f.text, now); err != nil {
+			for _, guess := range []string{"@" + f.text, "@-" + f.text} {
+				if r, err := query.ParseRange(guess, now); err == nil && r.Single && r.From.Time.Before(now) {
+					return "", badUsage(cmd, "--before: %q is not an OFFSET; for a time, write %s", f.text, shellword.Quote(guess))
+				}
+			}
 			return "", badUsage(cmd, "--before: %w", err)
 		}
 		if !before.Single {

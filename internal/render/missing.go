@@ -34,7 +34,11 @@ func MissingSegmentHint(path string, base uint64) string {
 		_, recordsErr := store.Stat(last)
 		if info, err := store.StatIndex(last); errors.Join(err, recordsErr, metaErr) == nil && meta.Synced.Base <= base &&
 			info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
-			hints = append(hints, fmt.Sprintf("'jlq cat -o :%[2]d %[1]s' reads the earlier records; if the segment is lost, move %[3]s elsewhere, and the next append reuses the offsets from %[2]d", path, base, filepath.Join(path, segment.MetaName)))
+			remedy := fmt.Sprintf("move %s elsewhere, and the next append reuses the offsets from %d", filepath.Join(path, segment.MetaName), base)
+			if meta.Audit {
+				remedy = "continue in a new log, because an audit log cannot reuse signed offsets"
+			}
+			hints = append(hints, fmt.Sprintf("'jlq cat -o :%d %s' reads the earlier records; if the segment is lost, %s", base, path, remedy))
 		}
 	}
 	return strings.Join(hints, "; ")
