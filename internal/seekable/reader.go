@@ -31,7 +31,8 @@ const (
 	// FrameBytes is the most content in a frame, unless the frame is a single line.
 	FrameBytes = 256 << 10
 
-	// These limits bound the memory that a file can demand. They allow at least 32 GiB.
+	// These limits bound the memory that a file can demand. They allow 32 to 64 GiB
+	// of content, depending on the length of the lines.
 	maxFrameBytes  = 32 << 20
 	maxStoredBytes = maxFrameBytes + maxFrameBytes/128
 	maxFrames      = 1 << 18
