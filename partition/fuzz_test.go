@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
@@ -75,9 +76,21 @@ func FuzzOpenBare(f *testing.F) {
 	f.Add(lines, "")
 	f.Add("", "\x00\x00\x00\x00\x00\x00\x00\x00")
 	f.Add("x", strings.Repeat("\x01", 40))
+	f.Add("\x00\x18\x00", strings.Repeat("\x01", 40))
 	f.Fuzz(func(t *testing.T, recs, idx string) {
+		// Open terminates the last line. If only that byte makes the file resemble another
+		// format, the refusal comes after it was written.
+		if format := detect(t, recs+"\n"); !strings.HasSuffix(recs, "\n") && !format.Plain() && format != detect(t, recs) {
+			return
+		}
 		synctest.Test(t, func(t *testing.T) { requireOpens(t, trackOpened(t), bareLog, recs, idx, "") })
 	})
+}
+
+func detect(t *testing.T, text string) frame.Format {
+	format, err := frame.Detect(strings.NewReader(text), int64(len(text)))
+	require.NoError(t, err)
+	return format
 }
 
 func requireOpens(t anyT, open *opened, l crashLog, recs, idx, meta string) {

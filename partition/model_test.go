@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs/vfstest"
 )
@@ -176,9 +178,11 @@ func (m *machine) openEdited(t *rapid.T, old, now triple) {
 	was := readDisk(t, m.mem)
 	p, err := m.opened.open(m.log, m.mem, drawMode(t))
 	if err != nil {
-		_, corrupt := errors.AsType[*CorruptError](err)
-		require.True(t, corrupt, "%v", err)
-		require.True(t, touched, "only what was never promised was edited: %v", err)
+		if !m.isForeign(err) {
+			_, corrupt := errors.AsType[*CorruptError](err)
+			require.True(t, corrupt, "%v", err)
+			require.True(t, touched, "only what was never promised was edited: %v", err)
+		}
 		require.Equal(t, was, readDisk(t, m.mem), "refused, and nothing changed")
 		m.undo(t, old)
 		return
@@ -191,6 +195,13 @@ func (m *machine) openEdited(t *rapid.T, old, now triple) {
 		require.NoError(t, m.opened.close(p))
 		m.undo(t, old)
 	}
+}
+
+// isForeign reports whether err refuses a plain file for its format. An edit that joins
+// the lines of a short file makes it concatenated JSON.
+func (m *machine) isForeign(err error) bool {
+	e, ok := errors.AsType[*foreign.Error](err)
+	return ok && m.log.bare && e.Format.Kind == frame.Values
 }
 
 // unchecked is up to where the records were taken over from a writer that
@@ -237,7 +248,9 @@ func (m *machine) problems(t *rapid.T) (n int) {
 	r, err := OpenReader(m.log.path, m.log.options(m.mem, SyncAlways))
 	require.NoError(t, err)
 	for problem, err := range r.Verify(context.Background()) {
-		require.NoError(t, err)
+		if !m.isForeign(err) {
+			require.NoError(t, err)
+		}
 		if !problem.Note {
 			n++
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -201,6 +202,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add("{}\n{\n\n[]", good+good, "", byte(2))
 	f.Add("\x00\x00\n", good+"\x00", `{"format":1`, byte(7))
 	f.Add("", "", `{"format":2}`, byte(0))
+	f.Add("{}{", good, meta, byte(1))
 	f.Add("{}\n", "\xff\xff\xff\xff\xff\xff\xff\xff", `{"format":1,"sync":"os","validate":"frame","start":9,"synced":{"base":7,"position":1}}`, byte(3))
 	f.Fuzz(func(t *testing.T, recs, idx, meta string, block byte) {
 		fs := files{recordsName: recs, entriesName: idx, "f.jsonl": recs, "f.jsonl.index": idx}
@@ -212,6 +214,9 @@ func FuzzVerify(f *testing.F) {
 			if _, err := l.readLayout(); err != nil {
 				require.ErrorIs(t, err, segment.ErrNewerFormat)
 				continue
+			}
+			if _, _, err := verify(l, blockBytes); l.Place.Bare && errors.Is(err, foreign.ErrFormat) {
+				continue // a plain file of another format is refused, not classified
 			}
 			got, n := requireLikeOracle(t, l, int64(block)+1)
 			require.Equal(t, int64(len(recs)), n.Bytes)

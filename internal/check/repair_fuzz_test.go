@@ -26,6 +26,7 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte(three[:7]+"x"+three[8:]), entries, uint64(3), false)
 	f.Add([]byte("text\n\x00\x00\x00{}\n"), []byte{}, uint64(4), true)
 	f.Add([]byte(three[:8]+"{}\n"+three[8:]), entries, uint64(0), true)
+	f.Add([]byte("{\"n\":0} {ff}\n\x00"), entries, uint64(0), true)
 	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, bare bool) {
 		opts := setting{bare: bare}
 		if next > 0 && next < 1<<10 && !bare {
@@ -48,6 +49,9 @@ func FuzzRepair(f *testing.F) {
 		requireKept(t, fsys, string(recs), after, "")
 		requireIndexOf(t, fsys, after, bare)
 		again, err := opts.plan(fsys)
+		if bare && errors.Is(err, foreign.ErrFormat) {
+			return // only the damage showed that the file was a log
+		}
 		require.NoError(t, err)
 		require.False(t, again.needed(), "%+v", again)
 	})
