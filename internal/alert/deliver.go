@@ -1,0 +1,108 @@
+package alert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+const (
+	maxQueued      = 1000 // notifications that wait for one receiver
+	maxAttempts    = 12
+	maxBackoff     = 5 * time.Minute
+	attemptTimeout = 30 * time.Second
+)
+
+// receiver sends notifications to one destination.
+type receiver interface {
+	// send makes one attempt, and returns soon after ctx is done. Its errors hold no secrets.
+	send(ctx context.Context, n notification) error
+}
+
+// permanentError is a failure that another attempt would repeat.
+type permanentError struct{ error }
+
+// notification is what a receiver learns of an event. The JSON is part of the webhook body.
+type notification struct {
+	ID          string    `json:"id"` // the same for all attempts and receivers
+	Time        time.Time `json:"time"`
+	Rule        string    `json:"rule"`
+	Log         string    `json:"log"`
+	Group       string    `json:"group"`
+	State       string    `json:"state"`
+	Summary     string    `json:"summary"`
+	Lag         uint64    `json:"lag"`
+	AgeSeconds  float64   `json:"age_seconds"`
+	DeadLetters uint64    `json:"dead_letters"`
+}
+
+// text returns the notification as one line.
+func (n notification) text() string {
+	return fmt.Sprintf("[%s] %s: %s", strings.ToUpper(n.State), n.Rule, n.Summary)
+}
+
+// job is a notification on its way to one receiver.
+type job struct {
+	notification
+	progress *Delivery // guarded by Manager.mu
+}
+
+// deliver sends j with retries. Later jobs of the receiver wait, which keeps them in order.
+func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
+	wait, closing := m.backoff, m.closing
+	for attempt := 1; ctx.Err() == nil; attempt++ {
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := to.send(limited, j.notification)
+		_, permanent := errors.AsType[permanentError](err)
+		if err != nil && !permanent && errors.Is(limited.Err(), context.DeadlineExceeded) {
+			err = fmt.Errorf("no answer within %v", attemptTimeout)
+		}
+		cancel()
+
+		retry := err != nil && !permanent && attempt < maxAttempts
+		m.mu.Lock()
+		j.progress.Attempts = attempt
+		switch {
+		case err == nil:
+			j.progress.State, j.progress.Error = stateSent, ""
+		case !retry:
+			m.fail(j, err.Error())
+		case ctx.Err() == nil: // An interrupted attempt says nothing about the receiver.
+			j.progress.Error = err.Error()
+			if attempt == 1 {
+				m.logger.Warn("alert notification will be retried", "receiver", j.progress.Receiver, "rule", j.Rule, "error", err)
+			}
+		}
+		m.mu.Unlock()
+		if !retry {
+			return
+		}
+
+		select {
+		case <-time.After(wait):
+			wait = min(2*wait, maxBackoff)
+		case <-closing:
+			// A long backoff would outlast the time that shutdown allows.
+			wait, closing = m.backoff, nil
+		case <-ctx.Done():
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	reason := "stopped by shutdown"
+	if j.progress.Error != "" {
+		reason += " after: " + j.progress.Error
+	}
+	m.fail(j, reason)
+}
+
+// fail gives up on j. The caller holds m.mu.
+func (m *Manager) fail(j job, reason string) {
+	j.progress.State, j.progress.Error = stateFailed, reason
+	if m.closed {
+		m.unsent++
+	}
+	m.logger.Error("alert notification failed", "receiver", j.progress.Receiver, "rule", j.Rule, "state", j.State, "error", reason)
+}

@@ -1,0 +1,196 @@
+package alert
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/mail"
+	"net/smtp"
+	"net/textproto"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// emailSpec is an email receiver as written in the file.
+type emailSpec struct {
+	Server       string   `json:"server"`
+	TLS          string   `json:"tls"`
+	CAFile       string   `json:"ca_file"`
+	Username     string   `json:"username"`
+	PasswordFile string   `json:"password_file"`
+	From         string   `json:"from"`
+	To           []string `json:"to"`
+}
+
+// email is a receiver that submits each notification to an SMTP server.
+type email struct {
+	server             string // host:port
+	mode               string // "starttls", "implicit" or "none"
+	tls                *tls.Config
+	username, password string
+	from               *mail.Address
+	to                 []*mail.Address
+}
+
+func newEmail(s *emailSpec, l *loader) (*email, error) {
+	e := &email{server: s.Server, mode: cmp.Or(s.TLS, "starttls"), username: s.Username}
+	host, port, err := net.SplitHostPort(s.Server)
+	number, portErr := strconv.ParseUint(port, 10, 16)
+	switch {
+	case err != nil || portErr != nil || host == "" || number == 0 || strings.ContainsAny(host, "@/ "):
+		return nil, errors.New("server must be a host and port, such as smtp.example.com:587")
+	case !slices.Contains([]string{"starttls", "implicit", "none"}, e.mode):
+		return nil, errors.New(`tls must be "starttls", "implicit" or "none"`)
+	case (s.Username == "") != (s.PasswordFile == ""):
+		return nil, errors.New("set both username and password_file, or neither")
+	case e.mode == "none" && s.CAFile != "":
+		return nil, errors.New(`ca_file has no effect when tls is "none"; remove one of them`)
+	case e.mode == "none" && s.Username != "" && !slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, host):
+		return nil, errors.New(`the password would cross the network unencrypted; set tls to "starttls" or "implicit"`)
+	case len(s.To) == 0:
+		return nil, errors.New("to must list at least one address")
+	}
+	if e.from, err = mail.ParseAddress(s.From); err != nil {
+		return nil, fmt.Errorf("from: %q is not an address, such as jlq@example.com", s.From)
+	}
+	for _, text := range s.To {
+		to, err := mail.ParseAddress(text)
+		if err != nil {
+			return nil, fmt.Errorf("to: %q is not one address, such as ops@example.com", text)
+		}
+		e.to = append(e.to, to)
+	}
+	if s.PasswordFile != "" {
+		if e.password, err = l.read("password_file", s.PasswordFile); err != nil {
+			return nil, err
+		}
+	}
+	if e.tls, err = l.tlsConfig(s.CAFile); err != nil {
+		return nil, err
+	}
+	e.tls.ServerName = host
+	return e, nil
+}
+
+func (e *email) send(ctx context.Context, n notification) error {
+	message, err := compose(e.from, e.to, n)
+	if err != nil {
+		return permanentError{err}
+	}
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", e.server)
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	// net/smtp takes no context, so only closing the connection interrupts it.
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
+	conn := raw
+	if e.mode == "implicit" {
+		conn = tls.Client(raw, e.tls)
+	}
+	c, err := smtp.NewClient(conn, e.tls.ServerName)
+	if err == nil {
+		// Extension would hide a failure of the greeting.
+		err = c.Hello("localhost")
+	}
+	if err != nil {
+		return smtpError("greeting", err)
+	}
+	// The outcome is settled before QUIT. To retry after its failure would send a duplicate.
+	defer c.Quit()
+	if e.mode == "starttls" {
+		if offered, _ := c.Extension("STARTTLS"); !offered {
+			return permanentError{fmt.Errorf("%s does not offer STARTTLS; check the port and the tls setting", e.server)}
+		}
+		if err := c.StartTLS(e.tls); err != nil {
+			return smtpError("STARTTLS", err)
+		}
+	}
+	if e.username != "" {
+		if err := e.authenticate(c); err != nil {
+			return smtpError("authentication", err)
+		}
+	}
+	if err := c.Mail(e.from.Address); err != nil {
+		return smtpError("sender "+e.from.Address, err)
+	}
+	// One closed mailbox must not keep an alert from the other recipients.
+	var refused []error
+	for _, to := range e.to {
+		if err := c.Rcpt(to.Address); err != nil {
+			err = smtpError("recipient "+to.Address, err)
+			if _, permanent := err.(permanentError); !permanent {
+				return err
+			}
+			refused = append(refused, err)
+		}
+	}
+	if len(refused) == len(e.to) {
+		return errors.Join(refused...)
+	}
+	w, err := c.Data()
+	if err != nil {
+		return smtpError("message", err)
+	}
+	_, err = w.Write(message)
+	if err := cmp.Or(err, w.Close()); err != nil {
+		return smtpError("message", err)
+	}
+	if len(refused) > 0 {
+		return fmt.Errorf("sent only to the other recipients: %w", errors.Join(refused...))
+	}
+	return nil
+}
+
+// authenticate logs in with PLAIN, or with LOGIN if the server offers only that.
+func (e *email) authenticate(c *smtp.Client) error {
+	var auth smtp.Auth
+	_, list := c.Extension("AUTH")
+	switch offered := strings.Fields(strings.ToUpper(list)); {
+	case slices.Contains(offered, "PLAIN"):
+		auth = smtp.PlainAuth("", e.username, e.password, e.tls.ServerName)
+	case slices.Contains(offered, "LOGIN"):
+		auth = &loginAuth{e.username, e.password}
+	default:
+		return permanentError{errors.New("the server offers neither PLAIN nor LOGIN; check the port, or remove username")}
+	}
+	// The server's words are left out, because they may repeat the credentials.
+	err := c.Auth(auth)
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
+		return &textproto.Error{Code: reply.Code, Msg: "refused; check username and password_file"}
+	}
+	if _, ok := errors.AsType[textproto.ProtocolError](err); ok {
+		return errors.New("the reply is not SMTP")
+	}
+	return err
+}
+
+// loginAuth is the LOGIN mechanism, which net/smtp lacks. It holds the answers not yet given.
+type loginAuth []string
+
+func (a *loginAuth) Start(*smtp.ServerInfo) (string, []byte, error) { return "LOGIN", nil, nil }
+
+func (a *loginAuth) Next(_ []byte, more bool) ([]byte, error) {
+	if !more {
+		return nil, nil
+	}
+	if len(*a) == 0 {
+		return nil, errors.New("the server asks for more than a username and password")
+	}
+	answer := (*a)[0]
+	*a = (*a)[1:]
+	return []byte(answer), nil
+}
+
+// smtpError names the step that failed, and marks a 5xx reply as permanent.
+func smtpError(step string, err error) error {
+	err = fmt.Errorf("SMTP %s: %w", step, err)
+	if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code >= 500 {
+		return permanentError{err}
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package alert
+
+import "time"
+
+// The states of alerts, events and deliveries.
+const (
+	stateOK       = "ok"
+	stateFiring   = "firing"
+	stateResolved = "resolved"
+
+	statePending = "pending"
+	stateSent    = "sent"
+	stateFailed  = "failed"
+)
+
+// Status is a snapshot of a [Manager]. It holds no secrets, and its slices are never nil.
+type Status struct {
+	Rules  []Rule  `json:"rules"`  // in the order of the file
+	Alerts []Alert `json:"alerts"` // by rule, then sorted by log and group
+	Events []Event `json:"events"` // the last 100, newest first
+}
+
+// Rule sets limits for the groups that match its patterns.
+type Rule struct {
+	Name           string   `json:"name"`
+	Log            string   `json:"log"`   // a path.Match pattern; "*" also matches names with slashes
+	Group          string   `json:"group"` // likewise
+	MaxLag         uint64   `json:"max_lag,omitempty"`
+	MaxAgeSeconds  float64  `json:"max_age_seconds,omitempty"`
+	MaxDeadLetters *uint64  `json:"max_dead_letters,omitempty"` // nil means no limit
+	Below          uint64   `json:"below"`                      // percent of the limits at which an alert resolves
+	Notify         []string `json:"notify"`                     // names of receivers
+	Matched        int      `json:"matched"`                    // number of groups that the rule covers
+}
+
+// Alert is the state of one rule for one group, with the last successful measurement.
+type Alert struct {
+	Rule        string    `json:"rule"`
+	Log         string    `json:"log"`
+	Group       string    `json:"group"`
+	State       string    `json:"state"` // "firing" or "ok"
+	Since       time.Time `json:"since"` // when State last changed, or the group was first seen
+	Lag         uint64    `json:"lag"`
+	AgeSeconds  float64   `json:"age_seconds"`
+	DeadLetters uint64    `json:"dead_letters"`
+	Error       string    `json:"error,omitempty"` // why the log could not be measured last time
+}
+
+// Event records that an alert fired or resolved.
+type Event struct {
+	Time       time.Time  `json:"time"`
+	Rule       string     `json:"rule"`
+	Log        string     `json:"log"`
+	Group      string     `json:"group"`
+	State      string     `json:"state"` // "firing" or "resolved"
+	Summary    string     `json:"summary"`
+	Deliveries []Delivery `json:"deliveries"`
+}
+
+// Delivery is the progress of one event to one receiver.
+type Delivery struct {
+	Receiver string `json:"receiver"`
+	State    string `json:"state"` // "pending", "sent" or "failed"
+	Attempts int    `json:"attempts"`
+	Error    string `json:"error,omitempty"` // the last error; empty once sent
+}
