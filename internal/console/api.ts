@@ -1,0 +1,105 @@
+// The parts of the responses that the console reads. server/openapi.yaml is the contract.
+declare namespace API {
+  type Access = { write: boolean; reason?: string };
+  type Notes = { skipped?: number; warnings?: string[] };
+  type Entry = {
+    id: string;
+    partition: number;
+    offset: number;
+    time?: string;
+    level?: string;
+    message?: string;
+    size: number;
+    data: string;
+    truncated?: boolean;
+  };
+  type Page = Notes & { records: Entry[]; start: string; end: string; more: boolean };
+  type Histogram = Notes & { count: number; groups?: { time: string | null; "level()": string | null; count: number }[] };
+  type Field = { path: string; coverage: number; types: Record<string, number>; distinct: number };
+  type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean };
+  type Member = { id: string; name: string; pid: number; host: string; since: string };
+  type GroupDetail = Group & {
+    partitions: {
+      partition: number;
+      committed: number;
+      next: number;
+      lag: number;
+      lost: number;
+      age_seconds: number;
+      member?: Member;
+      problem?: string;
+    }[];
+    members: Member[];
+    history: { time: string; lag: number }[];
+  };
+  type Moved = { moved: { partition: number; from: number; to: number }[] };
+  type DeadLetter = {
+    partition: string;
+    offset: number;
+    time: string;
+    attempts: number;
+    error: string;
+    redriving: boolean;
+    record_b64?: string;
+  };
+  type Partition = { partition: number; start: number; next: number; bytes: number; hidden?: string };
+  type Deletion = { partitions: { records: number; bytes: number; against?: string[] }[] };
+  type Log = {
+    name: string;
+    kind: "topic" | "partition" | "file";
+    topic?: string;
+    records: number;
+    bytes: number;
+    records_per_second: number;
+    last_append?: string;
+    audit?: boolean;
+    error?: string;
+    partitions: Partition[];
+    groups: Group[];
+  };
+  type Stat = {
+    partition?: number;
+    partitions?: Stat[];
+    bytes: number;
+    index_bytes: number;
+    sizes?: { p50: number; p99: number; max: number };
+    problems?: string[];
+    audit?: { origin: string; first: number; next: number; time: string };
+    segments?: {
+      base: number;
+      records: number;
+      bytes: number;
+      index_bytes: number;
+      stored_bytes?: number;
+      last_append?: string;
+      state: string;
+      index: string;
+      file: string;
+    }[];
+  };
+  type Range = { from: number; to: number };
+  type Audit = {
+    ok: boolean;
+    problems: string[];
+    partitions: { origin: string; key: string; verified: Range; trimmed: Range; unsigned: Range }[];
+  };
+  type Subject = { rule: string; log: string; group: string; state: string };
+  type Alerts = {
+    rules: {
+      name: string;
+      log: string;
+      group: string;
+      max_lag?: number;
+      max_age_seconds?: number;
+      max_dead_letters?: number;
+      notify?: string[];
+      matched: number;
+    }[];
+    alerts: (Subject & { since: string; lag: number; age_seconds: number; dead_letters: number; error?: string })[];
+    events: (Subject & {
+      time: string;
+      summary: string;
+      deliveries: { receiver: string; state: string; attempts: number; error?: string }[];
+    })[];
+  };
+}

@@ -1,0 +1,81 @@
+// One whole record, with the records around it in its partition.
+import { download, page } from "../api.js";
+import { h } from "../dom.js";
+import { bytes, number, time } from "../format.js";
+import { leaves, parse } from "../json.js";
+import { downloadProof } from "../pages/audit.js";
+import { button, empty, notice, toast } from "../ui.js";
+import { cells, filterButton, fitColumns, levelLabel, showValue } from "./record.js";
+import { rowBytes } from "./window.js";
+
+const contextRecords = 5;
+// A record can have 16 MiB, which would take the browser minutes to lay out.
+const maxValues = 500;
+const maxCharacters = 20000;
+
+/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter */
+function fieldList(entry, onfilter) {
+  const root = parse(entry.data);
+  if (!root) return notice("This record cannot be shown as JSON.", "warn");
+  const rows = [];
+  for (const [path, value] of leaves(root)) {
+    if (rows.length === maxValues) return [h("dl", "leaves", rows), notice(`Only the first ${maxValues} values are shown.`)];
+    // The filter goes into a URL, whose length is limited.
+    const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
+    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", filters)));
+  }
+  return h("dl", "leaves", rows);
+}
+
+/**
+ * @param {API.Log} log @param {string} id @param {AbortSignal} signal
+ * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}} on
+ */
+export async function recordDetail(log, id, signal, on) {
+  const [entry] = (await page(log.name, { offset: id, limit: 1 }, signal)).records;
+  // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
+  if (entry?.offset !== Number(id.split("@").at(-1))) return empty("There is no such record", "It may have been trimmed.");
+  const around = `${entry.id.replace(/\d+$/, "")}${Math.max(entry.offset - contextRecords, 0)}:${entry.offset + contextRecords + 1}`;
+  const { records } = await page(log.name, { offset: around, truncate: rowBytes }, signal);
+  const context = h(
+    "div",
+    "rows context",
+    records.map((other) =>
+      button(cells(other), () => on.open(other.id), {
+        class: "row",
+        "data-level": other.level,
+        "aria-current": other.id === entry.id && "true",
+      }),
+    ),
+  );
+  fitColumns(context, records);
+
+  const copy = async () => navigator.clipboard.writeText(entry.data);
+  const save = () =>
+    download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
+  const cut = entry.data.length > maxCharacters;
+  return [
+    h(
+      "p",
+      "facts",
+      entry.level && levelLabel(entry.level),
+      entry.time && h("span", {}, `${time(entry.time, true)} UTC`),
+      bytes(entry.size),
+    ),
+    h(
+      "div",
+      "actions",
+      button("Copy", () => toast(copy(), "Copied the record.")),
+      button("Download", () => toast(save(), "Downloaded the record.")),
+      log.audit && button("Download proof", () => downloadProof(log, entry.id)),
+      button("Show without filters", () => on.reveal(entry.id)),
+    ),
+    h("h3", {}, "Fields"),
+    fieldList(entry, on.filter),
+    h("h3", {}, "Stored line"),
+    h("pre", {}, entry.data.slice(0, maxCharacters)),
+    cut && notice(`Only the first ${number(maxCharacters)} characters are shown. Copy or download the record for the rest.`),
+    h("h3", {}, "Context"),
+    context,
+  ];
+}

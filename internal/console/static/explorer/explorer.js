@@ -1,0 +1,247 @@
+// Connects the parts of the explorer. The URL is the only state they share: a part changes it, and update() applies it.
+import { delay } from "../api.js";
+import { fill, h, latest, patch, reserved } from "../dom.js";
+import { plural } from "../format.js";
+import { current, setParams } from "../route.js";
+import { badge, button, empty, failure, iconButton, load } from "../ui.js";
+import { recordDetail } from "./detail.js";
+import { fieldsPanel } from "./fields.js";
+import { histogram, sampleFor } from "./histogram.js";
+import { RecordList } from "./list.js";
+import { formatCursor, idAt, locate, measure } from "./position.js";
+import { narrow, noQuery, queryForm, selection } from "./query.js";
+import { follow } from "./tail.js";
+import { RecordWindow, rowBytes } from "./window.js";
+
+/** @typedef {import("./query.js").View} View */
+
+/** @param {API.Log} log @param {AbortSignal} signal */
+export function explorer(log, signal) {
+  const path = JSON.stringify(current().path);
+  /** What is on the screen. Besides the query, it has "at" (the top of the list), "record" and "live". @type {View} */
+  let view = {};
+  /** @type {Promise<import("./position.js").Extent>} */
+  let extent;
+  /** Aborts when the query changes. @type {AbortSignal} */
+  let querySignal;
+  /** @type {RecordWindow | undefined} */
+  let records;
+  const [newQuery, newPosition, newTail, newRecord, newSave] = Array.from({ length: 5 }, () => latest(signal));
+
+  /** @param {View} changes @param {"query" | "position"} [reload] what to load even if it has not changed */
+  function go(changes, reload) {
+    setParams(view, "replace"); // Includes a position that save() has not stored yet.
+    setParams(changes, "push");
+    update(reload);
+  }
+
+  /** Records in the URL what is already on the screen. Browsers limit how often that may happen. @param {View} changes */
+  async function save(changes) {
+    Object.assign(view, changes);
+    const signal = newSave();
+    await delay(200, signal);
+    if (!signal.aborted) setParams(view, "replace");
+  }
+
+  /** @param {View} changes */
+  const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
+  /** @type {import("./record.js").OnFilter} */
+  const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include) });
+  /** @param {string} at */
+  const jump = (at) => go({ at: at === "end" ? "" : at, live: "" }, "position");
+  const toggleLive = () => (view.live ? pause() : go({ live: "1", at: "", until: "", record: "" }));
+
+  const notes = h("div", "notes");
+  const warnings = new Set(/** @type {string[]} */ ([]));
+  let skipped = 0;
+  /** @param {API.Notes} more */
+  function addNotes(more) {
+    skipped = Math.max(skipped, more.skipped ?? 0); // The requests cover the same records.
+    for (const warning of more.warnings ?? []) if (warnings.size < 10) warnings.add(warning);
+    const lines = [...(skipped ? [`Skipped ${plural(skipped, "invalid or damaged record")}.`] : []), ...warnings];
+    const items = lines.map((line) => h("li", {}, line));
+    patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
+  }
+
+  const form = queryForm(search);
+  const fields = fieldsPanel(log, signal, filter);
+  const chart = histogram(log, signal, { zoom: (since, until) => search({ since, until }), jump, filter, notes: addNotes });
+  const list = new RecordList(signal, {
+    select(entry, open) {
+      if (view.live) pause();
+      if (view.record) {
+        save({ record: entry.id });
+        showRecord();
+      } else if (open) go({ record: entry.id });
+    },
+    async seek(fraction) {
+      if (view.live) pause();
+      const at = fraction === 0 ? "start" : fraction === 1 ? "" : idAt(log, await extent, fraction);
+      save({ at });
+      showRecords();
+    },
+    scroll(entry) {
+      if (entry && view.live) pause();
+      save({ at: entry?.id });
+    },
+  });
+
+  const place = h("input", {
+    "aria-label": "Go to",
+    placeholder: "Go to offset, ID or time",
+    spellcheck: "false",
+    autocomplete: "off",
+  });
+  const jumpForm = h("form", "box jump", place, h("kbd", {}, "g"));
+  jumpForm.addEventListener("submit", (event) => {
+    event.preventDefault();
+    jump(place.value.trim());
+    place.value = "";
+    list.focus();
+  });
+  const liveState = h("span", { role: "status" });
+  const liveButton = button("Live tail", toggleLive);
+  const fieldsButton = button("Fields", () => fields.element.classList.toggle("open"), { class: "narrow" });
+  const ends = [button("Oldest", () => jump("start")), button("Newest", () => jump(""))];
+  const toolbar = h("div", "toolbar", fieldsButton, jumpForm, ends, h("span", "grow"), liveState, liveButton);
+
+  const recordTitle = h("h2");
+  const recordBody = h("div", "body");
+  const closeRecord = () => {
+    if (view.record) go({ record: "" });
+    list.focus();
+  };
+  const recordHeader = h("header", {}, recordTitle, iconButton("×", "Close the record", closeRecord));
+  const recordPanel = h("aside", { class: "detail", "aria-label": "Record" }, recordHeader, recordBody);
+
+  function showRecord() {
+    const signal = newRecord();
+    const id = view.record;
+    if (recordPanel.contains(document.activeElement)) list.focus(); // The focused element is about to go.
+    recordPanel.hidden = !id;
+    fill(recordTitle, `Record ${id}`);
+    /** @type {Parameters<typeof recordDetail>[3]} */
+    const on = { filter, open: (record) => go({ record }), reveal: (at) => go({ ...noQuery, at, live: "" }, "position") };
+    if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on));
+    else fill(recordBody);
+  }
+
+  function runQuery() {
+    const signal = newQuery();
+    querySignal = signal;
+    const query = selection(view);
+    form.show(view);
+    warnings.clear();
+    skipped = 0;
+    addNotes({});
+    extent = measure(log, query, signal);
+    extent.then(
+      (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, sampleFor(extent), signal)]),
+      () => {}, // showRecords reports it.
+    );
+  }
+
+  async function showRecords() {
+    const signal = newPosition();
+    const { at, live } = view;
+    const query = selection(view);
+    newTail();
+    showLive();
+    list.wait();
+    try {
+      const range = await extent;
+      const loaded = new RecordWindow(log.name, query, signal, addNotes);
+      await loaded.open(at && !live ? await locate(log, range, at, signal) : undefined);
+      const first = at && !live ? loaded.entries[0] : undefined;
+      while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
+      records = loaded;
+      if (!at) range.to = new Map(loaded.tail); // The log may have grown.
+      list.show(loaded, range, signal, first);
+      if (!loaded.entries.length) list.explain(nothing());
+      if (view.live) await tail(loaded, query);
+    } catch (error) {
+      if (signal.aborted) return;
+      if (view.live) pause();
+      if (!form.blame(error)) return list.replace(failure(error, () => update("query")));
+      // The other parts have the same complaint.
+      newQuery();
+      chart.clear();
+      fields.clear();
+      list.replace(empty("The query is not valid", "Correct it and run it again."));
+    }
+  }
+
+  function nothing() {
+    if (view.live) return empty("Waiting for records", "Matching records appear here as they are appended.");
+    if (!Object.keys(noQuery).some((name) => view[name]))
+      return empty("This log is empty", "Start the live tail to wait for records.");
+    const clear = button("Clear the query", () => search(noQuery));
+    return empty("No records match", clear);
+  }
+
+  /** @param {RecordWindow} loaded @param {import("../route.js").Params} query */
+  async function tail(loaded, query) {
+    const signal = newTail();
+    let stale = false;
+    const timer = setInterval(async () => {
+      if (!stale || chart.element.ariaBusy || document.hidden) return;
+      stale = false;
+      // If this fails, so does the stream, which reports it.
+      const grown = await measure(log, view, signal).catch(() => undefined);
+      if (grown) chart.load(query, Object.assign(await extent, grown), querySignal);
+    }, 3000);
+    signal.addEventListener("abort", () => clearInterval(timer));
+    await follow(log.name, { ...query, cursor: formatCursor(loaded.tail), truncate: rowBytes }, signal, {
+      entries(entries) {
+        stale = true;
+        loaded.append(entries);
+        list.showEnd();
+      },
+      notes: addNotes,
+      connected: (up) => fill(liveState, up ? badge("live", "good") : badge("reconnecting", "warn")),
+    });
+  }
+
+  /** Closes the stream, so that a pause of any length costs nothing. Scrolling down then loads what came later. */
+  function pause() {
+    newTail();
+    save({ live: "" });
+    showLive();
+    fill(liveState, badge("paused"));
+    if (records) records.moreAfter = true;
+  }
+
+  function showLive() {
+    fill(liveButton, view.live ? "Pause" : "Live tail");
+    fill(liveState);
+  }
+
+  /** @param {"query" | "position"} [reload] */
+  function update(reload) {
+    if (JSON.stringify(current().path) !== path) return;
+    newSave();
+    const old = view;
+    view = current().params;
+    const changed = (/** @type {string[]} */ names) => names.some((name) => (old[name] || "") !== (view[name] || ""));
+    const queried = reload === "query" || changed(Object.keys(noQuery));
+    if (queried) runQuery();
+    if (queried || reload || changed(["at", "live"])) showRecords();
+    if (queried || changed(["record"])) showRecord();
+  }
+
+  /** @param {KeyboardEvent} event */
+  function onkeydown(event) {
+    if (event.key === "Escape" && !document.querySelector("dialog")) return reserved(event) ? list.focus() : closeRecord();
+    const run = { "/": form.focus, g: () => place.focus(), l: toggleLive }[event.key];
+    if (!run || reserved(event)) return;
+    event.preventDefault();
+    run();
+  }
+
+  addEventListener("hashchange", () => update(), { signal });
+  addEventListener("keydown", onkeydown, { signal });
+  update("query");
+  requestAnimationFrame(() => document.activeElement === document.body && list.focus());
+  const results = h("div", "results", chart.element, notes, toolbar, list.element);
+  return h("div", "explorer", form.element, h("div", "panes", results, recordPanel, fields.element));
+}

@@ -1,0 +1,189 @@
+// The number of matching records over time, stacked by level.
+import { call } from "../api.js";
+import { color, timeChart } from "../chart.js";
+import { fill, h, patch, reserved } from "../dom.js";
+import { compact, number, plural, sum, time } from "../format.js";
+import { badge, button, failure } from "../ui.js";
+import uPlot from "../vendor/uPlot.esm.js";
+import { distance } from "./position.js";
+import { levels } from "./query.js";
+
+const stack = ["none", ...levels]; // From the bottom up.
+const maxBars = 120;
+const units = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3 };
+const steps = Object.entries({
+  ms: [1, 10, 50, 200],
+  s: [1, 2, 5, 10, 30],
+  m: [1, 2, 5, 10, 30],
+  h: [1, 3, 6, 12],
+  d: [1, 2, 7, 30, 90, 365, 3650],
+}).flatMap(([unit, sizes]) => sizes.map((n) => ({ every: n + unit, ms: n * units[/** @type {keyof units} */ (unit)] })));
+
+/** @param {number[]} times */
+const limits = (times) => times.reduce(([min, max], at) => [Math.min(min, at), Math.max(max, at)], [Infinity, -Infinity]);
+
+/** @param {number[]} times */
+function stepFor(times) {
+  const [min, max] = limits(times);
+  return steps.find((step) => (max - min) / step.ms < maxBars) ?? steps[steps.length - 1];
+}
+
+/** Returns the fraction of the records to count, or undefined for all. @param {import("./position.js").Extent} extent */
+export function sampleFor({ from, to }) {
+  const records = distance(from, to);
+  return records > 2e6 ? 2e5 / records : undefined;
+}
+
+/**
+ * @param {API.Log} log @param {AbortSignal} signal
+ * @param {{zoom: (since: string, until: string) => void, jump: (time: string) => void, filter: import("./record.js").OnFilter,
+ *   notes: (notes: API.Notes) => void}} on
+ */
+export function histogram(log, signal, on) {
+  /** The count of each level in each bar. @type {number[][]} */
+  let bars = [];
+  let start = 0;
+  let step = steps[0];
+  let estimated = false;
+  // The bars that the keyboard has selected.
+  let anchor = -1;
+  let lead = -1;
+
+  const summary = h("span", "summary");
+  const legend = h("span", "legend");
+  const caption = h("span", "caption");
+  const plot = h("div", {
+    class: "chart",
+    tabindex: 0,
+    role: "application",
+    "aria-label": "Histogram. Select bars with Shift and the arrow keys, and zoom with Enter.",
+  });
+  const timeOf = (/** @type {number} */ bar) => start + bar * step.ms;
+  const stamp = (/** @type {number} */ bar) => new Date(timeOf(bar)).toISOString().replace(".000", "");
+  const barAt = (/** @type {number} */ x) =>
+    Math.min(Math.max(Math.floor((chart.posToVal(x, "x") - start) / step.ms), 0), bars.length - 1);
+  const zoom = (/** @type {number} */ from, /** @type {number} */ to) => on.zoom(stamp(from), stamp(to));
+  const zoomOut = () => zoom(-Math.ceil(bars.length / 2), Math.ceil(bars.length * 1.5));
+  const zoomButton = button("Zoom out", zoomOut);
+  const element = h(
+    "section",
+    { class: "histogram", "aria-label": "Histogram" },
+    h("header", {}, summary, h("span", "grow"), legend, zoomButton),
+    plot,
+    caption,
+  );
+
+  /** Shows the totals of some bars. */
+  function describe(from = 0, to = bars.length) {
+    const part = to - from < bars.length;
+    const items = stack.map((level, i) => {
+      if (!bars.some((bar) => bar[i])) return null;
+      const total = sum(bars.slice(from, to), (bar) => bar[i]);
+      const label = [level === "none" ? "no level" : level, h("b", {}, estimated ? compact(total) : number(total))];
+      return button(label, () => on.filter("level()", level === "none" ? "null" : `"${level}"`, true), { "data-level": level });
+    });
+    const range = part ? `${time(timeOf(from), step.ms < 1000)} UTC` : `${time(start).slice(0, 10)} UTC · ${step.every} per bar`;
+    fill(caption, bars.length > 0 && range);
+    patch(legend, items);
+  }
+
+  /** @param {number} from @param {number} to */
+  function select(from, to) {
+    [anchor, lead] = [from, to];
+    const [first, end] = [Math.min(from, to), Math.max(from, to) + 1];
+    const [left, right] = [first, end].map((bar) => chart.valToPos(timeOf(bar), "x"));
+    chart.setSelect({ left, width: from < 0 ? 0 : right - left, top: 0, height: chart.over.clientHeight }, false);
+    if (from < 0) describe();
+    else describe(first, end);
+  }
+
+  // Each series holds the total up to its level and is drawn over the taller ones, which stacks the bars.
+  const paths = uPlot.paths.bars?.({ align: 1, size: [1, Infinity], gap: 1 });
+  const series = stack.toReversed().map((level) => ({ paths, fill: color(level), width: 0, points: { show: false } }));
+  const chart = timeChart(plot, signal, series, {
+    cursor: { y: false, points: { show: false }, drag: { setScale: false, dist: 4 }, bind: { dblclick: () => null } },
+    hooks: {
+      setCursor: [({ cursor: { left = -1 } }) => anchor < 0 && (left < 0 ? describe() : describe(barAt(left), barAt(left) + 1))],
+      setSelect: [({ select: { left, width } }) => width > 0 && bars.length && zoom(barAt(left), barAt(left + width) + 1)],
+    },
+  });
+  // uPlot suppresses the click that ends a drag.
+  chart.over.addEventListener("click", (event) => bars.length && on.jump(stamp(barAt(event.offsetX))));
+  plot.addEventListener("blur", () => anchor >= 0 && select(-1, -1));
+  plot.addEventListener("keydown", (event) => {
+    if (reserved(event) || !bars.length) return;
+    const move = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+    if (move) {
+      const bar = lead < 0 && move < 0 ? bars.length - 1 : Math.min(Math.max(lead + move, 0), bars.length - 1);
+      select(event.shiftKey && anchor >= 0 ? anchor : bar, bar);
+    } else if (event.key === "Enter" && anchor >= 0) zoom(Math.min(anchor, lead), Math.max(anchor, lead) + 1);
+    else if (event.key === "-") zoomOut();
+    else return;
+    event.preventDefault();
+  });
+
+  /** @param {NonNullable<API.Histogram["groups"]>} groups with a time @param {number[]} times to cover @param {number} scale */
+  function draw(groups, times, scale) {
+    const [min, max] = limits(times);
+    // The server decides where buckets start.
+    const known = Date.parse(groups[0]?.time ?? "");
+    start = known - Math.ceil((known - min) / step.ms) * step.ms;
+    bars = Array.from({ length: groups.length && Math.floor((max - start) / step.ms) + 1 }, () => stack.map(() => 0));
+    for (const group of groups) {
+      bars[Math.round((Date.parse(group.time ?? "") - start) / step.ms)][stack.indexOf(group["level()"] ?? "none")] +=
+        group.count * scale;
+    }
+    plot.hidden = zoomButton.hidden = !bars.length;
+    // An empty bar at the end makes room for the last real one.
+    const columns = bars.length ? [...bars, []] : [];
+    const totals = stack.map((_, i) => columns.map((bar) => (bar[i] ? sum(bar.slice(0, i + 1), (n) => n) : null)));
+    chart.setData([columns.map((_, bar) => timeOf(bar)), ...totals.reverse()]);
+    select(-1, -1);
+  }
+
+  /** @param {import("../route.js").Params} query @param {import("./position.js").Extent} extent @param {AbortSignal} signal */
+  async function load(query, extent, signal, exact = false) {
+    const sample = exact ? undefined : sampleFor(extent);
+    element.ariaBusy = "true";
+    try {
+      let { times } = extent;
+      let tried;
+      /** @type {API.Histogram} */
+      let result;
+      let groups;
+      // The ends of a log that is out of order understate its time range. The counts then reveal it.
+      do {
+        tried = stepFor(times);
+        const buckets = times.length ? { every: tried.every, by: "level()" } : {};
+        result = await call(["logs", log.name, "count"], { params: { ...query, ...buckets, sample }, signal });
+        groups = result.groups?.filter((group) => group.time) ?? [];
+        if (groups.length) times = limits([...times, ...groups.map((group) => Date.parse(group.time ?? ""))]);
+      } while (stepFor(times).ms > tried.ms * 2);
+      step = tried;
+      estimated = Boolean(sample);
+      draw(groups, times, 1 / (sample ?? 1));
+      on.notes(result);
+      const untimed = result.count - sum(groups, (group) => group.count);
+      fill(
+        summary,
+        h("strong", {}, sample ? `About ${compact(result.count / sample)} records` : plural(result.count, "record")),
+        untimed > 0 &&
+          h("span", "muted", groups.length ? `${number(untimed / (sample ?? 1))} without a time` : "no timestamps found"),
+        estimated && [badge("estimate", "warn"), button("Count exactly", () => load(query, extent, signal, true))],
+      );
+    } catch (error) {
+      if (signal.aborted) return;
+      clear(failure(error, () => load(query, extent, signal, exact)));
+    }
+    element.ariaBusy = null;
+  }
+
+  /** @param {import("../dom.js").Child} [content] */
+  function clear(content) {
+    draw([], [], 1);
+    fill(summary, content);
+    element.ariaBusy = null;
+  }
+
+  return { element, load, clear };
+}

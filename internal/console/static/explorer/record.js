@@ -1,0 +1,56 @@
+// Draws records and their values.
+import { h } from "../dom.js";
+import { time } from "../format.js";
+import { parse, unquote } from "../json.js";
+import { iconButton } from "../ui.js";
+
+/** @typedef {(path: string, json: string, include: boolean) => void} OnFilter */
+
+// The server does not say which fields it took the time and the level from. These are the usual ones.
+const timeKeys = /^(@?t|ts|@?time(stamp)?)$/i;
+const levelKeys = /^(@l|lvl|(log\.)?level(name)?|severity)$/i;
+
+/** @param {import("../json.js").Value} value @param {number} limit in characters */
+export function showValue({ type, text }, limit) {
+  const whole = text === '""' ? text : unquote(text);
+  return h("span", `value ${type}`, whole.slice(0, limit), whole.length > limit && h("span", "muted", "…"));
+}
+
+/** @param {string} path @param {string} json @param {OnFilter} onfilter */
+export const filterButton = (path, json, onfilter, include = true) =>
+  iconButton(include ? "+" : "−", `${include ? "Include" : "Exclude"} ${path} ${json.slice(0, 80)}`, () =>
+    onfilter(path, json, include),
+  );
+
+/** @param {string | undefined} level */
+export const levelLabel = (level) => h("span", { class: "level", "data-level": level }, level);
+
+/** Returns the cells of a record's row. The style sheet hides the columns that no row of a list fills. @param {API.Entry} entry */
+export function cells(entry) {
+  const value = parse(entry.data, entry.truncated);
+  /** @type {import("../dom.js").Child} */
+  let content = [!value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : "blank"), entry.data];
+  if (value?.type === "object" && value.members.length) {
+    const others = value.members.filter(
+      ({ key, value }) =>
+        !(entry.time && timeKeys.test(key)) && !(entry.level && levelKeys.test(key)) && unquote(value.text) !== entry.message,
+    );
+    content = [
+      entry.message && h("span", "message", entry.message),
+      others.map(({ key, value }) => [" ", h("span", "key", key, "="), showValue(value, 200)]),
+    ];
+  }
+  return [
+    h("span", "id", entry.id.startsWith("0@") ? `${entry.offset}` : entry.id),
+    h("time", {}, entry.time && time(entry.time, true)),
+    levelLabel(entry.level),
+    h("span", "content", content, entry.truncated && "…"),
+  ];
+}
+
+/** Sizes the columns of a list of rows for its entries. @param {HTMLElement} list @param {API.Entry[]} entries */
+export function fitColumns(list, entries) {
+  list.classList.toggle("no-time", !entries.some((entry) => entry.time));
+  list.classList.toggle("no-level", !entries.some((entry) => entry.level));
+  list.style.setProperty("--id-width", `${Math.max(2, ...entries.map((entry) => entry.id.replace(/^0@/, "").length))}ch`);
+}

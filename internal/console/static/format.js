@@ -1,0 +1,37 @@
+// Formats values for people. Times are in UTC and sizes in powers of 1,000, as on the command line.
+
+const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+
+export const number = whole.format;
+export const compact = short.format;
+
+/** @param {number} n @param {string} noun */
+export const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {number} perSecond */
+export const rate = (perSecond) => `${compact(Math.round(perSecond * 10) / 10)}/s`;
+
+/** @param {number} n */
+export function bytes(n) {
+  const power = Math.min(Math.floor(Math.log10(n || 1) / 3), 5);
+  return power ? `${(n / 1000 ** power).toFixed(1)} ${"kMGTP"[power - 1]}B` : `${n} B`;
+}
+
+/** @param {number} seconds */
+export function duration(seconds) {
+  const s = Math.round(seconds);
+  if (s < 60) return `${s}s`;
+  if (s < 3600) return `${Math.floor(s / 60)}m ${s % 60}s`;
+  if (s < 86400) return `${Math.floor(s / 3600)}h ${Math.floor(s / 60) % 60}m`;
+  return `${Math.floor(s / 86400)}d ${Math.floor(s / 3600) % 24}h`;
+}
+
+/** @param {string | number | undefined} when RFC 3339 or Unix milliseconds @param {boolean} [milliseconds] */
+export function time(when, milliseconds) {
+  const text = new Date(when ?? Number.NaN).toJSON();
+  return text ? text.replace("T", " ").slice(0, milliseconds ? -1 : -5) : "–";
+}
+
+/** @template T @param {Iterable<T>} items @param {(item: T) => number} value */
+export const sum = (items, value) => [...items].reduce((total, item) => total + value(item), 0);

@@ -1,0 +1,112 @@
+// Signs in, draws the navigation and shows the page that the URL names.
+import { access, call, events, setToken, token } from "./api.js";
+import { dialog, field } from "./dialog.js";
+import { fill, h, latest, reserved } from "./dom.js";
+import { alertsPage, firingBadge } from "./pages/alerts.js";
+import { logPage } from "./pages/log.js";
+import { overviewPage } from "./pages/overview.js";
+import { current } from "./route.js";
+import { toggleTheme } from "./theme.js";
+import { badge, button, empty, iconButton, link, load, notice, table } from "./ui.js";
+
+const shortcuts = [
+  ["/", "Edit the filter"],
+  ["g", "Go to an offset, ID or time"],
+  ["l", "Start or pause the live tail"],
+  ["↓ ↑ j k", "Select the next or previous record"],
+  ["PageDown PageUp", "Move by a screen"],
+  ["Home End", "Go to the first or last record"],
+  ["Enter", "Open the record, or zoom the histogram to the selection"],
+  ["← →", "Select a bar of the histogram; with Shift, several"],
+  ["-", "Zoom the histogram out"],
+  ["Esc", "Close the record or dialog, or return to the list"],
+  ["?", "Show this list"],
+];
+
+const header = h("header", "top");
+const main = h("main");
+const newSession = latest();
+document.body.append(header, main);
+
+function showShortcuts() {
+  const keys = (/** @type {string} */ names) => names.split(" ").map((name) => h("kbd", {}, name));
+  dialog("Keyboard shortcuts", table(shortcuts, { Keys: ([names]) => keys(names), Action: ([, text]) => text }));
+}
+
+/** @param {import("./dom.js").Child} [navigation] @param {import("./dom.js").Child} [account] */
+function showHeader(navigation, account) {
+  const brand = h("a", { class: "brand", href: "#/" }, h("img", { src: "static/icon.svg", alt: "" }), "jlq");
+  const tools = [iconButton("?", "Keyboard shortcuts", showShortcuts), iconButton("◐", "Switch theme", toggleTheme)];
+  fill(header, brand, navigation, h("span", "grow"), tools, account);
+}
+
+/** @param {string} [problem] */
+function signOut(problem) {
+  newSession();
+  setToken(null);
+  document.querySelector("dialog")?.close();
+  document.title = "Sign in · jlq";
+  showHeader();
+  // A header cannot hold other characters.
+  const input = h("input", { type: "password", required: true, pattern: "[ -~]+", autocomplete: "current-password" });
+  const onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    setToken(input.value.trim());
+    start();
+  };
+  const advice = h("p", {}, "Open the link that jlq serve printed, or enter the token from its token file.");
+  const content = [problem && notice(problem, "bad"), field("Token", input), h("button", "primary", "Sign in")];
+  fill(main, h("form", { class: "card stack sign-in", onsubmit }, h("h1", {}, "Sign in"), advice, content));
+  input.focus();
+}
+
+/** @param {string[]} path @param {AbortSignal} signal */
+async function render([section, name, ...rest], signal) {
+  if (!section) return overviewPage(signal);
+  if (section === "alerts") return alertsPage(signal);
+  if (section === "logs" && name) return logPage(name, rest, signal);
+  return empty("There is no such page", link("Show the logs", []));
+}
+
+function start() {
+  const given = /^#token=([!-~]+)/.exec(location.hash);
+  if (given) {
+    setToken(new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token"));
+    history.replaceState(null, "", "#/");
+  }
+  if (!token()) return signOut();
+  const session = newSession();
+  showHeader();
+  load(main, session, async () => {
+    Object.assign(access, { reason: undefined }, await call(["access"], { signal: session }));
+    const [logs, alerts] = [link("Logs", []), link(["Alerts", firingBadge(session)], ["alerts"])];
+    showHeader(h("nav", { class: "tabs", "aria-label": "Main" }, logs, alerts), [
+      !access.write && h("span", { title: access.reason }, badge("Read-only")),
+      button("Sign out", () => signOut()),
+    ]);
+
+    const view = h("div", "view");
+    const newPage = latest(session);
+    /** @type {string} */
+    let shown;
+    const route = () => {
+      const { path } = current();
+      if (shown === JSON.stringify(path)) return; // A page follows its own parameters.
+      shown = JSON.stringify(path);
+      document.querySelector("dialog")?.close();
+      document.title = [path[1] ?? (path[0] === "alerts" ? "Alerts" : "Logs"), "jlq"].join(" · ");
+      logs.ariaCurrent = path[0] === "alerts" ? null : "page";
+      alerts.ariaCurrent = path[0] === "alerts" ? "page" : null;
+      const signal = newPage();
+      load(view, signal, () => render(path, signal));
+    };
+    addEventListener("hashchange", route, { signal: session });
+    route();
+    return view;
+  });
+}
+
+events.addEventListener("unauthorized", () => signOut("The server did not accept the token."));
+addEventListener("hashchange", () => location.hash.startsWith("#token=") && start());
+addEventListener("keydown", (event) => event.key === "?" && !reserved(event) && showShortcuts());
+start();

@@ -1,0 +1,78 @@
+// Alert rules, their state and recent notifications.
+import { call } from "../api.js";
+import { h } from "../dom.js";
+import { duration, number, plural, time } from "../format.js";
+import { badge, card, empty, link, polled, table } from "../ui.js";
+import { age } from "./groups.js";
+
+/** @param {AbortSignal} signal @returns {Promise<API.Alerts>} */
+const fetchAlerts = (signal) => call(["alerts"], { signal });
+
+/** @param {{state: string}} alert */
+const firing = ({ state }) => state === "firing";
+
+/** @param {API.Subject} subject */
+const state = (subject) => badge(subject.state, firing(subject) ? "bad" : "good");
+
+/** @param {API.Subject} subject */
+const groupLink = ({ log, group }) => link(`${log} / ${group}`, ["logs", log, "groups", group]);
+
+/** The number of firing alerts, for the navigation. Pages report errors, so this does not. @param {AbortSignal} signal */
+export const firingBadge = (signal) =>
+  polled(signal, async (signal) => {
+    const count = (await fetchAlerts(signal).catch(() => undefined))?.alerts.filter(firing).length;
+    return count ? badge(`${number(count)} firing`, "bad") : null;
+  });
+
+/** @param {AbortSignal} signal */
+export function alertsPage(signal) {
+  const content = polled(signal, async (signal) => {
+    const { rules, alerts, events } = await fetchAlerts(signal);
+    if (!rules.length) {
+      const advice = ["To watch lag, age and dead letters, start the server with ", h("code", {}, "--alerts FILE"), "."];
+      return card("Alerts", null, empty("No alert rules", advice));
+    }
+    const states = table(
+      alerts.toSorted((a, b) => Number(firing(b)) - Number(firing(a))),
+      {
+        State: state,
+        Rule: (alert) => alert.rule,
+        Group: (alert) => [groupLink(alert), alert.error && h("div", "problem", alert.error)],
+        ">Lag": (alert) => number(alert.lag),
+        ">Oldest unconsumed": age,
+        ">Dead letters": (alert) => number(alert.dead_letters),
+        ">Since (UTC)": (alert) => time(alert.since),
+      },
+      empty("Nothing to watch", "No consumer group matches a rule."),
+    );
+    const limits = table(rules, {
+      Rule: (rule) => rule.name,
+      Log: (rule) => h("code", {}, rule.log),
+      Group: (rule) => h("code", {}, rule.group),
+      "Fires when": (rule) => [
+        rule.max_lag !== undefined && badge(`lag > ${number(rule.max_lag)}`),
+        rule.max_age_seconds !== undefined && badge(`age > ${duration(rule.max_age_seconds)}`),
+        rule.max_dead_letters !== undefined && badge(`dead letters > ${number(rule.max_dead_letters)}`),
+      ],
+      Notifies: (rule) => rule.notify?.join(", ") || "–",
+      ">Covers": (rule) => badge(plural(rule.matched, "group"), rule.matched ? "" : "warn"),
+    });
+    const history = table(
+      events,
+      {
+        "Time (UTC)": (event) => time(event.time),
+        State: state,
+        Group: groupLink,
+        Summary: (event) => h("div", "wrap", event.summary),
+        Notifications: (event) =>
+          event.deliveries.map(({ receiver, state, attempts, error }) => [
+            badge(`${receiver}: ${state}`, state === "sent" ? "good" : state === "failed" ? "bad" : "warn"),
+            error && h("div", "problem", `${error} (${plural(attempts, "attempt")})`),
+          ]),
+      },
+      empty("No changes", "No alert has fired since the server started."),
+    );
+    return [card("Alerts", null, states), card("Rules", null, limits), card("Recent changes", null, history)];
+  });
+  return h("div", "page", content);
+}

@@ -1,0 +1,77 @@
+// The checkpoints of an audit log, its verification and proofs.
+import { call, download, recordID } from "../api.js";
+import { h, latest } from "../dom.js";
+import { time } from "../format.js";
+import { button, card, empty, load, notice, polled, table, toast } from "../ui.js";
+
+/** @param {API.Range} range */
+const offsets = ({ from, to }) => (to > from ? `${from} to ${to - 1}` : "none");
+
+/** @param {API.Log} log @param {string} offset an offset or a record ID */
+export const downloadProof = (log, offset) =>
+  toast(download(["logs", log.name, "proof"], { params: { offset } }, `${log.name}-${offset}.proof`), "Downloaded the proof.");
+
+/** @param {API.Log} log @param {AbortSignal} signal */
+async function verify(log, signal) {
+  /** @type {API.Audit} */
+  const { ok, problems, partitions } = await call(["logs", log.name, "audit"], { signal });
+  return [
+    ok
+      ? notice("The records match the key that the log names. To check who signed them, run jlq verify --public-key.", "good")
+      : notice("The log failed verification.", "bad"),
+    problems.map((problem) => notice(problem, "warn")),
+    table(partitions, {
+      Origin: (p) => h("code", {}, p.origin),
+      Key: (p) => h("code", {}, p.key),
+      ">Verified": (p) => offsets(p.verified),
+      ">Trimmed": (p) => offsets(p.trimmed),
+      ">Unsigned": (p) => offsets(p.unsigned),
+    }),
+  ];
+}
+
+/** @param {API.Log} log @param {AbortSignal} signal */
+export function auditTab(log, signal) {
+  /** @param {AbortSignal} signal */
+  const checkpoints = async (signal) => {
+    /** @type {API.Stat} */
+    const stat = await call(["logs", log.name, "stat"], { signal });
+    const rows = table(
+      (stat.partitions ?? [stat]).flatMap((partition) => partition.audit ?? []),
+      {
+        Origin: (audit) => h("code", {}, audit.origin),
+        ">Signed records": (audit) => offsets({ from: audit.first, to: audit.next }),
+        ">Signed at (UTC)": (audit) => time(audit.time),
+      },
+      empty("No checkpoint", "Verify the log to find out why."),
+    );
+    return card("Checkpoints", null, rows);
+  };
+
+  const report = h("div", {}, empty("Not verified yet", "Verification reads every record and compares it with the checkpoint."));
+  const restart = latest(signal);
+  const start = button("Verify", () => {
+    const signal = restart();
+    load(report, signal, () => verify(log, signal), "Verifying…");
+  });
+
+  const example = log.kind === "topic" ? recordID(log, 0, 42) : "42";
+  const offset = h("input", { required: true, "aria-label": "Record to prove", placeholder: `Record, such as ${example}` });
+  const onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    downloadProof(log, offset.value.trim());
+  };
+  const form = h("form", { class: "actions", onsubmit }, offset, h("button", {}, "Download proof"));
+  const advice = [
+    "A proof shows that one record is in the log. Anyone with the public key can test it with ",
+    h("code", {}, "jlq audit check"),
+    ".",
+  ];
+  return h(
+    "div",
+    "page",
+    polled(signal, checkpoints, { interval: 15000 }),
+    card("Verification", start, report),
+    card("Proof", form, h("p", {}, advice)),
+  );
+}

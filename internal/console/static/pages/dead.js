@@ -1,0 +1,99 @@
+// The pending dead letters of a group.
+import { call, request } from "../api.js";
+import { action } from "../dialog.js";
+import { h } from "../dom.js";
+import { number, plural, time } from "../format.js";
+import { elements, member, parse } from "../json.js";
+import { badge, button, card, empty, link, polled, table } from "../ui.js";
+
+const pageSize = 25;
+const shownCharacters = 2000;
+
+/** @param {string[]} path of the group in the API @param {string} [id] of one dead letter; the default is all */
+function actions(path, id) {
+  const what = id ? `dead letter ${id}` : "all dead letters";
+  /** @param {string} verb @param {string} done */
+  const run = (verb, done) => async () => {
+    /** @type {{count: number}} */
+    const { count } = await call([...path, "dead", verb], { method: "POST", body: id ? { ids: [id] } : { all: true } });
+    return `${done} ${plural(count, "dead letter")}.`;
+  };
+  return h(
+    "span",
+    "actions",
+    action(id ? "Redrive" : "Redrive all", {
+      title: `Redrive ${what}`,
+      text: "A redriven record is delivered to this group again.",
+      run: run("redrive", "Queued"),
+    }),
+    action(id ? "Skip" : "Skip all", {
+      title: `Skip ${what}`,
+      text: "A skipped record is no longer pending, and is not delivered to this group again.",
+      run: run("skip", "Skipped"),
+      danger: true,
+    }),
+  );
+}
+
+/** @param {string[]} path of the group in the API @param {AbortSignal} signal */
+export function deadLettersCard(path, signal) {
+  // The number skipped by each page up to the current one. Large records make pages shorter than pageSize.
+  const starts = [0];
+  let end = 0;
+  const turned = new EventTarget();
+  /** @param {string} label @param {boolean} disabled @param {() => void} move */
+  const turn = (label, disabled, move) =>
+    button(
+      label,
+      () => {
+        move();
+        turned.dispatchEvent(new Event("change"));
+      },
+      { disabled },
+    );
+
+  /** @param {AbortSignal} signal @returns {Promise<HTMLElement>} */
+  const render = async (signal) => {
+    const skip = starts[starts.length - 1];
+    const text = await (await request([...path, "dead"], { params: { limit: pageSize, skip }, signal })).text();
+    /** @type {{count: number, dead: API.DeadLetter[]}} */
+    const { count, dead } = JSON.parse(text);
+    if (skip && !dead.length) {
+      starts.pop();
+      return render(signal);
+    }
+    end = skip + dead.length;
+    const exact = elements(parse(text), "dead");
+    const letters = dead.map((letter, i) => ({
+      ...letter,
+      id: `${letter.partition}@${letter.offset}`,
+      data: member(exact[i], "record")?.text ?? atob(letter.record_b64 ?? ""),
+    }));
+    const rows = table(
+      letters,
+      {
+        Record: ({ id, redriving }) => [
+          link(id, path.slice(0, 2), { at: id, record: id }),
+          redriving && badge("redriving", "warn"),
+        ],
+        "Failed (UTC)": (letter) => time(letter.time),
+        ">Attempts": (letter) => number(letter.attempts),
+        "Error and content": ({ error, data }) => [
+          h("div", "problem", error),
+          h("code", "excerpt", data.slice(0, shownCharacters), data.length > shownCharacters && "…"),
+        ],
+        ">Actions": ({ id }) => actions(path, id),
+      },
+      empty("No dead letters", "Records that fail every attempt appear here."),
+    );
+    const pager = h(
+      "footer",
+      {},
+      h("span", "muted", `${number(skip + 1)}–${number(end)} of ${number(count)}`),
+      turn("Previous", !skip, () => starts.length > 1 && starts.pop()),
+      turn("Next", end >= count, () => starts.at(-1) !== end && starts.push(end)),
+    );
+    return card("Dead letters", count > 0 && actions(path), rows, count > dead.length && pager);
+  };
+  return polled(signal, render, { trigger: turned });
+}

@@ -1,0 +1,108 @@
+// The consumer groups of a log, and the progress of one.
+import { call, recordID } from "../api.js";
+import { color, timeChart } from "../chart.js";
+import { action, field, readOnlyNotice } from "../dialog.js";
+import { fill, h, patch } from "../dom.js";
+import { duration, number, plural, time } from "../format.js";
+import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
+import { deadLettersCard } from "./dead.js";
+import { deadLetters } from "./overview.js";
+
+/** @param {API.Group} group */
+const state = (group) => (group.active ? badge("active", "good") : badge("idle"));
+
+/** @param {{lag: number, age_seconds: number}} backlog */
+export const age = ({ lag, age_seconds }) => (lag ? duration(age_seconds) : "–");
+
+/** @param {API.Log} log @param {AbortSignal} signal */
+export function groupsTab({ name }, signal) {
+  const content = polled(signal, async (signal) => {
+    /** @type {API.Log} */
+    const { groups } = await call(["logs", name], { signal });
+    const rows = table(
+      groups,
+      {
+        Group: ({ group }) => link(group, ["logs", name, "groups", group]),
+        State: state,
+        ">Lag": (group) => number(group.lag),
+        ">Oldest unconsumed": age,
+        ">Dead letters": (group) => deadLetters(group.dead_letters),
+      },
+      empty("No consumer groups", "A group appears when it first reads, as with ", h("code", {}, "jlq consume -g NAME"), "."),
+    );
+    return card("Consumer groups", null, rows);
+  });
+  return h("div", "page", content);
+}
+
+/** @param {string} group @param {string[]} path of the group in the API */
+function resetAction(group, path) {
+  /** @param {string} to @param {boolean} dry_run @param {AbortSignal} [signal] @returns {Promise<API.Moved>} */
+  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run }, signal });
+  return action("Reset", {
+    title: `Reset the offsets of ${group}`,
+    text: "Moving back delivers records again, and moving forward skips them. All leases end.",
+    fields: () =>
+      field("New position: start, end, N, -N, @TIME or a record ID", h("input", { name: "to", value: "start", required: true })),
+    preview: async ({ to }, signal) =>
+      table((await seek(to, true, signal)).moved, {
+        Partition: (move) => `${move.partition}`,
+        ">From": (move) => `${move.from}`,
+        ">To": (move) => `${move.to}`,
+        Effect: ({ from, to }) =>
+          from === to ? "none" : `${to < from ? "repeats" : "skips"} ${plural(Math.abs(to - from), "record")}`,
+      }),
+    run: async ({ to }) => `Reset ${plural((await seek(to, false)).moved.length, "partition")}.`,
+  });
+}
+
+/** @param {string} name @param {API.Log} log @param {AbortSignal} signal */
+export function groupTab(name, log, signal) {
+  const path = ["logs", log.name, "groups", name];
+  const plot = h("div", { class: "chart tall", role: "img", "aria-label": "Lag since the server started" });
+  const reading = h("span", "muted");
+  const chart = timeChart(plot, signal, [{ stroke: color("accent"), fill: color("tint"), width: 2 }], {
+    cursor: { y: false, drag: { x: false } },
+    hooks: {
+      setCursor: [
+        ({ cursor: { idx }, data }) =>
+          fill(reading, typeof idx === "number" && `${time(data[0][idx])} UTC: ${plural(data[1][idx] ?? 0, "record")}`),
+      ],
+    },
+  });
+  const tables = h("div", "stack");
+  const details = h("div", { class: "stack", hidden: true }, card("Lag", reading, plot), tables, deadLettersCard(path, signal));
+
+  const summary = polled(signal, async (signal) => {
+    /** @type {API.GroupDetail} */
+    const group = await call(path, { signal });
+    details.hidden = false;
+    // The history can be empty or several seconds old, so the line ends at the current value.
+    const history = group.history.map((point) => [Date.parse(point.time), point.lag]);
+    history.push([(history.at(-1)?.[0] ?? Date.now()) + 1000, group.lag]);
+    chart.setData([history.map(([at]) => at), history.map(([, lag]) => lag)]);
+
+    const partitions = table(group.partitions, {
+      Partition: (p) => [`${p.partition}`, p.problem && h("div", "problem", p.problem)],
+      Member: (p) => p.member?.name || p.member?.id || "–",
+      ">Committed": (p) => link(`${p.committed}`, ["logs", log.name], { at: recordID(log, p.partition, p.committed) }),
+      ">Next": (p) => `${p.next}`,
+      ">Lag": (p) => number(p.lag),
+      ">Lost to trimming": (p) => number(p.lost),
+      ">Oldest unconsumed": age,
+    });
+    const members = table(
+      group.members,
+      { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, ">Joined (UTC)": (m) => time(m.since) },
+      empty("No members", "No consumer of this group is running."),
+    );
+    patch(tables, card("Partitions", resetAction(name, path), partitions), card("Members", null, members));
+    return tiles({
+      Group: [name, state(group)],
+      Lag: number(group.lag),
+      "Oldest unconsumed": age(group),
+      "Dead letters": number(group.dead_letters),
+    });
+  });
+  return h("div", "page", readOnlyNotice(), summary, details);
+}
