@@ -31,7 +31,7 @@ export function timeChart(element, signal, series, options) {
       width: 0,
       height: 0,
       ms: 1,
-      padding: [14, 24, 0, 0],
+      padding: [14, 32, 0, 0],
       tzDate: (at) => uPlot.tzDate(new Date(at), "Etc/UTC"),
       legend: { show: false },
       scales: { y: { range: (_chart, _min, max) => [0, Math.max(max * 1.05, 1)] } },

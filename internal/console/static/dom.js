@@ -13,6 +13,7 @@ const escapes = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 function nodes(child) {
   if (Array.isArray(child)) return child.flatMap(nodes);
   if (typeof child !== "string") return child instanceof Node ? [child] : [];
+  if (!hidden.test(child)) return child ? [child] : [];
   return child.split(hidden).map((part, i) => {
     if (i % 2 === 0) return part;
     const name = escapes[part] ?? `\\u${part.charCodeAt(0).toString(16).padStart(4, "0")}`;
@@ -31,14 +32,13 @@ export function h(tag, attributes = {}, ...children) {
     if (typeof value === "function") element.addEventListener(name.slice(2), /** @type {EventListener} */ (value));
     else if (value !== undefined && value !== false) element.setAttribute(name, value === true ? "" : String(value));
   }
-  fill(element, children);
+  for (const node of nodes(children)) element.append(node);
   return element;
 }
 
 /** Replaces the content of an element. @param {Element} element @param {Child[]} children */
 export function fill(element, ...children) {
-  element.replaceChildren();
-  for (const node of nodes(children)) if (node) element.append(node);
+  element.replaceChildren(...nodes(children));
 }
 
 /**

@@ -31,7 +31,7 @@ function stepFor(times) {
 /** Returns the fraction of the records to count, or undefined for all. @param {import("./position.js").Extent} extent */
 export function sampleFor({ from, to }) {
   const records = distance(from, to);
-  return records > 2e6 ? 2e5 / records : undefined;
+  return records > 2e6 ? 1e5 / records : undefined;
 }
 
 /**
@@ -78,8 +78,10 @@ export function histogram(log, signal, on) {
     const part = to - from < bars.length;
     const items = stack.map((level, i) => {
       if (!bars.some((bar) => bar[i])) return null;
-      const total = sum(bars.slice(from, to), (bar) => bar[i]);
-      const label = [level === "none" ? "no level" : level, h("b", {}, estimated ? compact(total) : number(total))];
+      const total = (/** @type {number[][]} */ some) => (estimated ? compact : number)(sum(some, (bar) => bar[i]));
+      const figure = h("b", {}, total(bars.slice(from, to)));
+      figure.style.minWidth = `${total(bars).length}ch`; // Otherwise the legend would shift under a moving pointer.
+      const label = [level === "none" ? "no level" : level, figure];
       return button(label, () => on.filter("level()", level === "none" ? "null" : `"${level}"`, true), { "data-level": level });
     });
     const range = part ? `${time(timeOf(from), step.ms < 1000)} UTC` : `${time(start).slice(0, 10)} UTC · ${step.every} per bar`;

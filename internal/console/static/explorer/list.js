@@ -7,6 +7,7 @@ import { cells, fitColumns } from "./record.js";
 
 const rowHeight = 24; // The height of .row in the style sheet.
 const margin = 60; // Rows from an end of the window at which the next page is loaded.
+const liveInterval = 200; // Milliseconds. Replacing every row in every frame would leave no time to read the stream.
 
 /** @typedef {import("./window.js").RecordWindow} RecordWindow */
 
@@ -30,7 +31,7 @@ export class RecordList {
   #dragging = false;
   /** Whether the last matching record was in sight when the list was last drawn. */
   #atEnd = false;
-  #frame = 0;
+  #timer = 0;
   #on;
   #sheet = h("div", "sheet");
   #scroller = h("div", { class: "scroller rows", role: "listbox", tabindex: 0, "aria-label": "Records" }, this.#sheet);
@@ -50,6 +51,7 @@ export class RecordList {
     this.#scroller.addEventListener("keydown", (event) => this.#key(event));
     this.#slider.addEventListener("input", () => on.seek(this.#slider.valueAsNumber));
     const ondrag = (/** @type {Event} */ event) => {
+      if (this.#dragging) this.focus();
       this.#dragging = event.type === "pointerdown" && event.target === this.#slider;
     };
     for (const type of ["pointerdown", "pointerup", "pointercancel"]) addEventListener(type, ondrag, { signal });
@@ -100,13 +102,13 @@ export class RecordList {
     fill(this.#overlay, content);
   }
 
-  /** Shows the end of the window in the next frame, however often it has changed by then. */
+  /** Shows the end of the window soon, however often it has changed by then. */
   showEnd() {
-    this.#frame ||= requestAnimationFrame(() => {
-      this.#frame = 0;
+    this.#timer ||= window.setTimeout(() => {
+      this.#timer = 0;
       fill(this.#overlay);
       this.#draw(true);
-    });
+    }, liveInterval);
   }
 
   /** The indexes of the first row in sight and of the row after the last whole one. */
@@ -117,8 +119,8 @@ export class RecordList {
 
   #report() {
     // The user's scrolling overrides a pending move to the end.
-    cancelAnimationFrame(this.#frame);
-    this.#frame = 0;
+    clearTimeout(this.#timer);
+    this.#timer = 0;
     if (this.#source) this.#on.scroll(this.#atEnd ? undefined : this.#source.records.entries[this.#sight[0]]);
   }
 
@@ -150,7 +152,8 @@ export class RecordList {
     const above = first === 0 && !records.moreBefore ? 0 : distance(extent.from, records.cursorAt(first));
     const below = this.#atEnd ? 0 : distance(records.cursorAt(end), extent.to);
     this.#slider.hidden = this.#atEnd && above === 0;
-    if (!this.#dragging) this.#slider.valueAsNumber = above / (above + below || 1);
+    // A slider in use is left alone, because rounding to a record could undo each small step.
+    if (!this.#dragging && !this.#slider.matches(":focus-visible")) this.#slider.valueAsNumber = above / (above + below || 1);
 
     if (records.moreAfter && entries.length - end < margin) this.#extend(false);
     else if (records.moreBefore && first < margin) this.#extend(true);
@@ -193,7 +196,8 @@ export class RecordList {
   #key(event) {
     if (reserved(event)) return;
     const [first, end] = this.#sight;
-    const step = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: end - first, PageUp: first - end, Enter: 0 }[event.key];
+    const screen = Math.floor(this.#scroller.clientHeight / rowHeight);
+    const step = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: screen, PageUp: -screen, Enter: 0 }[event.key];
     if (event.key === "Home" || event.key === "End") this.#on.seek(event.key === "Home" ? 0 : 1);
     else if (step === undefined) return;
     event.preventDefault();

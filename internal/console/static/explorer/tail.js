@@ -1,6 +1,9 @@
 // Follows a log through server-sent events. EventSource is of no use here, because it cannot send the token.
 import { APIError, delay, request } from "../api.js";
 
+// The server writes the fields in this order, and JSON data takes one line.
+const eventFields = /^(?:event: (\w+)\n)?(?:id: ([^\n]*)\n)?data: (.*)/s;
+
 /**
  * Runs until the signal aborts or the server reports an error. It reconnects where it left off.
  * @param {string} log @param {import("../route.js").Params} query including the cursor to start at @param {AbortSignal} signal
@@ -23,9 +26,7 @@ export async function follow(log, query, signal, on) {
         rest = blocks.pop() ?? "";
         const entries = [];
         for (const block of blocks) {
-          const { id, event, data } = Object.fromEntries(
-            block.split("\n").map((line) => [line.slice(0, line.indexOf(":")), line.slice(line.indexOf(":") + 1).trim()]),
-          );
+          const [, event, id, data] = eventFields.exec(block) ?? [];
           if (id) headers["Last-Event-ID"] = id;
           if (!event && data) entries.push(JSON.parse(data));
           else if (event === "ready") on.connected(true);

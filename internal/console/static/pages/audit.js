@@ -63,7 +63,7 @@ export function auditTab(log, signal) {
   };
   const form = h("form", { class: "actions", onsubmit }, offset, h("button", {}, "Download proof"));
   const advice = [
-    "A proof shows that one record is in the log. Anyone with the public key can test it with ",
+    "A proof shows that one record is in the log. Anyone with the record and the public key can test it with ",
     h("code", {}, "jlq audit check"),
     ".",
   ];

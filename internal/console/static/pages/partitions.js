@@ -46,8 +46,9 @@ const deleteAction = (path, partition) =>
       /** @type {API.Deletion} */
       const plan = await call([...path, partition], { method: "DELETE", params: { force, dry_run: true }, signal });
       const [{ records, bytes: size, against = [] }] = plan.partitions;
-      if (against.length && !force) throw new Error(against.join("; "));
-      return [`This deletes ${plural(records, "record")} (${bytes(size)}).`, ...against].map((text) => notice(text, "warn"));
+      const objections = against.map((reason) => `The partition ${reason}.`);
+      if (against.length && !force) throw new Error(objections.join(" "));
+      return [`This deletes ${plural(records, "record")} (${bytes(size)}).`, ...objections].map((text) => notice(text, "warn"));
     },
     run: async ({ force }) => {
       await call([...path, partition], { method: "DELETE", params: { force } });
