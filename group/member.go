@@ -168,9 +168,16 @@ func (m *Member) Partitions() []int {
 // Commit requests a background commit of the finished records. It does not wait.
 func (m *Member) Commit() { poke(m.asked) }
 
-// CommitSync commits the finished records and returns once the commit is
-// durable.
-func (m *Member) CommitSync() error { return m.save(*m.list.Load()) }
+// CommitSync commits the finished records, including redriven ones, and returns once
+// the commit is durable.
+func (m *Member) CommitSync() error {
+	streams := *m.list.Load()
+	err := m.save(streams)
+	for i := 0; i < len(streams) && err == nil; i++ {
+		err = streams[i].saveRedrive()
+	}
+	return err
+}
 
 // Close stops delivery, waits up to Options.DrainTimeout for messages in flight,
 // commits, and releases the partitions. Later calls return the same result.

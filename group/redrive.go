@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/vfs"
@@ -18,6 +19,8 @@ type redrive struct {
 	next   time.Time // when to poll again
 	seen   vfs.Info  // version of redrive.json that wanted was read from
 	failed string    // last delivery error reported to the consumer
+
+	saving sync.Mutex // held while done is saved, before the stream's lock
 }
 
 // finish records that a redriven dead letter was processed.
@@ -59,6 +62,8 @@ func (s *stream) pollRedrive(now time.Time) error {
 // saveRedrive marks finished redrives as settled. After an earlier crash they are
 // delivered again.
 func (s *stream) saveRedrive() error {
+	s.redrive.saving.Lock()
+	defer s.redrive.saving.Unlock()
 	s.mu.Lock()
 	done := slices.Clone(s.redrive.done)
 	s.mu.Unlock()

@@ -263,3 +263,17 @@ func TestRedriveOutlastsAFullDisk(t *testing.T) {
 		require.Empty(t, listed(t, g))
 	})
 }
+
+func TestCommitSyncSettlesRedrivenRecords(t *testing.T) {
+	bubble(t, 1, Options{MaxAttempts: 2, CommitEvery: -1}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		kill(t, m, 0)
+		_, err := g.Redrive(t.Context(), nil)
+		require.NoError(t, err)
+		time.Sleep(2 * redrivePoll)
+		take(t, m, 1)[0].Ack()
+		require.NoError(t, m.CommitSync())
+		require.Empty(t, listed(t, open(t, mem.Kill(), "log", Options{})))
+		require.Error(t, m.Close(), "its file system is gone")
+	})
+}
