@@ -14,7 +14,7 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		return func(error) {}
 	}
 	scope := ""
-	if r.timed() || r.Range.From.Kind != AtStart || r.Range.To.Kind != AtEnd {
+	if r.timed() || !r.wholeRange() {
 		scope = "in the selected range, "
 	}
 	watch := r.Filter.compiled.Watch(r.Follow || piped, func(warning error) {

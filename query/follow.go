@@ -51,7 +51,7 @@ func (in *input) arrivals(live records) arrivals {
 // followStart finds the position from which to follow a single log. It does so before
 // following begins, because the search must not count as idle time.
 func (r *run) followStart(in *input) (records, error) {
-	from := r.Range.From
+	from, _ := in.bounds()
 	search := r.Take.kind == takeLast && r.Take.n > 0 && r.searchesLast()
 	if from.Kind == AtEnd || r.Take.kind == takeLast && !search {
 		if from = (Bound{Kind: BeforeEnd}); r.Take.kind == takeLast {

@@ -53,6 +53,10 @@ type Query struct {
 	// Range limits the query to a contiguous part of the log.
 	Range Range
 
+	// Spans replaces the bounds of Range in the partitions that it lists; see [Source.Spans].
+	// With Follow, only their starts apply.
+	Spans map[int]reader.Span
+
 	// Times selects records by their timestamps, if Since or Until is set. Its
 	// other fields also apply to the times in Range, and Field applies to Order.
 	// A partition without timestamps is omitted with a [Warning] event. If no
@@ -239,7 +243,7 @@ func (q *Query) validate() error {
 		return fmt.Errorf("query: Fraction %v is not between 0 and 1", q.Take.fraction)
 	case q.Follow && (q.Range.To.Kind != AtEnd || !q.Times.Until.IsZero()):
 		return errors.New("query: Follow requires a range without an end")
-	case q.Follow && kind == takeLast && (q.Range.From.Kind != AtStart || q.timed()):
+	case q.Follow && kind == takeLast && (!q.wholeRange() || q.timed()):
 		return errors.New("query: Follow starts at either a range or the Last records; set only one")
 	}
 	return nil
@@ -254,7 +258,10 @@ func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
 
 func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() || q.timed() }
-func (q *Query) wholeRange() bool      { return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd }
+
+func (q *Query) wholeRange() bool {
+	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && q.Spans == nil
+}
 
 // needsRandomAccess reports whether one forward pass in bounded memory cannot answer q.
 func (q *Query) needsRandomAccess() bool {

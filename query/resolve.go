@@ -124,7 +124,8 @@ func (in *input) trimBlankLines() error {
 }
 
 func (in *input) resolve(n need) (err error) {
-	r, from, to := in.run, in.run.Range.From, in.run.Range.To
+	r := in.run
+	from, to := in.bounds()
 
 	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
 		switch uncounted, err := in.log.Uncounted(); {

@@ -92,6 +92,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
 		return Stats{}, err
 	}
+	if r.Spans != nil && (s.streamed || s.members != nil) {
+		return Stats{}, errNoSpans
+	}
 	if r.source, err = s.narrow(r.Range); err != nil {
 		return Stats{}, err
 	}
