@@ -10,6 +10,7 @@ package ingest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,10 +162,6 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 
 // store appends the valid items and rejects the others, in input order.
 func (a *Appender) store(name string, items []item) error {
-	write := a.writePartition
-	if a.Topic != nil {
-		write = a.writeTopic
-	}
 	for len(items) > 0 {
 		n := 0
 		for n < len(items) && items[n].err == nil {
@@ -177,25 +174,37 @@ func (a *Appender) store(name string, items []item) error {
 			items = items[1:]
 			continue
 		}
-		a.ids = a.ids[:0]
-		stored, err := write(items[:n])
-		a.Result.Stored += uint64(stored)
+		stored, err := a.write(items[:n])
 		// The log validates a whole batch before it stores any of it, so records are
 		// checked here only after a failure.
 		if err != nil && stored == 0 && a.markInvalid(items[:n]) {
 			continue
 		}
-		if a.Ack != nil && stored > 0 {
-			if ackErr := a.Ack(a.ids); err == nil {
-				err = ackErr
-			}
-		}
-		if err != nil {
+		if err := a.acknowledge(stored, err); err != nil {
 			return err
 		}
 		items = items[n:]
 	}
 	return nil
+}
+
+// write appends items as one batch and leaves their IDs in a.ids.
+func (a *Appender) write(items []item) (stored int, err error) {
+	if a.ids = a.ids[:0]; a.Topic != nil {
+		stored, err = a.writeTopic(items)
+	} else {
+		stored, err = a.writePartition(items)
+	}
+	a.Result.Stored += uint64(stored)
+	return stored, err
+}
+
+// acknowledge passes the records that write stored to Ack, even if write failed with err.
+func (a *Appender) acknowledge(stored int, err error) error {
+	if a.Ack == nil || stored == 0 {
+		return err
+	}
+	return cmp.Or(err, a.Ack(a.ids))
 }
 
 // markInvalid validates items and reports whether any is invalid.

@@ -41,6 +41,8 @@ func (d *decoder) reframed() bool {
 	return kind == frame.Values || kind == frame.Array || kind == frame.CRI
 }
 
+func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, " \t\r")) == 0 }
+
 // maxBlankBytes bounds the blank lines that are held back. More of them are invalid records.
 const maxBlankBytes = 64 << 10
 
@@ -56,7 +58,7 @@ type blankLines struct {
 func (b *blankLines) filter(items []item) []item {
 	n := len(items)
 	for ; n > 0; n-- {
-		if it := &items[n-1]; it.err != nil || len(bytes.TrimLeft(it.data, " \t\r")) > 0 || b.validate.Check(it.data, 0) == nil {
+		if it := &items[n-1]; it.err != nil || !isBlank(it.data) || b.validate.Check(it.data, 0) == nil {
 			break
 		}
 	}

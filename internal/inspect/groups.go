@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/group"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
 )
@@ -26,6 +27,19 @@ func DeadLetterGroups(path string) ([]string, error) {
 		return nil, nil
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
+}
+
+// CheckDeadLetterGroup returns [group.ErrNotRegistered] unless a group exists or has written
+// dead letters. logger may be nil.
+func CheckDeadLetterGroup(path, name string, logger *slog.Logger) error {
+	names, err := DeadLetterGroups(path)
+	if err == nil && !slices.Contains(names, name) {
+		names, err = group.List(path, &group.Options{Logger: logger})
+	}
+	if err == nil && !slices.Contains(names, name) {
+		return group.ErrNotRegistered
+	}
+	return err
 }
 
 // ExportOffsets encodes the offsets of all groups in EQueue's format. A log outside
