@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/spell"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -89,7 +89,7 @@ func (c *configCommand) parseUnset(text string) error {
 	for name := range strings.SplitSeq(text, ",") {
 		i := slices.Index(names, strings.ReplaceAll(name, "_", "-"))
 		if i < 0 {
-			return fmt.Errorf("want %s%s", strings.Join(names, ", "), help.DidYouMean(help.Nearest(name, names)))
+			return fmt.Errorf("want %s%s", strings.Join(names, ", "), spell.DidYouMean(spell.Nearest(name, names)))
 		}
 		c.unset |= settingUsage[i].Setting
 	}

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/filter"
 	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/grammar"
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/render"
@@ -197,7 +198,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		c.start = rangeFlag{query.Range{From: query.Bound{Kind: query.AtTime, Time: c.since.time}, Single: true}, "@" + stamp(c.since.time), true}
 	}
 	if c.start.given {
-		if c.opts.Start, err = groupOffset(cmd, c.start.Range, c.start.text); err != nil {
+		if c.opts.Start, err = grammar.GroupOffset(c.start.Range, c.start.text, timeSearchOf(cmd)); err != nil {
 			return badUsage(cmd, "-o: %w", err)
 		}
 	}
@@ -206,7 +207,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 			return err
 		}
 		// A group is not read by a query, so consume watches the filter itself.
-		f, err := filter.CompileAt(c.where.text(), zoneOf(cmd).now())
+		f, err := filter.CompileAt(c.where.Text(), zoneOf(cmd).now())
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -81,17 +80,11 @@ original records stay in the log.`,
 // groups returns the group given with -g, or all groups with dead letters. It
 // rejects an unknown group, because an empty list would hide a misspelled name.
 func (c *deadCommand) groups(path string) ([]string, error) {
+	if c.group != "" {
+		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(path, c.group, c.warner()), path, c.group)
+	}
 	names, err := inspect.DeadLetterGroups(path)
-	if err != nil || c.group == "" {
-		return names, groupError(err, path)
-	}
-	if !slices.Contains(names, c.group) {
-		names, err = group.List(path, &group.Options{Logger: c.warner()})
-		if err == nil && !slices.Contains(names, c.group) {
-			err = group.ErrNotRegistered
-		}
-	}
-	return []string{c.group}, groupError(err, path, c.group)
+	return names, groupError(err, path)
 }
 
 func (c *deadCommand) list(cmd *cobra.Command, args []string) error {

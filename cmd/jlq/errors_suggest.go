@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/spell"
 	"example.com/jlq/query"
 )
 
@@ -57,7 +58,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok && isTailFormat(cmd, e.GetFlag()) {
 		value := e.GetValue()
-		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || help.Nearest(value, format.Names) == "") {
+		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || spell.Nearest(value, format.Names) == "") {
 			hint = followHint(value)
 		}
 	} else if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && isTailFormat(cmd, e.GetFlag()) {

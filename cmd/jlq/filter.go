@@ -68,18 +68,18 @@ func (a *app) filterCmd() *cobra.Command {
 			if logs = args; len(args) > 0 {
 				last := args[len(args)-1]
 				isLog := last == stdinArg || last != "." && exists(last)
-				if !isLog || len(args) > 1 && f.where.level == 0 {
-					logs, f.where.expr = args[:len(args)-1], last
+				if !isLog || len(args) > 1 && f.where.Level == 0 {
+					logs, f.where.Expr = args[:len(args)-1], last
 				}
 			}
-			if len(a.orStdin(logs)) == 0 || len(logs) == len(args) && f.where.level == 0 {
+			if len(a.orStdin(logs)) == 0 || len(logs) == len(args) && f.where.Level == 0 {
 				return wantArgs(2, -1, "a LOG and an EXPR")(cmd, args)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := f.where.compile(cmd); err != nil && exists(f.where.expr) && !exists(args[0]) {
-				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(f.where.expr) + " EXPR"}
+			if _, err := f.where.compile(cmd); err != nil && exists(f.where.Expr) && !exists(args[0]) {
+				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(f.where.Expr) + " EXPR"}
 			} else if err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/spell"
 	"example.com/jlq/internal/units"
 )
 
@@ -68,7 +68,7 @@ func (c *choice) Type() string   { return strings.Join(c.values, "|") }
 
 func (c *choice) Set(text string) error {
 	if !slices.Contains(c.values, text) {
-		return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), help.DidYouMean(help.Nearest(text, c.values)))
+		return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), spell.DidYouMean(spell.Nearest(text, c.values)))
 	}
 	c.value = text
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/spell"
 )
 
 // envPrefix starts the name of every environment variable that sets a flag.
@@ -19,8 +20,8 @@ const envPrefix = "JLQ_"
 // commandLineOnly lists the flags that have no variable, because they delete or
 // move data or apply to a single invocation.
 var commandLineOnly = []string{
-	"help", "version", "all", "allow-network", "before", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "renumber",
+	"help", "version", "all", "allow-http", "allow-network", "before", "drop", "exec", "execute", "expect-offset",
+	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "renumber", "write",
 }
 
 // execVariables are passed to the command of --exec and set no flag.
@@ -90,7 +91,7 @@ func environmentText(root *cobra.Command, environ []string) string {
 		case slices.Contains(execVariables, name):
 			entry += "   (set by --exec)"
 		case !slices.Contains(known, name):
-			entry += "   no flag has this name" + help.DidYouMean(help.Nearest(name, known))
+			entry += "   no flag has this name" + spell.DidYouMean(spell.Nearest(name, known))
 		}
 		text += "  " + redact(entry) + "\n"
 	}

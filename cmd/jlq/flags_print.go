@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/spell"
 	"example.com/jlq/query"
 )
 
@@ -156,7 +156,7 @@ func (f *formatFlag) Set(text string) error {
 	if e, ok := errors.AsType[*format.SpotError](err); ok {
 		return errors.New(e.String() + "\n" + format.Tokens)
 	} else if err != nil {
-		return errors.New(err.Error() + help.DidYouMean(help.Nearest(text, format.Names)))
+		return errors.New(err.Error() + spell.DidYouMean(spell.Nearest(text, format.Names)))
 	}
 	return nil
 }

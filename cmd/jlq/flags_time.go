@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/jlq/internal/grammar"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/reader"
 )
@@ -29,11 +29,7 @@ func (f *momentFlag) Set(text string) error {
 }
 
 func (f *momentFlag) inZone(now time.Time) (err error) {
-	if age, err := jsonl.ParseAge(f.text); err == nil && age > 0 { // as in kubectl and docker
-		f.time = now.Add(-age)
-		return nil
-	}
-	f.time, err = jsonl.ParseMoment(strings.TrimPrefix(f.text, "@"), now)
+	f.time, err = grammar.Time(f.text, now)
 	return err
 }
 
@@ -46,18 +42,10 @@ type zoneFlag struct {
 func (f *zoneFlag) String() string { return f.text }
 func (f *zoneFlag) Type() string   { return "ZONE" }
 
-func (f *zoneFlag) Set(text string) error {
-	if f.text = text; strings.EqualFold(text, "local") {
-		f.Location = time.Local
-	} else if named, err := time.LoadLocation(text); err == nil && text != "" {
-		f.Location = named
-	} else if t, err := time.Parse("Z07:00", text); err == nil {
-		_, offset := t.Zone()
-		f.Location = time.FixedZone(text, offset)
-	} else {
-		return fmt.Errorf("%q is not a time zone; use UTC, local, a name such as Europe/Berlin or an offset such as +02:00", text)
-	}
-	return nil
+func (f *zoneFlag) Set(text string) (err error) {
+	f.text = text
+	f.Location, err = grammar.Zone(text)
+	return err
 }
 
 func (f *zoneFlag) add(cmd *cobra.Command) {

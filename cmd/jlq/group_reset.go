@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/grammar"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
 )
@@ -159,25 +160,5 @@ func (c *groupMoveCommand) target(cmd *cobra.Command, args []string) (to group.T
 		}
 		c.partition = o.Partition.Partition
 	}
-	return groupOffset(cmd, o, args[2])
-}
-
-// groupOffset converts a parsed offset for package group.
-func groupOffset(cmd *cobra.Command, o query.Range, text string) (group.To, error) {
-	if !o.Single {
-		return group.To{}, fmt.Errorf("%s is a range; specify a single offset", text)
-	}
-	switch o.From.Kind {
-	case query.AtEnd:
-		return group.ToEnd(), nil
-	case query.AtOffset:
-		return group.ToOffset(o.From.N), nil
-	case query.BeforeEnd:
-		return group.ToLast(o.From.N), nil
-	case query.AtTime:
-		times := timeSearchOf(cmd)
-		times.Since = o.From.Time
-		return group.ToSince(times), nil
-	}
-	return group.ToStart(), nil
+	return grammar.GroupOffset(o, args[2], timeSearchOf(cmd))
 }

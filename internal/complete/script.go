@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/spell"
 )
 
 // bashWords replaces two functions of the bash-completion package, which many
@@ -65,7 +65,7 @@ func Shells() []string { return slices.Sorted(maps.Keys(shells)) }
 func Script(w io.Writer, root *cobra.Command, shell string) error {
 	s, ok := shells[shell]
 	if !ok {
-		return fmt.Errorf("completion: unknown shell %q: want bash, zsh, fish or powershell%s", shell, help.DidYouMean(help.Nearest(shell, Shells())))
+		return fmt.Errorf("completion: unknown shell %q: want bash, zsh, fish or powershell%s", shell, spell.DidYouMean(spell.Nearest(shell, Shells())))
 	}
 	var generated strings.Builder
 	if err := s.generate(root, &generated); err != nil {

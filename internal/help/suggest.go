@@ -12,26 +12,6 @@ import (
 	"example.com/jlq/internal/spell"
 )
 
-// Nearest returns the name that given most likely misspells, or "". The two may
-// differ by two edits, or by a third of a longer word.
-func Nearest(given string, names []string) (nearest string) {
-	best := min(max(2, len(given)/3)+1, len(given))
-	for _, name := range names {
-		if d := spell.Distance(given, name); d > 0 && d < best {
-			best, nearest = d, name
-		}
-	}
-	return nearest
-}
-
-// DidYouMean returns a suggestion to append to an error message, or "" if name is empty.
-func DidYouMean(name string) string {
-	if name == "" {
-		return ""
-	}
-	return "; did you mean " + name + "?"
-}
-
 // commandSynonyms maps commands of other tools to those of jlq. Unlike cobra's
 // SuggestFor, it can name a subcommand or a flag, or suppress a misleading match.
 var commandSynonyms = map[string]string{
@@ -57,7 +37,7 @@ func NearestCommand(parent *cobra.Command, given string) string {
 		return strings.Join(near, " or ")
 	}
 	for _, topic := range Topics() {
-		if given == topic.Name || Nearest(given, []string{topic.Name}) != "" {
+		if given == topic.Name || spell.Nearest(given, []string{topic.Name}) != "" {
 			return "help " + topic.Name
 		}
 	}
@@ -101,7 +81,7 @@ func NearestLog(path string) string {
 		}
 		names = append(names, name)
 	}
-	if name := Nearest(given, names); name != "" {
+	if name := spell.Nearest(given, names); name != "" {
 		return dir + name
 	}
 	return ""

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/profile"
+	"example.com/jlq/internal/spell"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -161,14 +161,14 @@ func (p *Printer) ReportMissingFields() {
 			return
 		}
 		given, dotted := strings.CutPrefix(field, ".")
-		similar := help.Nearest(given, names)
+		similar := spell.Nearest(given, names)
 		if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {
 			similar = names[i]
 		}
 		if similar != "" && dotted {
 			similar = "." + similar
 		}
-		p.Console.Report("%s: no printed record has the field %s%s", p.Path, ui.Visible(field), help.DidYouMean(similar))
+		p.Console.Report("%s: no printed record has the field %s%s", p.Path, ui.Visible(field), spell.DidYouMean(similar))
 	}
 }
 

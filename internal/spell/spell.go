@@ -21,3 +21,23 @@ func Distance(a, b string) int {
 	}
 	return row[len(b)]
 }
+
+// Nearest returns the name that given most likely misspells, or "". The two may
+// differ by two edits, or by a third of a longer word.
+func Nearest(given string, names []string) (nearest string) {
+	best := min(max(2, len(given)/3)+1, len(given))
+	for _, name := range names {
+		if d := Distance(given, name); d > 0 && d < best {
+			best, nearest = d, name
+		}
+	}
+	return nearest
+}
+
+// DidYouMean returns a suggestion to append to an error message, or "" if name is empty.
+func DidYouMean(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "; did you mean " + name + "?"
+}
