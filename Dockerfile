@@ -19,6 +19,7 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -buildid= -X main.release=$
 FROM scratch
 COPY --from=build /out/jlq /usr/bin/jlq
 COPY --from=build /usr/local/go/lib/time/zoneinfo.zip /usr/share/zoneinfo.zip
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /out/logs /logs
 COPY LICENSE /usr/share/doc/jlq/copyright
 ENV ZONEINFO=/usr/share/zoneinfo.zip

@@ -30,6 +30,7 @@ cp app.jsonl more.jsonl; cp app.jsonl train.jsonl; cp app.jsonl input.jsonl; cp 
 printf '{\n "a": 1\n}\n' > pretty.json
 gzip -c app.jsonl > old.jsonl.gz
 mkdir -p var/lib/jlq var/log
+echo 0123456789abcdef > token; echo '{"rules":[{"name":"behind","max_lag":1000}]}' > alerts.json
 echo '{"mailer":{"orders-0":0}}' > consume-offsets.json
 case $1 in
 partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2 ;;
@@ -105,7 +106,7 @@ func exampleBin(t *testing.T) string {
 	}
 	// Commands that would run for long are interrupted; the others run to completion.
 	tool("jlq", fmt.Sprintf(`case " $* " in
-*" -f"*|*" --follow "*|*watch*|*" --wait"*|" consume "*|" bench "*) exec timeout -s INT 1 '%s' "$@" ;;
+*" -f"*|*" --follow "*|*watch*|*" --wait"*|" consume "*|" bench "*|" serve "*) exec timeout -s INT 1 '%s' "$@" ;;
 esac
 exec '%[1]s' "$@"`, jlq))
 	for name, text := range exampleTools {
@@ -121,7 +122,7 @@ func runExample(bash, bin, dir, script string, args ...string) (string, int) {
 	cmd := exec.CommandContext(ctx, bash, append([]string{"-o", "pipefail", "-c", script, "bash"}, args...)...)
 	var out bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
-	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1", "VISUAL=true")
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1", "VISUAL=true", "JLQ_LISTEN=127.0.0.1:0")
 	err := cmd.Run()
 	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
 		return out.String(), exited.ExitCode()

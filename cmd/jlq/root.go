@@ -63,7 +63,7 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
 		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
 		a.importCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
-		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
+		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
 	root.SetHelpFunc(a.showHelp)
 	for _, cmd := range help.Commands(root) {
 		a.withEnvironment(cmd)

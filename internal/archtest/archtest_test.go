@@ -27,7 +27,9 @@ var groups = [][]string{
 		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
 	},
-	{"cmd/jlq", "internal/ui", "internal/render", "internal/help", "internal/complete", "internal/workload"},
+	{"cmd/jlq", "internal/help", "internal/complete", "internal/workload"},
+	{"server", "internal/console", "internal/alert"},
+	{"internal/ui", "internal/render", "internal/grammar"},
 	{"audit", "query", "internal/ingest", "internal/inspect", "internal/shell"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
@@ -47,6 +49,7 @@ var groups = [][]string{
 // denied lists imports that are forbidden although the order allows them.
 var denied = map[string][]string{
 	"cmd/jlq": {"internal/segment", "internal/vfs"},
+	"server":  {"internal/segment", "internal/vfs"},
 	"reader":  {"writer"},
 	"writer":  {"reader"},
 }

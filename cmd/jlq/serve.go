@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/server"
+)
+
+const serveLong = `serve provides an HTTP API, a web console, Prometheus metrics and alerts for one log, or for
+the logs directly inside DIR. In DIR it serves topics, partitions, files that end in .jsonl,
+.ndjson or .records, and .log files that start with a JSON object. It follows no symbolic links.
+The server describes its API at /openapi.yaml.
+
+serve prints its URL on stdout. Every request for data needs the header
+'Authorization: Bearer TOKEN'. Without --token-file, serve generates a token and prints it as
+part of the URL, which opens the console. A token file holds at least 16 ASCII characters.
+
+Without --write, the server changes nothing. With it, clients can append, create logs, consume,
+reset groups and change partitions. The server appends as a --shared writer, with an fsync before
+each response. With --signing-key it can append to audit logs, and new logs become audit logs.
+
+An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients can
+address the server by IP address, as localhost, by a name in its certificate, or by --allow-host.
+
+On SIGINT or SIGTERM, serve ends live tails, gives other requests up to --timeout to finish, and
+exits with code 0.`
+
+type serveCommand struct {
+	*app
+	server.Options
+	listen, tokenFile, readTokenFile string
+	certFile, keyFile                string
+	allowHTTP                        bool
+	signingKey                       signingKeyFlag
+}
+
+func (a *app) serveCmd() *cobra.Command {
+	c := &serveCommand{app: a, Options: server.Options{Every: 5 * time.Second, ClientTimeout: 30 * time.Second, MaxBodyBytes: 32 << 20}}
+	cmd := &cobra.Command{
+		Use:   "serve DIR|LOG",
+		Short: "serve logs over HTTP, with a web console",
+		Long:  serveLong,
+		Example: `  jlq serve .
+  jlq serve --listen 127.0.0.1:0 app.jsonl
+  jlq serve --write --token-file token --alerts alerts.json /var/lib/jlq`,
+		Args: wantArgs(1, 1, "one DIR or LOG"),
+		RunE: c.run,
+	}
+	f := cmd.Flags()
+	f.StringVar(&c.listen, "listen", "127.0.0.1:7557", "listen on `HOST:PORT`; port 0 picks a free port")
+	f.BoolVar(&c.Write, "write", false, "allow changes")
+	f.StringVar(&c.tokenFile, "token-file", "", "read the token from `FILE` (default: generate one)")
+	f.StringVar(&c.readTokenFile, "read-token-file", "", "also accept the token in `FILE`, for reading only")
+	f.StringVar(&c.certFile, "tls-cert", "", "serve HTTPS with the PEM certificate chain in `FILE`")
+	f.StringVar(&c.keyFile, "tls-key", "", "the PEM `FILE` with the certificate's private key")
+	f.BoolVar(&c.allowHTTP, "allow-http", false, "allow unencrypted HTTP on an address other than loopback")
+	f.StringSliceVar(&c.Hosts, "allow-host", nil, "accept `NAME` in the Host header (repeatable)")
+	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
+	f.Var((*ageFlag)(&c.Every), "every", "interval at which rates and lag are measured")
+	f.Var((*sizeFlag)(&c.MaxBodyBytes), "max-body", "maximum size of a request body after decompression")
+	f.IntVar(&c.MaxQueries, "max-queries", 32, "allow `N` concurrent queries")
+	f.IntVar(&c.MaxWaiting, "max-waiting", 1000, "allow `N` concurrent live tails and fetches")
+	f.Var((*ageFlag)(&c.ClientTimeout), "timeout", "disconnect a client that stalls for this long")
+	c.signingKey.add(cmd)
+	return cmd
+}
+
+func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
+	switch {
+	case c.Every <= 0 || c.ClientTimeout <= 0 || c.MaxQueries <= 0 || c.MaxWaiting <= 0:
+		return badUsage(cmd, "--every, --timeout, --max-queries and --max-waiting must be positive")
+	case (c.certFile == "") != (c.keyFile == ""):
+		return badUsage(cmd, "--tls-cert and --tls-key must be given together")
+	}
+	address, err := net.ResolveTCPAddr("tcp", c.listen)
+	if err != nil {
+		return badUsage(cmd, "--listen: %w; use HOST:PORT, such as 127.0.0.1:7557", err)
+	}
+	if !address.IP.IsLoopback() && c.certFile == "" && !c.allowHTTP {
+		return &usageError{
+			fmt.Errorf("serve: --listen %s is reachable from other hosts, and HTTP would expose the token and the records", c.listen),
+			"pass --tls-cert and --tls-key, or --allow-http behind a proxy or on a trusted network",
+		}
+	}
+	host, _, err := net.SplitHostPort(c.listen)
+	if err != nil {
+		return err
+	}
+	if host == "" || address.IP.IsUnspecified() {
+		host = "localhost"
+	}
+
+	c.Hosts, c.Logger = append(c.Hosts, host), c.logger()
+	c.Secrets = []string{c.tokenFile, c.readTokenFile, c.keyFile, string(c.signingKey)}
+	web := &http.Server{
+		ReadHeaderTimeout: c.ClientTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 256 << 10,
+		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelInfo),
+	}
+	scheme := "http"
+	if c.certFile != "" {
+		cert, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+		if err != nil {
+			return fmt.Errorf("serve: --tls-cert and --tls-key: %w", err)
+		}
+		scheme, web.TLSConfig = "https", &tls.Config{Certificates: []tls.Certificate{cert}}
+		c.Hosts = append(c.Hosts, cert.Leaf.DNSNames...)
+	}
+	fragment := ""
+	if c.Token, err = readToken(cmd, "token-file"); c.Token == "" {
+		c.Token = rand.Text()
+		fragment = "#token=" + c.Token
+	}
+	if err == nil {
+		c.ReadToken, err = readToken(cmd, "read-token-file")
+	}
+	if err == nil {
+		c.SigningKey, err = c.signingKey.load()
+	}
+	if err != nil {
+		return err
+	}
+
+	handler, err := server.New(args[0], &c.Options)
+	if err != nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	defer func() { err = errors.Join(err, handler.Close()) }()
+	web.Handler = handler
+	listener, err := net.ListenTCP("tcp", address)
+	if err != nil {
+		return &usageError{fmt.Errorf("serve: %w", err), "choose another port with --listen; 127.0.0.1:0 picks a free one"}
+	}
+	url := fmt.Sprintf("%s://%s/%s\n", scheme, net.JoinHostPort(host, strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)), fragment)
+	if err := cmp.Or(c.out.WriteText(url), c.out.Flush()); err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	if c.Write {
+		c.report("serving %s; clients with the token can make changes", args[0])
+	} else {
+		c.report("serving %s read-only; pass --write to allow changes", args[0])
+	}
+
+	failed := make(chan error, 1)
+	go func() {
+		if web.TLSConfig != nil {
+			failed <- web.ServeTLS(listener, "", "")
+		} else {
+			failed <- web.Serve(listener)
+		}
+	}()
+	select {
+	case err := <-failed:
+		return errors.Join(err, web.Close())
+	case <-cmd.Context().Done():
+	}
+	go handler.Close() // ends live tails; the deferred call waits for it and gets its error
+	ctx, cancel := context.WithTimeout(context.Background(), c.ClientTimeout)
+	defer cancel()
+	if err = web.Shutdown(ctx); errors.Is(err, context.DeadlineExceeded) {
+		c.report("canceling the requests that did not finish within %v", c.ClientTimeout)
+		err = web.Close()
+	}
+	return err
+}
+
+// readToken returns the token in the file that a flag names, or "" if the flag is not set.
+func readToken(cmd *cobra.Command, flag string) (string, error) {
+	if !cmd.Flags().Changed(flag) {
+		return "", nil
+	}
+	path := cmd.Flags().Lookup(flag).Value.String()
+	f, err := os.Open(path)
+	if err != nil {
+		return "", fmt.Errorf("serve: --%s: %w", flag, err)
+	}
+	defer f.Close() // read-only
+	const maxBytes = 4096
+	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	token := strings.TrimSpace(string(jsonl.SkipBOM(text)))
+	if err == nil && (token == "" || len(text) > maxBytes) {
+		return "", &usageError{fmt.Errorf("serve: --%s: %s does not hold one token", flag, path), "create one with 'openssl rand -hex 16 > FILE'"}
+	}
+	return token, err
+}

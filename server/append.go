@@ -1,0 +1,191 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+const (
+	maxBodyLines = 500_000
+	lineOverhead = 256 // bytes of memory that a batch needs for each record
+)
+
+// stored describes the records that an append stored.
+type stored struct {
+	Partition  *int     `json:"partition,omitempty"`
+	First      *uint64  `json:"first,omitempty"`
+	Count      uint64   `json:"count"`
+	Partitions []stored `json:"partitions,omitempty"`
+}
+
+// add counts a record. The records of one partition must be added in order.
+func (s *stored) add(id topic.ID, inTopic bool) {
+	if s.Count++; !inTopic {
+		s.First = cmp.Or(s.First, &id.Offset)
+		return
+	}
+	i, found := slices.BinarySearchFunc(s.Partitions, id.Partition, func(p stored, n int) int { return *p.Partition - n })
+	if !found {
+		s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition), First: new(id.Offset)})
+	}
+	s.Partitions[i].Count++
+}
+
+func (s *Server) appendRecords(c *call) error {
+	a := &ingest.Appender{Key: c.field("key")}
+	if expect := c.number("expect", 0, 0, math.MaxInt64); c.has("expect") {
+		a.Expect = &expect
+	}
+	number := int(c.number("partition", 0, 0, topic.MaxPartitions))
+	if c.has("key") && (c.has("partition") || c.has("expect")) {
+		c.reject("key", errors.New("the parameter cannot be combined with partition or expect"))
+	}
+	if err := c.checkParams(); err != nil {
+		return err
+	}
+	body, err := c.body(s.opts.MaxBodyBytes)
+	if err != nil {
+		return err
+	}
+	lines := bytes.Count(body, []byte{'\n'})
+	if lines > maxBodyLines {
+		return failure(http.StatusRequestEntityTooLarge, "the body has more than %d lines; send smaller batches", maxBodyLines)
+	}
+	if len(bytes.TrimSpace(jsonl.SkipBOM(body))) == 0 {
+		return failure(http.StatusBadRequest, "the body is empty; send one JSON value per line")
+	}
+	if err := c.reserve(&s.bodyBytes, int64(lines)*lineOverhead); err != nil {
+		return err
+	}
+
+	l, err := c.openLog()
+	if err != nil && classify(err).status == http.StatusNotFound && s.catalog.only == "" && !c.has("key") && !c.has("partition") {
+		if err := a.CheckWhole("body", body); err != nil {
+			return c.invalidLine(err)
+		}
+		if err = s.catalog.create(c.req.PathValue("log"), a.Expect); err == nil {
+			l, err = c.openLog()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	inTopic := l.kind == inspect.KindTopic
+	if !inTopic && (c.has("key") || c.has("partition")) {
+		return failure(http.StatusBadRequest, "key and partition require a topic, and %s is not one", l.name)
+	}
+	if inTopic && c.has("expect") && !c.has("partition") {
+		return failure(http.StatusBadRequest, "%s is a topic, so expect requires partition", l.name)
+	}
+
+	var result stored
+	a.Ack = func(ids []topic.ID) error {
+		for _, id := range ids {
+			if c.has("partition") {
+				id.Partition = number
+			}
+			result.add(id, inTopic)
+		}
+		return nil
+	}
+	store := func(d destination) (err error) {
+		if a.Partition, a.Topic = d.partition, d.topic; !inTopic {
+			return a.AppendWhole("body", body)
+		}
+		// The topic would notice a new or hidden partition only within a second.
+		if err := d.topic.Refresh(); err != nil {
+			return err
+		}
+		if c.has("partition") {
+			if a.Partition, err = d.topic.Partition(number); err != nil {
+				return err
+			}
+			if a.Topic = nil; slices.Contains(d.topic.Meta().Hidden.Producers, number) {
+				return failure(http.StatusConflict, "partition %d is hidden from producers", number)
+			}
+		}
+		return a.AppendWhole("body", body)
+	}
+	if err = l.write(&s.opts, store); needsReopen(err) && result.Count == 0 && !a.Result.Unknown {
+		err = l.write(&s.opts, store)
+	}
+	switch {
+	case err == nil:
+		return c.reply(result)
+	case result.Count > 0 || a.Result.Unknown:
+		e := classify(err)
+		e.Stored, e.Unknown = &result, a.Result.Unknown
+		return e
+	}
+	return c.invalidLine(err)
+}
+
+// invalidLine adds the line and column to an [*ingest.InvalidError]. It returns other errors unchanged.
+func (c *call) invalidLine(err error) error {
+	invalid, ok := errors.AsType[*ingest.InvalidError](err)
+	if !ok {
+		return err
+	}
+	e := &apiError{status: http.StatusBadRequest, Line: invalid.Line, Column: 1}
+	reason, hint := invalid.Err.Error(), ""
+	if syntax, ok := errors.AsType[*partition.SyntaxError](err); ok {
+		reason, e.Column = syntax.Reason, ui.Locate(invalid.Raw, syntax.Position).Column
+	}
+	switch {
+	case errors.Is(err, partition.ErrTooLarge):
+		e.status = http.StatusRequestEntityTooLarge
+	case e.Line > 1:
+	case bytes.HasPrefix(invalid.Raw, []byte("\x1f\x8b")):
+		hint = "; for gzip, send the header 'Content-Encoding: gzip'"
+	case c.req.Header.Get("Content-Type") == "application/x-www-form-urlencoded" && bytes.Contains(invalid.Raw, []byte("}{")):
+		hint = "; curl -d removes newlines, so use --data-binary"
+	}
+	e.Message = fmt.Sprintf("line %d, column %d: %s; nothing was stored%s", e.Line, e.Column, reason, hint)
+	return e
+}
+
+// create creates an empty log, unless another request has just done so.
+func (c *catalog) create(name string, expect *uint64) error {
+	c.creating.Lock()
+	defer c.creating.Unlock()
+	if _, _, err := c.identify(name); err == nil {
+		return nil
+	}
+	// Other names with a dot could be taken for the index or the groups of a plain file.
+	if topic.CheckName(name) != nil || strings.Contains(name, ".") && !foreign.LinesName(name) {
+		return failure(http.StatusBadRequest, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
+	}
+	path := filepath.Join(c.dir, name)
+	// A crash during an earlier attempt can leave an empty directory.
+	if entries, err := os.ReadDir(path); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return failure(http.StatusConflict, "cannot create a log named %q, because another file has that name", name)
+	}
+	if err := refuseLinks(path); err != nil {
+		return err
+	}
+	if expect != nil && *expect != 0 {
+		return &partition.ConflictError{Expect: *expect}
+	}
+	p, err := partition.Open(path, &partition.Options{Shared: true, LockWait: lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger})
+	if err != nil {
+		return err
+	}
+	return p.Close()
+}

@@ -1,0 +1,150 @@
+package server
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/partition"
+)
+
+func gzipped(t *testing.T, text string) string {
+	var out bytes.Buffer
+	w := gzip.NewWriter(&out)
+	_, err := w.Write([]byte(text))
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	return out.String()
+}
+
+func TestAppend(t *testing.T) {
+	f := start(t)
+	require.Equal(t, `{"first":10,"count":3}`+"\n", f.post("app/records", records(10, 13)))
+	require.JSONEq(t, `{"first":13,"count":2}`, f.expect(http.StatusOK, "POST app/records?expect=13", gzipped(t, "\ufeff[1, 2]\r\n3\n\n \n"), "Content-Encoding", "gzip"))
+	require.Contains(t, f.expect(http.StatusConflict, "POST app/records?expect=13", "1"), `"next":15`)
+	require.Equal(t, records(0, 13)+"[1, 2]\r\n3\n", f.get("app/records"))
+	require.EqualValues(t, 2, f.catalog.logs["app"].writer.stats().fsync.Count)
+
+	// The server holds no lock between requests.
+	appendLines(t, f.path("app"), nil, "4\n")
+	require.JSONEq(t, `{"first":16,"count":1}`, f.post("app/records", "5"))
+	other, err := partition.Open(f.path("app"), nil)
+	require.NoError(t, err)
+	require.Contains(t, f.expect(http.StatusConflict, "POST app/records", "6"), "--shared")
+	require.NoError(t, other.Close())
+	require.JSONEq(t, `{"first":17,"count":1}`, f.post("app/records", "6"))
+}
+
+func TestBadBodyStoresNothing(t *testing.T) {
+	f := start(t)
+	large := strings.Repeat(records(0, 100), 300) // more than one batch of jlq append
+	for body, want := range map[string][2]int{
+		"1\n{\"é\":x}\n2\n": {2, 6}, "1\n\n2\n": {2, 1}, "{}{}": {1, 3}, "\"\xff\"": {1, 2}, "{\n}\n": {1, 2}, large + "nul": {30001, 4}, " \n": {},
+	} {
+		for _, log := range []string{"app", "orders", "new"} {
+			e := decode[apiError](t, f.expect(http.StatusBadRequest, "POST "+log+"/records", body))
+			require.Equal(t, want, [2]int{e.Line, e.Column}, e.Message)
+		}
+	}
+	whole := gzipped(t, large)
+	for _, body := range []string{"", "1", whole[:len(whole)-3]} {
+		f.expect(http.StatusBadRequest, "POST app/records", body, "Content-Encoding", "gzip")
+	}
+	require.Contains(t, f.expect(http.StatusBadRequest, "POST app/records", whole), "Content-Encoding")
+	f.expect(http.StatusUnsupportedMediaType, "POST app/records", "1", "Content-Encoding", "br")
+	for _, request := range []string{"app/records?key=n", "app/records?partition=0", "orders/records?expect=5", "orders/records?key=n&partition=0"} {
+		f.expect(http.StatusBadRequest, "POST "+request, "1")
+	}
+	require.Equal(t, records(0, 10), f.get("app/records"))
+	require.Equal(t, records(0, 10), f.get("orders/records"))
+	require.NoDirExists(t, f.path("new"))
+}
+
+func TestAppendToTopic(t *testing.T) {
+	f := start(t)
+	require.JSONEq(t, `{"count":4,"partitions":[{"partition":0,"first":5,"count":2},{"partition":1,"first":5,"count":2}]}`, f.post("orders/records", "1\n2\n3\n4"))
+	require.JSONEq(t, `{"count":1,"partitions":[{"partition":1,"first":7,"count":1}]}`, f.post("orders/records?partition=1&expect=7", "5"))
+	f.expect(http.StatusConflict, "POST orders/records?partition=1&expect=7", "5")
+	keyed := decode[stored](t, f.post("orders/records?key=.user.id", strings.Repeat(`{"user":{"id":7}}`+"\n", 9)))
+	require.Len(t, keyed.Partitions, 1)
+	f.expect(http.StatusNotFound, "POST orders/records?partition=2", "1")
+}
+
+func TestAppendCreatesLogs(t *testing.T) {
+	f := start(t)
+	require.Contains(t, f.expect(http.StatusConflict, "POST new/records?expect=3", "1"), `"next":0`)
+	f.expect(http.StatusNotFound, "POST new/records?key=n", "1")
+	f.expect(http.StatusBadRequest, "POST app.index/records", "1")
+	require.NoDirExists(t, f.path("new"))
+
+	require.NoError(t, os.Mkdir(f.path("empty"), 0o700))
+	for _, log := range []string{"new", "new.jsonl", "empty"} {
+		var clients sync.WaitGroup
+		replies := make([]string, 8)
+		for i := range replies {
+			clients.Go(func() { replies[i] = f.post(log+"/records", fmt.Sprintf("%d\n%[1]d\n", i)) })
+		}
+		clients.Wait()
+		for i, reply := range replies {
+			first := *decode[stored](t, reply).First
+			require.Equal(t, fmt.Sprintf("%d\n%[1]d\n", i), f.get(fmt.Sprintf("%s/records?offset=%d:%d", log, first, first+2)))
+		}
+	}
+	require.FileExists(t, f.path("new.jsonl"))
+	require.DirExists(t, f.path("new"))
+}
+
+func TestAppendAfterAFileWasEdited(t *testing.T) {
+	f := start(t)
+	f.post("plain.jsonl/records", "1")
+	file, err := os.OpenFile(f.path("plain.jsonl"), os.O_APPEND|os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = file.WriteString("2\n")
+	require.NoError(t, err)
+	require.NoError(t, file.Close())
+	require.JSONEq(t, `{"first":2,"count":1}`, f.post("plain.jsonl/records", "3"))
+
+	// As by an editor, which saves to a new file.
+	segment := f.path("app/00000000000000000000.jsonl")
+	f.post("app/records", records(10, 11))
+	require.NoError(t, os.WriteFile(segment+".new", []byte(records(0, 11)), 0o600))
+	require.NoError(t, os.Rename(segment+".new", segment))
+	f.post("app/records?expect=11", "1")
+	require.Equal(t, records(0, 11)+"1\n", f.get("app/records"))
+}
+
+func TestAuditLogs(t *testing.T) {
+	key, err := audit.GenerateKey("example.com/shop", filepath.Join(t.TempDir(), "key"))
+	require.NoError(t, err)
+	f := start(t, func(o *Options) { o.SigningKey = key })
+	f.post("ledger/records", records(0, 3))
+	f.post("app/records", "1") // an ordinary log stays one
+	require.Contains(t, f.get("ledger"), `"audit":true`)
+	require.Contains(t, f.get("ledger/audit"), `{"ok":true,"problems":[]`)
+	in, err := audit.Check([]byte(f.get("ledger/proof?offset=-1")), []byte(records(2, 3)), key.Public())
+	require.NoError(t, err)
+	require.EqualValues(t, 2, in.ID.Offset)
+	f.expect(http.StatusNotFound, "GET ledger/proof?offset=3", "")
+	f.expect(http.StatusNotFound, "GET app/audit", "")
+	require.Contains(t, serve(t, f.dir).expect(http.StatusConflict, "POST ledger/records", "1"), "--signing-key")
+
+	f.post("orders/records", "1\n2")
+	require.NoError(t, audit.Init(t.Context(), f.path("orders"), &partition.Options{SigningKey: key}))
+	f.post("orders/partitions", "")
+	f.post("orders/records", "3\n4\n5")
+	_, err = audit.Check([]byte(f.get("orders/proof?offset=orders-1@0")), []byte(records(1, 2)), key.Public())
+	require.NoError(t, err)
+	require.Contains(t, f.get("orders/audit"), `"ok":true`)
+
+	f.write("ledger/00000000000000000000.jsonl", strings.Replace(records(0, 3), `"n":1`, `"n":7`, 1))
+	require.Contains(t, f.get("ledger/audit"), `{"ok":false,"problems":["`)
+}

@@ -1,0 +1,173 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// call is one request. It is the [http.ResponseWriter] of its handler.
+type call struct {
+	http.ResponseWriter
+	params
+	server   *Server
+	req      *http.Request
+	ctx      context.Context
+	control  *http.ResponseController
+	status   int   // 0 until the response has begun
+	lost     error // why the client cannot be written to
+	cleanups []func()
+}
+
+// serve applies the checks of a route, runs its handler and reports its error.
+func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
+	c := &call{ResponseWriter: w, params: newParams(req.URL.RawQuery), server: s, req: req, ctx: req.Context(), control: http.NewResponseController(w)}
+	defer func() {
+		for _, cleanup := range slices.Backward(c.cleanups) {
+			cleanup()
+		}
+		s.counters.countRequest(r.pattern, c.status)
+	}()
+	// These deadlines also cover what net/http does after the handler: it discards the rest of
+	// the body, and flushes the response.
+	if req.ContentLength != 0 {
+		c.setDeadline(c.control.SetReadDeadline, true)
+	}
+	defer c.setDeadline(c.control.SetWriteDeadline, true)
+
+	err := s.begin()
+	if err == nil {
+		c.onReturn(s.requests.Done)
+		err = s.authorize(req, r.needs)
+	}
+	if err == nil && r.quota != nil {
+		err = c.reserve(r.quota, 1)
+	}
+	if err == nil {
+		err = r.handle(c)
+	}
+	if err == nil {
+		return
+	}
+	e := classify(err)
+	if e.status >= http.StatusInternalServerError && e != errShutdown && c.lost == nil && req.Context().Err() == nil {
+		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
+	}
+	if c.status != 0 {
+		// The status was sent. The text is not JSON, so it also stops a client behind a proxy
+		// that hides the broken connection.
+		if _, err := fmt.Fprintf(c, "error: %q", e.Message); err == nil {
+			c.lost = c.flush()
+		}
+		panic(http.ErrAbortHandler)
+	}
+	switch c.Header().Del("Trailer"); e.status {
+	case http.StatusUnauthorized:
+		c.Header().Set("WWW-Authenticate", "Bearer")
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		c.Header().Set("Retry-After", "1")
+	}
+	if c.replyStatus(e.status, e) != nil {
+		panic(http.ErrAbortHandler)
+	}
+}
+
+// onReturn runs cleanup after the response is complete.
+func (c *call) onReturn(cleanup func()) { c.cleanups = append(c.cleanups, cleanup) }
+
+// reserve takes n from q until the call returns.
+func (c *call) reserve(q *quota, n int64) error {
+	err := q.take(n)
+	if err == nil {
+		c.onReturn(func() { q.used.Add(-n) })
+	}
+	return err
+}
+
+// endAtShutdown cancels c.ctx when the server closes, for a request that could wait forever.
+func (c *call) endAtShutdown() {
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	stop := context.AfterFunc(c.server.life, func() { cancel(errShutdown) })
+	c.ctx = ctx
+	c.onReturn(func() { stop(); cancel(nil) })
+}
+
+// setDeadline starts or clears the client's timeout. Middleware may hide the connection,
+// which leaves timeouts to the http.Server. After any other error the next read or write fails.
+func (c *call) setDeadline(set func(time.Time) error, on bool) {
+	var deadline time.Time
+	if on {
+		deadline = time.Now().Add(c.server.opts.ClientTimeout)
+	}
+	_ = set(deadline)
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (c *call) WriteHeader(status int) {
+	c.status = status
+	c.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements [http.ResponseWriter]. No deadline remains afterward, because HTTP/2
+// would reset an idle stream when it passes.
+func (c *call) Write(p []byte) (written int, err error) {
+	if c.status == 0 {
+		c.status = http.StatusOK
+	}
+	for piece := range slices.Chunk(p, 1<<20) {
+		if c.lost != nil {
+			break
+		}
+		var n int
+		c.setDeadline(c.control.SetWriteDeadline, true)
+		n, c.lost = c.ResponseWriter.Write(piece)
+		written += n
+	}
+	c.setDeadline(c.control.SetWriteDeadline, false)
+	return written, c.lost
+}
+
+func (c *call) flush() error {
+	c.setDeadline(c.control.SetWriteDeadline, true)
+	defer c.setDeadline(c.control.SetWriteDeadline, false)
+	if err := c.control.Flush(); c.lost == nil && !errors.Is(err, http.ErrNotSupported) {
+		c.lost = err
+	}
+	return c.lost
+}
+
+// reply sends v as JSON with the status 200.
+func (c *call) reply(v any) error { return c.replyStatus(http.StatusOK, v) }
+
+func (c *call) replyStatus(status int, v any) error {
+	text, err := encodeJSON(v)
+	if err != nil {
+		return err
+	}
+	c.Header().Set("Content-Type", "application/json")
+	c.WriteHeader(status)
+	_, err = c.Write(text)
+	return err
+}
+
+// orEmpty makes a nil slice encode as [] instead of null.
+func orEmpty[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+// encodeJSON returns one line. Unlike json.Marshal, it keeps <, > and & in records as stored.
+func encodeJSON(v any) ([]byte, error) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(v)
+	return text.Bytes(), err
+}

@@ -1,0 +1,239 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/grammar"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/reader"
+)
+
+// delivery is a leased message.
+type delivery struct {
+	Receipt   string          `json:"receipt"`
+	ID        string          `json:"id"`
+	Partition int             `json:"partition"`
+	Offset    uint64          `json:"offset"`
+	Attempts  int             `json:"attempts"`
+	Record    json.RawMessage `json:"record,omitempty"`
+	RecordB64 []byte          `json:"record_b64,omitzero"`
+}
+
+// fetched is the response to a fetch.
+type fetched struct {
+	Messages []delivery `json:"messages"`
+	Warnings []string   `json:"warnings,omitempty"`
+}
+
+// counted is the response to a change of messages or dead letters.
+type counted struct {
+	Count int `json:"count"`
+}
+
+// openGroup checks the parameters and returns the group of the request.
+func (c *call) openGroup(opts group.Options) (*group.Group, error) {
+	l, err := c.openLog()
+	if err != nil {
+		return nil, err
+	}
+	return group.Open(l.path, c.req.PathValue("group"), &opts)
+}
+
+func (s *Server) fetch(c *call) error {
+	limit := int(c.number("limit", 100, 1, 1000))
+	wait := c.duration("wait", 20*time.Second, 0, 5*time.Minute)
+	leaseFor := c.duration("lease", 30*time.Second, time.Millisecond, 12*time.Hour)
+	start := c.offsets("start", time.Now().UTC())
+	to, err := grammar.GroupOffset(start, c.values.Get("start"), reader.TimeRange{})
+	if c.reject("start", err); start.Partition != nil {
+		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
+	}
+	g, err := c.openGroup(group.Options{Start: to, Member: "jlq serve", Logger: s.opts.Logger})
+	if err != nil {
+		return err
+	}
+	if _, err := c.body(1 << 10); err != nil { // net/http notices a disconnect only after the body
+		return err
+	}
+	c.endAtShutdown()
+	con := c.consumer()
+	m, err := con.join(c.ctx, g)
+	if err != nil {
+		return err
+	}
+	reply, err := m.fetch(c.ctx, limit, wait, leaseFor)
+	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
+		return errors.Join(err, con.leaveIf(m))
+	}
+	if err != nil && len(reply.Messages) == 0 {
+		return err
+	}
+	if err != nil {
+		reply.Warnings = []string{err.Error()}
+	}
+	if err = c.reply(reply); err == nil {
+		err = cmp.Or(c.flush(), c.req.Context().Err())
+	}
+	if err != nil { // the client has not received the messages
+		for _, d := range reply.Messages {
+			if message := m.take(d.Receipt); message != nil {
+				message.Release()
+			}
+		}
+	}
+	return err
+}
+
+// fetch leases up to limit messages. It waits only for the first. The result is valid even
+// with an error, and the end of ctx or of the membership is not an error.
+func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.Duration) (reply fetched, err error) {
+	reply.Messages = []delivery{}
+	// Even without a wait, a fetch gets a moment for its turn.
+	ctx, cancel := context.WithTimeout(ctx, max(wait, leaseCheck))
+	defer cancel()
+	defer context.AfterFunc(m.life, cancel)()
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return reply, nil
+	}
+	for size := 0; len(reply.Messages) < limit && size < maxReplyBytes; {
+		message, err := m.puller.TryNext()
+		if err == group.ErrNone && len(reply.Messages) == 0 && wait > 0 {
+			message, err = m.puller.Next(ctx)
+		}
+		if err == group.ErrNone || err != nil && err == context.Cause(ctx) {
+			break
+		}
+		if err != nil {
+			return reply, err
+		}
+		receipt := m.lease(message, time.Now().Add(leaseFor))
+		d := delivery{Receipt: receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
+		if data := append([]byte{}, message.Data...); jsonl.CheckStrict(data, len(data)) == nil {
+			d.Record = data
+		} else {
+			d.RecordB64 = data
+		}
+		reply.Messages = append(reply.Messages, d)
+		size += len(d.Record) + len(d.RecordB64)
+	}
+	return reply, nil
+}
+
+func (s *Server) ack(c *call) error {
+	var body struct{ Receipts []string }
+	return c.finish(&body, &body.Receipts, (*group.Message).Ack)
+}
+
+func (s *Server) nack(c *call) error {
+	var body struct {
+		Receipts []string
+		Error    string
+		Dead     bool
+	}
+	return c.finish(&body, &body.Receipts, func(message *group.Message) {
+		if reason := errors.New(cmp.Or(body.Error, "nacked by an HTTP client")); body.Dead {
+			message.Dead(reason)
+		} else {
+			message.Nack(reason)
+		}
+	})
+}
+
+// finish decodes body, applies answer to the messages of its receipts, and commits.
+func (c *call) finish(body any, receipts *[]string, answer func(*group.Message)) error {
+	if _, err := c.openGroup(group.Options{}); err != nil {
+		return err
+	}
+	if err := c.decode(body); err != nil {
+		return err
+	}
+	if *receipts == nil {
+		return failure(http.StatusBadRequest, `the body has no receipts; send {"receipts":[…]} with the receipt of each message`)
+	}
+	answered, err := c.consumer().answer(*receipts, answer)
+	if err != nil {
+		return err
+	}
+	if expired := slices.DeleteFunc(*receipts, func(receipt string) bool { return answered[receipt] }); len(expired) > 0 {
+		e := failure(http.StatusConflict, "%s had expired or been answered already, and %d had not; a message whose lease expired is delivered again",
+			ui.Count(len(expired), "receipt"), len(answered))
+		e.Expired = expired
+		return e
+	}
+	return c.reply(counted{len(answered)})
+}
+
+// answer applies an ack or nack, and returns the receipts for which that is durable.
+func (con *consumer) answer(receipts []string, apply func(*group.Message)) (map[string]bool, error) {
+	con.mu.RLock()
+	defer con.mu.RUnlock()
+	m := con.membership
+	if m == nil {
+		return nil, nil
+	}
+	held := map[string]context.Context{}
+	for _, receipt := range receipts {
+		if message := m.take(receipt); message != nil {
+			held[receipt] = message.Context()
+			apply(message)
+		}
+	}
+	if err := m.member.CommitSync(); errors.Is(err, group.ErrFenced) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	answered := map[string]bool{}
+	for receipt, ctx := range held {
+		if ctx.Err() == nil { // otherwise another member has the partition, and the answer may be lost
+			answered[receipt] = true
+		}
+	}
+	return answered, nil
+}
+
+func (s *Server) seek(c *call) error {
+	now, search := c.timeSearch()
+	position, dryRun, create := c.offsets("to", now), c.flag("dry_run"), c.flag("create")
+	to, err := grammar.GroupOffset(position, c.values.Get("to"), search)
+	if c.reject("to", err); !c.has("to") {
+		c.reject("to", errors.New("the parameter is required; use start, end, an offset, a record ID or @TIME"))
+	}
+	l, err := c.openRange(position)
+	if err != nil {
+		return err
+	}
+	g, err := group.Open(l.path, c.req.PathValue("group"), &group.Options{CreateOnReset: create, Logger: s.opts.Logger})
+	if err != nil {
+		return err
+	}
+	var partitions []int
+	if position.Partition != nil {
+		partitions = []int{position.Partition.Partition}
+	}
+	// Planning first keeps the leases if the position is invalid.
+	moved, err := g.PlanReset(c.ctx, to, partitions...)
+	if err == nil && !dryRun {
+		con := c.consumer()
+		con.mu.Lock()
+		if err = con.leave(); err == nil {
+			moved, err = g.Reset(c.ctx, to, partitions...)
+		}
+		con.mu.Unlock()
+	}
+	if err != nil {
+		return err
+	}
+	return c.reply(map[string][]group.Moved{"moved": orEmpty(moved)})
+}

@@ -1,0 +1,207 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"example.com/jlq/group"
+)
+
+const (
+	leaseCheck = 100 * time.Millisecond
+	idleAfter  = 10 * time.Second // after this the partitions go to other members
+)
+
+// consumers holds the server's memberships. The server joins a group once and leases the
+// messages to its clients, so a client needs no session and causes no rebalancing.
+type consumers struct {
+	mu    sync.Mutex
+	byKey map[groupKey]*consumer
+}
+
+type groupKey struct{ log, group string }
+
+// consumer is the server's use of one group.
+type consumer struct {
+	users int       // active requests; guarded by consumers.mu
+	used  time.Time // likewise
+
+	mu         sync.RWMutex // held for writing to join, leave or seek
+	membership *membership  // nil if the server is not a member
+}
+
+// membership is a group member and the messages that clients hold.
+type membership struct {
+	member *group.Member
+	puller *group.Puller
+	turn   chan struct{} // has an element while a fetch uses puller
+	life   context.Context
+	end    context.CancelFunc
+
+	mu     sync.Mutex
+	prefix string // makes the receipts of other memberships invalid
+	issued uint64
+	leases map[string]lease // by receipt
+}
+
+type lease struct {
+	message *group.Message
+	until   time.Time
+}
+
+// consumer returns the consumer of the request's group, which stays in use until the call returns.
+func (c *call) consumer() *consumer {
+	s, key := c.server, groupKey{c.req.PathValue("log"), c.req.PathValue("group")}
+	all := &s.consumers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	con := all.byKey[key]
+	if con == nil {
+		con = &consumer{}
+		all.byKey[key] = con
+		s.background.Go(func() { s.watchLeases(key, con) })
+	}
+	con.users++
+	c.onReturn(func() {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		con.users--
+		con.used = time.Now()
+	})
+	return con
+}
+
+// watchLeases nacks the messages whose lease has ended, and leaves the group when it is idle.
+func (s *Server) watchLeases(key groupKey, con *consumer) {
+	tick := time.NewTicker(leaseCheck)
+	defer tick.Stop()
+	for done := false; !done; {
+		select {
+		case <-s.life.Done():
+			return
+		case <-tick.C:
+		}
+		checked := time.Now() // a request that ends after this may have joined
+		con.mu.RLock()
+		m := con.membership
+		leased := m != nil && m.expire()
+		con.mu.RUnlock()
+
+		s.consumers.mu.Lock()
+		unused := !leased && con.users == 0 && checked.Sub(con.used) > idleAfter
+		if done = unused && m == nil; done {
+			delete(s.consumers.byKey, key)
+		}
+		s.consumers.mu.Unlock()
+		if unused && m != nil {
+			if err := con.leaveIf(m); err != nil {
+				s.opts.Logger.Warn("cannot leave the group", "log", key.log, "group", key.group, "error", err)
+			}
+		}
+	}
+}
+
+// join returns the membership, and joins the group if there is none.
+func (con *consumer) join(ctx context.Context, g *group.Group) (*membership, error) {
+	con.mu.RLock()
+	m := con.membership
+	con.mu.RUnlock()
+	if m != nil {
+		return m, nil
+	}
+	con.mu.Lock()
+	defer con.mu.Unlock()
+	if con.membership != nil {
+		return con.membership, nil
+	}
+	member, err := g.Join(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m = &membership{member: member, turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{}}
+	if m.puller, err = member.Puller(); err != nil {
+		return nil, errors.Join(err, member.Close())
+	}
+	m.life, m.end = context.WithCancel(context.Background())
+	con.membership = m
+	return m, nil
+}
+
+// leaveIf leaves the group if m is still its membership.
+func (con *consumer) leaveIf(m *membership) error {
+	con.mu.Lock()
+	defer con.mu.Unlock()
+	if con.membership != m {
+		return nil
+	}
+	return con.leave()
+}
+
+// leave ends all leases without counting an attempt, and commits. The caller holds con.mu.
+func (con *consumer) leave() error {
+	m := con.membership
+	if m == nil {
+		return nil
+	}
+	con.membership = nil
+	m.end()
+	m.turn <- struct{}{} // and keeps it, so that no fetch adds a lease
+	m.mu.Lock()
+	for _, l := range m.leases {
+		l.message.Release()
+	}
+	clear(m.leases)
+	m.mu.Unlock()
+	m.puller.Close()
+	return m.member.Close()
+}
+
+// close leaves all groups. No request or background goroutine may be active.
+func (all *consumers) close() (err error) {
+	for _, con := range all.byKey {
+		err = errors.Join(err, con.leave())
+	}
+	return err
+}
+
+// lease returns the receipt for a message. The caller has the turn.
+func (m *membership) lease(message *group.Message, until time.Time) string {
+	message.Keep()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.issued++
+	receipt := m.prefix + strconv.FormatUint(m.issued, 10)
+	m.leases[receipt] = lease{message, until}
+	return receipt
+}
+
+// take ends a lease and returns its message, or nil if there is no such lease.
+func (m *membership) take(receipt string) *group.Message {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer delete(m.leases, receipt)
+	return m.leases[receipt].message
+}
+
+// expire nacks the overdue messages and reports whether any lease remains.
+func (m *membership) expire() (leased bool) {
+	var overdue []*group.Message
+	now := time.Now()
+	m.mu.Lock()
+	for receipt, l := range m.leases {
+		if now.After(l.until) {
+			overdue = append(overdue, l.message)
+			delete(m.leases, receipt)
+		}
+	}
+	leased = len(m.leases) > 0
+	m.mu.Unlock()
+	for _, message := range overdue { // outside the lock, because a dead letter takes an fsync
+		message.Nack(errors.New("the HTTP client did not answer before its lease ended"))
+	}
+	return leased
+}

@@ -1,0 +1,96 @@
+package server
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/profile"
+	"example.com/jlq/internal/render"
+	"example.com/jlq/query"
+)
+
+// A count gets a tenth of the groups that the command line allows, because many run at once.
+const (
+	maxGroups     = 100_000
+	maxGroupBytes = 32 << 20
+)
+
+func (s *Server) count(c *call) error {
+	q := c.selection()
+	g := &query.Grouping{
+		By:    parsed(&c.params, "by", nil, format.SplitFields),
+		Every: c.duration("every", 0, time.Nanosecond, 100*365*24*time.Hour),
+		Top:   int(c.number("top", 0, 0, maxGroups)),
+		Stats: c.text("stats"),
+		Zone:  q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
+	}
+	c.param("sample", func(text string) error {
+		fraction, err := strconv.ParseFloat(text, 64)
+		if err != nil || !(fraction >= 0 && fraction <= 1) {
+			return errors.New("expected a fraction from 0 to 1")
+		}
+		q.Take, q.Order = query.Fraction(fraction, 1), query.ByPartition // a fixed seed keeps a chart steady
+		return nil
+	})
+	if g.Top > 0 && g.By == nil && g.Every == 0 {
+		c.reject("top", errors.New("the parameter requires by or every"))
+	}
+	// A grouping that is invalid fails even without records.
+	if empty, err := query.FromReader("by", strings.NewReader(""), nil); err != nil {
+		return err
+	} else if _, err := empty.CountBy(c.ctx, nil, g); c.ctx.Err() == nil {
+		c.reject(map[bool]string{true: "by", false: "stats"}[g.By != nil], err)
+	}
+	l, err := c.openRange(q.Range)
+	if err != nil {
+		return err
+	}
+
+	reply := struct {
+		Count   uint64            `json:"count"`
+		Columns []string          `json:"columns,omitzero"`
+		Groups  []json.RawMessage `json:"groups,omitzero"`
+		Omitted int               `json:"omitted,omitempty"`
+		*notes
+	}{notes: &q.notes}
+	if g.By == nil && g.Every == 0 && g.Stats == "" {
+		if reply.Count, err = l.source.Count(c.ctx, &q.Query); err != nil {
+			return err
+		}
+		return c.reply(reply)
+	}
+	counts, err := l.source.CountBy(c.ctx, &q.Query, g)
+	if err != nil {
+		return err
+	}
+	reply.Count, reply.Columns, reply.Omitted, reply.Groups = counts.Records, counts.Columns, counts.Omitted, []json.RawMessage{}
+	for i := range counts.Groups {
+		reply.Groups = append(reply.Groups, counts.AppendJSON(nil, i))
+	}
+	return c.reply(reply)
+}
+
+func (s *Server) fields(c *call) (err error) {
+	q := c.selection()
+	q.Take = query.Last(c.number("limit", 2000, 0, 100_000))
+	l, err := c.openRange(q.Range)
+	if err != nil {
+		return err
+	}
+	if q.Filter == nil { // a filter validates the records, which a profile requires
+		if q.Filter, err = query.CompileFilter("true", q.now); err != nil {
+			return err
+		}
+	}
+	fields, _, err := query.Aggregate(c.ctx, l.source, &q.Query, func() *profile.Profile { return profile.New(profile.MaxPaths) })
+	if err != nil {
+		return err
+	}
+	report := render.NewFieldsReport(l.name, fields)
+	report.Invalid = q.notes.Skipped
+	return c.reply(report)
+}

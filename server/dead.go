@@ -1,0 +1,91 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/ui"
+)
+
+// openDead returns the group of the request. It rejects an unknown group, because an empty
+// list would hide a misspelled name.
+func (c *call) openDead() (*group.Group, error) {
+	l, err := c.openLog()
+	if err != nil {
+		return nil, err
+	}
+	name := c.req.PathValue("group")
+	if err := inspect.CheckDeadLetterGroup(l.path, name, nil); err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", l.name, err, name)
+	}
+	return group.Open(l.path, name, &group.Options{Logger: c.server.opts.Logger})
+}
+
+func (s *Server) listDead(c *call) error {
+	limit, skip := int(c.number("limit", 100, 0, 10_000)), c.number("skip", 0, 0, math.MaxInt64)
+	g, err := c.openDead()
+	if err != nil {
+		return err
+	}
+	reply := struct {
+		Count uint64             `json:"count"`
+		Dead  []group.DeadLetter `json:"dead"`
+	}{Dead: []group.DeadLetter{}}
+	size := 0
+	for letter, err := range g.DeadLetters(c.ctx) {
+		if err != nil {
+			return err
+		}
+		if reply.Count++; reply.Count > skip && len(reply.Dead) < limit && size < maxReplyBytes {
+			reply.Dead = append(reply.Dead, letter)
+			size += len(letter.Data()) + len(letter.Error)
+		}
+	}
+	return c.reply(reply)
+}
+
+func (s *Server) redriveDead(c *call) error { return c.changeDead((*group.Group).Redrive) }
+func (s *Server) skipDead(c *call) error    { return c.changeDead((*group.Group).DropDead) }
+
+func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.DeadLetter) bool) (int, error)) error {
+	g, err := c.openDead()
+	if err != nil {
+		return err
+	}
+	var body struct {
+		IDs []string
+		All bool
+	}
+	if err := c.decode(&body); err != nil {
+		return err
+	}
+	if body.All == (len(body.IDs) > 0) {
+		return failure(http.StatusBadRequest, `send either {"ids":["orders-0@42"]} or {"all":true}`)
+	}
+	found := map[string]bool{}
+	for _, id := range body.IDs {
+		found[id] = false
+	}
+	n, err := apply(g, c.ctx, func(letter group.DeadLetter) bool {
+		id := letter.Partition + "@" + strconv.FormatUint(letter.Offset, 10)
+		_, named := found[id]
+		if named {
+			found[id] = true
+		}
+		return named || body.All
+	})
+	if err != nil {
+		return err
+	}
+	if missing := slices.DeleteFunc(body.IDs, func(id string) bool { return found[id] }); len(missing) > 0 {
+		return failure(http.StatusNotFound, "changed %s; these IDs are not pending dead letters: %s", ui.Count(n, "dead letter"), strings.Join(missing, ", "))
+	}
+	return c.reply(counted{n})
+}

@@ -1,0 +1,98 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"syscall"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/group"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// apiError is the status and body of an error response.
+type apiError struct {
+	status    int
+	Message   string   `json:"error"`
+	Parameter string   `json:"parameter,omitempty"`
+	Line      int      `json:"line,omitempty"`
+	Column    int      `json:"column,omitempty"`
+	Next      *uint64  `json:"next,omitempty"`
+	Expired   []string `json:"expired,omitempty"`
+	Stored    *stored  `json:"stored,omitempty"`
+	Unknown   bool     `json:"unknown,omitempty"`
+}
+
+func (e *apiError) Error() string { return e.Message }
+
+func failure(status int, format string, args ...any) *apiError {
+	return &apiError{status: status, Message: fmt.Sprintf(format, args...)}
+}
+
+var errShutdown = &apiError{status: http.StatusServiceUnavailable, Message: "the server is shutting down"}
+
+// statusClientClosed is nginx's status for a client that disconnected. Only metrics show it.
+const statusClientClosed = 499
+
+// classify converts an error of the library to a response.
+func classify(err error) *apiError {
+	if e, ok := errors.AsType[*apiError](err); ok {
+		return e
+	}
+	e := &apiError{status: http.StatusInternalServerError, Message: err.Error()}
+	with := func(status int, hint string) *apiError {
+		e.status, e.Message = status, e.Message+"; "+hint
+		return e
+	}
+	if conflict, ok := errors.AsType[*partition.ConflictError](err); ok {
+		e.Next = &conflict.Next
+		return with(http.StatusConflict, "nothing was stored")
+	}
+	if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Gone() > 0 || hasType[*group.LostError](err) {
+		e.status = http.StatusGone
+		return e
+	}
+	switch {
+	case errors.Is(err, context.Canceled):
+		e.status = statusClientClosed
+	case errors.Is(err, query.ErrNoPartition):
+		return with(http.StatusBadRequest, "use a record ID such as orders-0@42")
+	case errors.Is(err, topic.ErrName):
+		e.status = http.StatusBadRequest
+	case hasType[*query.RecordError](err), errors.Is(err, partition.ErrTooLarge):
+		return with(http.StatusUnprocessableEntity, "pass on_bad=skip to skip such records")
+	case errors.Is(err, query.ErrTooManyGroups):
+		return with(http.StatusUnprocessableEntity, "use fewer fields or longer buckets, or select fewer records")
+	case errors.Is(err, reader.ErrNoTime), errors.Is(err, partition.ErrForeignFormat):
+		e.status = http.StatusUnprocessableEntity
+	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), errors.Is(err, partition.ErrIndexMismatch):
+		return with(http.StatusInternalServerError, "run 'jlq verify' on the log for details")
+	case errors.Is(err, group.ErrNotRegistered), hasType[*topic.PartitionError](err), hasType[*partition.RangeError](err),
+		errors.Is(err, query.ErrTooFew), errors.Is(err, audit.ErrNotAudit), errors.Is(err, group.ErrHidden), errors.Is(err, fs.ErrNotExist):
+		e.status = http.StatusNotFound
+	case hasType[*group.HeldError](err):
+		return with(http.StatusConflict, "stop that consumer first")
+	case errors.Is(err, partition.ErrLocked):
+		return with(http.StatusConflict, "stop the other process, or run it with --shared")
+	case errors.Is(err, partition.ErrNoKey), errors.Is(err, partition.ErrWrongKey):
+		return with(http.StatusConflict, "start the server with the log's --signing-key")
+	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
+		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord):
+		e.status = http.StatusConflict
+	case errors.Is(err, syscall.ENOSPC):
+		e.status = http.StatusInsufficientStorage
+	}
+	return e
+}
+
+// hasType reports whether err is or wraps an E.
+func hasType[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}

@@ -1,0 +1,194 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/inspect"
+)
+
+func (f *fixture) fetch(path string) []delivery {
+	f.Helper()
+	return decode[fetched](f, f.post(path, "")).Messages
+}
+
+// receipts returns the body of an ack or nack.
+func receipts(messages []delivery, more string) string {
+	var list []string
+	for _, m := range messages {
+		list = append(list, `"`+m.Receipt+`"`)
+	}
+	return `{"receipts":[` + strings.Join(list, ",") + `]` + more + `}`
+}
+
+func (f *fixture) backlog(path string) inspect.Backlog {
+	f.Helper()
+	return decode[inspect.Backlog](f, f.get(path))
+}
+
+func TestFetchAndAck(t *testing.T) {
+	f := start(t)
+	first := f.fetch("app/groups/g/fetch?limit=4&lease=1h")
+	require.Len(t, first, 4)
+	require.Equal(t, delivery{first[1].Receipt, "0@1", 0, 1, 1, json.RawMessage(strings.TrimSpace(records(1, 2))), nil}, first[1])
+	rest := f.fetch("app/groups/g/fetch?lease=1h")
+	require.Len(t, rest, 6)
+	require.Empty(t, f.fetch("app/groups/g/fetch?wait=0s"))
+
+	require.JSONEq(t, `{"count":4}`, f.post("app/groups/g/ack", receipts(first, "")))
+	require.EqualValues(t, 6, f.backlog("app/groups/g").Lag, "an ack is committed before the response")
+	e := decode[apiError](t, f.expect(http.StatusConflict, "POST app/groups/g/ack", receipts([]delivery{first[0], rest[0]}, "")))
+	require.Equal(t, []string{first[0].Receipt}, e.Expired)
+	require.Contains(t, f.get("app/groups/g"), `"name":"jlq serve"`)
+	for _, body := range []string{"", "{}", `{"receipt":"x"}`, `{"receipts":[]} 1`} {
+		f.expect(http.StatusBadRequest, "POST app/groups/g/ack", body)
+	}
+	f.expect(http.StatusBadRequest, "POST app/groups/G/fetch", "")
+	f.expect(http.StatusNotFound, "GET app/groups/other", "")
+
+	// Closing returns the leased messages without counting an attempt.
+	require.NoError(t, f.Server.Close())
+	f = serve(t, f.dir)
+	f.expect(http.StatusConflict, "POST app/groups/g/ack", receipts(rest[1:], ""))
+	again := f.fetch("app/groups/g/fetch")
+	require.Len(t, again, 5)
+	require.Equal(t, "0@5 1", fmt.Sprint(again[0].ID, " ", again[0].Attempts))
+}
+
+func TestFetchWaits(t *testing.T) {
+	f := start(t)
+	require.Empty(t, f.fetch("app/groups/g/fetch?start=end&wait=1ms"))
+	arrived := make(chan []delivery)
+	go func() { arrived <- f.fetch("app/groups/g/fetch?wait=5m") }()
+	f.post("app/records", "null")
+	require.Equal(t, "null", string((<-arrived)[0].Record))
+
+	f.write("plain.jsonl", "not json\n")
+	require.Equal(t, "not json", string(f.fetch("plain.jsonl/groups/g/fetch")[0].RecordB64))
+}
+
+func TestWorkOfAVanishedClientIsRedelivered(t *testing.T) {
+	f := start(t)
+	lost := f.fetch("orders/groups/g/fetch?limit=3&lease=1ms")
+	var mu sync.Mutex
+	attempts := map[string]int{}
+	var clients sync.WaitGroup
+	for range 3 {
+		clients.Go(func() {
+			for f.backlog("orders/groups/g").Lag > 0 {
+				messages := f.fetch("orders/groups/g/fetch?limit=2&wait=100ms&lease=1h")
+				mu.Lock()
+				for _, m := range messages {
+					attempts[m.ID] += m.Attempts
+				}
+				mu.Unlock()
+				f.post("orders/groups/g/ack", receipts(messages, ""))
+			}
+		})
+	}
+	clients.Wait()
+	require.Len(t, attempts, 10)
+	for _, m := range lost {
+		require.Equal(t, 2, attempts[m.ID])
+	}
+	f.expect(http.StatusConflict, "POST orders/groups/g/ack", receipts(lost, ""))
+}
+
+func TestDeadLetters(t *testing.T) {
+	f := start(t)
+	const g = "app/groups/g/"
+	messages := f.fetch(g + "fetch?lease=1h")
+	f.post(g+"nack", receipts(messages[:1], ""))
+	f.post(g+"nack", receipts(messages[1:4], `,"dead":true,"error":"<bad>"`))
+	f.post(g+"ack", receipts(messages[4:], ""))
+	require.Equal(t, 2, f.fetch(g + "fetch?lease=1h&wait=5m")[0].Attempts)
+	list := decode[struct {
+		Count int
+		Dead  []group.DeadLetter
+	}](t, f.get(g+"dead?skip=1&limit=1"))
+	require.Equal(t, "3 1 2 <bad>", fmt.Sprint(list.Count, len(list.Dead), list.Dead[0].Offset, " "+list.Dead[0].Error))
+
+	f.expect(http.StatusBadRequest, "POST "+g+"dead/redrive", "{}")
+	f.expect(http.StatusNotFound, "GET app/groups/other/dead", "")
+	require.Contains(t, f.expect(http.StatusNotFound, "POST "+g+"dead/redrive", `{"ids":["0@2","0@9"]}`), "changed 1 dead letter; ")
+	redriven := f.fetch(g + "fetch?wait=5m&lease=1h")
+	require.Equal(t, "0@2", redriven[0].ID)
+	f.post(g+"ack", receipts(redriven, ""))
+	require.EqualValues(t, 2, f.backlog("app/groups/g").DeadLetters)
+	require.JSONEq(t, `{"count":2}`, f.post(g+"dead/skip", `{"all":true}`))
+	require.JSONEq(t, `{"count":0,"dead":[]}`, f.get(g+"dead"))
+}
+
+func TestSeek(t *testing.T) {
+	f := start(t)
+	const g = "orders/groups/g/"
+	f.expect(http.StatusNotFound, "POST "+g+"seek?to=end", "")
+	f.expect(http.StatusBadRequest, "POST "+g+"seek", "")
+	f.expect(http.StatusBadRequest, "POST "+g+"seek?to=1:2", "")
+	f.post(g+"seek?to=-1&create=true", "")
+	leased := f.fetch(g + "fetch?lease=1h")
+	require.Len(t, leased, 2)
+
+	require.JSONEq(t, `{"moved":[{"partition":1,"from":4,"to":1}]}`, f.post(g+"seek?to=orders-1@1&dry_run=true", ""))
+	f.post(g+"ack", receipts(leased[:1], ""))
+	f.post(g+"seek?to=@2026-01-02T12:06:00Z", "")
+	f.expect(http.StatusConflict, "POST "+g+"ack", receipts(leased[1:], ""))
+	require.Len(t, f.fetch(g+"fetch"), 4)
+
+	outside, err := group.Open(f.path("app"), "g", nil)
+	require.NoError(t, err)
+	member, err := outside.Join(t.Context())
+	require.NoError(t, err)
+	require.Contains(t, f.expect(http.StatusConflict, "POST app/groups/g/seek?to=3", ""), "stop that consumer")
+	require.NoError(t, member.Close())
+}
+
+func TestIdleServerLeavesTheGroup(t *testing.T) {
+	f := start(t)
+	f.post("app/groups/g/ack", receipts(f.fetch("app/groups/g/fetch?lease=1h"), ""))
+	require.True(t, f.backlog("app/groups/g").Active)
+	f.await(func() bool {
+		f.consumers.mu.Lock()
+		defer f.consumers.mu.Unlock()
+		for _, con := range f.consumers.byKey {
+			con.used = time.Now().Add(-time.Hour)
+		}
+		return len(f.consumers.byKey) == 0
+	})
+	require.False(t, f.backlog("app/groups/g").Active)
+}
+
+func TestChangePartitions(t *testing.T) {
+	f := start(t)
+	f.post("orders/records", "1\n2") // opens the writers
+	require.Contains(t, f.post("orders/partitions?count=2", ""), `"partitions":4`)
+	f.post("orders/partitions/1/hide?from=producers", "")
+	f.expect(http.StatusConflict, "POST orders/records?partition=1", "1")
+	require.Len(t, decode[stored](t, f.post("orders/records", strings.Repeat("1\n", 12))).Partitions, 3)
+	require.Contains(t, f.expect(http.StatusConflict, "DELETE orders/partitions/1", ""), "not hidden from consumers")
+	f.post("orders/partitions/1/hide", "")
+	require.Contains(t, f.get("orders"), `{"partition":1,"start":0,"next":6,"bytes":259,"hidden":"from all"}`)
+	require.Contains(t, f.expect(http.StatusOK, "DELETE orders/partitions/1?dry_run=true", ""), `"done":false`)
+	require.Contains(t, f.expect(http.StatusOK, "DELETE orders/partitions/1", ""), `"done":true`)
+	require.NoDirExists(t, f.path("orders/1"))
+	require.JSONEq(t, `{"count":18}`, f.get("orders/count"))
+
+	f.post("orders/partitions/0/hide", "")
+	require.NotContains(t, f.post("orders/partitions/0/unhide", ""), "hidden")
+	require.Len(t, f.fetch("orders/groups/g/fetch?limit=1&lease=1h"), 1)
+	require.Contains(t, f.expect(http.StatusConflict, "DELETE orders/partitions/2?force=true", ""), "hide the partition first")
+	f.post("orders/groups/g/seek?to=start", "") // leaves the group
+	require.Contains(t, f.expect(http.StatusOK, "DELETE orders/partitions/2?force=true", ""), `"done":true`)
+	f.expect(http.StatusNotFound, "POST orders/partitions/1/hide", "")
+	f.expect(http.StatusBadRequest, "POST orders/partitions/x/hide", "")
+	f.expect(http.StatusBadRequest, "POST orders/partitions?count=10000", "")
+	f.expect(http.StatusBadRequest, "POST app/partitions", "")
+}

@@ -1,0 +1,99 @@
+package server
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/alert"
+	"example.com/jlq/internal/inspect"
+)
+
+// maxLagSamples is an hour at the default interval.
+const maxLagSamples = 720
+
+// history is what the monitor remembers of the logs and groups that still exist.
+type history struct {
+	mu       sync.Mutex
+	measured time.Time
+	growth   map[string]growth // by log
+	lag      map[groupKey][]lagSample
+}
+
+type growth struct {
+	next      cursor
+	perSecond float64
+}
+
+type lagSample struct {
+	Time time.Time `json:"time"`
+	Lag  uint64    `json:"lag"`
+}
+
+// monitor measures all logs at each interval, until the server closes.
+func (s *Server) monitor() {
+	tick := time.NewTicker(s.opts.Every)
+	defer tick.Stop()
+	for failing := false; s.life.Err() == nil; {
+		now := time.Now()
+		all, err := s.statusOfAll(s.life)
+		if err == nil {
+			s.history.add(now, all)
+			var groups []alert.Group
+			failed := map[string]error{}
+			for _, l := range all {
+				if l.Error != "" {
+					failed[l.Name] = errors.New(l.Error)
+					continue
+				}
+				for _, g := range l.Groups {
+					summary := inspect.GroupSummary{Group: g.Group, Lag: g.Lag, Age: inspect.Duration(g.AgeSeconds)}
+					groups = append(groups, alert.Group{Log: l.Name, GroupSummary: summary, DeadLetters: g.DeadLetters})
+				}
+			}
+			s.alerts.Update(now, groups, failed)
+		} else if !failing && s.life.Err() == nil {
+			s.opts.Logger.Warn("rates and alerts are not being updated", "error", err)
+		}
+		failing = err != nil
+		select {
+		case <-tick.C:
+		case <-s.life.Done():
+		}
+	}
+}
+
+func (h *history) add(now time.Time, all []logStatus) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	growths, lags := map[string]growth{}, map[groupKey][]lagSample{}
+	for _, l := range all {
+		g := growth{next: cursor{}}
+		for _, p := range l.Partitions {
+			if before, known := h.growth[l.Name].next[p.Partition]; known && p.Next > before {
+				g.perSecond += float64(p.Next-before) / now.Sub(h.measured).Seconds()
+			}
+			g.next[p.Partition] = p.Next
+		}
+		growths[l.Name] = g
+		for _, backlog := range l.Groups {
+			key := groupKey{l.Name, backlog.Group}
+			samples := append(h.lag[key], lagSample{now.UTC().Truncate(time.Millisecond), backlog.Lag})
+			lags[key] = samples[max(0, len(samples)-maxLagSamples):]
+		}
+	}
+	h.measured, h.growth, h.lag = now, growths, lags
+}
+
+func (h *history) rate(log string) float64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.growth[log].perSecond
+}
+
+func (h *history) lags(key groupKey) []lagSample {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clone(h.lag[key])
+}

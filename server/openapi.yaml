@@ -1,0 +1,686 @@
+openapi: 3.0.3
+info:
+  title: jlq
+  version: "1"
+  description: |
+    The HTTP API of `jlq serve`. Ranges, times and filters have the syntax of the command line; see
+    `jlq help offsets`, `jlq help time` and `jlq help filter`. An unknown query parameter is an error.
+
+    A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
+    forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
+  license: {name: Apache-2.0}
+security:
+  - token: []
+paths:
+  /healthz:
+    get:
+      summary: Check that the server is running
+      operationId: health
+      security: []
+      responses:
+        "200": {description: "The text `ok`.", content: {text/plain: {schema: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /openapi.yaml:
+    get:
+      summary: Get this file
+      operationId: openapi
+      security: []
+      responses:
+        "200": {description: The description of the API., content: {application/yaml: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /metrics:
+    get:
+      summary: Get metrics for Prometheus
+      operationId: metrics
+      responses:
+        "200": {description: The text exposition format., content: {text/plain: {schema: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/access:
+    get:
+      summary: Find out whether the token can make changes
+      operationId: access
+      responses:
+        "200":
+          description: The permissions of the token.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [write]
+                properties:
+                  write: {type: boolean}
+                  reason: {type: string, description: Why changes are refused.}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/alerts:
+    get:
+      summary: List alert rules, their state and recent notifications
+      operationId: alerts
+      responses:
+        "200": {description: The lists are empty without `--alerts`., content: {application/json: {schema: {$ref: "#/components/schemas/Alerts"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs:
+    get:
+      summary: List the logs
+      operationId: listLogs
+      responses:
+        "200":
+          description: The logs, by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [logs]
+                properties:
+                  logs: {type: array, items: {$ref: "#/components/schemas/Log"}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Get the size, rate and groups of a log
+      operationId: getLog
+      responses:
+        "200": {description: The log., content: {application/json: {schema: {$ref: "#/components/schemas/Log"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/stat:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Get segments, record sizes, the audit checkpoint and problems
+      operationId: stat
+      responses:
+        "200": {description: The output of `jlq stat --json`., content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/records:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Stream or follow records
+      operationId: readRecords
+      description: |
+        The response is the stored lines. If the query fails after the first record, the server sends a line that
+        starts with `error:` and breaks the connection, so the client reports an incomplete response.
+
+        With `follow=true` or `Accept: text/event-stream`, the response is server-sent events. It starts at the end of
+        the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
+        record's offset, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` reports
+        skipped or trimmed records, `end` follows the last of `limit` records, and `error` ends the stream.
+      parameters:
+        - {$ref: "#/components/parameters/offset"}
+        - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/level"}
+        - {$ref: "#/components/parameters/grep"}
+        - {$ref: "#/components/parameters/fixed"}
+        - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/since"}
+        - {$ref: "#/components/parameters/until"}
+        - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/scan"}
+        - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/order"}
+        - {$ref: "#/components/parameters/reverse"}
+        - {name: limit, in: query, description: The most records to return. The default is all., schema: {type: integer, minimum: 0}}
+        - {name: follow, in: query, description: Wait for new records and send events., schema: {type: boolean}}
+        - {name: cursor, in: query, description: Where to start following. It replaces `since` and the start of `offset`., schema: {type: string}}
+        - {name: entries, in: query, description: Make the data of each event an Entry instead of the stored line., schema: {type: boolean}}
+        - {$ref: "#/components/parameters/truncate"}
+        - {name: Last-Event-ID, in: header, description: Resume after this event. It replaces `cursor`., schema: {type: string}}
+      responses:
+        "200":
+          description: The records. The trailer `Jlq-Warning` repeats for each of the first warnings.
+          content:
+            application/x-ndjson: {}
+            text/event-stream: {}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Append records
+      operationId: appendRecords
+      description: |
+        The body is one JSON value per line, optionally with `Content-Encoding: gzip`. The response is sent once
+        all records are durable. If a line is invalid, the status is 400 and nothing is stored. A log that does not
+        exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
+      parameters:
+        - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
+        - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin., schema: {type: string}}
+        - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
+      requestBody: {required: true, content: {application/x-ndjson: {}}}
+      responses:
+        "200": {description: The records are durable., content: {application/json: {schema: {$ref: "#/components/schemas/Stored"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/page:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Get a page of records with their IDs
+      operationId: readPage
+      parameters:
+        - {$ref: "#/components/parameters/offset"}
+        - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/level"}
+        - {$ref: "#/components/parameters/grep"}
+        - {$ref: "#/components/parameters/fixed"}
+        - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/since"}
+        - {$ref: "#/components/parameters/until"}
+        - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/scan"}
+        - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/order"}
+        - {$ref: "#/components/parameters/reverse"}
+        - {name: limit, in: query, description: The most records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
+        - {name: cursor, in: query, description: "Where to start within the selected records. `@TIME` is the position of a time in each partition.", schema: {type: string}}
+        - {$ref: "#/components/parameters/truncate"}
+      responses:
+        "200":
+          description: The records in reading order.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - {$ref: "#/components/schemas/Notes"}
+                  - type: object
+                    required: [records, start, end, more]
+                    properties:
+                      records: {type: array, items: {$ref: "#/components/schemas/Entry"}}
+                      start: {type: string, description: The cursor at which reading started. It continues in the other direction.}
+                      end: {type: string, description: The cursor of the next page.}
+                      more: {type: boolean, description: The page ended before the end of the range. The next page can be empty.}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/count:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Count records, in total or by field and time
+      operationId: count
+      parameters:
+        - {$ref: "#/components/parameters/offset"}
+        - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/level"}
+        - {$ref: "#/components/parameters/grep"}
+        - {$ref: "#/components/parameters/fixed"}
+        - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/since"}
+        - {$ref: "#/components/parameters/until"}
+        - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/scan"}
+        - {$ref: "#/components/parameters/on_bad"}
+        - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`.", schema: {type: string}}
+        - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
+        - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
+        - {name: stats, in: query, description: "Add the sum, min, mean, max and percentiles of this field.", schema: {type: string}}
+        - {name: sample, in: query, description: Count only this random fraction of the records. The counts are not scaled., schema: {type: number, minimum: 0, maximum: 1}}
+      responses:
+        "200":
+          description: The counts.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - {$ref: "#/components/schemas/Notes"}
+                  - type: object
+                    required: [count]
+                    properties:
+                      count: {type: integer}
+                      columns: {type: array, items: {type: string}, description: The keys of a group in order.}
+                      groups: {type: array, items: {type: object}, description: "With `by`, `every` or `stats`: the rows of `jlq count --json`."}
+                      omitted: {type: integer, description: Groups that `top` removed.}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/fields:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Describe the fields of the last matching records
+      operationId: fields
+      parameters:
+        - {$ref: "#/components/parameters/offset"}
+        - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/level"}
+        - {$ref: "#/components/parameters/grep"}
+        - {$ref: "#/components/parameters/fixed"}
+        - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/since"}
+        - {$ref: "#/components/parameters/until"}
+        - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/scan"}
+        - {$ref: "#/components/parameters/on_bad"}
+        - {name: limit, in: query, description: The number of records to examine., schema: {type: integer, minimum: 0, maximum: 100000, default: 2000}}
+      responses:
+        "200": {description: The output of `jlq stat --fields --json`., content: {application/json: {schema: {type: object, required: [records, fields]}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    get:
+      summary: Get the progress, members and lag history of a group
+      operationId: getGroup
+      responses:
+        "200":
+          description: The group.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - {$ref: "#/components/schemas/Group"}
+                  - type: object
+                    required: [partitions, members, history]
+                    properties:
+                      partitions: {type: array, items: {type: object}, description: The rows of `jlq group show --json`.}
+                      members:
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            id: {type: string}
+                            name: {type: string}
+                            pid: {type: integer}
+                            host: {type: string}
+                            since: {type: string, format: date-time}
+                      history:
+                        type: array
+                        description: The last 720 measurements since the server started, oldest first.
+                        items:
+                          type: object
+                          required: [time, lag]
+                          properties:
+                            time: {type: string, format: date-time}
+                            lag: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/fetch:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Lease the next messages of a group
+      operationId: fetch
+      description: |
+        A message that is neither acked nor nacked before its lease ends counts as nacked. After five attempts it
+        becomes a dead letter. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
+      parameters:
+        - {name: limit, in: query, description: The most messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`.", schema: {type: string, default: 20s}}
+        - {name: lease, in: query, description: "How long the client has to answer, up to `12h`.", schema: {type: string, default: 30s}}
+        - {name: start, in: query, description: "Where a new group starts: `start`, `end`, N, -N or @TIME.", schema: {type: string, default: start}}
+      responses:
+        "200":
+          description: The messages. The list is empty if none arrived in time.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [messages]
+                properties:
+                  messages:
+                    type: array
+                    items:
+                      type: object
+                      required: [receipt, id, partition, offset, attempts]
+                      properties:
+                        receipt: {type: string, description: Identifies this delivery in an ack or nack.}
+                        id: {type: string}
+                        partition: {type: integer}
+                        offset: {type: integer}
+                        attempts: {type: integer}
+                        record: {nullable: true, description: "The record, if it is valid JSON."}
+                        record_b64: {type: string, format: byte, description: The record otherwise.}
+                  warnings: {type: array, items: {type: string}, description: Problems in other partitions.}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/ack:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Mark messages as processed
+      operationId: ack
+      description: The response is sent once the acks are durable. If some leases have ended, the status is 409 and the other messages are acked.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [receipts]
+              properties:
+                receipts: {type: array, items: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/nack:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Report that messages failed, so that they are retried
+      operationId: nack
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [receipts]
+              properties:
+                receipts: {type: array, items: {type: string}}
+                error: {type: string, description: The reason to store in a dead letter.}
+                dead: {type: boolean, description: Write dead letters without further attempts.}
+      responses:
+        "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/seek:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Set the offsets of a group, as `jlq group reset` does
+      operationId: seek
+      description: All leases end. The status is 409 while a consumer outside this server holds one of the partitions.
+      parameters:
+        - {name: to, in: query, required: true, description: "`start`, `end`, N, -N or @TIME. A prefix such as `orders-0@` selects one partition.", schema: {type: string}}
+        - {name: create, in: query, description: Create the group if it does not exist., schema: {type: boolean}}
+        - {$ref: "#/components/parameters/dry_run"}
+        - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/scan"}
+      responses:
+        "200":
+          description: The old and new offsets.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [moved]
+                properties:
+                  moved:
+                    type: array
+                    items:
+                      type: object
+                      required: [partition, from, to]
+                      properties:
+                        partition: {type: integer}
+                        from: {type: integer}
+                        to: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/dead:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    get:
+      summary: List pending dead letters
+      operationId: listDead
+      parameters:
+        - {name: limit, in: query, description: The most dead letters to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
+        - {name: skip, in: query, description: The number of dead letters to omit at the start., schema: {type: integer, minimum: 0}}
+      responses:
+        "200":
+          description: The dead letters, by partition and then oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [count, dead]
+                properties:
+                  count: {type: integer, description: All pending dead letters.}
+                  dead: {type: array, items: {type: object}, description: "The rows of `jlq dead list --json`. A record's ID is `partition`@`offset`."}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/dead/redrive:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Deliver dead letters to the group again
+      operationId: redriveDead
+      requestBody: {$ref: "#/components/requestBodies/DeadLetters"}
+      responses:
+        "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/dead/skip:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Dismiss dead letters without delivering them
+      operationId: skipDead
+      requestBody: {$ref: "#/components/requestBodies/DeadLetters"}
+      responses:
+        "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/partitions:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    post:
+      summary: Add partitions to a topic
+      operationId: addPartitions
+      description: Most keys then map to a different partition.
+      parameters:
+        - {name: count, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1}}
+      responses:
+        "200": {$ref: "#/components/responses/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/partitions/{partition}:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/partition"}]
+    delete:
+      summary: Delete a partition of a topic and its records
+      operationId: deletePartition
+      description: The status is 409 unless the partition is hidden from everyone and consumed by every group, or `force` is set.
+      parameters:
+        - {$ref: "#/components/parameters/dry_run"}
+        - {name: force, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: The output of `jlq topic delete --json`., content: {application/json: {schema: {type: object, required: [done, partitions]}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/partitions/{partition}/hide:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/partition"}]
+    post:
+      summary: Hide a partition of a topic
+      operationId: hidePartition
+      parameters: [{$ref: "#/components/parameters/from"}]
+      responses:
+        "200": {$ref: "#/components/responses/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/partitions/{partition}/unhide:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/partition"}]
+    post:
+      summary: Make a hidden partition visible
+      operationId: unhidePartition
+      parameters: [{$ref: "#/components/parameters/from"}]
+      responses:
+        "200": {$ref: "#/components/responses/Topic"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/audit:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Verify an audit log against the key that the log names
+      operationId: verifyAudit
+      description: This reads the whole log. It does not show who signed the log; `jlq verify --public-key` does.
+      responses:
+        "200":
+          description: The result, whether or not the log passed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ok, problems, partitions]
+                properties:
+                  ok: {type: boolean}
+                  problems: {type: array, items: {type: string}, description: The first 100 findings.}
+                  partitions: {type: array, items: {type: object}, description: The JSON form of audit.PartitionReport.}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/proof:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    get:
+      summary: Get the proof that a record is in an audit log
+      operationId: proof
+      parameters:
+        - {name: offset, in: query, required: true, description: "One record, such as `42`, `-1` or `orders-0@42`.", schema: {type: string}}
+      responses:
+        "200": {description: A proof for `jlq audit check`., content: {text/plain: {schema: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    token: {type: http, scheme: bearer}
+  parameters:
+    log: {name: log, in: path, required: true, description: "The name of a topic, partition or file.", schema: {type: string}}
+    group: {name: group, in: path, required: true, schema: {type: string}}
+    partition: {name: partition, in: path, required: true, schema: {type: integer, minimum: 0}}
+    offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`.", schema: {type: string}}
+    where: {name: where, in: query, description: "A filter, such as `.status >= 500`.", schema: {type: string}}
+    level: {name: level, in: query, description: "The least severe level, such as `warn`.", schema: {type: string}}
+    grep: {name: grep, in: query, description: A regular expression for the stored line., schema: {type: string}}
+    fixed: {name: fixed, in: query, description: Treat `grep` as literal text., schema: {type: boolean}}
+    ignore_case: {name: ignore_case, in: query, description: Let `grep` match letters in any case., schema: {type: boolean}}
+    since: {name: since, in: query, description: Select records at or after this time., schema: {type: string}}
+    until: {name: until, in: query, description: Select records before this time., schema: {type: string}}
+    time_field: {name: time_field, in: query, description: The field that holds the timestamp. The default is detected., schema: {type: string}}
+    zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
+    scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
+    on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning.", schema: {type: string, enum: [fail, skip], default: fail}}
+    order: {name: order, in: query, description: How to combine the partitions of a topic., schema: {type: string, enum: [time, partition], default: time}}
+    reverse: {name: reverse, in: query, description: Read the last record first., schema: {type: boolean}}
+    truncate: {name: truncate, in: query, description: Cut the data and message of an Entry to this many bytes., schema: {type: integer, minimum: 0}}
+    dry_run: {name: dry_run, in: query, description: Report the change without making it., schema: {type: boolean}}
+    from: {name: from, in: query, description: The clients that the change applies to., schema: {type: string, enum: [both, producers, consumers], default: both}}
+  requestBodies:
+    DeadLetters:
+      required: true
+      description: Either `ids` or `all`. If an ID is not a pending dead letter, the status is 404 and the others are changed.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              ids: {type: array, items: {type: string}, description: "Record IDs, such as `orders-0@42`."}
+              all: {type: boolean}
+  responses:
+    Count:
+      description: The number of messages or dead letters that were changed.
+      content: {application/json: {schema: {type: object, required: [count], properties: {count: {type: integer}}}}}
+    Topic:
+      description: The new content of topic.json.
+      content: {application/json: {schema: {type: object, required: [name, partitions]}}}
+    Error:
+      description: |
+        400 invalid request or record, 401 no valid token, 403 change or origin not allowed, 404 not found,
+        408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body too large,
+        415 unknown content encoding, 422 the log's records do not allow the request, 429 too many requests,
+        500 damage or I/O error, 503 shutting down, 507 disk full.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [error]
+            properties:
+              error: {type: string, description: A message for people. Its wording can change.}
+              parameter: {type: string, description: The invalid query parameter.}
+              line: {type: integer, description: "The invalid line of the body, from 1."}
+              column: {type: integer, description: "The invalid character of that line or of `where`, from 1."}
+              next: {type: integer, description: The log's next offset if `expect` differs from it.}
+              expired: {type: array, items: {type: string}, description: The receipts whose lease had ended.}
+              stored: {$ref: "#/components/schemas/Stored"}
+              unknown: {type: boolean, description: A failed append may have stored more than `stored`.}
+  schemas:
+    Notes:
+      type: object
+      properties:
+        skipped: {type: integer, description: Records that `on_bad=skip` omitted.}
+        warnings: {type: array, items: {type: string}, description: The first 10 warnings.}
+    Stored:
+      type: object
+      required: [count]
+      properties:
+        first: {type: integer, description: The offset of the first record. Omitted for a topic.}
+        count: {type: integer}
+        partitions:
+          type: array
+          description: Only for a topic. The records of each partition are consecutive.
+          items:
+            type: object
+            required: [partition, first, count]
+            properties:
+              partition: {type: integer}
+              first: {type: integer}
+              count: {type: integer}
+    Entry:
+      type: object
+      required: [id, partition, offset, size, data]
+      properties:
+        id: {type: string, description: "Such as `orders-0@42`, or `0@42` outside a topic."}
+        partition: {type: integer}
+        offset: {type: integer}
+        time: {type: string, format: date-time}
+        level: {type: string, enum: [trace, debug, info, notice, warn, error, fatal]}
+        message: {type: string}
+        size: {type: integer, description: The bytes of the stored line.}
+        data: {type: string, description: "The stored line as a string, so that numbers stay exact. Invalid UTF-8 becomes U+FFFD."}
+        truncated: {type: boolean}
+    Group:
+      type: object
+      required: [group, lag, age_seconds, dead_letters, active]
+      properties:
+        group: {type: string}
+        lag: {type: integer}
+        age_seconds: {type: number, description: The age of the oldest unconsumed record.}
+        dead_letters: {type: integer}
+        active: {type: boolean, description: A consumer holds a partition.}
+    Log:
+      type: object
+      required: [name, kind, records, bytes, records_per_second, partitions, groups]
+      properties:
+        name: {type: string}
+        kind: {type: string, enum: [topic, partition, file]}
+        topic: {type: string, description: "The topic name in record IDs, if any."}
+        records: {type: integer}
+        bytes: {type: integer, description: The size of the records before compression.}
+        records_per_second: {type: number, description: The append rate between the last two measurements.}
+        last_append: {type: string, format: date-time}
+        audit: {type: boolean}
+        error: {type: string, description: Why the other values are incomplete.}
+        partitions:
+          type: array
+          items:
+            type: object
+            required: [partition, start, next, bytes]
+            properties:
+              partition: {type: integer}
+              start: {type: integer}
+              next: {type: integer}
+              bytes: {type: integer}
+              hidden: {type: string, enum: [from producers, from consumers, from all]}
+        groups: {type: array, items: {$ref: "#/components/schemas/Group"}}
+    Alerts:
+      type: object
+      required: [rules, alerts, events]
+      properties:
+        rules:
+          type: array
+          items:
+            type: object
+            required: [name, log, group, below, matched]
+            properties:
+              name: {type: string}
+              log: {type: string}
+              group: {type: string}
+              max_lag: {type: integer}
+              max_age_seconds: {type: number}
+              max_dead_letters: {type: integer}
+              below: {type: integer}
+              notify: {type: array, items: {type: string}}
+              matched: {type: integer, description: The groups that the rule covers.}
+        alerts:
+          type: array
+          items:
+            type: object
+            required: [rule, log, group, state, since, lag, age_seconds, dead_letters]
+            properties:
+              rule: {type: string}
+              log: {type: string}
+              group: {type: string}
+              state: {type: string, enum: [firing, ok]}
+              since: {type: string, format: date-time}
+              lag: {type: integer}
+              age_seconds: {type: number}
+              dead_letters: {type: integer}
+              error: {type: string, description: Why the log could not be measured.}
+        events:
+          type: array
+          description: The last 100 changes, newest first.
+          items:
+            type: object
+            required: [time, rule, log, group, state, summary, deliveries]
+            properties:
+              time: {type: string, format: date-time}
+              rule: {type: string}
+              log: {type: string}
+              group: {type: string}
+              state: {type: string, enum: [firing, resolved]}
+              summary: {type: string}
+              deliveries:
+                type: array
+                items:
+                  type: object
+                  required: [receiver, state, attempts]
+                  properties:
+                    receiver: {type: string}
+                    state: {type: string, enum: [pending, sent, failed]}
+                    attempts: {type: integer}
+                    error: {type: string}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/units"
+)
+
+// params parses query parameters. It keeps the first error, so that a handler can read all
+// its parameters and then call checkParams once.
+type params struct {
+	values   url.Values
+	accepted []string
+	invalid  *apiError
+}
+
+func newParams(rawQuery string) params {
+	values, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return params{invalid: failure(http.StatusBadRequest, "invalid query string: %v; percent-encode each value", err)}
+	}
+	return params{values: values}
+}
+
+// param calls parse with the value of a parameter, if the request has it.
+func (p *params) param(name string, parse func(text string) error) {
+	p.accepted = append(p.accepted, name)
+	switch values := p.values[name]; {
+	case len(values) > 1:
+		p.reject(name, errors.New("the parameter is given more than once"))
+	case len(values) == 1 && values[0] == "": // often an unset variable, which must not select everything
+		p.reject(name, errors.New("the value is empty"))
+	case len(values) == 1:
+		p.reject(name, parse(values[0]))
+	}
+}
+
+// reject records err, which may be nil, as the fault of a parameter.
+func (p *params) reject(name string, err error) {
+	if err == nil || p.invalid != nil {
+		return
+	}
+	p.invalid = &apiError{status: http.StatusBadRequest, Message: fmt.Sprintf("%s: %v", name, err), Parameter: name}
+	if syntax, ok := errors.AsType[*filter.Error](err); ok && name == "where" {
+		at := ui.Locate([]byte(syntax.Expr), syntax.Position)
+		p.invalid.Message, p.invalid.Line, p.invalid.Column = err.Error(), at.Line+1, at.Column
+	}
+}
+
+// checkParams returns the first error. A parameter that the handler did not read is an
+// error too, because ignoring a misspelled filter would give a wrong answer.
+func (p *params) checkParams() error {
+	for _, name := range slices.Sorted(maps.Keys(p.values)) {
+		if !slices.Contains(p.accepted, name) {
+			e := failure(http.StatusBadRequest, "unknown parameter %q; this route accepts: %s", name, cmp.Or(strings.Join(p.accepted, ", "), "none"))
+			e.Parameter = name
+			return e
+		}
+	}
+	if p.invalid != nil {
+		return p.invalid
+	}
+	return nil
+}
+
+func (p *params) has(name string) bool { return p.values.Has(name) }
+
+// parsed returns a parameter as parse converts it, or else fallback.
+func parsed[T any](p *params, name string, fallback T, parse func(string) (T, error)) T {
+	p.param(name, func(text string) error {
+		value, err := parse(text)
+		if err == nil {
+			fallback = value
+		}
+		return err
+	})
+	return fallback
+}
+
+func (p *params) text(name string) string {
+	return parsed(p, name, "", func(text string) (string, error) { return text, nil })
+}
+
+// field returns the name of a field. A leading dot, as in filters, is optional.
+func (p *params) field(name string) string { return strings.TrimPrefix(p.text(name), ".") }
+
+// choice returns one of values. The first is the default.
+func (p *params) choice(name string, values ...string) string {
+	return parsed(p, name, values[0], func(text string) (string, error) {
+		if !slices.Contains(values, text) {
+			return "", fmt.Errorf("expected %s", strings.Join(values, " or "))
+		}
+		return text, nil
+	})
+}
+
+func (p *params) flag(name string) bool {
+	return parsed(p, name, false, func(text string) (bool, error) {
+		on, err := strconv.ParseBool(text)
+		if err != nil {
+			err = errors.New("expected true or false")
+		}
+		return on, err
+	})
+}
+
+func (p *params) number(name string, fallback, least, most uint64) uint64 {
+	return parsed(p, name, fallback, func(text string) (uint64, error) {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil || n < least || n > most {
+			err = fmt.Errorf("expected an integer from %d to %d", least, most)
+		}
+		return n, err
+	})
+}
+
+func (p *params) duration(name string, fallback, least, most time.Duration) time.Duration {
+	return parsed(p, name, fallback, func(text string) (time.Duration, error) {
+		d, err := jsonl.ParseAge(text)
+		if err != nil || d < least || d > most {
+			err = fmt.Errorf("expected a duration such as 30s or 5m, from %s to %s", units.Age(least), units.Age(most))
+		}
+		return d, err
+	})
+}

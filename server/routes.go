@@ -1,0 +1,108 @@
+package server
+
+import (
+	"bytes"
+	_ "embed"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/console"
+)
+
+//go:embed openapi.yaml
+var openAPI string
+
+// route is one operation. The console's files are the only ones not in openapi.yaml.
+type route struct {
+	pattern string
+	needs   permission
+	quota   *quota // nil if the handler applies its own limit
+	handle  func(*call) error
+}
+
+func (s *Server) routes() []route {
+	const log, group = "/v1/logs/{log}", "/v1/logs/{log}/groups/{group}"
+	return []route{
+		{"GET /{$}", public, nil, serveConsole},
+		{"GET /static/{file...}", public, nil, serveConsole},
+		{"GET /healthz", public, nil, serveText("text/plain; charset=utf-8", "ok\n")},
+		{"GET /openapi.yaml", public, nil, serveText("application/yaml", openAPI)},
+
+		{"GET /metrics", mayRead, &s.statuses, s.metrics},
+		{"GET /v1/access", mayRead, nil, s.access},
+		{"GET /v1/alerts", mayRead, &s.statuses, s.listAlerts},
+		{"GET /v1/logs", mayRead, &s.statuses, s.listLogs},
+		{"GET " + log, mayRead, &s.statuses, s.getLog},
+		{"GET " + log + "/stat", mayRead, &s.queries, s.stat},
+
+		{"GET " + log + "/records", mayRead, nil, s.readRecords},
+		{"GET " + log + "/page", mayRead, &s.queries, s.readPage},
+		{"GET " + log + "/count", mayRead, &s.queries, s.count},
+		{"GET " + log + "/fields", mayRead, &s.queries, s.fields},
+		{"POST " + log + "/records", mayWrite, nil, s.appendRecords},
+
+		{"GET " + group, mayRead, &s.statuses, s.getGroup},
+		{"POST " + group + "/fetch", mayWrite, &s.waiting, s.fetch},
+		{"POST " + group + "/ack", mayWrite, nil, s.ack},
+		{"POST " + group + "/nack", mayWrite, nil, s.nack},
+		{"POST " + group + "/seek", mayWrite, &s.queries, s.seek},
+		{"GET " + group + "/dead", mayRead, &s.queries, s.listDead},
+		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, s.redriveDead},
+		{"POST " + group + "/dead/skip", mayWrite, &s.queries, s.skipDead},
+
+		{"POST " + log + "/partitions", mayWrite, &s.queries, s.addPartitions},
+		{"POST " + log + "/partitions/{partition}/hide", mayWrite, &s.queries, s.hidePartition},
+		{"POST " + log + "/partitions/{partition}/unhide", mayWrite, &s.queries, s.unhidePartition},
+		{"DELETE " + log + "/partitions/{partition}", mayWrite, &s.queries, s.deletePartition},
+
+		{"GET " + log + "/audit", mayRead, &s.queries, s.verifyAudit},
+		{"GET " + log + "/proof", mayRead, &s.queries, s.proof},
+	}
+}
+
+func (s *Server) newMux() *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
+		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
+	}
+	return mux
+}
+
+// noRoute replaces the plain-text 404 and 405 of the mux.
+func (s *Server) noRoute(c *call) error {
+	var allowed []string
+	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
+		if _, pattern := s.mux.Handler(&http.Request{Method: method, URL: c.req.URL}); pattern != "/" {
+			allowed = append(allowed, method)
+		}
+	}
+	if len(allowed) == 0 {
+		return failure(http.StatusNotFound, "no route for %s; see /openapi.yaml", c.req.URL.Path)
+	}
+	c.Header().Set("Allow", strings.Join(allowed, ", "))
+	return failure(http.StatusMethodNotAllowed, "%s does not accept %s; use %s", c.req.URL.Path, c.req.Method, strings.Join(allowed, " or "))
+}
+
+func serveText(contentType, text string) func(*call) error {
+	return func(c *call) error {
+		c.Header().Set("Content-Type", contentType)
+		_, err := io.WriteString(c, text)
+		return err
+	}
+}
+
+func serveConsole(c *call) error {
+	name := c.req.PathValue("file")
+	if c.req.URL.Path == "/" {
+		name = "index.html"
+	}
+	content, err := fs.ReadFile(console.Files(), name)
+	if err != nil {
+		return failure(http.StatusNotFound, "the console has no file %q", name)
+	}
+	http.ServeContent(c, c.req, name, time.Time{}, bytes.NewReader(content))
+	return nil
+}

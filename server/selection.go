@@ -1,0 +1,114 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"example.com/jlq/internal/grammar"
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/ui"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// selection is the query that the common parameters describe.
+type selection struct {
+	query.Query
+	now   time.Time // in the request's zone
+	notes notes
+}
+
+// notes collects the events of a query for its response.
+type notes struct {
+	Skipped  uint64   `json:"skipped,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func (n *notes) add(e query.Event) {
+	const maxWarnings = 10
+	if e.Kind >= query.Damaged && e.Kind <= query.Invalid {
+		n.Skipped += e.Records
+	}
+	if e.Err != nil && len(n.Warnings) < maxWarnings {
+		n.Warnings = append(n.Warnings, eventText(e))
+	}
+}
+
+// eventText describes an event that has an error.
+func eventText(e query.Event) string {
+	if e.Kind == query.Warning || e.Kind == query.Trimmed || e.ID.Offset == reader.UnknownOffset {
+		return e.Err.Error()
+	}
+	return fmt.Sprintf("skipped %s at %v: %v", ui.Records(e.Records), e.ID, e.Err)
+}
+
+// timeSearch parses the parameters that determine how a time is read and found.
+func (p *params) timeSearch() (now time.Time, search reader.TimeRange) {
+	now = time.Now().In(parsed(p, "zone", time.UTC, grammar.Zone))
+	return now, reader.TimeRange{Field: p.field("time_field"), Scan: p.flag("scan")}
+}
+
+func (p *params) offsets(name string, now time.Time) query.Range {
+	all := query.Range{From: query.Bound{Kind: query.AtStart}, To: query.Bound{Kind: query.AtEnd}, Single: true}
+	return parsed(p, name, all, func(text string) (query.Range, error) { return query.ParseRange(text, now) })
+}
+
+// selection parses the parameters that select records.
+func (p *params) selection() *selection {
+	q := &selection{}
+	q.Notify = q.notes.add
+	q.now, q.Times = p.timeSearch()
+	q.Range = p.offsets("offset", q.now)
+
+	parseTime := func(text string) (time.Time, error) { return grammar.Time(text, q.now) }
+	q.Times.Since, q.Times.Until = parsed(p, "since", time.Time{}, parseTime), parsed(p, "until", time.Time{}, parseTime)
+	if !q.Times.Until.IsZero() && q.Times.Until.Before(q.Times.Since) {
+		p.reject("until", errors.New("the time is before since"))
+	}
+
+	var err error
+	if where := (grammar.Where{Expr: p.text("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}); where != (grammar.Where{}) {
+		q.Filter, err = where.Compile(q.now)
+		p.reject("where", err)
+	}
+	if pattern, opts := p.text("grep"), (query.GrepOptions{Fixed: p.flag("fixed"), IgnoreCase: p.flag("ignore_case")}); pattern != "" {
+		q.Grep, err = query.CompileGrep([]string{pattern}, &opts)
+		p.reject("grep", err)
+	}
+	if q.OnBad = query.Fail; p.choice("on_bad", "fail", "skip") == "skip" {
+		q.OnBad = query.Skip
+	}
+	return q
+}
+
+// order parses the parameters that order records.
+func (p *params) order(q *selection) {
+	if q.Reverse = p.flag("reverse"); p.choice("order", "time", "partition") == "partition" {
+		q.Order = query.ByPartition
+	}
+}
+
+// openRange is like openLog, and also checks that a record ID in r belongs to that log.
+func (c *call) openRange(r query.Range) (*openLog, error) {
+	l, err := c.openLog()
+	if err != nil || r.Partition == nil {
+		return l, err
+	}
+	own := topic.ID{Partition: r.Partition.Partition}
+	if l.kind == inspect.KindTopic {
+		own.Topic = l.source.Topic().Meta().Name
+		err = l.source.Topic().Refresh() // the partition may be new
+	} else if inputs, err := l.source.Inputs(); err != nil {
+		return nil, err
+	} else {
+		own = inputs[0].ID
+	}
+	if r.Partition.Topic != own.Topic || r.Partition.Partition != own.Partition {
+		return nil, failure(http.StatusBadRequest, "the record ID belongs to another log; the IDs of %s look like %v", l.name, own)
+	}
+	return l, err
+}

@@ -1,0 +1,181 @@
+// Package server serves logs over HTTP. It provides the API, web console, metrics and
+// alerts of 'jlq serve' as an [net/http.Handler].
+//
+//	s, err := server.New("logs", &server.Options{Token: token, Write: true})
+//	...
+//	defer s.Close()
+//	mux.Handle("/jlq/", http.StripPrefix("/jlq", s))
+//
+// The handler describes its routes at /openapi.yaml. It sets a deadline for each read and
+// write, so leave ReadTimeout and WriteTimeout of the [net/http.Server] unset; they would
+// end live tails. It reports a failure in the middle of a response by panicking with
+// [net/http.ErrAbortHandler], which middleware must pass on.
+//
+// The server appends as a shared writer and consumes as an ordinary group member, so other
+// processes can use the same logs.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/alert"
+)
+
+// Options configures [New]. Only Token is required. A limit of 0 selects its default.
+type Options struct {
+	// Token is the bearer token that gives access to the logs. ReadToken, if set, is a
+	// second token that can make no changes. A token has at least 16 visible ASCII characters.
+	Token, ReadToken string
+
+	// Write allows changes: appending, consuming, and administering groups and topics.
+	Write bool
+
+	// Hosts lists the names, besides localhost and IP addresses, that clients may use in the
+	// Host header. Refusing other names stops DNS rebinding.
+	Hosts []string
+
+	// Secrets lists files that are never served, even if they are named like logs.
+	Secrets []string
+
+	// SigningKey signs appends to audit logs. With a key, new logs become audit logs.
+	SigningKey *audit.SigningKey
+
+	// AlertsFile is the path of a file of alert rules; see docs/alerts.md.
+	AlertsFile string
+
+	// Every is the interval at which rates and lag are measured and alert rules are
+	// applied. The default is 5 seconds.
+	Every time.Duration
+
+	// MaxBodyBytes limits a request body, before and after decompression. The default is
+	// 32 MiB. All bodies together use at most eight times that, or 256 MiB if that is more.
+	MaxBodyBytes int
+
+	// MaxQueries limits concurrent requests that read records. The default is 32.
+	MaxQueries int
+
+	// MaxWaiting limits concurrent live tails and fetches. The default is 1,000.
+	MaxWaiting int
+
+	// ClientTimeout is how long a client may take to send any data of a body, or to accept
+	// 1 MiB of a response. The default is 30 seconds.
+	ClientTimeout time.Duration
+
+	// Logger receives failed requests, crash recovery and alerts. Nil disables logging.
+	Logger *slog.Logger
+}
+
+// Server is an [http.Handler] for the logs in a directory, or for one log. It is safe for
+// concurrent use and must be closed.
+type Server struct {
+	opts      Options
+	mux       *http.ServeMux
+	catalog   *catalog
+	consumers consumers
+	alerts    *alert.Manager
+	history   history
+	counters  counters
+
+	queries, statuses, waiting, bodyBytes quota
+
+	life       context.Context // ends with errShutdown when Close begins
+	end        context.CancelCauseFunc
+	admit      sync.RWMutex // orders the start of a request with the end of life
+	requests   sync.WaitGroup
+	background sync.WaitGroup
+	close      func() error
+}
+
+// New returns a server for path: a topic, a partition, a JSON-lines file, or a directory
+// that contains such logs. It locks and changes nothing until a request does.
+func New(path string, opts *Options) (*Server, error) {
+	o := *cmp.Or(opts, &Options{})
+	if err := checkTokens(o.Token, o.ReadToken); err != nil {
+		return nil, err
+	}
+	if o.Every < 0 || o.ClientTimeout < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting) < 0 {
+		return nil, errors.New("server: intervals and limits must not be negative")
+	}
+	o.Hosts, o.Secrets = slices.Clone(o.Hosts), slices.Clone(o.Secrets)
+	o.Every = cmp.Or(o.Every, 5*time.Second)
+	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
+	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+
+	var rules *alert.Config
+	var err error
+	if o.AlertsFile != "" {
+		if rules, err = alert.Load(o.AlertsFile); err != nil {
+			return nil, err
+		}
+		o.Secrets = append(o.Secrets, rules.Files()...)
+	}
+	s := &Server{opts: o, consumers: consumers{byKey: map[groupKey]*consumer{}}}
+	if s.catalog, err = newCatalog(path, &s.opts); err != nil {
+		return nil, err
+	}
+	s.queries.init("queries", int64(cmp.Or(o.MaxQueries, 32)))
+	s.statuses.init("status requests", 64)
+	s.waiting.init("live tails and fetches", int64(cmp.Or(o.MaxWaiting, 1000)))
+	s.bodyBytes.init("bytes of request bodies", max(8*int64(o.MaxBodyBytes), 256<<20))
+	s.alerts = alert.NewManager(rules, o.Logger)
+	s.mux = s.newMux()
+	s.life, s.end = context.WithCancelCause(context.Background())
+	s.close = sync.OnceValue(s.shutDown)
+	s.background.Go(s.monitor)
+	return s, nil
+}
+
+// ServeHTTP implements [http.Handler].
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	s.mux.ServeHTTP(w, r)
+}
+
+// begin registers a request, unless the server is closing. The caller calls s.requests.Done.
+func (s *Server) begin() error {
+	s.admit.RLock()
+	defer s.admit.RUnlock()
+	err := context.Cause(s.life)
+	if err == nil {
+		s.requests.Add(1)
+	}
+	return err
+}
+
+// Close drains the server. It answers new requests with 503, ends live tails and waiting
+// fetches, and waits for all other requests; close their connections to cancel them. It then
+// releases leased messages, closes the logs, and tries for five seconds to send pending
+// notifications. Later calls return the same result.
+//
+// Call Close before or during [http.Server.Shutdown], which would otherwise wait for live tails.
+func (s *Server) Close() error { return s.close() }
+
+func (s *Server) shutDown() error {
+	s.admit.Lock()
+	s.end(errShutdown)
+	s.admit.Unlock()
+	s.requests.Wait()
+	s.background.Wait()
+	err := errors.Join(s.consumers.close(), s.catalog.close())
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if alertErr := s.alerts.Close(ctx); alertErr != nil {
+		err = errors.Join(err, fmt.Errorf("alerts: %w", alertErr))
+	}
+	return err
+}

@@ -1,0 +1,120 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/inspect"
+)
+
+// logStatus is an overview with the name and rate that only the server knows.
+type logStatus struct {
+	Name string `json:"name"`
+	inspect.Overview
+	RecordsPerSecond float64 `json:"records_per_second"`
+	Error            string  `json:"error,omitempty"`
+
+	written writerStats
+}
+
+// status describes a log as far as it can be read.
+func (s *Server) status(ctx context.Context, l *openLog) logStatus {
+	overview, err := inspect.Describe(ctx, l.path, l.source)
+	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), written: l.writer.stats()}
+	if err != nil {
+		status.Error = err.Error()
+	}
+	return status
+}
+
+// statusOfAll describes all logs, including those that cannot be opened.
+func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
+	names, err := s.catalog.names()
+	all := []logStatus{}
+	for _, name := range names {
+		if l, err := s.catalog.acquire(name); err == nil {
+			all = append(all, s.status(ctx, l))
+			s.catalog.release(l)
+		} else if classify(err).status != http.StatusNotFound {
+			kind, _, _ := s.catalog.identify(name) // only a file can fail without a kind
+			empty := inspect.Overview{Kind: cmp.Or(kind, inspect.KindFile), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
+		}
+	}
+	return all, cmp.Or(err, context.Cause(ctx))
+}
+
+func (s *Server) listLogs(c *call) error {
+	if err := c.checkParams(); err != nil {
+		return err
+	}
+	all, err := s.statusOfAll(c.ctx)
+	if err != nil {
+		return err
+	}
+	return c.reply(map[string][]logStatus{"logs": all})
+}
+
+func (s *Server) getLog(c *call) error {
+	l, err := c.openLog()
+	if err != nil {
+		return err
+	}
+	return c.reply(s.status(c.ctx, l))
+}
+
+func (s *Server) stat(c *call) error {
+	l, err := c.openLog()
+	if err != nil {
+		return err
+	}
+	status, err := inspect.Stat(c.ctx, l.path, nil)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(status.Errors...); err != nil { // the JSON form would omit them silently
+		return err
+	}
+	return c.reply(status)
+}
+
+func (s *Server) getGroup(c *call) error {
+	l, err := c.openLog()
+	if err != nil {
+		return err
+	}
+	name := c.req.PathValue("group")
+	rows, err := inspect.Lag(c.ctx, l.path, nil, name)
+	if err != nil {
+		return err
+	}
+	backlog, err := inspect.BacklogOf(c.ctx, l.path, name, rows)
+	if err != nil {
+		return err
+	}
+	g, err := group.Open(l.path, name, nil)
+	if err != nil {
+		return err
+	}
+	members, err := g.Members()
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // a reader may lack access to the lock files
+		return err
+	}
+	return c.reply(struct {
+		inspect.Backlog
+		Partitions []inspect.GroupLag `json:"partitions"`
+		Members    []group.MemberInfo `json:"members"`
+		History    []lagSample        `json:"history"`
+	}{backlog, orEmpty(rows), orEmpty(members), orEmpty(s.history.lags(groupKey{l.name, name}))})
+}
+
+func (s *Server) listAlerts(c *call) error {
+	if err := c.checkParams(); err != nil {
+		return err
+	}
+	return c.reply(s.alerts.Status())
+}

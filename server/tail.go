@@ -1,0 +1,219 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// tail follows a log and sends server-sent events.
+type tail struct {
+	*call
+	*selection
+	resume   cursor // nil on the first connection
+	entries  bool
+	truncate int
+
+	mu      sync.Mutex // guards pending and the response
+	pending []byte
+	wake    chan struct{}
+}
+
+const (
+	heartbeat    = 15 * time.Second // keeps proxies from closing an idle stream
+	pendingBytes = 16 << 10         // above this the query waits for the client
+)
+
+func (t *tail) run() error {
+	switch {
+	case t.Reverse:
+		t.reject("reverse", errors.New("a live tail cannot be read in reverse"))
+	case t.has("until"):
+		t.reject("until", errors.New("a live tail has no end"))
+	case t.Range.To.Kind != query.AtEnd:
+		t.reject("offset", errors.New("a live tail has no end; pass only a start, such as 100 or -10"))
+	}
+	if err := t.reserve(&t.server.waiting, 1); err != nil {
+		return err
+	}
+	l, err := t.openRange(t.Range)
+	if err != nil {
+		return err
+	}
+	t.endAtShutdown()
+	at, trimmed, err := t.start(l)
+	if err != nil {
+		return err
+	}
+	t.Header().Set("Content-Type", "text/event-stream")
+	t.Header().Set("X-Accel-Buffering", "no") // for nginx
+	if t.req.Method == http.MethodHead {
+		return nil
+	}
+
+	// A second goroutine flushes, so that records that are already stored share a write.
+	ctx, cancel := context.WithCancelCause(t.ctx)
+	var flusher sync.WaitGroup
+	t.wake = make(chan struct{}, 1)
+	flusher.Go(func() {
+		tick := time.NewTicker(heartbeat)
+		defer tick.Stop()
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-tick.C:
+				t.send(func(b []byte) []byte { return append(b, ":\n\n"...) })
+			case <-t.wake:
+				if err := t.flushPending(); err != nil {
+					cancel(err)
+				}
+			}
+		}
+	})
+
+	// The first ID lets a client resume even if it has received no record.
+	t.sendNamed("ready", at.String(), map[string]string{"cursor": at.String()})
+	warn := func(e query.Event) {
+		if e.Err != nil {
+			t.sendNamed("warning", "", map[string]string{"warning": eventText(e)})
+		}
+	}
+	for _, gone := range trimmed {
+		warn(query.Event{Kind: query.Trimmed, Err: gone})
+	}
+	t.Notify = warn
+	_, err = l.source.Run(ctx, &t.Query, func(rec *query.Record) (err error) {
+		data, id := rec.Data, strconv.FormatUint(rec.ID.Offset, 10)
+		if l.kind == inspect.KindTopic {
+			at[rec.ID.Partition] = rec.ID.Offset + 1
+			id = at.String()
+		}
+		if t.entries {
+			if data, err = encodeJSON(newEntry(rec, t.Times.Field, t.truncate)); err != nil {
+				return err
+			}
+		}
+		t.send(func(b []byte) []byte { return appendEvent(b, "", id, data) })
+		return context.Cause(ctx)
+	})
+	cancel(nil)
+	flusher.Wait()
+	if err == nil {
+		t.sendNamed("end", "", struct{}{})
+	} else {
+		t.sendNamed("error", "", classify(err))
+	}
+	return t.flushPending()
+}
+
+// start sets the first offset of each partition. It also returns the records after the
+// client's position that retention has removed.
+func (t *tail) start(l *openLog) (at cursor, trimmed []error, err error) {
+	lastID := t.req.Header.Get("Last-Event-ID")
+	from := query.Query{Range: query.Range{Partition: t.Range.Partition}, Times: t.Times}
+	switch {
+	case lastID != "" || t.resume != nil:
+		t.Times.Since = time.Time{} // a relative time would skip the records since the disconnect
+	case t.has("offset"):
+		from.Range = t.Range
+	case t.has("since"):
+		from.Range.From = query.Bound{Kind: query.AtTime, Time: t.Times.Since}
+	default:
+		from.Range.From.Kind = query.AtEnd
+	}
+	if t.Spans, err = l.source.Spans(t.ctx, &from); err != nil {
+		return nil, nil, err
+	}
+	t.Range = query.Range{Partition: t.Range.Partition} // a partition that is added later is read whole
+
+	// A single offset applies to the only partition.
+	resumeAt := func(offset uint64) {
+		t.resume = cursor{}
+		for n := range t.Spans {
+			t.resume[n] = offset
+		}
+	}
+	if start := from.Range.From; start.Kind == query.AtOffset {
+		resumeAt(start.N) // Spans would clamp it silently
+	}
+	if offset, err := strconv.ParseUint(lastID, 10, 63); err == nil && l.kind != inspect.KindTopic {
+		resumeAt(offset + 1)
+	} else if lastID != "" {
+		if t.resume, err = parseCursor(lastID); err != nil {
+			return nil, nil, failure(http.StatusBadRequest, "Last-Event-ID: %v", err)
+		}
+	}
+	at = cursor{}
+	for n, span := range t.Spans {
+		switch offset, ok := t.resume[n]; {
+		case !ok:
+		case offset > span.To:
+			return nil, nil, failure(http.StatusConflict, "cannot follow partition %d from offset %d, because it ends at %d; the log may have been replaced or truncated", n, offset, span.To)
+		case offset < span.From:
+			trimmed = append(trimmed, fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", offset, span.From-1, n))
+		default:
+			t.Spans[n] = reader.Span{From: offset}
+		}
+		at[n] = t.Spans[n].From
+	}
+	return at, trimmed, nil
+}
+
+// send queues the text that add appends. A failed write reaches the flusher, which ends the query.
+func (t *tail) send(add func([]byte) []byte) {
+	t.mu.Lock()
+	t.pending = add(t.pending)
+	full := len(t.pending) >= pendingBytes
+	t.mu.Unlock()
+	if !full || t.flushPending() != nil {
+		select {
+		case t.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (t *tail) sendNamed(name, id string, v any) {
+	data, err := encodeJSON(v)
+	if err != nil {
+		panic(err) // the callers pass only strings and numbers
+	}
+	t.send(func(b []byte) []byte { return appendEvent(b, name, id, data) })
+}
+
+func (t *tail) flushPending() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, err := t.Write(t.pending)
+	if t.pending = t.pending[:0]; cap(t.pending) > 4*pendingBytes {
+		t.pending = nil // a large record must not stay in every tail
+	}
+	if err != nil {
+		return err
+	}
+	return t.flush()
+}
+
+// appendEvent appends one event. A carriage return ends a line of an event stream, so the
+// text after one becomes another data line and cannot forge a field.
+func appendEvent(dst []byte, name, id string, data []byte) []byte {
+	if name != "" {
+		dst = append(append(append(dst, "event: "...), name...), '\n')
+	}
+	if id != "" {
+		dst = append(append(append(dst, "id: "...), id...), '\n')
+	}
+	for line := range bytes.SplitSeq(bytes.TrimRight(data, "\r\n"), []byte{'\r'}) {
+		dst = append(append(append(dst, "data: "...), line...), '\n')
+	}
+	return append(dst, '\n')
+}

@@ -1,0 +1,83 @@
+package server
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+
+	"example.com/jlq/internal/inspect"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// openTopic returns the topic of the request, the number of its partition if the route has
+// one, and the options for changing the topic.
+func (c *call) openTopic() (l *openLog, number int, opts *topic.Options, err error) {
+	if l, err = c.openLog(); err != nil {
+		return nil, 0, nil, err
+	}
+	if l.kind != inspect.KindTopic {
+		return nil, 0, nil, failure(http.StatusBadRequest, "%s is not a topic, so its partitions cannot be changed", l.name)
+	}
+	if text := c.req.PathValue("partition"); text != "" {
+		if number, err = strconv.Atoi(text); err != nil || number < 0 {
+			return nil, 0, nil, failure(http.StatusBadRequest, "%q is not a partition number", text)
+		}
+	}
+	opts = &topic.Options{}
+	opts.Partition, err = c.server.opts.writeOptions(l.path)
+	opts.Partition.NoCreate, opts.Partition.Shared = false, false
+	return l, number, opts, err
+}
+
+func (s *Server) addPartitions(c *call) error {
+	count := int(c.number("count", 1, 1, topic.MaxPartitions))
+	l, _, opts, err := c.openTopic()
+	if err != nil {
+		return err
+	}
+	if have := l.source.Topic().Meta().Partitions; have+count > topic.MaxPartitions {
+		return failure(http.StatusBadRequest, "cannot add %d to %d partitions; the limit is %d", count, have, topic.MaxPartitions)
+	}
+	meta, err := topic.AddPartitions(l.path, count, opts)
+	if err != nil {
+		return err
+	}
+	return c.reply(meta)
+}
+
+func (s *Server) hidePartition(c *call) error   { return c.changeVisibility(topic.Hide) }
+func (s *Server) unhidePartition(c *call) error { return c.changeVisibility(topic.Unhide) }
+
+func (c *call) changeVisibility(change func(string, int, topic.Audience, *topic.Options) (topic.Meta, error)) error {
+	audiences := map[string]topic.Audience{"both": topic.Producers | topic.Consumers, "producers": topic.Producers, "consumers": topic.Consumers}
+	from := audiences[c.choice("from", "both", "producers", "consumers")]
+	l, number, opts, err := c.openTopic()
+	if err != nil {
+		return err
+	}
+	meta, err := change(l.path, number, from, opts)
+	if err != nil {
+		return err
+	}
+	return c.reply(meta)
+}
+
+func (s *Server) deletePartition(c *call) error {
+	remove, force := topic.Delete, c.flag("force")
+	if c.flag("dry_run") {
+		remove = topic.PlanDelete
+	}
+	l, number, opts, err := c.openTopic()
+	if err != nil {
+		return err
+	}
+	plan, err := remove(l.path, topic.Deletion{Partitions: []int{number}, Force: force}, opts)
+	if errors.Is(err, partition.ErrLocked) {
+		return failure(http.StatusConflict, "%v; hide the partition first, so that it is released", err)
+	}
+	if err != nil {
+		return err
+	}
+	return c.reply(plan)
+}
