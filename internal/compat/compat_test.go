@@ -26,17 +26,20 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
 )
 
 var (
 	releases = flag.Bool("releases", false, "build the earlier releases and compare the working tree with them")
+	sampled  = flag.Int("earlier", -1, "with -releases, compare only with the latest release and `n` others, chosen by the seed")
 	earlier  = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
 	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
 )
 
 const (
 	root   = "../.."
-	latest = "244e845" // the newest release
+	latest = "19bb179" // the newest release
 )
 
 // difference is one incompatibility. Release files refer to it by name.
@@ -49,6 +52,12 @@ func TestReleases(t *testing.T) {
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
 	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
+	if *sampled >= 0 {
+		newest := filepath.Join("releases", latest+".txt")
+		files = slices.DeleteFunc(files, func(file string) bool { return file == newest })
+		testplan.Rand(t).Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
+		files = append(files[:min(*sampled, len(files))], newest)
+	}
 	current, api := build(t, root), exportAPI(t, root)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
