@@ -48,7 +48,7 @@ export function explorer(log, signal) {
   /** @type {import("./record.js").OnFilter} */
   const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include) });
   /** @param {string} at */
-  const jump = (at) => go({ at: at === "end" ? "" : at, live: "" }, "position");
+  const jump = (at) => go({ at: at === "end" ? "" : at, live: "", record: "" }, "position");
   const toggleLive = () => (view.live ? pause() : go({ live: "1", at: "", until: "", record: "" }));
 
   const notes = h("div", "notes");
@@ -102,7 +102,7 @@ export function explorer(log, signal) {
   const liveState = h("span", { role: "status" });
   const liveButton = button("Live tail", toggleLive);
   const fieldsButton = button("Fields", () => fields.element.classList.toggle("open"), { class: "narrow" });
-  const ends = [button("Oldest", () => jump("start")), button("Newest", () => jump(""))];
+  const ends = [button("Start", () => jump("start")), button("End", () => jump(""))];
   const toolbar = h("div", "toolbar", fieldsButton, jumpForm, ends, h("span", "grow"), liveState, liveButton);
 
   const recordTitle = h("h2");
@@ -119,6 +119,7 @@ export function explorer(log, signal) {
     const id = view.record;
     if (recordPanel.contains(document.activeElement)) list.focus(); // The focused element is about to go.
     recordPanel.hidden = !id;
+    list.select(id);
     fill(recordTitle, `Record ${id}`);
     /** @type {Parameters<typeof recordDetail>[3]} */
     const on = { filter, open: (record) => go({ record }), reveal: (at) => go({ ...noQuery, at, live: "" }, "position") };
@@ -157,6 +158,7 @@ export function explorer(log, signal) {
       records = loaded;
       if (!at) range.to = new Map(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
+      list.select(view.record);
       if (!loaded.entries.length) list.explain(nothing());
       if (view.live) await tail(loaded, query);
     } catch (error) {

@@ -164,7 +164,8 @@ export function histogram(log, signal, on) {
       step = tried;
       estimated = Boolean(sample);
       draw(groups, times, 1 / (sample ?? 1));
-      on.notes(result);
+      // The server warns when level() finds nothing, but the user has not asked for levels.
+      on.notes(groups.length && !groups.some((group) => group["level()"]) ? { skipped: result.skipped } : result);
       const untimed = result.count - sum(groups, (group) => group.count);
       fill(
         summary,

@@ -97,6 +97,12 @@ export class RecordList {
     this.#draw(!first);
   }
 
+  /** Selects a record if it is in the window. @param {string | undefined} id */
+  select(id) {
+    this.#selected = this.#source?.records.entries.find((entry) => entry.id === id) ?? this.#selected;
+    this.#draw();
+  }
+
   /** Says why there are no rows, until some arrive. @param {import("../dom.js").Child} content */
   explain(content) {
     fill(this.#overlay, content);
