@@ -54,5 +54,6 @@ export function launch() {
     .find(existsSync);
   if (!executablePath) throw new Error("chromium is not on the PATH");
   const args = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
+  args.push("--disable-gpu"); // An emulated GPU is slower than none.
   return chromium.launch({ executablePath, args, chromiumSandbox: process.getuid?.() !== 0 });
 }
