@@ -62,7 +62,7 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 			}
 			f.r.giveBack()
 		}()
-		f.r.whole, f.r.ctx, f.r.retries = true, ctx, saveRetries
+		f.r.whole, f.r.following, f.r.ctx, f.r.retries = true, true, ctx, saveRetries
 		if err := start(f.r); err != nil {
 			yield(Record{}, err)
 			return

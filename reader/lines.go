@@ -145,6 +145,9 @@ func (r *Reader) firstRead() int64 {
 	if r.brief {
 		return 4 * smallRead
 	}
+	if r.following {
+		return followBytes
+	}
 	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {
 		return smallRead * int64(r.limit-r.next)
 	}

@@ -132,6 +132,10 @@ func (r *Reader) load(final bool) error {
 	if r.step == 1 {
 		n = min(n, r.limit-r.next)
 	}
+	size := int64(blockBytes)
+	if r.following {
+		n, size = min(n, followPosts), followBytes
+	}
 	var posts []int64
 	if live {
 		posts, err = r.livePosts(r.next, n)
@@ -147,7 +151,7 @@ func (r *Reader) load(final bool) error {
 	if final {
 		posts = src.firstFrame(rising(posts))
 	}
-	posts = posts[:r.alignToChecksums(fit(posts))+1]
+	posts = posts[:r.alignToChecksums(fit(posts, size))+1]
 	if src.Frames != nil {
 		r.readAhead(src, posts)
 	}
@@ -220,14 +224,13 @@ func rising(posts []int64) []int64 {
 	return posts[:n]
 }
 
-// fit returns how many of the records between posts are read at once, at
-// least 1.
-func fit(posts []int64) int {
+// fit returns how many of the records between posts fit in size bytes, but at least 1.
+func fit(posts []int64, size int64) int {
 	n := len(posts) - 1
-	if posts[n]-posts[0] <= blockBytes {
+	if posts[n]-posts[0] <= size {
 		return n
 	}
-	return max(1, sort.Search(n, func(i int) bool { return posts[i+1]-posts[0] > blockBytes }))
+	return max(1, sort.Search(n, func(i int) bool { return posts[i+1]-posts[0] > size }))
 }
 
 // readBlock reads the records between posts, of which the first has that

@@ -18,6 +18,11 @@ const (
 	// blockPosts is how many index entries are read at once.
 	blockPosts = 4 << 10
 
+	// A follower keeps its buffers while it waits, and a server has hundreds of followers, so
+	// they read less at once. followBytes leaves room for alignment in a buffer of 32 KiB.
+	followBytes = 31 << 10
+	followPosts = 255
+
 	defaultPoll = 100 * time.Millisecond
 )
 

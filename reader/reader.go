@@ -54,6 +54,7 @@ type Reader struct {
 	checksums bool // it sets Lines.Valid
 	single    bool // it reads one record, and is asked where that lies
 	brief     bool // it will probably stop after a few lines
+	following bool // it belongs to a follower; see followBytes
 	ranging   bool // it belongs to a range over the log: what it reads may be read again
 }
 
