@@ -119,6 +119,9 @@ func (in *input) firstOffset() uint64 {
 // followTopic follows all partitions of a topic, including those added later.
 func (r *run) followTopic(emit func(*row) error) error {
 	from := map[int]uint64{}
+	for i, span := range r.Spans { // includes partitions that are hidden now
+		from[i] = span.From
+	}
 	caughtUp := false
 	if r.Take.kind == takeLast {
 		err := r.last(func(row *row) error {
@@ -155,10 +158,14 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	}
 }
 
+// followProgressBytes is small, so that Notify can pace many queries smoothly.
+const followProgressBytes = 32 << 10
+
 // follow classifies records as they arrive.
 func (r *run) follow(live arrivals) stream {
 	return func(emit func(*row) error) error {
 		var out row
+		var scanned int64
 		tooEarly := map[logKey]bool{} // also applies to following records without a timestamp
 		r.quiet.Store(false)
 		r.notify(Event{Kind: Following})
@@ -168,6 +175,10 @@ func (r *run) follow(live arrivals) stream {
 		for rec, err := range live {
 			if timer.Stop(); err != nil {
 				return err
+			}
+			if scanned += int64(len(rec.Data)) + 1; scanned >= followProgressBytes {
+				r.notify(Event{Kind: Scanned, Bytes: scanned})
+				scanned = 0
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {

@@ -32,6 +32,7 @@ type stored struct {
 	Partition  *int     `json:"partition,omitempty"`
 	First      *uint64  `json:"first,omitempty"`
 	Count      uint64   `json:"count"`
+	Keyless    uint64   `json:"keyless,omitempty"`
 	Partitions []stored `json:"partitions,omitempty"`
 }
 
@@ -60,11 +61,11 @@ func (s *Server) appendRecords(c *call) error {
 	if err := c.checkParams(); err != nil {
 		return err
 	}
-	body, err := c.body(s.opts.MaxBodyBytes)
+	body, err := c.body(s.opts.MaxBodyBytes, &s.bodyBytes)
 	if err != nil {
 		return err
 	}
-	lines := bytes.Count(body, []byte{'\n'})
+	lines := bytes.Count(bytes.TrimSuffix(body, []byte{'\n'}), []byte{'\n'}) + 1
 	if lines > maxBodyLines {
 		return failure(http.StatusRequestEntityTooLarge, "the body has more than %d lines; send smaller batches", maxBodyLines)
 	}
@@ -105,7 +106,7 @@ func (s *Server) appendRecords(c *call) error {
 		}
 		return nil
 	}
-	store := func(d destination) (err error) {
+	store := func(d *destination) (err error) {
 		if a.Partition, a.Topic = d.partition, d.topic; !inTopic {
 			return a.AppendWhole("body", body)
 		}
@@ -126,7 +127,7 @@ func (s *Server) appendRecords(c *call) error {
 	if err = l.write(&s.opts, store); needsReopen(err) && result.Count == 0 && !a.Result.Unknown {
 		err = l.write(&s.opts, store)
 	}
-	switch {
+	switch result.Keyless = a.Result.Keyless; {
 	case err == nil:
 		return c.reply(result)
 	case result.Count > 0 || a.Result.Unknown:

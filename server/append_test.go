@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -76,6 +75,7 @@ func TestAppendToTopic(t *testing.T) {
 	f.expect(http.StatusConflict, "POST orders/records?partition=1&expect=7", "5")
 	keyed := decode[stored](t, f.post("orders/records?key=.user.id", strings.Repeat(`{"user":{"id":7}}`+"\n", 9)))
 	require.Len(t, keyed.Partitions, 1)
+	require.Contains(t, f.post("orders/records?key=typo", "{}\n{}"), `"keyless":2`)
 	f.expect(http.StatusNotFound, "POST orders/records?partition=2", "1")
 }
 
@@ -88,14 +88,12 @@ func TestAppendCreatesLogs(t *testing.T) {
 
 	require.NoError(t, os.Mkdir(f.path("empty"), 0o700))
 	for _, log := range []string{"new", "new.jsonl", "empty"} {
-		var clients sync.WaitGroup
-		replies := make([]string, 8)
+		var replies [8]func() string
 		for i := range replies {
-			clients.Go(func() { replies[i] = f.post(log+"/records", fmt.Sprintf("%d\n%[1]d\n", i)) })
+			replies[i] = f.async("POST "+log+"/records", strings.NewReader(fmt.Sprintf("%d\n%[1]d\n", i)))
 		}
-		clients.Wait()
 		for i, reply := range replies {
-			first := *decode[stored](t, reply).First
+			first := *decode[stored](t, strings.TrimPrefix(reply(), "200 ")).First
 			require.Equal(t, fmt.Sprintf("%d\n%[1]d\n", i), f.get(fmt.Sprintf("%s/records?offset=%d:%d", log, first, first+2)))
 		}
 	}
@@ -120,6 +118,19 @@ func TestAppendAfterAFileWasEdited(t *testing.T) {
 	require.NoError(t, os.Rename(segment+".new", segment))
 	f.post("app/records?expect=11", "1")
 	require.Equal(t, records(0, 11)+"1\n", f.get("app/records"))
+}
+
+func TestAppendAppliesCurrentSettings(t *testing.T) {
+	f := start(t)
+	segments := func() int { return strings.Count(f.get("app/stat"), `"state"`) }
+	f.post("app/records", "1")
+	require.NoError(t, partition.WriteConfig(f.path("app"), nil, partition.Config{SegmentRecords: 1}))
+	f.post("app/records", "2\n3")
+	require.Equal(t, 3, segments())
+	require.NoError(t, partition.WriteConfig(f.path("app"), nil, partition.Config{}))
+	f.post("app/records", "4\n5")
+	require.Equal(t, 3, segments())
+	require.Contains(t, f.get("/metrics"), `jlq_server_appended_records_total{log="app"} 5`)
 }
 
 func TestAuditLogs(t *testing.T) {

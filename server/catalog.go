@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -41,9 +42,11 @@ type openLog struct {
 
 	// The log is reopened if its name refers to another file. Keeping the file open stops the
 	// system from reusing its inode number.
-	pinned *os.File
-	info   fs.FileInfo // guarded by catalog.mu
-	users  int         // requests, plus one while the log is in catalog.logs
+	pinned  *os.File
+	info    fs.FileInfo     // guarded by catalog.mu
+	dropped context.Context // ends when the name no longer refers to this log
+	drop    context.CancelFunc
+	users   int // requests, plus one while the log is in catalog.logs
 }
 
 func newCatalog(path string, opts *Options) (*catalog, error) {
@@ -82,18 +85,19 @@ func (c *catalog) identify(name string) (kind string, info fs.FileInfo, err erro
 		return "", nil, notFound
 	}
 	path := filepath.Join(c.dir, name)
-	if info, err = os.Lstat(path); err != nil {
+	switch info, err = os.Lstat(path); {
+	case errors.Is(err, fs.ErrPermission):
+	case err != nil || name == "lost+found":
 		return "", nil, notFound
-	}
-	switch {
 	case info.IsDir():
 		kind, err = inspect.DirKind(path)
 	case info.Mode().IsRegular() && (c.only != "" || foreign.LinesName(name) || filepath.Ext(name) == ".log"):
 		kind, err = c.identifyFile(path, info)
 	}
+	// Any other error is reported, because a log that cannot be read must not seem deleted.
 	if kind == "" && c.only != "" && err == nil {
 		err = failure(http.StatusNotFound, "%s is not a log, or holds a key or token", path)
-	} else if kind == "" && (err == nil || errors.Is(err, fs.ErrNotExist) || info.IsDir()) { // such as lost+found
+	} else if kind == "" && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		err = notFound
 	}
 	return kind, info, err
@@ -146,6 +150,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	l := c.logs[name]
 	if l != nil && (err != nil || l.kind != kind || !os.SameFile(l.info, info) || kind == inspect.KindFile && info.Size() < l.info.Size()) {
 		delete(c.logs, name)
+		l.drop()
 		defer c.release(l)
 		l = nil
 	}
@@ -165,6 +170,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 			err := failure(http.StatusUnprocessableEntity, "%s is compressed or is not one JSON value per line; convert it with 'jlq append NEW FILE'", path)
 			return nil, errors.Join(err, l.close())
 		}
+		l.dropped, l.drop = context.WithCancel(context.Background())
 		c.logs[name] = l
 	}
 	l.info = info
@@ -186,7 +192,7 @@ func (c *catalog) release(l *openLog) {
 }
 
 func (l *openLog) close() error {
-	return errors.Join(l.writer.close(), l.source.Close(), l.pinned.Close())
+	return errors.Join(l.writer.close(l.writer.open), l.source.Close(), l.pinned.Close())
 }
 
 // names returns the sorted names that may be logs. It includes those of open logs, so that

@@ -38,13 +38,17 @@ type counted struct {
 	Count int `json:"count"`
 }
 
-// openGroup checks the parameters and returns the group of the request.
-func (c *call) openGroup(opts group.Options) (*group.Group, error) {
+// openGroup checks the parameters and returns the group of the request and its consumer.
+func (c *call) openGroup(opts group.Options) (*group.Group, *consumer, error) {
 	l, err := c.openLog()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return group.Open(l.path, c.req.PathValue("group"), &opts)
+	g, err := group.Open(l.path, c.req.PathValue("group"), &opts)
+	if err != nil {
+		return nil, nil, err
+	}
+	return g, c.consumer(l), nil
 }
 
 func (s *Server) fetch(c *call) error {
@@ -56,15 +60,14 @@ func (s *Server) fetch(c *call) error {
 	if c.reject("start", err); start.Partition != nil {
 		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
 	}
-	g, err := c.openGroup(group.Options{Start: to, Member: "jlq serve", Logger: s.opts.Logger})
+	g, con, err := c.openGroup(group.Options{Start: to, Member: "jlq serve", Logger: s.opts.Logger})
 	if err != nil {
 		return err
 	}
-	if _, err := c.body(1 << 10); err != nil { // net/http notices a disconnect only after the body
+	if _, err := c.body(1<<10, &s.commandBytes); err != nil { // net/http notices a disconnect only after the body
 		return err
 	}
 	c.endAtShutdown()
-	con := c.consumer()
 	m, err := con.join(c.ctx, g)
 	if err != nil {
 		return err
@@ -152,7 +155,8 @@ func (s *Server) nack(c *call) error {
 
 // finish decodes body, applies answer to the messages of its receipts, and commits.
 func (c *call) finish(body any, receipts *[]string, answer func(*group.Message)) error {
-	if _, err := c.openGroup(group.Options{}); err != nil {
+	_, con, err := c.openGroup(group.Options{})
+	if err != nil {
 		return err
 	}
 	if err := c.decode(body); err != nil {
@@ -161,13 +165,13 @@ func (c *call) finish(body any, receipts *[]string, answer func(*group.Message))
 	if *receipts == nil {
 		return failure(http.StatusBadRequest, `the body has no receipts; send {"receipts":[…]} with the receipt of each message`)
 	}
-	answered, err := c.consumer().answer(*receipts, answer)
+	answered, err := con.answer(*receipts, answer)
 	if err != nil {
 		return err
 	}
 	if expired := slices.DeleteFunc(*receipts, func(receipt string) bool { return answered[receipt] }); len(expired) > 0 {
-		e := failure(http.StatusConflict, "%s had expired or been answered already, and %d had not; a message whose lease expired is delivered again",
-			ui.Count(len(expired), "receipt"), len(answered))
+		e := failure(http.StatusConflict, "%d of %s expired or were already used; a message whose lease expired is delivered again",
+			len(expired), ui.Count(len(expired)+len(answered), "receipt"))
 		e.Expired = expired
 		return e
 	}
@@ -225,7 +229,7 @@ func (s *Server) seek(c *call) error {
 	// Planning first keeps the leases if the position is invalid.
 	moved, err := g.PlanReset(c.ctx, to, partitions...)
 	if err == nil && !dryRun {
-		con := c.consumer()
+		con := c.consumer(l)
 		con.mu.Lock()
 		if err = con.leave(); err == nil {
 			moved, err = g.Reset(c.ctx, to, partitions...)

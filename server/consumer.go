@@ -20,10 +20,13 @@ const (
 // messages to its clients, so a client needs no session and causes no rebalancing.
 type consumers struct {
 	mu    sync.Mutex
-	byKey map[groupKey]*consumer
+	byKey map[consumerKey]*consumer
 }
 
-type groupKey struct{ log, group string }
+type consumerKey struct {
+	log   *openLog // not its name, because the member of a replaced log reads the old files
+	group string
+}
 
 // consumer is the server's use of one group.
 type consumer struct {
@@ -54,8 +57,8 @@ type lease struct {
 }
 
 // consumer returns the consumer of the request's group, which stays in use until the call returns.
-func (c *call) consumer() *consumer {
-	s, key := c.server, groupKey{c.req.PathValue("log"), c.req.PathValue("group")}
+func (c *call) consumer(l *openLog) *consumer {
+	s, key := c.server, consumerKey{l, c.req.PathValue("group")}
 	all := &s.consumers
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -75,8 +78,9 @@ func (c *call) consumer() *consumer {
 	return con
 }
 
-// watchLeases nacks the messages whose lease has ended, and leaves the group when it is idle.
-func (s *Server) watchLeases(key groupKey, con *consumer) {
+// watchLeases nacks the messages whose lease has ended, and leaves the group when it is
+// idle or its log is gone.
+func (s *Server) watchLeases(key consumerKey, con *consumer) {
 	tick := time.NewTicker(leaseCheck)
 	defer tick.Stop()
 	for done := false; !done; {
@@ -92,14 +96,14 @@ func (s *Server) watchLeases(key groupKey, con *consumer) {
 		con.mu.RUnlock()
 
 		s.consumers.mu.Lock()
-		unused := !leased && con.users == 0 && checked.Sub(con.used) > idleAfter
-		if done = unused && m == nil; done {
+		idle := !leased && con.users == 0 && checked.Sub(con.used) > idleAfter
+		if done = idle && m == nil; done {
 			delete(s.consumers.byKey, key)
 		}
 		s.consumers.mu.Unlock()
-		if unused && m != nil {
+		if m != nil && (idle || key.log.dropped.Err() != nil) {
 			if err := con.leaveIf(m); err != nil {
-				s.opts.Logger.Warn("cannot leave the group", "log", key.log, "group", key.group, "error", err)
+				s.opts.Logger.Warn("cannot leave the group", "log", key.log.path, "group", key.group, "error", err)
 			}
 		}
 	}

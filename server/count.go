@@ -1,10 +1,10 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/format"
@@ -33,18 +33,16 @@ func (s *Server) count(c *call) error {
 		if err != nil || !(fraction >= 0 && fraction <= 1) {
 			return errors.New("expected a fraction from 0 to 1")
 		}
-		q.Take, q.Order = query.Fraction(fraction, 1), query.ByPartition // a fixed seed keeps a chart steady
+		if fraction < 1 { // a scan is much faster than drawing every record
+			q.Take, q.Order = query.Fraction(fraction, 1), query.ByPartition // a fixed seed keeps a chart steady
+		}
 		return nil
 	})
 	if g.Top > 0 && g.By == nil && g.Every == 0 {
 		c.reject("top", errors.New("the parameter requires by or every"))
 	}
-	// A grouping that is invalid fails even without records.
-	if empty, err := query.FromReader("by", strings.NewReader(""), nil); err != nil {
-		return err
-	} else if _, err := empty.CountBy(c.ctx, nil, g); c.ctx.Err() == nil {
-		c.reject(map[bool]string{true: "by", false: "stats"}[g.By != nil], err)
-	}
+	c.reject("by", checkGrouping(&query.Grouping{By: g.By}))
+	c.reject("stats", checkGrouping(g))
 	l, err := c.openRange(q.Range)
 	if err != nil {
 		return err
@@ -72,6 +70,12 @@ func (s *Server) count(c *call) error {
 		reply.Groups = append(reply.Groups, counts.AppendJSON(nil, i))
 	}
 	return c.reply(reply)
+}
+
+// checkGrouping counts no records, which separates a fault of the request from one of the log.
+func checkGrouping(g *query.Grouping) error {
+	_, err := query.Union().CountBy(context.Background(), nil, g)
+	return err
 }
 
 func (s *Server) fields(c *call) (err error) {

@@ -2,11 +2,14 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
+	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -27,6 +30,28 @@ func parseCursor(text string) (cursor, error) {
 		c[n] = offset
 	}
 	return c, nil
+}
+
+// carried returns the entries of c for the partitions that a query omits because they are
+// hidden. A client needs them when the partitions are visible again. An entry for a partition
+// that the log never had is an error.
+func (c cursor) carried(l *openLog, spans map[int]reader.Span) (cursor, error) {
+	rest := cursor{}
+	for n, offset := range c {
+		if _, read := spans[n]; read {
+			continue
+		}
+		if t := l.source.Topic(); t == nil || n >= t.Meta().Partitions {
+			return nil, failure(http.StatusBadRequest, "the position belongs to another log; %s has no partition %d", l.name, n)
+		}
+		rest[n] = offset
+	}
+	return rest, nil
+}
+
+// trimmedError describes the records [from, to) of a partition, which retention has removed.
+func trimmedError(partition int, from, to uint64) error {
+	return fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", from, to-1, partition)
 }
 
 func (c cursor) String() string {

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -32,6 +32,18 @@ func receipts(messages []delivery, more string) string {
 func (f *fixture) backlog(path string) inspect.Backlog {
 	f.Helper()
 	return decode[inspect.Backlog](f, f.get(path))
+}
+
+// fetching reports whether a fetch is reading or waiting for messages.
+func (f *fixture) fetching() (active bool) {
+	f.consumers.mu.Lock()
+	defer f.consumers.mu.Unlock()
+	for _, con := range f.consumers.byKey {
+		con.mu.RLock()
+		active = active || con.membership != nil && len(con.membership.turn) > 0
+		con.mu.RUnlock()
+	}
+	return active
 }
 
 func TestFetchAndAck(t *testing.T) {
@@ -66,10 +78,15 @@ func TestFetchAndAck(t *testing.T) {
 func TestFetchWaits(t *testing.T) {
 	f := start(t)
 	require.Empty(t, f.fetch("app/groups/g/fetch?start=end&wait=1ms"))
-	arrived := make(chan []delivery)
-	go func() { arrived <- f.fetch("app/groups/g/fetch?wait=5m") }()
+	arrived := f.async("POST app/groups/g/fetch?wait=5m&lease=1h", nil)
+	f.await(f.fetching)
 	f.post("app/records", "null")
-	require.Equal(t, "null", string((<-arrived)[0].Record))
+	require.Contains(t, arrived(), `"offset":10,"attempts":1,"record":null}`)
+
+	// A log with the same name has its own groups.
+	require.NoError(t, os.Rename(f.path("app"), f.path("old")))
+	f.post("app/records", "1")
+	require.Equal(t, "0@0", f.fetch("app/groups/g/fetch?wait=5m")[0].ID)
 
 	f.write("plain.jsonl", "not json\n")
 	require.Equal(t, "not json", string(f.fetch("plain.jsonl/groups/g/fetch")[0].RecordB64))
@@ -78,23 +95,14 @@ func TestFetchWaits(t *testing.T) {
 func TestWorkOfAVanishedClientIsRedelivered(t *testing.T) {
 	f := start(t)
 	lost := f.fetch("orders/groups/g/fetch?limit=3&lease=1ms")
-	var mu sync.Mutex
 	attempts := map[string]int{}
-	var clients sync.WaitGroup
-	for range 3 {
-		clients.Go(func() {
-			for f.backlog("orders/groups/g").Lag > 0 {
-				messages := f.fetch("orders/groups/g/fetch?limit=2&wait=100ms&lease=1h")
-				mu.Lock()
-				for _, m := range messages {
-					attempts[m.ID] += m.Attempts
-				}
-				mu.Unlock()
-				f.post("orders/groups/g/ack", receipts(messages, ""))
-			}
-		})
+	for f.backlog("orders/groups/g").Lag > 0 {
+		messages := f.fetch("orders/groups/g/fetch?limit=2&wait=5m&lease=1h")
+		for _, m := range messages {
+			attempts[m.ID] += m.Attempts
+		}
+		f.post("orders/groups/g/ack", receipts(messages, ""))
 	}
-	clients.Wait()
 	require.Len(t, attempts, 10)
 	for _, m := range lost {
 		require.Equal(t, 2, attempts[m.ID])
@@ -191,4 +199,17 @@ func TestChangePartitions(t *testing.T) {
 	f.expect(http.StatusBadRequest, "POST orders/partitions/x/hide", "")
 	f.expect(http.StatusBadRequest, "POST orders/partitions?count=10000", "")
 	f.expect(http.StatusBadRequest, "POST app/partitions", "")
+}
+
+func TestConcurrentFetchesGetDifferentMessages(t *testing.T) {
+	f := start(t)
+	var replies []func() string
+	for range 10 {
+		replies = append(replies, f.async("POST orders/groups/g/fetch?limit=1&wait=5m&lease=1h", nil))
+	}
+	ids := map[string]bool{}
+	for _, reply := range replies {
+		ids[decode[fetched](t, strings.TrimPrefix(reply(), "200 ")).Messages[0].ID] = true
+	}
+	require.Len(t, ids, 10)
 }

@@ -3,13 +3,18 @@ package server
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/internal/units"
 )
@@ -19,19 +24,47 @@ const maxReplyBytes = 4 << 20
 
 // quota limits a resource that requests share. A request never waits for it.
 type quota struct {
-	name  string
+	full  string // describes the state in which the quota is used up
 	limit int64
 	used  atomic.Int64
 }
 
-func (q *quota) init(name string, limit int64) { q.name, q.limit = name, limit }
+func (q *quota) init(limit int64, full string) { q.limit, q.full = limit, fmt.Sprintf(full, limit) }
 
 func (q *quota) take(n int64) error {
 	if q.used.Add(n) > q.limit {
 		q.used.Add(-n)
-		return failure(http.StatusTooManyRequests, "the server is at its limit of %d concurrent %s; retry later", q.limit, q.name)
+		return failure(http.StatusTooManyRequests, "the server is busy: %s; retry later", q.full)
 	}
 	return nil
+}
+
+// tailBytesPerSecond is what all live tails together may read, for each processor.
+const tailBytesPerSecond = 50 << 20
+
+// pacer makes live tails take turns. Without it, hundreds of tails that are catching up
+// are all runnable, and every step of an append waits for each of them.
+type pacer struct {
+	mu   sync.Mutex
+	free time.Time // when the next read may start
+}
+
+// wait charges for n bytes and sleeps until they are due, or until ctx is done.
+func (p *pacer) wait(ctx context.Context, n int64) {
+	const burst = 5 * time.Millisecond // makes up for late timers
+	p.mu.Lock()
+	if earliest := time.Now().Add(-burst); p.free.Before(earliest) {
+		p.free = earliest
+	}
+	p.free = p.free.Add(time.Duration(n) * time.Second / tailBytesPerSecond / time.Duration(runtime.GOMAXPROCS(0)))
+	delay := time.Until(p.free)
+	p.mu.Unlock()
+	if delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Read reads the request body, with a new deadline for each call.
@@ -41,7 +74,7 @@ func (c *call) Read(p []byte) (int, error) {
 }
 
 // body returns the whole decompressed body, which may have up to limit bytes.
-func (c *call) body(limit int) ([]byte, error) {
+func (c *call) body(limit int, memory *quota) ([]byte, error) {
 	tooLarge := failure(http.StatusRequestEntityTooLarge, "the body is larger than %s; send smaller batches", units.Size(int64(limit)))
 	if c.req.ContentLength > int64(limit) {
 		return nil, tooLarge
@@ -61,7 +94,7 @@ func (c *call) body(limit int) ([]byte, error) {
 		if len(body) == cap(body) {
 			// The spare byte shows the end of the body, or that it is too large.
 			size := min(max(2*cap(body), int(c.req.ContentLength), 16<<10), limit) + 1
-			if err := c.reserve(&c.server.bodyBytes, int64(size-cap(body))); err != nil {
+			if err := c.reserve(memory, int64(size-cap(body))); err != nil {
 				return nil, err
 			}
 			body = append(make([]byte, 0, size), body...)
@@ -84,7 +117,7 @@ func (c *call) body(limit int) ([]byte, error) {
 
 // decode reads a body of one JSON object into v.
 func (c *call) decode(v any) error {
-	body, err := c.body(1 << 20)
+	body, err := c.body(1<<20, &c.server.commandBytes)
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,14 @@ package server
 
 import (
 	"io"
+	"net"
 	"net/http"
+	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,9 +29,9 @@ func TestBodyLimit(t *testing.T) {
 	f = serve(t, f.dir)
 	require.Contains(t, f.expect(http.StatusRequestEntityTooLarge, "POST app/records", strings.Repeat("1\n", maxBodyLines+1)), "lines")
 	require.Contains(t, f.expect(http.StatusRequestEntityTooLarge, "POST app/records", "1\n"+strings.Repeat("1", 16<<20+1)), `"line":2`)
-	require.NoError(t, f.bodyBytes.take(f.bodyBytes.limit/2))
-	f.bodyBytes.used.Add(f.bodyBytes.limit / 2)
+	f.bodyBytes.used.Add(f.bodyBytes.limit)
 	f.expect(http.StatusTooManyRequests, "POST app/records", "1")
+	f.post("app/groups/g/ack", `{"receipts":[]}`)
 }
 
 // large is more than the sockets of a connection can hold.
@@ -53,27 +58,57 @@ func TestStalledClientsHoldOnlyTheirOwnSlots(t *testing.T) {
 	f.await(func() bool { return f.waiting.used.Load() == 0 })
 }
 
+// A pipe has no buffer, and lets synctest control the time.
 func TestStalledClientsAreDisconnected(t *testing.T) {
-	f := start(t, func(o *Options) { o.ClientTimeout = 200 * time.Millisecond })
-	f.write("large.jsonl", large)
-	body, upload := io.Pipe()
-	defer upload.Close()
-	// Under load even the first bytes can miss the deadline, so a failed request passes too.
-	for request, body := range map[string]io.Reader{"records": nil, "records?follow=1&offset=0": nil, "records?expect=40": body} {
-		method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == nil]
-		req, err := http.NewRequest(method, f.web.URL+"/v1/logs/large.jsonl/"+request, body)
-		require.NoError(t, err)
-		req.Header.Set("Authorization", "Bearer "+token)
-		resp, err := f.web.Client().Do(req)
-		f.await(func() bool { return f.queries.used.Load()+f.waiting.used.Load()+f.bodyBytes.used.Load() == 0 })
-		if err != nil {
-			continue
-		}
-		if _, err = io.Copy(io.Discard, resp.Body); body == nil {
-			require.Error(t, err, request)
-		} else {
-			require.Equal(t, http.StatusRequestTimeout, resp.StatusCode)
-		}
-		require.NoError(t, resp.Body.Close())
+	dir := t.TempDir()
+	appendLines(t, filepath.Join(dir, "app"), nil, records(0, 200))
+	for request, want := range map[string]string{
+		"GET /v1/logs/app/records HTTP/1.1\r\n":                       "",
+		"POST /v1/logs/app/records HTTP/1.1\r\nContent-Length: 9\r\n": "HTTP/1.1 408 ",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := New(dir, &Options{Token: token, Write: true, Every: time.Hour})
+			require.NoError(t, err)
+			client, conn := net.Pipe()
+			web := &http.Server{Handler: s}
+			require.Equal(t, io.EOF, web.Serve(&oneConn{conn}))
+			_, err = io.WriteString(client, request+"Host: localhost\r\nAuthorization: Bearer "+token+"\r\n\r\n")
+			require.NoError(t, err)
+
+			time.Sleep(29 * time.Second)
+			require.NotZero(t, s.queries.used.Load()+s.bodyBytes.used.Load())
+			time.Sleep(2 * time.Second)
+			require.Zero(t, s.queries.used.Load()+s.bodyBytes.used.Load())
+			text, err := io.ReadAll(client)
+			require.NoError(t, err)
+			require.Equal(t, want, prefix(string(text), len("HTTP/1.1 408 ")))
+			require.NoError(t, s.Close())
+		})
 	}
+}
+
+// oneConn is a listener for one connection.
+type oneConn struct{ conn net.Conn }
+
+func (l *oneConn) Accept() (conn net.Conn, err error) {
+	if conn, l.conn = l.conn, nil; conn == nil {
+		err = io.EOF
+	}
+	return conn, err
+}
+
+func (l *oneConn) Close() error   { return nil }
+func (l *oneConn) Addr() net.Addr { return &net.TCPAddr{} }
+
+func TestPacerSharesItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		var tails sync.WaitGroup
+		begun := time.Now()
+		for range 100 {
+			tails.Go(func() { p.wait(t.Context(), int64(runtime.GOMAXPROCS(0))*tailBytesPerSecond/100) })
+		}
+		tails.Wait()
+		require.InDelta(t, 1, time.Since(begun).Seconds(), 0.01)
+	})
 }

@@ -21,6 +21,8 @@ type history struct {
 	lag      map[groupKey][]lagSample
 }
 
+type groupKey struct{ log, group string }
+
 type growth struct {
 	next      cursor
 	perSecond float64

@@ -31,6 +31,12 @@ func TestStatus(t *testing.T) {
 	require.Empty(t, logs[0].Error)
 	require.Contains(t, logs[1].Error, "topic.json")
 	require.Contains(t, f.get("/metrics"), `jlq_log_up{log="orders"} 0`)
+
+	if os.Geteuid() > 0 { // root can read anything
+		require.NoError(t, os.Chmod(f.path("app"), 0))
+		defer func() { require.NoError(t, os.Chmod(f.path("app"), 0o700)) }()
+		require.Contains(t, f.get("/metrics"), `jlq_log_up{log="app"} 0`)
+	}
 }
 
 func TestHistory(t *testing.T) {
@@ -91,11 +97,13 @@ func TestAlertFiresAndResolves(t *testing.T) {
 	f := start(t, func(o *Options) { o.AlertsFile, o.Every = rules, 10*time.Millisecond })
 
 	f.post("app/groups/g/seek?to=start&create=true", "")
+	f.await(func() bool { return len(notifications) > 0 })
 	require.Contains(t, <-notifications, `"state":"firing"`)
 	require.Contains(t, f.get("/v1/alerts"), `"state":"firing"`)
 	require.Contains(t, f.get("/metrics"), `jlq_alert_firing{rule="behind",log="app",group="g"} 1`)
 	require.Contains(t, f.get("app/groups/g"), `"history":[{`)
 	f.post("app/groups/g/seek?to=end", "")
+	f.await(func() bool { return len(notifications) > 0 })
 	require.Contains(t, <-notifications, `"state":"resolved"`)
 	require.NoError(t, f.Server.Close())
 	require.Empty(t, notifications)

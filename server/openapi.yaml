@@ -100,7 +100,7 @@ paths:
 
         With `follow=true` or `Accept: text/event-stream`, the response is server-sent events. It starts at the end of
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
-        record's offset, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` reports
+        record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` reports
         skipped or trimmed records, `end` follows the last of `limit` records, and `error` ends the stream.
       parameters:
         - {$ref: "#/components/parameters/offset"}
@@ -117,7 +117,7 @@ paths:
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
-        - {name: limit, in: query, description: The most records to return. The default is all., schema: {type: integer, minimum: 0}}
+        - {name: limit, in: query, description: The maximum number of records to return. The default is all., schema: {type: integer, minimum: 0}}
         - {name: follow, in: query, description: Wait for new records and send events., schema: {type: boolean}}
         - {name: cursor, in: query, description: Where to start following. It replaces `since` and the start of `offset`., schema: {type: string}}
         - {name: entries, in: query, description: Make the data of each event an Entry instead of the stored line., schema: {type: boolean}}
@@ -165,7 +165,7 @@ paths:
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
-        - {name: limit, in: query, description: The most records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
+        - {name: limit, in: query, description: The maximum number of records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
         - {name: cursor, in: query, description: "Where to start within the selected records. `@TIME` is the position of a time in each partition.", schema: {type: string}}
         - {$ref: "#/components/parameters/truncate"}
       responses:
@@ -291,7 +291,7 @@ paths:
         A message that is neither acked nor nacked before its lease ends counts as nacked. After five attempts it
         becomes a dead letter. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
       parameters:
-        - {name: limit, in: query, description: The most messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: limit, in: query, description: The maximum number of messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`.", schema: {type: string, default: 20s}}
         - {name: lease, in: query, description: "How long the client has to answer, up to `12h`.", schema: {type: string, default: 30s}}
         - {name: start, in: query, description: "Where a new group starts: `start`, `end`, N, -N or @TIME.", schema: {type: string, default: start}}
@@ -394,7 +394,7 @@ paths:
       summary: List pending dead letters
       operationId: listDead
       parameters:
-        - {name: limit, in: query, description: The most dead letters to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
+        - {name: limit, in: query, description: The maximum number of dead letters to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
         - {name: skip, in: query, description: The number of dead letters to omit at the start., schema: {type: integer, minimum: 0}}
       responses:
         "200":
@@ -570,6 +570,7 @@ components:
       properties:
         first: {type: integer, description: The offset of the first record. Omitted for a topic.}
         count: {type: integer}
+        keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
         partitions:
           type: array
           description: Only for a topic. The records of each partition are consecutive.

@@ -67,7 +67,7 @@ func (s *Server) readPage(c *call) error {
 			at, err = parseCursor(text)
 			return err
 		}
-		atTime = &query.Query{Times: q.Times, Range: query.Range{From: query.Bound{Kind: query.AtTime}, Partition: q.Range.Partition}}
+		atTime = &query.Query{Times: q.Times, Notify: q.Notify, Range: query.Range{From: query.Bound{Kind: query.AtTime}, Partition: q.Range.Partition}}
 		atTime.Range.From.Time, err = grammar.Time(text, q.now)
 		return err
 	})
@@ -89,8 +89,20 @@ func (s *Server) readPage(c *call) error {
 	if q.Spans, err = l.source.Spans(c.ctx, &q.Query); err != nil {
 		return err
 	}
-	start, finish := cursor{}, cursor{} // finish is where a page that exhausts the range ends
+	start, err := at.carried(l, q.Spans)
+	if err != nil {
+		return err
+	}
+	finish := maps.Clone(start) // where a page that exhausts the range ends
 	for n, span := range q.Spans {
+		from := q.Range.From
+		wanted, named := at[n]
+		if from.Kind == query.AtOffset {
+			wanted, named = max(wanted, from.N), true
+		}
+		if named && wanted < span.From && !q.Reverse && (from.Kind == query.AtStart || from.Kind == query.AtOffset) {
+			q.Notify(query.Event{Kind: query.Trimmed, Err: trimmedError(n, wanted, span.From)})
+		}
 		// A partition that is not in the cursor was added later, so it counts as offset 0.
 		offset := min(max(at[n], span.From), span.To)
 		if at == nil && q.Reverse {

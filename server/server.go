@@ -57,7 +57,7 @@ type Options struct {
 	Every time.Duration
 
 	// MaxBodyBytes limits a request body, before and after decompression. The default is
-	// 32 MiB. All bodies together use at most eight times that, or 256 MiB if that is more.
+	// 32 MiB. All appends together use at most eight times that, or 256 MiB if that is more.
 	MaxBodyBytes int
 
 	// MaxQueries limits concurrent requests that read records. The default is 32.
@@ -85,7 +85,9 @@ type Server struct {
 	history   history
 	counters  counters
 
-	queries, statuses, waiting, bodyBytes quota
+	queries, statuses, waiting quota
+	bodyBytes, commandBytes    quota // separate, so that uploads cannot block acks
+	tailPace                   pacer
 
 	life       context.Context // ends with errShutdown when Close begins
 	end        context.CancelCauseFunc
@@ -119,14 +121,15 @@ func New(path string, opts *Options) (*Server, error) {
 		}
 		o.Secrets = append(o.Secrets, rules.Files()...)
 	}
-	s := &Server{opts: o, consumers: consumers{byKey: map[groupKey]*consumer{}}}
+	s := &Server{opts: o, consumers: consumers{byKey: map[consumerKey]*consumer{}}}
 	if s.catalog, err = newCatalog(path, &s.opts); err != nil {
 		return nil, err
 	}
-	s.queries.init("queries", int64(cmp.Or(o.MaxQueries, 32)))
-	s.statuses.init("status requests", 64)
-	s.waiting.init("live tails and fetches", int64(cmp.Or(o.MaxWaiting, 1000)))
-	s.bodyBytes.init("bytes of request bodies", max(8*int64(o.MaxBodyBytes), 256<<20))
+	s.queries.init(int64(cmp.Or(o.MaxQueries, 32)), "%d queries are running")
+	s.statuses.init(64, "%d status requests are running")
+	s.waiting.init(int64(cmp.Or(o.MaxWaiting, 1000)), "%d live tails and fetches are open")
+	s.bodyBytes.init(max(8*int64(o.MaxBodyBytes), 256<<20), "appends are using their %d bytes of memory")
+	s.commandBytes.init(64<<20, "acks and other commands are using their %d bytes of memory")
 	s.alerts = alert.NewManager(rules, o.Logger)
 	s.mux = s.newMux()
 	s.life, s.end = context.WithCancelCause(context.Background())

@@ -88,10 +88,9 @@ func (f *fixture) write(name, content string) {
 	require.NoError(f, os.WriteFile(f.path(name), []byte(content), 0o600))
 }
 
-// send makes a request such as "GET app/records". A path without a leading slash is under /v1/logs.
+// newRequest converts text such as "GET app/records". A path without a leading slash is under /v1/logs.
 // headers alternates between names and values.
-func (f *fixture) send(request string, body io.Reader, headers ...string) *http.Response {
-	f.Helper()
+func (f *fixture) newRequest(request string, body io.Reader, headers ...string) *http.Request {
 	method, path, _ := strings.Cut(request, " ")
 	if !strings.HasPrefix(path, "/") {
 		path = "/v1/logs/" + path
@@ -103,7 +102,12 @@ func (f *fixture) send(request string, body io.Reader, headers ...string) *http.
 		req.Header.Set(headers[i], headers[i+1])
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
-	resp, err := f.web.Client().Do(req)
+	return req
+}
+
+func (f *fixture) send(request string, body io.Reader, headers ...string) *http.Response {
+	f.Helper()
+	resp, err := f.web.Client().Do(f.newRequest(request, body, headers...))
 	require.NoError(f, err)
 	f.Cleanup(func() { require.NoError(f, resp.Body.Close()) })
 	return resp
@@ -135,6 +139,22 @@ func (f *fixture) await(condition func() bool) {
 	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
 		require.False(f, time.Now().After(deadline), "the condition was never met")
 	}
+}
+
+// async makes a request in the background. The function that it returns waits for the status and body.
+func (f *fixture) async(request string, body io.Reader) func() string {
+	req, result := f.newRequest(request, body), make(chan string, 1)
+	go func() {
+		resp, err := f.web.Client().Do(req)
+		if err != nil {
+			result <- err.Error()
+			return
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		result <- fmt.Sprint(resp.StatusCode, " ", string(text), err)
+	}()
+	return func() string { return strings.TrimSuffix(<-result, "\n<nil>") }
 }
 
 func decode[T any](t require.TestingT, text string) (v T) {
@@ -191,24 +211,20 @@ func TestCloseDrains(t *testing.T) {
 	f := start(t)
 	tail := f.follow("app/records")
 	tail.next()
-	polled := make(chan string)
-	go func() { polled <- f.post("app/groups/g/fetch?start=end&wait=5m", "") }()
+	polled := f.async("POST app/groups/g/fetch?start=end&wait=5m", nil)
 	body, upload := io.Pipe()
-	appended := make(chan *http.Response)
-	go func() { appended <- f.send("POST orders/records?partition=0", body) }()
+	appended := f.async("POST orders/records?partition=0", body)
 	_, err := io.WriteString(upload, records(10, 11))
 	require.NoError(t, err)
-	f.await(func() bool {
-		return f.bodyBytes.used.Load() > 10<<10 && strings.Contains(f.get("app"), `"active":true`)
-	})
+	f.await(func() bool { return f.bodyBytes.used.Load() > 0 && f.fetching() })
 
 	closed := make(chan error)
 	go func() { closed <- f.Server.Close() }()
 	require.Equal(t, "event: error\ndata: {\"error\":\"the server is shutting down\"}\n", tail.next())
-	require.JSONEq(t, `{"messages":[]}`, <-polled)
+	require.Equal(t, `200 {"messages":[]}`, polled())
 	f.expect(http.StatusServiceUnavailable, "GET /healthz", "")
 	require.NoError(t, upload.Close())
-	require.Equal(t, http.StatusOK, (<-appended).StatusCode)
+	require.Contains(t, appended(), `200 {"count":1`)
 	require.NoError(t, <-closed)
 	require.Equal(t, records(10, 11), serve(t, f.dir).get("orders/records?offset=orders-0@5"))
 }

@@ -40,7 +40,10 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 			all = append(all, s.status(ctx, l))
 			s.catalog.release(l)
 		} else if classify(err).status != http.StatusNotFound {
-			kind, _, _ := s.catalog.identify(name) // only a file can fail without a kind
+			kind, info, _ := s.catalog.identify(name) // err has the cause
+			if kind == "" && info != nil && info.IsDir() {
+				kind = inspect.KindPartition // or a topic whose directory cannot be read
+			}
 			empty := inspect.Overview{Kind: cmp.Or(kind, inspect.KindFile), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
 		}

@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
 	"example.com/jlq/internal/inspect"
 	"example.com/jlq/query"
-	"example.com/jlq/reader"
 )
 
 // tail follows a log and sends server-sent events.
@@ -50,7 +47,7 @@ func (t *tail) run() error {
 		return err
 	}
 	t.endAtShutdown()
-	at, trimmed, err := t.start(l)
+	at, warnings, err := t.start(l)
 	if err != nil {
 		return err
 	}
@@ -62,6 +59,9 @@ func (t *tail) run() error {
 
 	// A second goroutine flushes, so that records that are already stored share a write.
 	ctx, cancel := context.WithCancelCause(t.ctx)
+	if l.kind != inspect.KindFile { // a tail follows a file across rotations
+		defer context.AfterFunc(l.dropped, func() { cancel(failure(http.StatusConflict, "%s was deleted, replaced or made unreadable", l.name)) })()
+	}
 	var flusher sync.WaitGroup
 	t.wake = make(chan struct{}, 1)
 	flusher.Go(func() {
@@ -81,22 +81,23 @@ func (t *tail) run() error {
 	})
 
 	// The first ID lets a client resume even if it has received no record.
-	t.sendNamed("ready", at.String(), map[string]string{"cursor": at.String()})
-	warn := func(e query.Event) {
-		if e.Err != nil {
+	t.sendNamed("ready", t.firstID(l, at), map[string]string{"cursor": at.String()})
+	t.Notify = func(e query.Event) {
+		if e.Kind == query.Scanned {
+			t.server.tailPace.wait(ctx, e.Bytes)
+		} else if e.Err != nil {
 			t.sendNamed("warning", "", map[string]string{"warning": eventText(e)})
 		}
 	}
-	for _, gone := range trimmed {
-		warn(query.Event{Kind: query.Trimmed, Err: gone})
+	for _, warning := range warnings {
+		t.Notify(query.Event{Kind: query.Warning, Err: warning})
 	}
-	t.Notify = warn
 	_, err = l.source.Run(ctx, &t.Query, func(rec *query.Record) (err error) {
-		data, id := rec.Data, strconv.FormatUint(rec.ID.Offset, 10)
-		if l.kind == inspect.KindTopic {
-			at[rec.ID.Partition] = rec.ID.Offset + 1
-			id = at.String()
+		if l.kind == inspect.KindFile && rec.ID.Offset < at[0] {
+			t.Notify(query.Event{Kind: query.Warning, Err: errRotated})
 		}
+		at[rec.ID.Partition] = rec.ID.Offset + 1
+		data, id := rec.Data, eventID(l, rec, at)
 		if t.entries {
 			if data, err = encodeJSON(newEntry(rec, t.Times.Field, t.truncate)); err != nil {
 				return err
@@ -113,59 +114,6 @@ func (t *tail) run() error {
 		t.sendNamed("error", "", classify(err))
 	}
 	return t.flushPending()
-}
-
-// start sets the first offset of each partition. It also returns the records after the
-// client's position that retention has removed.
-func (t *tail) start(l *openLog) (at cursor, trimmed []error, err error) {
-	lastID := t.req.Header.Get("Last-Event-ID")
-	from := query.Query{Range: query.Range{Partition: t.Range.Partition}, Times: t.Times}
-	switch {
-	case lastID != "" || t.resume != nil:
-		t.Times.Since = time.Time{} // a relative time would skip the records since the disconnect
-	case t.has("offset"):
-		from.Range = t.Range
-	case t.has("since"):
-		from.Range.From = query.Bound{Kind: query.AtTime, Time: t.Times.Since}
-	default:
-		from.Range.From.Kind = query.AtEnd
-	}
-	if t.Spans, err = l.source.Spans(t.ctx, &from); err != nil {
-		return nil, nil, err
-	}
-	t.Range = query.Range{Partition: t.Range.Partition} // a partition that is added later is read whole
-
-	// A single offset applies to the only partition.
-	resumeAt := func(offset uint64) {
-		t.resume = cursor{}
-		for n := range t.Spans {
-			t.resume[n] = offset
-		}
-	}
-	if start := from.Range.From; start.Kind == query.AtOffset {
-		resumeAt(start.N) // Spans would clamp it silently
-	}
-	if offset, err := strconv.ParseUint(lastID, 10, 63); err == nil && l.kind != inspect.KindTopic {
-		resumeAt(offset + 1)
-	} else if lastID != "" {
-		if t.resume, err = parseCursor(lastID); err != nil {
-			return nil, nil, failure(http.StatusBadRequest, "Last-Event-ID: %v", err)
-		}
-	}
-	at = cursor{}
-	for n, span := range t.Spans {
-		switch offset, ok := t.resume[n]; {
-		case !ok:
-		case offset > span.To:
-			return nil, nil, failure(http.StatusConflict, "cannot follow partition %d from offset %d, because it ends at %d; the log may have been replaced or truncated", n, offset, span.To)
-		case offset < span.From:
-			trimmed = append(trimmed, fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", offset, span.From-1, n))
-		default:
-			t.Spans[n] = reader.Span{From: offset}
-		}
-		at[n] = t.Spans[n].From
-	}
-	return at, trimmed, nil
 }
 
 // send queues the text that add appends. A failed write reaches the flusher, which ends the query.

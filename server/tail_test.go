@@ -2,6 +2,8 @@ package server
 
 import (
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -66,6 +68,11 @@ func TestTailReportsLossAndErrors(t *testing.T) {
 		require.Contains(t, tail.next(), "id: 4\n")
 	}
 
+	for _, query := range []string{"cursor=0:1", "offset=1:3"} {
+		require.Contains(t, f.get("short/page?"+query), "offsets 1 to 3 of partition 0 were trimmed")
+	}
+	require.NotContains(t, f.get("short/page"), "trimmed")
+
 	f.write("plain.jsonl", "oops\n{}\n")
 	tail := f.follow("plain.jsonl/records?offset=0&where=true")
 	tail.next()
@@ -74,7 +81,53 @@ func TestTailReportsLossAndErrors(t *testing.T) {
 	tail = f.follow("plain.jsonl/records?offset=0&where=true&on_bad=skip")
 	tail.next()
 	require.Contains(t, tail.next(), "skipped 1 record at 0@0")
-	require.Equal(t, "id: 1\ndata: {}\n", tail.next())
+	require.Equal(t, "id: 1-a3a6bf43\ndata: {}\n", tail.next())
+}
+
+func TestTailOfReplacedLog(t *testing.T) {
+	f := start(t)
+	f.write("plain.jsonl", "1\n2\n")
+	tail := f.follow("plain.jsonl/records")
+	id := regexp.MustCompile(`id: (.*)`).FindStringSubmatch(tail.next())[1]
+	require.NotContains(t, f.follow("plain.jsonl/records", "Last-Event-ID", id).next(), "0:0")
+	f.write("next", "3\n4\n5\n")
+	require.NoError(t, os.Rename(f.path("next"), f.path("plain.jsonl")))
+	resumed := f.follow("plain.jsonl/records", "Last-Event-ID", id)
+	resumed.next()
+	for _, tail := range []*events{tail, resumed} {
+		require.Contains(t, tail.next(), "rotated")
+		require.Contains(t, tail.next(), "data: 3\n")
+	}
+
+	tail = f.follow("app/records")
+	tail.next()
+	require.NoError(t, os.Rename(f.path("app"), f.path("old")))
+	f.post("app/records", "1")
+	require.Contains(t, tail.next(), "event: error\n")
+}
+
+func TestPositionsSurviveHiding(t *testing.T) {
+	f := start(t)
+	f.post("orders/partitions/0/hide", "")
+	require.Equal(t, "0:4,1:5", decode[page](t, f.get("orders/page?cursor=0:4,1:3")).End)
+	tail := f.follow("orders/records", "Last-Event-ID", "0:4,1:5")
+	require.Contains(t, tail.next(), "id: 0:4,1:5\n")
+	f.post("orders/partitions/0/unhide", "")
+	require.Equal(t, "id: 0:5,1:5\ndata: "+records(8, 9), tail.next())
+	f.expect(http.StatusBadRequest, "GET orders/page?cursor=2:0", "")
+	f.expect(http.StatusBadRequest, "GET app/records?follow=1&cursor=3:2", "")
+}
+
+func TestTimesWithoutTimestamps(t *testing.T) {
+	f := start(t)
+	f.post("orders/partitions", "")
+	f.post("orders/records?partition=2", "{}")
+	require.Contains(t, f.get("orders/page?cursor=@2026-01-02T12:09:00Z"), `"start":"0:5,1:4,2:1"`)
+	f.post("new/records", "{}")
+	f.expect(http.StatusUnprocessableEntity, "GET new/page?cursor=@2026-01-02", "")
+	tail := f.follow("new/records?since=2026-01-02")
+	require.Contains(t, tail.next(), "id: 0:1\n")
+	require.Contains(t, tail.next(), "event: warning\n")
 }
 
 func TestRecordsCannotForgeEvents(t *testing.T) {
@@ -82,6 +135,6 @@ func TestRecordsCannotForgeEvents(t *testing.T) {
 	f.write("plain.jsonl", "a\r\rid: 9\revent: end\r\n"+strings.Repeat("x", 100_000)+"\n")
 	tail := f.follow("plain.jsonl/records?offset=0")
 	tail.next()
-	require.Equal(t, "id: 0\ndata: a\ndata: \ndata: id: 9\ndata: event: end\n", tail.next())
-	require.Len(t, tail.next(), len("id: 1\ndata: \n")+100_000)
+	require.Regexp(t, "^id: 0-.*\ndata: a\ndata: \ndata: id: 9\ndata: event: end\n$", tail.next())
+	require.Len(t, tail.next(), len("id: 1-01234567\ndata: \n")+100_000)
 }

@@ -15,16 +15,22 @@ import (
 // lockWait is how long an append waits for another process that is writing to the log.
 const lockWait = 3 * time.Second
 
-// writer is the write side of a log. The first append opens it. Its zero value is closed.
+// writer is the write side of a log. The first append opens it.
 type writer struct {
-	mu sync.RWMutex // held for reading during an append
-	destination
+	mu   sync.RWMutex // held for reading during an append
+	open *destination // nil while it is closed
+
+	// Metrics must not decrease when a partition is closed.
+	statsMu sync.Mutex
+	current map[*partition.Partition]writerStats
+	closed  writerStats
 }
 
-// destination has one of its fields set while it is open.
+// destination is an open partition or topic.
 type destination struct {
 	partition *partition.Partition
 	topic     *topic.Topic
+	config    partition.Config // the stored settings when it was opened
 }
 
 // writeOptions returns the options for changing the log at path. Writers are shared, so
@@ -40,25 +46,37 @@ func (o *Options) writeOptions(path string) (partition.Options, error) {
 
 // write calls use with the open destination. If the destination has failed permanently,
 // write closes it, so that the next call reopens and recovers the log.
-func (l *openLog) write(o *Options, use func(destination) error) error {
+func (l *openLog) write(o *Options, use func(*destination) error) error {
 	w := &l.writer
-	for w.mu.RLock(); w.destination == (destination{}); w.mu.RLock() {
+	for {
+		// A writer keeps its settings, so it would still drop records after a limit is removed.
+		config, _, err := partition.ReadConfig(l.path, nil)
+		if err != nil {
+			return err
+		}
+		w.mu.RLock()
+		d := w.open
+		usable := d != nil && d.config == config
+		if usable {
+			err = use(d)
+		}
 		w.mu.RUnlock()
-		if err := l.openWriter(o); err != nil {
+
+		switch {
+		case needsReopen(err):
+			o.Logger.Warn("reopening the log for appending", "log", l.path, "error", errors.Join(err, w.close(d)))
+			return err
+		case usable:
+			return err
+		case d != nil:
+			err = w.close(d)
+		default:
+			err = l.openWriter(o, config)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	d := w.destination
-	err := use(d)
-	w.mu.RUnlock()
-	if needsReopen(err) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.destination == d {
-			o.Logger.Warn("reopening the log for appending", "log", l.path, "error", errors.Join(err, w.close()))
-		}
-	}
-	return err
 }
 
 // needsReopen reports whether a new writer might succeed. A key is missing if the log became
@@ -70,12 +88,12 @@ func needsReopen(err error) bool {
 
 // openWriter opens the log without holding a mutex, so that concurrent appends to a locked
 // log all fail after one wait. Shared writers can coexist, and the spare ones are closed.
-func (l *openLog) openWriter(o *Options) error {
+func (l *openLog) openWriter(o *Options, config partition.Config) error {
 	opts, err := o.writeOptions(l.path)
 	if err != nil {
 		return err
 	}
-	var d destination
+	d := &destination{config: config}
 	if l.kind == inspect.KindTopic {
 		d.topic, err = topic.Open(l.path, &topic.Options{Partition: opts})
 	} else {
@@ -85,47 +103,79 @@ func (l *openLog) openWriter(o *Options) error {
 		return err
 	}
 	l.writer.mu.Lock()
-	if l.writer.destination == (destination{}) {
-		l.writer.destination, d = d, destination{}
+	if l.writer.open == nil {
+		l.writer.open, d = d, nil
 	}
 	l.writer.mu.Unlock()
 	return d.close()
 }
 
-func (d *destination) close() (err error) {
-	if d.topic != nil {
-		err = d.topic.Close()
-	} else if d.partition != nil {
-		err = d.partition.Close()
+// close closes d, unless another request has done so.
+func (w *writer) close(d *destination) error {
+	w.stats() // saves the final counts
+	w.mu.Lock()
+	if w.open != d {
+		d = nil
+	} else {
+		w.open = nil
 	}
-	*d = destination{}
-	return err
+	w.mu.Unlock()
+	return d.close()
 }
 
-// writerStats counts the work of a writer since it was opened.
+func (d *destination) close() error {
+	switch {
+	case d == nil:
+		return nil
+	case d.topic != nil:
+		return d.topic.Close()
+	}
+	return d.partition.Close()
+}
+
+// writerStats counts the work of a writer.
 type writerStats struct {
 	records, bytes uint64
 	fsync          partition.Histogram // in nanoseconds
 }
 
-func (w *writer) stats() (total writerStats) {
+func (s *writerStats) add(other writerStats) {
+	s.records += other.records
+	s.bytes += other.bytes
+	s.fsync.Add(other.fsync)
+}
+
+// stats returns the totals of all partitions that have been open. A partition that its topic
+// has closed counts as of the previous call.
+func (w *writer) stats() writerStats {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	add := func(p *partition.Partition) {
-		s := p.Stats().Written
-		total.records += s.Records
-		total.bytes += s.Bytes
-		total.fsync.Add(s.Fsync)
-	}
-	if w.partition != nil {
-		add(w.partition)
-	} else if w.topic != nil {
-		meta := w.topic.Meta()
-		for _, n := range meta.Produced() {
-			if p, err := w.topic.Partition(n); err == nil { // the next append reports the error
-				add(p)
+	var open []*partition.Partition
+	if d := w.open; d != nil && d.topic != nil {
+		meta := d.topic.Meta()
+		for _, n := range meta.All() {
+			if p, err := d.topic.Partition(n); err == nil { // the next append reports the error
+				open = append(open, p)
 			}
 		}
+	} else if d != nil {
+		open = append(open, d.partition)
 	}
+
+	w.statsMu.Lock()
+	defer w.statsMu.Unlock()
+	var total writerStats
+	current := map[*partition.Partition]writerStats{}
+	for _, p := range open {
+		s := p.Stats().Written
+		current[p] = writerStats{s.Records, s.Bytes, s.Fsync}
+		total.add(current[p])
+		delete(w.current, p)
+	}
+	for _, last := range w.current {
+		w.closed.add(last)
+	}
+	w.current = current
+	total.add(w.closed)
 	return total
 }
