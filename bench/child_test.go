@@ -34,6 +34,7 @@ var jobs = map[string]func(dir string, n int) error{
 	"follow-file":  childFollowFile,
 	"run":          childRun,
 	"consume":      childConsume,
+	"file-server":  childFileServer,
 }
 
 func runChild(job, dir string) int {

@@ -57,6 +57,10 @@ var targets = []target{
 	atLeast(absolute("compress the sample log", "Compress/sample/jlq", timesSmaller, 8)),
 	ratio("random read in a compressed segment, against decoding one frame", "Compressed/get/jlq", "Compressed/get/frame", 1.5),
 	ratio("scan a compressed segment", "Compressed/scan/jlq", "Compressed/scan/zstdcat", 1),
+	above("Serve/stream/copy", ratio("serve: stream a log", "Serve/stream/jlq", "Serve/stream/FileServer", 1.5)),
+	ratio("serve: append in batches of 4,000", "Serve/append/post-4000", "Serve/append/command", 2),
+	ratio("serve: a page, 10,000,000 records against 100,000", "Serve/page/n=10000000", "Serve/page/n=100000", 1.25),
+	absolute("serve: 500 live tails", "Serve/tails/n=500", memory, 190), // 200 MB
 	above("Filter/level/read", ratio("filter .level == \"error\"", "Filter/level/jlq", "Filter/level/naive", 0.05)),
 	above("Filter/amount/read", ratio("filter .amount > 990", "Filter/amount/jlq", "Filter/amount/naive", 0.1)),
 	above("Filter/level/read", ratio("filter .level == \"error\"", "Filter/level/jlq", "Filter/level/duckdb", 0.4)),

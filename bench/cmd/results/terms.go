@@ -184,6 +184,16 @@ var auditVerifyTerms = map[string]terms{
 	"jlq-one":    {note: "the same with GOMAXPROCS=1"},
 }
 
+var serveTerms = map[string]terms{
+	"FileServer": {note: "http.FileServer sends the records file with sendfile(2) and checks nothing"},
+	"copy":       {note: "lower bound for a server that looks at the bytes: read(2) and write(2) in blocks of 256 KiB"},
+	"jlq":        {note: "`jlq serve`; lines are checked against the index"},
+	"command":    {note: "`jlq append` reads a file, in batches of about 4,000 records"},
+	"post-1000":  {note: "batches of 1,000 records"},
+	"post-4000":  {note: "batches of 4,000 records"},
+	"n=500":      {note: "100 clients never read, and 400 read every record on the same processors"},
+}
+
 var compressTerms = map[string]terms{
 	"jlq":  {note: "`jlq compress`: independent frames and a seek table, synced and read back"},
 	"zstd": {note: "`zstd` at its default level: one frame, so no random access; no sync", unfair: true},

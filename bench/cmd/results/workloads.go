@@ -222,6 +222,23 @@ var workloads = []workload{
 		title: "Scan a compressed segment",
 		text:  "Each command prints a million JSON records to `wc -l`. Times include startup, and rates refer to the uncompressed size.",
 	}}},
+	{"Serve", false, []part{{
+		prefix: "Serve/stream", unit: perRecord, also: []string{bytesRate}, bases: []string{"FileServer"}, terms: serveTerms,
+		title: "Stream a log over HTTP",
+		text:  "A million JSON records in the page cache, on loopback. The client is another process and counts the lines.",
+	}, {
+		prefix: "Serve/append", unit: perRecord, bases: []string{"command"}, terms: serveTerms,
+		title: "Append over HTTP",
+		text:  "A million JSON records, with an fsync for each batch. One client waits for each response before it sends the next batch.",
+	}, {
+		prefix: "Serve/page", unit: perRecord, bases: []string{"n=100000"},
+		title: "Get a page of 100 records over HTTP",
+		text:  "1,000 pages at random offsets in a log of n short records. Times are per page.",
+	}, {
+		prefix: "Serve/tails", unit: perRecord, also: []string{memory}, bases: []string{"n=0"}, terms: serveTerms,
+		title: "Append beside live tails",
+		text:  "20,000 JSON records in batches of 1,000, beside n tails. Memory is the server's peak.",
+	}}},
 	{"Filter", false, []part{{
 		prefix: "Filter/level", unit: perRecord, also: []string{bytesRate}, bases: []string{"naive", "read"}, terms: filterTerms,
 		title: "Filter a log of 256 MB by .level == \"error\"",
