@@ -20,7 +20,7 @@ var (
 	// Each run has new keys, and therefore new key IDs, origins, signatures and history hashes.
 	random = regexp.MustCompile(`(?m)(example\.com/shop|^history \d+)(?:\+[0-9a-f]{8}(?:\+[\w+/]{44})?|/[a-z2-7]{12}| [\w+/]{43,}=)`)
 	// A command that uses one of these is skipped if it is not installed.
-	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(jq|duckdb|python3|zstdcat|zstdgrep)\b`)
+	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(curl|jq|duckdb|python3|zstdcat|zstdgrep)\b`)
 )
 
 // shell runs commands with jlq on the path, in a directory that has the sample logs.

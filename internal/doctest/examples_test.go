@@ -1,6 +1,8 @@
 package doctest
 
 import (
+	"bufio"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -37,9 +39,29 @@ func TestExamples(t *testing.T) {
 		}
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()
-			runPage(t, name, newShell(t, bin))
+			sh := newShell(t, bin)
+			if name == serverPage {
+				sh.env = append(sh.env, startServer(t, bin, sh.dir)...)
+			}
+			runPage(t, name, sh)
 		})
 	}
+}
+
+// serverPage has examples that need a server. Its Python block is saved as client.py.
+const serverPage = "docs/server.md"
+
+// startServer serves dir until the test ends. It returns the variables URL and TOKEN.
+func startServer(t *testing.T, bin, dir string) []string {
+	cmd := exec.Command(filepath.Join(bin, "jlq"), "serve", "--write", "--listen", "127.0.0.1:0", dir)
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { require.NoError(t, errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())) })
+	link, err := bufio.NewReader(out).ReadString('\n')
+	require.NoError(t, err)
+	url, token, _ := strings.Cut(strings.TrimSpace(link), "/#token=")
+	return []string{"URL=" + url, "TOKEN=" + token, "no_proxy=127.0.0.1"}
 }
 
 // runPage runs the blocks of a page in order, so each sees the files that the
@@ -56,8 +78,14 @@ func runPage(t *testing.T, name string, sh shell) {
 				runProgram(t, b.text, sh.dir)
 			case "yaml":
 				require.YAMLEq(t, b.text, b.text, "the block must parse")
-			case "sh", "python", "text":
-				// .ci/run executes the README's sh blocks, and TestPythonReader the Python.
+			case "json":
+				require.JSONEq(t, b.text, b.text, "the block must parse")
+			case "python":
+				if name == serverPage { // TestPythonReader runs the other one
+					require.NoError(t, os.WriteFile(filepath.Join(sh.dir, "client.py"), []byte(b.text), 0o600))
+				}
+			case "sh", "text":
+				// .ci/run executes the README's sh blocks.
 			default:
 				t.Errorf("unknown language %q; use text for a block that is not run", b.language)
 			}
