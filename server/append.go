@@ -77,7 +77,10 @@ func (s *Server) appendRecords(c *call) error {
 	}
 
 	l, err := c.openLog()
-	if err != nil && classify(err).status == http.StatusNotFound && s.catalog.only == "" && !c.has("key") && !c.has("partition") {
+	if err != nil && s.catalog.only == "" && (classify(err).status == http.StatusNotFound || errors.Is(err, partition.ErrNotLog)) {
+		if c.has("key") || c.has("partition") {
+			return failure(http.StatusNotFound, "no topic is named %q; create it with 'jlq topic create'", c.req.PathValue("log"))
+		}
 		if err := a.CheckWhole("body", body); err != nil {
 			return c.invalidLine(err)
 		}
@@ -166,16 +169,19 @@ func (c *call) invalidLine(err error) error {
 func (c *catalog) create(name string, expect *uint64) error {
 	c.creating.Lock()
 	defer c.creating.Unlock()
-	if _, _, err := c.identify(name); err == nil {
+	l, err := c.acquire(name)
+	if err == nil {
+		c.release(l)
 		return nil
 	}
+	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
+	unfinished := errors.Is(err, partition.ErrNotLog)
 	// Other names with a dot could be taken for the index or the groups of a plain file.
 	if topic.CheckName(name) != nil || strings.Contains(name, ".") && !foreign.LinesName(name) {
 		return failure(http.StatusBadRequest, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
 	}
 	path := filepath.Join(c.dir, name)
-	// A crash during an earlier attempt can leave an empty directory.
-	if entries, err := os.ReadDir(path); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if entries, err := os.ReadDir(path); len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return failure(http.StatusConflict, "cannot create a log named %q, because another file has that name", name)
 	}
 	if err := refuseLinks(path); err != nil {
@@ -184,7 +190,7 @@ func (c *catalog) create(name string, expect *uint64) error {
 	if expect != nil && *expect != 0 {
 		return &partition.ConflictError{Expect: *expect}
 	}
-	p, err := partition.Open(path, &partition.Options{Shared: true, LockWait: lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger})
+	p, err := partition.Open(path, &partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger})
 	if err != nil {
 		return err
 	}

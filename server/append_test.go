@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,7 +39,8 @@ func TestAppend(t *testing.T) {
 	require.JSONEq(t, `{"first":16,"count":1}`, f.post("app/records", "5"))
 	other, err := partition.Open(f.path("app"), nil)
 	require.NoError(t, err)
-	require.Contains(t, f.expect(http.StatusConflict, "POST app/records", "6"), "--shared")
+	impatient := serve(t, f.dir, func(o *Options) { o.lockWait = time.Millisecond })
+	require.Contains(t, impatient.expect(http.StatusConflict, "POST app/records", "6"), "--shared")
 	require.NoError(t, other.Close())
 	require.JSONEq(t, `{"first":17,"count":1}`, f.post("app/records", "6"))
 }
@@ -87,7 +89,9 @@ func TestAppendCreatesLogs(t *testing.T) {
 	require.NoDirExists(t, f.path("new"))
 
 	require.NoError(t, os.Mkdir(f.path("empty"), 0o700))
-	for _, log := range []string{"new", "new.jsonl", "empty"} {
+	require.NoError(t, os.Mkdir(f.path("unfinished"), 0o700))
+	f.write("unfinished/00000000000000000000.index", "")
+	for _, log := range []string{"new", "new.jsonl", "empty", "unfinished"} {
 		var replies [8]func() string
 		for i := range replies {
 			replies[i] = f.async("POST "+log+"/records", strings.NewReader(fmt.Sprintf("%d\n%[1]d\n", i)))

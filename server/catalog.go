@@ -79,7 +79,7 @@ func newCatalog(path string, opts *Options) (*catalog, error) {
 // identify returns the kind of the log with a name. The error has the status 404 if that is
 // not a log, or must not be served.
 func (c *catalog) identify(name string) (kind string, info fs.FileInfo, err error) {
-	notFound := failure(http.StatusNotFound, "no log is named %q; GET /v1/logs lists the logs", name)
+	notFound := failure(http.StatusNotFound, "no log is named %q; GET /v1/logs lists the topics, partitions and JSON-lines files", name)
 	plain := filepath.IsLocal(name) && filepath.Base(name) == name && name[0] != '.' && utf8.ValidString(name)
 	if name != c.only && (c.only != "" || !plain) {
 		return "", nil, notFound

@@ -60,7 +60,10 @@ func (s *Server) fetch(c *call) error {
 	if c.reject("start", err); start.Partition != nil {
 		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
 	}
-	g, con, err := c.openGroup(group.Options{Start: to, Member: "jlq serve", Logger: s.opts.Logger})
+	g, con, err := c.openGroup(group.Options{
+		Start: to, Member: "jlq serve", Logger: s.opts.Logger,
+		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
+	})
 	if err != nil {
 		return err
 	}
@@ -110,7 +113,10 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 		return reply, nil
 	}
 	for size := 0; len(reply.Messages) < limit && size < maxReplyBytes; {
-		message, err := m.puller.TryNext()
+		message, err := m.retry, error(nil)
+		if m.retry = nil; message == nil || message.Context().Err() != nil {
+			message, err = m.puller.TryNext()
+		}
 		if err == group.ErrNone && len(reply.Messages) == 0 && wait > 0 {
 			message, err = m.puller.Next(ctx)
 		}
@@ -119,6 +125,14 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 		}
 		if err != nil {
 			return reply, err
+		}
+		// A retry is delivered alone. Otherwise a record that crashes its client would also
+		// use up the attempts of the rest of its batch.
+		if message.Keep(); message.Attempts > 1 && len(reply.Messages) > 0 {
+			m.retry = message
+			break
+		} else if message.Attempts > 1 {
+			limit = 1
 		}
 		receipt := m.lease(message, time.Now().Add(leaseFor))
 		d := delivery{Receipt: receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}

@@ -41,7 +41,8 @@ type consumer struct {
 type membership struct {
 	member *group.Member
 	puller *group.Puller
-	turn   chan struct{} // has an element while a fetch uses puller
+	turn   chan struct{}  // has an element while a fetch uses puller
+	retry  *group.Message // pulled for the next fetch; guarded by turn
 	life   context.Context
 	end    context.CancelFunc
 
@@ -154,6 +155,9 @@ func (con *consumer) leave() error {
 	con.membership = nil
 	m.end()
 	m.turn <- struct{}{} // and keeps it, so that no fetch adds a lease
+	if m.retry != nil {
+		m.retry.Release()
+	}
 	m.mu.Lock()
 	for _, l := range m.leases {
 		l.message.Release()
@@ -172,9 +176,8 @@ func (all *consumers) close() (err error) {
 	return err
 }
 
-// lease returns the receipt for a message. The caller has the turn.
+// lease returns the receipt for a message.
 func (m *membership) lease(message *group.Message, until time.Time) string {
-	message.Keep()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.issued++

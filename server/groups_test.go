@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,20 @@ func TestWorkOfAVanishedClientIsRedelivered(t *testing.T) {
 	f.expect(http.StatusConflict, "POST orders/groups/g/ack", receipts(lost, ""))
 }
 
+func TestPoisonRecordDoesNotKillItsBatch(t *testing.T) {
+	f := start(t, func(o *Options) { o.MaxAttempts, o.RetryDelay = 2, time.Nanosecond })
+	const g = "app/groups/g"
+	f.post(g+"/nack", receipts(f.fetch(g+"/fetch?limit=5&lease=1h"), ""))
+	for f.backlog(g).Lag > 0 {
+		messages, answer := f.fetch(g+"/fetch?wait=5m&lease=1h"), "/ack"
+		if slices.ContainsFunc(messages, func(m delivery) bool { return m.Offset == 2 }) {
+			answer = "/nack"
+		}
+		f.post(g+answer, receipts(messages, ""))
+	}
+	require.Regexp(t, `^\{"count":1,.*"offset":2,"attempts":2`, f.get(g+"/dead"))
+}
+
 func TestDeadLetters(t *testing.T) {
 	f := start(t)
 	const g = "app/groups/g/"
@@ -161,8 +176,9 @@ func TestSeek(t *testing.T) {
 
 func TestIdleServerLeavesTheGroup(t *testing.T) {
 	f := start(t)
-	f.post("app/groups/g/ack", receipts(f.fetch("app/groups/g/fetch?lease=1h"), ""))
+	messages := f.fetch("app/groups/g/fetch?lease=1h")
 	require.True(t, f.backlog("app/groups/g").Active)
+	f.post("app/groups/g/ack", receipts(messages, ""))
 	f.await(func() bool {
 		f.consumers.mu.Lock()
 		defer f.consumers.mu.Unlock()

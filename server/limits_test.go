@@ -38,7 +38,7 @@ func TestBodyLimit(t *testing.T) {
 var large = strings.Repeat(`"`+strings.Repeat("x", 1<<20)+"\"\n", 40)
 
 func TestStalledClientsHoldOnlyTheirOwnSlots(t *testing.T) {
-	f := start(t, func(o *Options) { o.MaxQueries, o.MaxWaiting, o.ClientTimeout = 1, 1, time.Hour })
+	f := start(t, func(o *Options) { o.MaxQueries, o.MaxWaiting = 1, 1 })
 	f.write("large.jsonl", large)
 	download, tail := f.send("GET large.jsonl/records", nil), f.follow("large.jsonl/records?offset=0")
 	for _, request := range []string{"GET app/count", "GET app/records", "GET app/records?follow=1", "POST app/groups/g/fetch"} {

@@ -139,7 +139,7 @@ paths:
         exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
       parameters:
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
-        - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin., schema: {type: string}}
+        - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
       requestBody: {required: true, content: {application/x-ndjson: {}}}
       responses:
@@ -288,8 +288,8 @@ paths:
       summary: Lease the next messages of a group
       operationId: fetch
       description: |
-        A message that is neither acked nor nacked before its lease ends counts as nacked. After five attempts it
-        becomes a dead letter. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
+        A message that is neither acked nor nacked before its lease ends counts as nacked. After `--max-attempts` it
+        becomes a dead letter. A retry is alone in its response. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
       parameters:
         - {name: limit, in: query, description: The maximum number of messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`.", schema: {type: string, default: 20s}}

@@ -49,6 +49,11 @@ type Options struct {
 	// SigningKey signs appends to audit logs. With a key, new logs become audit logs.
 	SigningKey *audit.SigningKey
 
+	// MaxAttempts and RetryDelay apply to the messages that clients fetch. They are as in
+	// [example.com/jlq/group.Options].
+	MaxAttempts int
+	RetryDelay  time.Duration
+
 	// AlertsFile is the path of a file of alert rules; see docs/alerts.md.
 	AlertsFile string
 
@@ -72,6 +77,8 @@ type Options struct {
 
 	// Logger receives failed requests, crash recovery and alerts. Nil disables logging.
 	Logger *slog.Logger
+
+	lockWait time.Duration // how long an append waits for another writer; tests change it
 }
 
 // Server is an [http.Handler] for the logs in a directory, or for one log. It is safe for
@@ -104,13 +111,14 @@ func New(path string, opts *Options) (*Server, error) {
 	if err := checkTokens(o.Token, o.ReadToken); err != nil {
 		return nil, err
 	}
-	if o.Every < 0 || o.ClientTimeout < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting) < 0 {
+	if min(o.Every, o.ClientTimeout, o.RetryDelay) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting) < 0 {
 		return nil, errors.New("server: intervals and limits must not be negative")
 	}
 	o.Hosts, o.Secrets = slices.Clone(o.Hosts), slices.Clone(o.Secrets)
 	o.Every = cmp.Or(o.Every, 5*time.Second)
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
 	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)
+	o.lockWait = cmp.Or(o.lockWait, 3*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
 	var rules *alert.Config

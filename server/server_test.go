@@ -47,7 +47,7 @@ func start(t *testing.T, change ...func(*Options)) *fixture {
 }
 
 func serve(t *testing.T, path string, change ...func(*Options)) *fixture {
-	opts := &Options{Token: token, ReadToken: readToken, Write: true}
+	opts := &Options{Token: token, ReadToken: readToken, Write: true, ClientTimeout: time.Hour, lockWait: time.Hour}
 	for _, apply := range change {
 		apply(opts)
 	}
@@ -230,7 +230,7 @@ func TestCloseDrains(t *testing.T) {
 }
 
 func TestUnderPrefixAndHTTP2(t *testing.T) {
-	f := start(t, func(o *Options) { o.ClientTimeout = time.Minute })
+	f := start(t)
 	f.web.Close()
 	f.web = httptest.NewUnstartedServer(http.StripPrefix("/jlq", f.Server))
 	f.web.EnableHTTP2 = true

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"sync"
-	"time"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/ingest"
@@ -12,13 +11,11 @@ import (
 	"example.com/jlq/topic"
 )
 
-// lockWait is how long an append waits for another process that is writing to the log.
-const lockWait = 3 * time.Second
-
 // writer is the write side of a log. The first append opens it.
 type writer struct {
-	mu   sync.RWMutex // held for reading during an append
-	open *destination // nil while it is closed
+	mu      sync.RWMutex // held for reading during an append
+	open    *destination // nil while it is closed
+	opening func() error // opens it once for all requests that are waiting; nil if none is
 
 	// Metrics must not decrease when a partition is closed.
 	statsMu sync.Mutex
@@ -36,7 +33,7 @@ type destination struct {
 // writeOptions returns the options for changing the log at path. Writers are shared, so
 // that the server does not lock out the commands of jlq.
 func (o *Options) writeOptions(path string) (partition.Options, error) {
-	opts := partition.Options{Shared: true, LockWait: lockWait, NoCreate: true, Logger: o.Logger}
+	opts := partition.Options{Shared: true, LockWait: o.lockWait, NoCreate: true, Logger: o.Logger}
 	signed, err := audit.Enabled(path)
 	if signed {
 		opts.SigningKey = o.SigningKey
@@ -86,12 +83,32 @@ func needsReopen(err error) bool {
 		errors.Is(err, partition.ErrForeignWrite) || errors.Is(err, partition.ErrNoKey)
 }
 
-// openWriter opens the log without holding a mutex, so that concurrent appends to a locked
-// log all fail after one wait. Shared writers can coexist, and the spare ones are closed.
+// openWriter opens the destination. Concurrent calls share one attempt, so that appends to
+// a locked log all fail after one wait.
 func (l *openLog) openWriter(o *Options, config partition.Config) error {
+	w := &l.writer
+	w.mu.Lock()
+	if w.open == nil && w.opening == nil {
+		w.opening = sync.OnceValue(func() error {
+			d, err := l.openDestination(o, config)
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.open, w.opening = d, nil
+			return err
+		})
+	}
+	opening := w.opening
+	w.mu.Unlock()
+	if opening == nil {
+		return nil
+	}
+	return opening()
+}
+
+func (l *openLog) openDestination(o *Options, config partition.Config) (*destination, error) {
 	opts, err := o.writeOptions(l.path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	d := &destination{config: config}
 	if l.kind == inspect.KindTopic {
@@ -100,14 +117,9 @@ func (l *openLog) openWriter(o *Options, config partition.Config) error {
 		d.partition, err = ingest.Open(l.path, &opts)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	l.writer.mu.Lock()
-	if l.writer.open == nil {
-		l.writer.open, d = d, nil
-	}
-	l.writer.mu.Unlock()
-	return d.close()
+	return d, nil
 }
 
 // close closes d, unless another request has done so.

@@ -51,7 +51,9 @@ type serveCommand struct {
 }
 
 func (a *app) serveCmd() *cobra.Command {
-	c := &serveCommand{app: a, Options: server.Options{Every: 5 * time.Second, ClientTimeout: 30 * time.Second, MaxBodyBytes: 32 << 20}}
+	c := &serveCommand{app: a, Options: server.Options{
+		Every: 5 * time.Second, ClientTimeout: 30 * time.Second, RetryDelay: 200 * time.Millisecond, MaxBodyBytes: 32 << 20,
+	}}
 	cmd := &cobra.Command{
 		Use:   "serve DIR|LOG",
 		Short: "serve logs over HTTP, with a web console",
@@ -71,6 +73,8 @@ func (a *app) serveCmd() *cobra.Command {
 	f.StringVar(&c.keyFile, "tls-key", "", "the PEM `FILE` with the certificate's private key")
 	f.BoolVar(&c.allowHTTP, "allow-http", false, "allow unencrypted HTTP on an address other than loopback")
 	f.StringSliceVar(&c.Hosts, "allow-host", nil, "accept `NAME` in the Host header (repeatable)")
+	f.IntVar(&c.MaxAttempts, "max-attempts", 5, "dead-letter a fetched record after `N` attempts; -1 means no limit")
+	f.Var((*ageFlag)(&c.RetryDelay), "retry-delay", "delay before the first retry of a fetched record; doubles with each attempt")
 	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
 	f.Var((*ageFlag)(&c.Every), "every", "interval at which rates and lag are measured")
 	f.Var((*sizeFlag)(&c.MaxBodyBytes), "max-body", "maximum size of a request body after decompression")
@@ -85,6 +89,8 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	switch {
 	case c.Every <= 0 || c.ClientTimeout <= 0 || c.MaxQueries <= 0 || c.MaxWaiting <= 0:
 		return badUsage(cmd, "--every, --timeout, --max-queries and --max-waiting must be positive")
+	case c.MaxAttempts == 0 || c.MaxAttempts < -1:
+		return badUsage(cmd, "--max-attempts %d: must be at least 1, or -1 for no limit", c.MaxAttempts)
 	case (c.certFile == "") != (c.keyFile == ""):
 		return badUsage(cmd, "--tls-cert and --tls-key must be given together")
 	}
