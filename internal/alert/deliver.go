@@ -24,6 +24,13 @@ type receiver interface {
 // permanentError is a failure that another attempt would repeat.
 type permanentError struct{ error }
 
+// partialError is a failure for some of a receiver's recipients. The next attempt uses rest,
+// which leaves out those whose outcome is settled.
+type partialError struct {
+	error
+	rest receiver
+}
+
 // notification is what a receiver learns of an event. The JSON is part of the webhook body.
 type notification struct {
 	ID          string    `json:"id"` // the same for all attempts and receivers
@@ -55,6 +62,9 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := to.send(limited, j.notification)
+		if partial, ok := errors.AsType[partialError](err); ok {
+			to = partial.rest
+		}
 		_, permanent := errors.AsType[permanentError](err)
 		if err != nil && !permanent && errors.Is(limited.Err(), context.DeadlineExceeded) {
 			err = fmt.Errorf("no answer within %v", attemptTimeout)

@@ -34,6 +34,11 @@ type email struct {
 	username, password string
 	from               *mail.Address
 	to                 []*mail.Address
+
+	// These change only in the copy that retries a notification.
+	pending []*mail.Address // the recipients still to try
+	refused []error         // permanent refusals of the others
+	sent    bool            // whether any recipient has the message
 }
 
 func newEmail(s *emailSpec, l *loader) (*email, error) {
@@ -64,6 +69,7 @@ func newEmail(s *emailSpec, l *loader) (*email, error) {
 		}
 		e.to = append(e.to, to)
 	}
+	e.pending = e.to
 	if s.PasswordFile != "" {
 		if e.password, err = l.read("password_file", s.PasswordFile); err != nil {
 			return nil, err
@@ -118,32 +124,47 @@ func (e *email) send(ctx context.Context, n notification) error {
 	if err := c.Mail(e.from.Address); err != nil {
 		return smtpError("sender "+e.from.Address, err)
 	}
-	// One closed mailbox must not keep an alert from the other recipients.
-	var refused []error
-	for _, to := range e.to {
-		if err := c.Rcpt(to.Address); err != nil {
-			err = smtpError("recipient "+to.Address, err)
-			if _, permanent := err.(permanentError); !permanent {
-				return err
-			}
-			refused = append(refused, err)
+	// One closed or full mailbox must not keep an alert from the other recipients.
+	rest := *e
+	rest.pending, rest.refused = nil, slices.Clone(e.refused)
+	var deferred []error
+	accepted := false
+	for _, to := range e.pending {
+		err := c.Rcpt(to.Address)
+		if err == nil {
+			accepted = true
+			continue
+		}
+		reply, answered := errors.AsType[*textproto.Error](err)
+		err = smtpError("recipient "+to.Address, err)
+		switch {
+		case !answered:
+			return err
+		case reply.Code >= 500:
+			rest.refused = append(rest.refused, err)
+		default:
+			rest.pending, deferred = append(rest.pending, to), append(deferred, err)
 		}
 	}
-	if len(refused) == len(e.to) {
-		return errors.Join(refused...)
+	if accepted {
+		w, err := c.Data()
+		if err != nil {
+			return smtpError("message", err)
+		}
+		_, err = w.Write(message)
+		if err := cmp.Or(err, w.Close()); err != nil {
+			return smtpError("message", err)
+		}
+		rest.sent = true
 	}
-	w, err := c.Data()
-	if err != nil {
-		return smtpError("message", err)
+	err = errors.Join(slices.Concat(rest.refused, deferred)...)
+	if err != nil && rest.sent {
+		err = fmt.Errorf("sent only to the other recipients: %w", err)
 	}
-	_, err = w.Write(message)
-	if err := cmp.Or(err, w.Close()); err != nil {
-		return smtpError("message", err)
+	if len(rest.pending) > 0 {
+		return partialError{err, &rest}
 	}
-	if len(refused) > 0 {
-		return fmt.Errorf("sent only to the other recipients: %w", errors.Join(refused...))
-	}
-	return nil
+	return err
 }
 
 // authenticate logs in with PLAIN, or with LOGIN if the server offers only that.

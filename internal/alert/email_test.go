@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
@@ -85,6 +86,52 @@ func TestSMTPReplies(t *testing.T) {
 	}
 }
 
+func TestOnlyDeferredRecipientsAreRetried(t *testing.T) {
+	for _, c := range []struct {
+		to, state string
+		attempts  int
+		mails     []string // the recipients of each
+		problem   string
+	}{
+		{"grey ops", "sent", 3, []string{"ops", "grey"}, "^$"},
+		{"full ops", "failed", maxAttempts, []string{"ops"}, "^sent only to the other recipients: SMTP recipient full@example.com: 452"},
+		{"gone grey", "failed", 3, []string{"grey"}, "^sent only to the other recipients: SMTP recipient gone@example.com: 550"},
+	} {
+		var accepted, to []string
+		mails, greylisted := make(chan string, maxAttempts), 0
+		server := serveLines(t, "220 ready", func(line string) string {
+			address, isRecipient := strings.CutPrefix(line, "RCPT TO:<")
+			switch name, _, _ := strings.Cut(address, "@"); {
+			case name == "gone":
+				return "550 unknown"
+			case name == "full":
+				return "452 full"
+			case name == "grey" && greylisted < 2:
+				greylisted++
+				return "450 greylisted"
+			case isRecipient:
+				accepted = append(accepted, name)
+				return "250 ok"
+			case line == ".":
+				mails <- strings.Join(accepted, " ")
+				accepted = nil
+				return "250 ok"
+			}
+			return map[string]string{"EHLO": "250 ok", "MAIL": "250 ok", "DATA": "354 ok", "QUIT": "221 ok"}[strings.Split(line, " ")[0]]
+		})
+		for name := range strings.FieldsSeq(c.to) {
+			to = append(to, name+"@example.com")
+		}
+		d := fire(t, "email", map[string]any{"server": server, "tls": "none", "from": "jlq@example.com", "to": to})
+		require.Equal(t, Delivery{"to", c.state, c.attempts, d.Error}, d, c.to)
+		require.Regexp(t, c.problem, d.Error)
+		require.Len(t, mails, len(c.mails), c.to)
+		for _, want := range c.mails {
+			require.Equal(t, want, <-mails)
+		}
+	}
+}
+
 func TestNamesStayText(t *testing.T) {
 	from := &mail.Address{Name: "Größe", Address: "jlq@example.com"}
 	for _, name := range []string{"plain", awkward, "=?utf-8?q?a=0Ab?=", "\xff\x00", strings.Repeat("x", 2000), strings.Repeat("日本🙂", 300)} {
@@ -120,28 +167,33 @@ func startMailpit(t *testing.T, args ...string) (server string, inbox func() []r
 	} else if err != nil {
 		t.Skip("mailpit is not installed")
 	}
-	// Mailpit does not report the ports that it gets for port 0.
-	var listeners [2]net.Listener
-	for i := range listeners {
-		listeners[i], err = net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-	}
-	server, api := listeners[0].Addr().String(), listeners[1].Addr().String()
-	cmd := exec.Command(program, append(args, "--disable-version-check", "--smtp-disable-rdns",
-		"--smtp", server, "--listen", api, "--database", filepath.Join(t.TempDir(), "mail.db"))...)
-	cmd.Env = []string{} // MP_ variables could make it relay mail.
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	require.NoError(t, cmp.Or(listeners[0].Close(), listeners[1].Close()))
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		require.NoError(t, cmd.Process.Kill())
-		require.Error(t, cmd.Wait())
-	})
-	for _, address := range []string{server, api} {
-		require.Eventually(t, func() bool {
+	var api string
+	for attempt, ready := 1, false; !ready; attempt++ {
+		require.LessOrEqual(t, attempt, 10, "mailpit keeps exiting")
+		// Mailpit does not report the ports that it gets for port 0. If another process takes these first, it exits.
+		var listeners [2]net.Listener
+		for i := range listeners {
+			listeners[i], err = net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+		}
+		server, api = listeners[0].Addr().String(), listeners[1].Addr().String()
+		cmd := exec.CommandContext(t.Context(), program, append(args, "--disable-version-check", "--smtp-disable-rdns",
+			"--smtp", server, "--listen", api, "--database", filepath.Join(t.TempDir(), "mail.db"))...)
+		cmd.Env = []string{} // MP_ variables could make it relay mail.
+		cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+		require.NoError(t, cmp.Or(listeners[0].Close(), listeners[1].Close()))
+		require.NoError(t, cmd.Start())
+		running, exited := context.WithCancelCause(context.Background())
+		go func() { exited(cmd.Wait()) }()
+		t.Cleanup(func() { <-running.Done() })
+		listens := func(address string) bool {
 			conn, err := net.Dial("tcp", address)
 			return err == nil && conn.Close() == nil
-		}, time.Minute, 10*time.Millisecond)
+		}
+		require.Eventually(t, func() bool {
+			return running.Err() != nil || listens(api) && listens(server)
+		}, 5*time.Minute, 10*time.Millisecond)
+		ready = running.Err() == nil
 	}
 	return server, func() []received {
 		resp, err := http.Get("http://" + api + "/api/v1/messages")

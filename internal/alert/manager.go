@@ -141,7 +141,7 @@ func (m *Manager) Update(now time.Time, groups []Group, failed map[string]error)
 		}
 		if len(w.alerts) == 0 && !w.warned {
 			w.warned = true
-			m.logger.Warn("alert rule matches no measured group", "rule", w.Name, "log", w.Log, "group", w.Group)
+			m.logger.Warn("alert rule matches no measured group", "rule", w.Name, "log_pattern", w.Log, "group_pattern", w.Group)
 		}
 	}
 }

@@ -100,7 +100,7 @@ func TestPatterns(t *testing.T) {
 		require.Equal(t, want, m.Status().Rules[i].Matched)
 	}
 	require.Equal(t, 1, strings.Count(log.String(), "matches no"))
-	require.Contains(t, log.String(), "rule=typo")
+	require.Contains(t, log.String(), "rule=typo log_pattern=x")
 }
 
 func TestFailedAndRemovedGroups(t *testing.T) {
