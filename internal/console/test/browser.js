@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
 import { href } from "../static/route.js";
 import { privateFile } from "./fixtures.js";
-import { launch, serve } from "./harness.js";
+import { launch, serve, timeout } from "./harness.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -29,6 +29,8 @@ export const browserTest = (...test) => tests.push(test);
 // A context takes longer to start than most tests take to run, so they are reused. A blank page keeps each one's window open.
 async function newContext() {
   const context = await browser.newContext({ viewport: { width: 1400, height: 850 }, colorScheme: "light" });
+  context.setDefaultTimeout(timeout);
+  context.setDefaultNavigationTimeout(timeout);
   return { context, devtools: await context.newCDPSession(await context.newPage()) };
 }
 
@@ -60,7 +62,7 @@ async function inPage(run, t) {
 /** Runs two tests at a time, because they mostly wait. A test must not change a log that another one reads. */
 export const runBrowserTests = () =>
   describe("in a browser", { concurrency: 2 }, () => {
-    for (const [name, run] of tests) test(name, { timeout: 180_000 }, (t) => inPage(run, t));
+    for (const [name, run] of tests) test(name, { timeout: 3 * timeout }, (t) => inPage(run, t));
   });
 
 /** Signs in and opens a page. @param {Page} page @param {string[]} path @param {import("../static/route.js").Params} [params] */

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { browserTest, click, enter, open, see, selected, token, tokenFlags } from "./browser.js";
 import { exactRecord, hugeLog, markup, numbered, oddName } from "./fixtures.js";
-import { jlq, serve } from "./harness.js";
+import { jlq, logs, serve, serveAgain } from "./harness.js";
 
 /** @typedef {import("./browser.js").Page} Page */
 
@@ -18,13 +19,13 @@ const scrollTo = (page, direction, last) =>
   page.locator(".scroller").evaluate(
     async (scroller, { direction, last }) => {
       const seen = new Set();
-      while (!seen.has(last)) {
+      for (;;) {
         const rows = [...scroller.querySelectorAll(".id")].map((cell) => cell.textContent);
         for (const id of direction > 0 ? rows : rows.reverse()) seen.add(id);
+        if (seen.has(last)) return [...seen];
         scroller.scrollBy(0, direction * (scroller.clientHeight + 200)); // Rows reach 240 pixels beyond each edge.
         await new Promise(requestAnimationFrame);
       }
-      return [...seen];
     },
     { direction, last },
   );
@@ -58,8 +59,11 @@ browserTest("errors point at their place in the query", async (page) => {
   await see(page, '[aria-label="Since"][aria-invalid]');
   await enter(page, "Since", "2030-01-01");
   await see(page, ".state", "No records match");
+  await see(page, ".state", "The log runs from 2026-03-02 08:00:00 to 2026-03-02 ");
   await click(page, "Clear the query");
   await counts(page);
+  await enter(page, "Go to", "2030-01-01");
+  await see(page, ".results > .notice", "No matching record is that late");
 });
 
 browserTest("text search, its options and the level combine", async (page) => {
@@ -151,6 +155,7 @@ browserTest("markup and control characters in names and records are shown as tex
   await see(page, ".leaves dd", markup);
   await page.reload();
   await see(page, ".leaves dt", "<b>bold</b>");
+  await see(page, ".scroller .control");
   assert.equal(await page.locator("h1").textContent(), oddName);
   assert.deepEqual(await page.locator(".scroller .control").allTextContents(), ["\\u202e", "\\u001b", "\\n"]);
   assert.equal(await page.locator("main img, .row b, .leaves b").count(), 0);
@@ -158,18 +163,19 @@ browserTest("markup and control characters in names and records are shown as tex
 
 browserTest("invalid, unusual and long records are shown, and skipped ones are reported", async (page) => {
   await open(page, ["logs", "mixed.jsonl"]);
-  await see(page, ".summary", "no timestamps found");
+  await see(page, ".summary", "no timestamps in the first or last 20 records");
   await selected(page, 4);
   const rows = await page.locator(".scroller .content").allTextContents();
   assert.deepEqual(rows.slice(0, 4), [" a=1", "not JSONpanic: not JSON", "[1,2]", "42"]);
   assert.match(rows[4], /^ a=2 long=x{200}…/);
+  await see(page, ".scroller:focus");
   await page.keyboard.press("Enter");
   await see(page, ".leaves dt", ".last");
   const saved = page.waitForEvent("download");
   await click(page, "Download");
   assert.equal(readFileSync(await (await saved).path(), "utf8"), jlq(["get", "mixed.jsonl", "4"]));
   await enter(page, "Filter", ".a");
-  await see(page, ".notes", "Skipped 1 ");
+  await see(page, ".notes", "Skipped at least 1 ");
   await open(page, ["logs", "no-levels.jsonl"]);
   await see(page, ".legend", "no level2");
   assert.equal(await page.locator(".notes").textContent(), "");
@@ -177,15 +183,38 @@ browserTest("invalid, unusual and long records are shown, and skipped ones are r
   await see(page, ".state", "This log is empty");
 });
 
+browserTest("a row leaves out only the fields that its columns show", async (page) => {
+  await open(page, ["logs", "roles.jsonl"]);
+  await selected(page, 1);
+  const rows = await page.locator(".scroller .content").allTextContents();
+  assert.deepEqual(rows, ["hot t=36.6 time=250 severity=minor copy=hot", " t=1"]);
+});
+
+browserTest("the record panel reports damage and invalid UTF-8", async (page) => {
+  writeFileSync(join(logs, "latin1.jsonl"), '{"a":"é"}\n', "latin1");
+  await open(page, ["logs", "latin1.jsonl"], { record: "0@0" });
+  await see(page, ".detail .notice", "Invalid UTF-8");
+
+  jlq(["append", "--segment-records", "3", "damaged"], numbered(0, 6));
+  const segment = join(logs, "damaged", "00000000000000000000.jsonl");
+  writeFileSync(segment, readFileSync(segment, "utf8").replace('{"n":1}', '{"n"\n1}'));
+  await open(page, ["logs", "damaged"], { record: "0@1" });
+  await see(page, ".detail .notice.bad", "00000000000000000000");
+  await open(page, ["logs", "damaged"], { record: "0@0" });
+  await see(page, ".detail pre", '{"n":0}');
+});
+
 browserTest("the keyboard moves through the list and opens records with their context", async (page) => {
   await open(page, ["logs", "shop"]);
   await selected(page, 2999);
+  await counts(page); // The list has its final height once the histogram is drawn.
+  await see(page, ".scroller:focus");
   for (const [key, id] of Object.entries({ k: 2998, ArrowUp: 2997, End: 2999, Home: 0, j: 1, ArrowDown: 2 })) {
     await page.keyboard.press(key);
     await selected(page, id);
   }
   await page.keyboard.press("PageDown");
-  await selected(page, "2\\d");
+  await selected(page, 2 + (await page.locator(".scroller").evaluate((scroller) => Math.floor(scroller.clientHeight / 24))));
   await page.keyboard.press("PageUp");
   await page.keyboard.press("Enter");
   await see(page, ".detail h2", "Record 0@2");
@@ -256,6 +285,12 @@ browserTest("the live tail stays bounded, pauses and resumes", async (page) => {
   await see(page, ".toolbar .badge", "paused");
 });
 
+browserTest("the live tail reports an event that it cannot read", async (page) => {
+  await page.route(/follow=true/, (route) => route.fulfill({ body: "data: {\n\n" }));
+  await open(page, ["logs", "exact"], { live: 1 });
+  await see(page, ".list .notice.bad", "JSON");
+});
+
 browserTest("the live tail of a topic continues after a restart of the server without gaps or repeats", async (page, t) => {
   jlq(["topic", "create", "events", "--partitions", "2"]);
   let server = await serve(...tokenFlags);
@@ -267,8 +302,13 @@ browserTest("the live tail of a topic continues after a restart of the server wi
   await server.stop();
   await see(page, ".toolbar .badge", "reconnecting");
   jlq(["append", "events"], numbered(4, 8));
-  server = await serve(...tokenFlags, "--listen", new URL(server.link).host);
+  server = await serveAgain(server.link, ...tokenFlags);
   for (const n of [6, 7]) await see(page, ".row", `n=${n}`);
+  await server.shutDown();
+  await see(page, ".toolbar .badge", "reconnecting");
+  jlq(["append", "events"], numbered(8, 9));
+  server = await serveAgain(server.link, ...tokenFlags);
+  await see(page, ".row", "n=8");
   const rows = await page.locator(".scroller .value").allTextContents();
-  assert.deepEqual(rows.sort(), [..."0234567"]);
+  assert.deepEqual(rows.sort(), [..."02345678"]);
 });

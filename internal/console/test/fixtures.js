@@ -53,6 +53,10 @@ const files = {
     JSON.stringify({ a: 2, long: `${"x".repeat(3e5)}end`, last: true }),
   ],
   "no-levels.jsonl": [`{"ts":1772438460}`, `{"ts":1772438400}`],
+  "roles.jsonl": [
+    `{"t":36.6,"time":250,"ts":1772438460.5,"severity":"minor","level":"WARNING","copy":"hot","msg":"hot"}`,
+    `{"time":"2026-03-02T09:02:00.123456+01:00","level":30,"t":1}`,
+  ],
   "empty.jsonl": [],
 };
 for (const [name, lines] of Object.entries(files)) writeFileSync(join(logs, name), lines.map((line) => `${line}\n`).join(""));

@@ -5,11 +5,15 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const sample = join(root, "testdata/sample/shop.jsonl");
+
+/** The limit of any wait, in milliseconds. It only ends hangs: a command run by one test also stalls the others. */
+export const timeout = 300_000;
 
 export const scratch = mkdtempSync(join(tmpdir(), "jlq-console-"));
 /** The directory that is served. */
@@ -43,9 +47,24 @@ export async function serve(...flags) {
     server.kill("SIGKILL");
     await closed;
   };
-  for await (const link of createInterface(server.stdout)) return { link, stop };
+  const shutDown = async () => {
+    server.kill("SIGTERM");
+    await closed;
+  };
+  for await (const link of createInterface(server.stdout)) return { link, stop, shutDown };
   await closed;
   throw new Error(`jlq serve did not start: ${errors}`);
+}
+
+/** Starts a server at the address of a stopped one, which another socket may hold for a while. @param {string} link @param {string[]} flags */
+export async function serveAgain(link, ...flags) {
+  for (const deadline = Date.now() + timeout; ; await setTimeout(100)) {
+    try {
+      return await serve(...flags, "--listen", new URL(link).host);
+    } catch (error) {
+      if (!String(error).includes("address already in use") || Date.now() > deadline) throw error;
+    }
+  }
 }
 
 export function launch() {
@@ -55,5 +74,5 @@ export function launch() {
   if (!executablePath) throw new Error("chromium is not on the PATH");
   const args = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"];
   args.push("--disable-gpu"); // An emulated GPU is slower than none.
-  return chromium.launch({ executablePath, args, chromiumSandbox: process.getuid?.() !== 0 });
+  return chromium.launch({ executablePath, args, timeout, chromiumSandbox: process.getuid?.() !== 0 });
 }

@@ -70,7 +70,8 @@ browserTest("a group shows its lag and members, and a reset asks first with a dr
   const lag = () => JSON.parse(jlq(["group", "show", "--json", "jobs", "worker"])).lag;
   jlq(["append", "jobs"], numbered(0, 100));
   const headers = { Authorization: `Bearer ${token}` };
-  await fetch(`${base}v1/logs/jobs/groups/worker/fetch?limit=1`, { method: "POST", headers });
+  // The server leaves a group after ten idle seconds without leases.
+  await fetch(`${base}v1/logs/jobs/groups/worker/fetch?limit=1&lease=12h`, { method: "POST", headers });
   await open(page, ["logs", "jobs", "groups"]);
   await page.getByRole("link", { name: "worker" }).click();
   await see(page, '[aria-label="Lag"] canvas');
@@ -109,6 +110,13 @@ browserTest("dead letters are paged, skipped and redriven after confirmation", a
   await see(page, ".state", "No dead letters");
 });
 
+browserTest("a dead letter that is not JSON is decoded as UTF-8", async (page) => {
+  const letter = { partition: "0", offset: 0, attempts: 1, record_b64: Buffer.from("Größe 🌻").toString("base64") };
+  await page.route(/\/dead\?/, (route) => route.fulfill({ json: { count: 1, dead: [letter] } }));
+  await open(page, ["logs", "exact", "groups", "mailer"]);
+  await see(page, ".excerpt", "Größe 🌻");
+});
+
 browserTest("partitions are added, hidden and deleted after confirmation", async (page) => {
   topic("resized");
   await open(page, ["logs", "resized", "partitions"]);
@@ -129,7 +137,7 @@ browserTest("partitions are added, hidden and deleted after confirmation", async
   await see(page, "dialog .notice", "This deletes 493 records");
   assert.equal(jlq(["count", "resized"]), "3000\n");
   await click(page, "Delete");
-  await see(page, ".toast", "Deleted partition 0.");
+  await see(page, "main tbody tr:first-child", /^1visible/);
   assert.equal(jlq(["count", "resized"]), "2507\n");
 });
 
@@ -140,6 +148,7 @@ browserTest("an audit log is verified, gives proofs and reveals tampering", asyn
   await see(page, ".notice.good", "The records match");
   const saved = page.waitForEvent("download");
   await enter(page, "Record to prove", "42");
+  assert.equal((await saved).suggestedFilename(), "ledger-42.tlog-proof");
   jlq(["audit", "check", "--public-key", `${key}.pub`, await (await saved).path()], jlq(["get", "ledger", "42"]));
 
   const segment = join(logs, "ledger", "00000000000000000000.jsonl");
@@ -155,6 +164,11 @@ browserTest("a firing alert appears in the navigation and links to its group", a
   await see(page, '[aria-label="Recent changes"] td', "firing");
   await page.getByRole("link", { name: "orders / billing" }).first().click();
   await see(page, ".tiles div", "Lag2,500");
+
+  await page.route("**/v1/alerts", (route) => route.abort());
+  // The second request shows that the first failure has been handled.
+  for (let i = 0; i < 2; i++) await page.waitForEvent("requestfailed", (request) => request.url().endsWith("/v1/alerts"));
+  await see(page, ".top .badge", "1 firing");
 });
 
 browserTest("the theme follows the system until it is switched, and a narrow window fits", async (page) => {

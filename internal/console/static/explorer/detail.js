@@ -32,7 +32,7 @@ function fieldList(entry, onfilter) {
  * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}} on
  */
 export async function recordDetail(log, id, signal, on) {
-  const [entry] = (await page(log.name, { offset: id, limit: 1 }, signal)).records;
+  const [entry] = (await page(log.name, { offset: id, limit: 1, on_bad: "fail" }, signal)).records;
   // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
   if (entry?.offset !== Number(id.split("@").at(-1))) return empty("There is no such record", "It may have been trimmed.");
   const around = `${entry.id.replace(/\d+$/, "")}${Math.max(entry.offset - contextRecords, 0)}:${entry.offset + contextRecords + 1}`;
@@ -54,6 +54,8 @@ export async function recordDetail(log, id, signal, on) {
   const save = () =>
     download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
   const cut = entry.data.length > maxCharacters;
+  // The server replaces each invalid byte with U+FFFD, which takes three.
+  const altered = new TextEncoder().encode(entry.data).length !== entry.size;
   return [
     h(
       "p",
@@ -65,7 +67,7 @@ export async function recordDetail(log, id, signal, on) {
     h(
       "div",
       "actions",
-      button("Copy", () => toast(copy(), "Copied the record.")),
+      button("Copy", () => toast(copy(), altered ? "Copied the record, with invalid UTF-8 replaced." : "Copied the record.")),
       button("Download", () => toast(save(), "Downloaded the record.")),
       log.audit && button("Download proof", () => downloadProof(log, entry.id)),
       button("Show without filters", () => on.reveal(entry.id)),
@@ -73,6 +75,7 @@ export async function recordDetail(log, id, signal, on) {
     h("h3", {}, "Fields"),
     fieldList(entry, on.filter),
     h("h3", {}, "Stored line"),
+    altered && notice("Invalid UTF-8 is shown and copied as \ufffd. Download the record for the exact bytes.", "warn"),
     h("pre", {}, entry.data.slice(0, maxCharacters)),
     cut && notice(`Only the first ${number(maxCharacters)} characters are shown. Copy or download the record for the rest.`),
     h("h3", {}, "Context"),

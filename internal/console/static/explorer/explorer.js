@@ -1,9 +1,9 @@
 // Connects the parts of the explorer. The URL is the only state they share: a part changes it, and update() applies it.
 import { delay } from "../api.js";
 import { fill, h, latest, patch, reserved } from "../dom.js";
-import { plural } from "../format.js";
+import { plural, time } from "../format.js";
 import { current, setParams } from "../route.js";
-import { badge, button, empty, failure, iconButton, load } from "../ui.js";
+import { badge, button, empty, failure, iconButton, load, notice } from "../ui.js";
 import { recordDetail } from "./detail.js";
 import { fieldsPanel } from "./fields.js";
 import { histogram, sampleFor } from "./histogram.js";
@@ -56,12 +56,15 @@ export function explorer(log, signal) {
   let skipped = 0;
   /** @param {API.Notes} more */
   function addNotes(more) {
-    skipped = Math.max(skipped, more.skipped ?? 0); // The requests cover the same records.
+    // Requests overlap to an unknown degree, so the largest count is a lower bound.
+    skipped = Math.max(skipped, more.skipped ?? 0);
     for (const warning of more.warnings ?? []) if (warnings.size < 10) warnings.add(warning);
-    const lines = [...(skipped ? [`Skipped ${plural(skipped, "invalid or damaged record")}.`] : []), ...warnings];
+    const lines = [...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []), ...warnings];
     const items = lines.map((line) => h("li", {}, line));
     patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
   }
+
+  const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
 
   const form = queryForm(search);
   const fields = fieldsPanel(log, signal, filter);
@@ -148,18 +151,22 @@ export function explorer(log, signal) {
     const query = selection(view);
     newTail();
     showLive();
+    pastEnd.remove();
     list.wait();
     try {
       const range = await extent;
       const loaded = new RecordWindow(log.name, query, signal, addNotes);
-      await loaded.open(at && !live ? await locate(log, range, at, signal) : undefined);
+      const cursor = at && !live ? await locate(log, range, at, signal) : undefined;
+      await loaded.open(cursor);
       const first = at && !live ? loaded.entries[0] : undefined;
       while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
+      const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
+      if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.after(pastEnd);
       records = loaded;
       if (!at) range.to = new Map(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
       list.select(view.record);
-      if (!loaded.entries.length) list.explain(nothing());
+      if (!loaded.entries.length) list.explain(nothing(whole?.times));
       if (view.live) await tail(loaded, query);
     } catch (error) {
       if (signal.aborted) return;
@@ -173,12 +180,14 @@ export function explorer(log, signal) {
     }
   }
 
-  function nothing() {
+  /** @param {number[]} [times] at the ends of the whole log, if the query has a time range */
+  function nothing(times) {
     if (view.live) return empty("Waiting for records", "Matching records appear here as they are appended.");
     if (!Object.keys(noQuery).some((name) => view[name]))
       return empty("This log is empty", "Start the live tail to wait for records.");
     const clear = button("Clear the query", () => search(noQuery));
-    return empty("No records match", clear);
+    const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} UTC. ` : "";
+    return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);
   }
 
   /** @param {RecordWindow} loaded @param {import("../route.js").Params} query */

@@ -5,7 +5,7 @@ import { fill, h, patch, reserved } from "../dom.js";
 import { compact, number, plural, sum, time } from "../format.js";
 import { badge, button, failure } from "../ui.js";
 import uPlot from "../vendor/uPlot.esm.js";
-import { distance } from "./position.js";
+import { distance, endRecords } from "./position.js";
 import { levels } from "./query.js";
 
 const stack = ["none", ...levels]; // From the bottom up.
@@ -165,13 +165,16 @@ export function histogram(log, signal, on) {
       estimated = Boolean(sample);
       draw(groups, times, 1 / (sample ?? 1));
       // The server warns when level() finds nothing, but the user has not asked for levels.
-      on.notes(groups.length && !groups.some((group) => group["level()"]) ? { skipped: result.skipped } : result);
+      const warnings = result.warnings?.filter((warning) => !warning.includes("no counted record has a recognized level"));
+      on.notes({ skipped: result.skipped, warnings });
       const untimed = result.count - sum(groups, (group) => group.count);
+      const why = times.length
+        ? `${number(untimed / (sample ?? 1))} without a time`
+        : `no timestamps in the first or last ${endRecords} records`;
       fill(
         summary,
         h("strong", {}, sample ? `About ${compact(result.count / sample)} records` : plural(result.count, "record")),
-        untimed > 0 &&
-          h("span", "muted", groups.length ? `${number(untimed / (sample ?? 1))} without a time` : "no timestamps found"),
+        untimed > 0 && h("span", "muted", why),
         estimated && [badge("estimate", "warn"), button("Count exactly", () => load(query, extent, signal, true))],
       );
     } catch (error) {

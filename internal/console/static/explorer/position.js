@@ -11,6 +11,9 @@ import { sum } from "../format.js";
  * @property {number[]} times of some records at each end, in Unix milliseconds
  */
 
+/** The number of records at each end of an extent whose times are read. */
+export const endRecords = 20;
+
 /** @param {string} text @returns {Cursor} */
 export const parseCursor = (text) =>
   new Map([...text.matchAll(/(\d+):(\d+)/g)].map(([, p, offset]) => [Number(p), Number(offset)]));
@@ -23,7 +26,7 @@ export const distance = (from, to) => sum(to, ([partition, offset]) => Math.max(
 
 /** @param {API.Log} log @param {{since?: string, until?: string}} range @param {AbortSignal} signal @returns {Promise<Extent>} */
 export async function measure(log, { since, until }, signal) {
-  const ends = [false, true].map((reverse) => page(log.name, { since, until, reverse, limit: 20, truncate: 1 }, signal));
+  const ends = [false, true].map((reverse) => page(log.name, { since, until, reverse, limit: endRecords, truncate: 1 }, signal));
   const [first, last] = await Promise.all(ends);
   const times = [...first.records, ...last.records].map((entry) => Date.parse(entry.time ?? "")).filter(Number.isFinite);
   return { from: parseCursor(first.start), to: parseCursor(last.start), times };

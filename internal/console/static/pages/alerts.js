@@ -3,7 +3,7 @@ import { call } from "../api.js";
 import { h } from "../dom.js";
 import { duration, number, plural, time } from "../format.js";
 import { badge, card, empty, link, polled, table } from "../ui.js";
-import { age } from "./groups.js";
+import { backlogColumns } from "./groups.js";
 
 /** @param {AbortSignal} signal @returns {Promise<API.Alerts>} */
 const fetchAlerts = (signal) => call(["alerts"], { signal });
@@ -17,12 +17,14 @@ const state = (subject) => badge(subject.state, firing(subject) ? "bad" : "good"
 /** @param {API.Subject} subject */
 const groupLink = ({ log, group }) => link(`${log} / ${group}`, ["logs", log, "groups", group]);
 
-/** The number of firing alerts, for the navigation. Pages report errors, so this does not. @param {AbortSignal} signal */
-export const firingBadge = (signal) =>
-  polled(signal, async (signal) => {
-    const count = (await fetchAlerts(signal).catch(() => undefined))?.alerts.filter(firing).length;
+/** The number of firing alerts, for the navigation. Pages report errors, so this keeps the last count. @param {AbortSignal} signal */
+export function firingBadge(signal) {
+  let count = 0;
+  return polled(signal, async (signal) => {
+    count = (await fetchAlerts(signal).catch(() => undefined))?.alerts.filter(firing).length ?? count;
     return count ? badge(`${number(count)} firing`, "bad") : null;
   });
+}
 
 /** @param {AbortSignal} signal */
 export function alertsPage(signal) {
@@ -38,9 +40,7 @@ export function alertsPage(signal) {
         State: state,
         Rule: (alert) => alert.rule,
         Group: (alert) => [groupLink(alert), alert.error && h("div", "problem", alert.error)],
-        ">Lag": (alert) => number(alert.lag),
-        ">Oldest unconsumed": age,
-        ">Dead letters": (alert) => number(alert.dead_letters),
+        ...backlogColumns,
         ">Since (UTC)": (alert) => time(alert.since),
       },
       empty("Nothing to watch", "No consumer group matches a rule."),

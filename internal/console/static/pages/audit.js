@@ -9,7 +9,10 @@ const offsets = ({ from, to }) => (to > from ? `${from} to ${to - 1}` : "none");
 
 /** @param {API.Log} log @param {string} offset an offset or a record ID */
 export const downloadProof = (log, offset) =>
-  toast(download(["logs", log.name, "proof"], { params: { offset } }, `${log.name}-${offset}.proof`), "Downloaded the proof.");
+  toast(
+    download(["logs", log.name, "proof"], { params: { offset } }, `${log.name}-${offset}.tlog-proof`),
+    "Downloaded the proof.",
+  );
 
 /** @param {API.Log} log @param {AbortSignal} signal */
 async function verify(log, signal) {
@@ -17,7 +20,10 @@ async function verify(log, signal) {
   const { ok, problems, partitions } = await call(["logs", log.name, "audit"], { signal });
   return [
     ok
-      ? notice("The records match the key that the log names. To check who signed them, run jlq verify --public-key.", "good")
+      ? notice(
+          "The records match a checkpoint signed with the log's own key. To check who signed them, run jlq verify --public-key.",
+          "good",
+        )
       : notice("The log failed verification.", "bad"),
     problems.map((problem) => notice(problem, "warn")),
     table(partitions, {
@@ -64,7 +70,7 @@ export function auditTab(log, signal) {
   const form = h("form", { class: "actions", onsubmit }, offset, h("button", {}, "Download proof"));
   const advice = [
     "A proof shows that one record is in the log. Anyone with the record and the public key can test it with ",
-    h("code", {}, "jlq audit check"),
+    h("code", {}, "jlq get LOG OFFSET | jlq audit check FILE --public-key KEY.pub"),
     ".",
   ];
   return h(

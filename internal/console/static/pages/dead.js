@@ -9,6 +9,10 @@ import { badge, button, card, empty, link, polled, table } from "../ui.js";
 const pageSize = 25;
 const shownCharacters = 2000;
 
+/** @param {string} base64 */
+const decode = (base64) =>
+  new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+
 /** @param {string[]} path of the group in the API @param {string} [id] of one dead letter; the default is all */
 function actions(path, id) {
   const what = id ? `dead letter ${id}` : "all dead letters";
@@ -37,7 +41,7 @@ function actions(path, id) {
 
 /** @param {string[]} path of the group in the API @param {AbortSignal} signal */
 export function deadLettersCard(path, signal) {
-  // The number skipped by each page up to the current one. Large records make pages shorter than pageSize.
+  // The index of the first dead letter of each page visited. Large records make pages shorter than pageSize.
   const starts = [0];
   let end = 0;
   const turned = new EventTarget();
@@ -67,7 +71,7 @@ export function deadLettersCard(path, signal) {
     const letters = dead.map((letter, i) => ({
       ...letter,
       id: `${letter.partition}@${letter.offset}`,
-      data: member(exact[i], "record")?.text ?? atob(letter.record_b64 ?? ""),
+      data: member(exact[i], "record")?.text ?? decode(letter.record_b64 ?? ""),
     }));
     const rows = table(
       letters,

@@ -12,7 +12,14 @@ import { deadLetters } from "./overview.js";
 const state = (group) => (group.active ? badge("active", "good") : badge("idle"));
 
 /** @param {{lag: number, age_seconds: number}} backlog */
-export const age = ({ lag, age_seconds }) => (lag ? duration(age_seconds) : "–");
+const age = ({ lag, age_seconds }) => (lag ? duration(age_seconds) : "–");
+
+/** @type {Record<string, (backlog: Pick<API.Group, "lag" | "age_seconds" | "dead_letters">) => import("../dom.js").Child>} */
+export const backlogColumns = {
+  ">Lag": ({ lag }) => number(lag),
+  ">Oldest unconsumed": age,
+  ">Dead letters": ({ dead_letters }) => deadLetters(dead_letters),
+};
 
 /** @param {API.Log} log @param {AbortSignal} signal */
 export function groupsTab({ name }, signal) {
@@ -24,9 +31,7 @@ export function groupsTab({ name }, signal) {
       {
         Group: ({ group }) => link(group, ["logs", name, "groups", group]),
         State: state,
-        ">Lag": (group) => number(group.lag),
-        ">Oldest unconsumed": age,
-        ">Dead letters": (group) => deadLetters(group.dead_letters),
+        ...backlogColumns,
       },
       empty("No consumer groups", "A group appears when it first reads, as with ", h("code", {}, "jlq consume -g NAME"), "."),
     );
@@ -59,7 +64,7 @@ function resetAction(group, path) {
 /** @param {string} name @param {API.Log} log @param {AbortSignal} signal */
 export function groupTab(name, log, signal) {
   const path = ["logs", log.name, "groups", name];
-  const plot = h("div", { class: "chart tall", role: "img", "aria-label": "Lag since the server started" });
+  const plot = h("div", { class: "chart tall", role: "img", "aria-label": "Recent lag" });
   const reading = h("span", "muted");
   const chart = timeChart(plot, signal, [{ stroke: color("accent"), fill: color("tint"), width: 2 }], {
     cursor: { y: false, drag: { x: false } },

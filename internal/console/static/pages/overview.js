@@ -45,6 +45,11 @@ export function overviewPage(signal) {
           empty("No logs yet", "Create one in the served directory with ", h("code", {}, "jlq append"), "."),
         ),
       ),
+      h(
+        "p",
+        "muted",
+        "A served directory shows only topics, partitions, .jsonl, .ndjson and .records files, and .log files that start with a JSON object.",
+      ),
     ];
   });
   return h("div", "page", content);
