@@ -42,7 +42,7 @@ func startWeb(b *testing.B, cmd *exec.Cmd) webServer {
 }
 
 func startServe(b *testing.B, jlq, dir string) webServer {
-	return startWeb(b, exec.Command(jlq, "serve", "--write", "--listen", "127.0.0.1:0", "--timeout", "1h", dir))
+	return startWeb(b, exec.Command(jlq, "serve", "--write", "--listen", "127.0.0.1:0", "--client-timeout", "1h", dir))
 }
 
 func childFileServer(dir string, _ int) error {

@@ -24,22 +24,25 @@ import (
 
 const serveLong = `serve provides an HTTP API, a web console, Prometheus metrics and alerts for one log, or for
 the logs directly inside DIR. In DIR it serves topics, partitions, files that end in .jsonl,
-.ndjson or .records, and .log files that start with a JSON object. It follows no symbolic links.
-The server describes its API at /openapi.yaml.
+.ndjson or .records, and .log files that start with a JSON object. It follows no symbolic
+links. The server describes its API at /openapi.yaml.
 
 serve prints its URL on stdout. Every request for data needs the header
-'Authorization: Bearer TOKEN'. Without --token-file, serve generates a token and prints it as
-part of the URL, which opens the console. A token file holds at least 16 ASCII characters.
+'Authorization: Bearer TOKEN'. Without --token-file, serve generates a token and prints it
+as part of the URL, which opens the console. A token file holds at least 16 ASCII
+characters.
 
-Without --write, the server changes nothing. With it, clients can append, create logs, consume,
-reset groups and change partitions. The server appends as a --shared writer, with an fsync before
-each response. With --signing-key it can append to audit logs, and new logs become audit logs.
+Without --write, the server changes nothing. With it, clients can append, create logs,
+consume, reset groups and change partitions. The server appends as a --shared writer, with
+an fsync before each response. With --signing-key it can append to audit logs, and new logs
+become audit logs.
 
-An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients can
-address the server by IP address, as localhost, by a name in its certificate, or by --allow-host.
+An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients
+can address the server by IP address, as localhost, by a name in its certificate, or by
+--allow-host.
 
-On SIGINT or SIGTERM, serve ends live tails, gives other requests up to --timeout to finish, and
-exits with code 0.`
+On SIGINT or SIGTERM, serve ends live tails, gives other requests up to --client-timeout to
+finish, and exits with code 0.`
 
 type serveCommand struct {
 	*app
@@ -76,11 +79,11 @@ func (a *app) serveCmd() *cobra.Command {
 	f.IntVar(&c.MaxAttempts, "max-attempts", 5, "dead-letter a fetched record after `N` attempts; -1 means no limit")
 	f.Var((*ageFlag)(&c.RetryDelay), "retry-delay", "delay before the first retry of a fetched record; doubles with each attempt")
 	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
-	f.Var((*ageFlag)(&c.Every), "every", "interval at which rates and lag are measured")
+	f.Var((*ageFlag)(&c.Every), "measure-every", "interval between measurements of rates and lag")
 	f.Var((*sizeFlag)(&c.MaxBodyBytes), "max-body", "maximum size of a request body after decompression")
 	f.IntVar(&c.MaxQueries, "max-queries", 32, "allow `N` concurrent queries")
 	f.IntVar(&c.MaxWaiting, "max-waiting", 1000, "allow `N` concurrent live tails and fetches")
-	f.Var((*ageFlag)(&c.ClientTimeout), "timeout", "disconnect a client that stalls for this long")
+	f.Var((*ageFlag)(&c.ClientTimeout), "client-timeout", "disconnect a client that stalls for this long")
 	c.signingKey.add(cmd)
 	return cmd
 }
@@ -88,7 +91,7 @@ func (a *app) serveCmd() *cobra.Command {
 func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	switch {
 	case c.Every <= 0 || c.ClientTimeout <= 0 || c.MaxQueries <= 0 || c.MaxWaiting <= 0:
-		return badUsage(cmd, "--every, --timeout, --max-queries and --max-waiting must be positive")
+		return badUsage(cmd, "--measure-every, --client-timeout, --max-queries and --max-waiting must be positive")
 	case c.MaxAttempts == 0 || c.MaxAttempts < -1:
 		return badUsage(cmd, "--max-attempts %d: must be at least 1, or -1 for no limit", c.MaxAttempts)
 	case (c.certFile == "") != (c.keyFile == ""):

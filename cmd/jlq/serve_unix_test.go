@@ -154,7 +154,7 @@ func TestServeOverTLSAndDrain(t *testing.T) {
 	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.jsonl")
 	require.NoError(t, os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), 0o600))
 	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
-	s := startServe(t, "--tls-cert", certFile, "--tls-key", keyFile, "--timeout", "10m", dir)
+	s := startServe(t, "--tls-cert", certFile, "--tls-key", keyFile, "--client-timeout", "10m", dir)
 	s.client = donor.Client()
 	s.client.Transport.(*http.Transport).ExpectContinueTimeout = time.Hour
 	require.True(t, strings.HasPrefix(s.url, "https://"))

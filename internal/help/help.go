@@ -28,6 +28,7 @@ var (
 		{"Reading", "get cat head tail filter grep view seek sample count stat"},
 		{"Writing", "append import roll topic"},
 		{"Consumer groups", "consume group dead"},
+		{"Console and HTTP API", "serve"},
 		{"Maintenance", "index verify repair trim"},
 		{"Other", ""},
 	}
@@ -41,7 +42,10 @@ var (
 			"with-filename no-filename files-with-matches files-without-match"},
 		{"Following", "follow timeout idle-timeout exit-at-end retry"},
 		{"Consumer group", "group commit-every no-commit no-wait"},
-		{"Running a command", "exec parallel max-attempts retry-delay"},
+		{"Running a command", "exec parallel"},
+		{"Retries", "max-attempts retry-delay"},
+		{"Network and access", "listen write token-file read-token-file tls-cert tls-key allow-http allow-host"},
+		{"Limits", "max-body max-queries max-waiting client-timeout"},
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
 		{"Segments and retention", "compress segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},

@@ -36,7 +36,7 @@ export const jlq = (args, input) => execFileSync(binary, args, { cwd: logs, inpu
 /** Starts a server, and returns the link that it prints. @param {string[]} flags */
 export async function serve(...flags) {
   const listen = flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"];
-  const server = spawn(binary, ["serve", ...listen, "--every", "200ms", ...flags, logs]);
+  const server = spawn(binary, ["serve", ...listen, "--measure-every", "200ms", ...flags, logs]);
   servers.push(server);
   let errors = "";
   server.stderr.on("data", (text) => {
