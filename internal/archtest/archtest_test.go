@@ -26,10 +26,12 @@ var groups = [][]string{
 		"bench", "bench/cmd/results", "bench/soak", "packaging", "packaging/extras",
 		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
+		"internal/natstest",
 	},
 	{"cmd/jlq", "internal/help", "internal/complete", "internal/workload"},
 	{"server", "internal/console", "internal/alert"},
 	{"internal/ui", "internal/render", "internal/grammar"},
+	{"cluster", "mirror"},
 	{"audit", "query", "internal/ingest", "internal/inspect", "internal/shell"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
@@ -43,7 +45,7 @@ var groups = [][]string{
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
 		"internal/seekable",
 	},
-	{"internal/jsonl", "internal/vfs", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units"},
+	{"internal/jsonl", "internal/vfs", "internal/remote", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units"},
 }
 
 // denied lists imports that are forbidden although the order allows them.
@@ -60,6 +62,7 @@ var owners = map[string][]string{
 	"golang.org/x/exp/mmap":         {"internal/vfs"},
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "internal/help", "internal/complete"},
+	"github.com/nats-io":            {"cluster"},
 	"github.com/itchyny/gojq":       {"internal/jq"},
 	"github.com/ulikunitz/xz":       {"internal/compress"},
 	"github.com/klauspost/compress": {"internal/compress", "internal/seekable"},

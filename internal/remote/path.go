@@ -1,0 +1,137 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// ErrNotConnected reports a URL that no mounted store serves.
+var ErrNotConnected = errors.New("not connected to this cluster; call cluster.Connect, and use the result of Cluster.Path")
+
+// split divides a URL into the address of its store and a name. It also accepts what
+// filepath.Join and filepath.Dir make of a URL, so callers can treat URLs as paths.
+func split(path string) (address, name string, ok bool) {
+	path = strings.TrimPrefix(path, `.\`)
+	if !strings.HasPrefix(path, "nats:") && !strings.HasPrefix(path, "tls:") {
+		return "", "", false
+	}
+	scheme, rest, _ := strings.Cut(filepath.ToSlash(path), ":")
+	if !strings.HasPrefix(rest, "/") {
+		return "", "", false
+	}
+	hosts, name, _ := strings.Cut(strings.TrimLeft(rest, "/"), "/")
+	return scheme + "://" + hosts, strings.Trim(name, "/"), true
+}
+
+// IsURL reports whether path starts with nats:// or tls://.
+func IsURL(path string) bool {
+	_, _, ok := split(path)
+	return ok
+}
+
+// Join is like filepath.Join, but keeps the form of a URL.
+func Join(elem ...string) string {
+	path := filepath.Join(elem...)
+	if address, name, ok := split(path); ok && IsURL(elem[0]) {
+		return strings.TrimSuffix(address+"/"+name, "/")
+	}
+	return path
+}
+
+// userinfo ends at the last @, because a password may contain an unescaped @ or slash.
+var userinfo = regexp.MustCompile(`\b(nats|tls):/+\S*@`)
+
+// Redact removes the passwords and tokens from the URLs in text.
+func Redact(text string) string { return userinfo.ReplaceAllString(text, "$1://") }
+
+var mounts = struct {
+	sync.RWMutex
+	stores map[string]Store
+}{stores: map[string]Store{}}
+
+// Mount makes the names of s available under prefix until unmount is called. prefix is
+// address, with a suffix if another store is mounted there.
+func Mount(address string, s Store) (prefix string, unmount func()) {
+	mounts.Lock()
+	defer mounts.Unlock()
+	prefix = address
+	for n := 2; mounts.stores[prefix] != nil; n++ {
+		prefix = fmt.Sprintf("%s#%d", address, n)
+	}
+	mounts.stores[prefix] = s
+	return prefix, func() {
+		mounts.Lock()
+		defer mounts.Unlock()
+		delete(mounts.stores, prefix)
+	}
+}
+
+// Find returns the store of a URL and the name within it.
+func Find(url string) (s Store, name string, err error) {
+	address, name, _ := split(url)
+	mounts.RLock()
+	defer mounts.RUnlock()
+	if s = mounts.stores[address]; s == nil {
+		return nil, "", Error("open", url, ErrNotConnected)
+	}
+	return s, name, nil
+}
+
+// Error returns err as a *fs.PathError for url, or nil if err is nil.
+func Error(op, url string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: op, Path: Join(Redact(url)), Err: err}
+}
+
+// Create calls [Store.Create] for a URL.
+func Create(url string, first uint64) error {
+	s, name, err := Find(url)
+	if err != nil {
+		return err
+	}
+	return Error("create", url, s.Create(name, first))
+}
+
+// Open calls [Store.Open] for a URL.
+func Open(url string) (Log, error) {
+	s, name, err := Find(url)
+	if err != nil {
+		return nil, err
+	}
+	log, err := s.Open(name)
+	return log, Error("open", url, err)
+}
+
+// Update calls [Store.Update] for a URL.
+func Update(url string, change func(old []byte) ([]byte, error)) error {
+	s, name, err := Find(url)
+	if err != nil {
+		return err
+	}
+	var refused error
+	err = s.Update(name, func(old []byte) (data []byte, _ error) {
+		data, refused = change(old)
+		return data, refused
+	})
+	if refused != nil {
+		return refused
+	}
+	return Error("write", url, err)
+}
+
+// Acquire calls [Store.Lease] for a URL.
+func Acquire(url string, data []byte) (Lease, error) {
+	s, name, err := Find(url)
+	if err != nil {
+		return nil, err
+	}
+	lease, err := s.Lease(name, data)
+	return lease, Error("lock", url, err)
+}
