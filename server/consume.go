@@ -136,7 +136,7 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 		}
 		receipt := m.lease(message, time.Now().Add(leaseFor))
 		d := delivery{Receipt: receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
-		if data := append([]byte{}, message.Data...); jsonl.CheckStrict(data, len(data)) == nil {
+		if data := orEmpty(message.Data); jsonl.CheckStrict(data, len(data)) == nil {
 			d.Record = data
 		} else {
 			d.RecordB64 = data

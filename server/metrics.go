@@ -78,8 +78,14 @@ func (s *Server) metrics(c *call) error {
 	}
 	perLog("log_records", "gauge", "Retained records.", func(l *logStatus) any { return l.Records })
 	perLog("log_size_bytes", "gauge", "Size of the retained records before compression.", func(l *logStatus) any { return l.Bytes })
-	perLog("server_appended_records_total", "counter", "Records appended through this server.", func(l *logStatus) any { return l.written.records })
-	perLog("server_appended_bytes_total", "counter", "Bytes appended through this server.", func(l *logStatus) any { return l.written.bytes })
+	written := map[string]writerStats{}
+	for _, l := range all {
+		if l.writer != nil {
+			written[l.Name] = l.writer.stats()
+		}
+	}
+	perLog("server_appended_records_total", "counter", "Records appended through this server.", func(l *logStatus) any { return written[l.Name].records })
+	perLog("server_appended_bytes_total", "counter", "Bytes appended through this server.", func(l *logStatus) any { return written[l.Name].bytes })
 
 	e.family("partition_appended_records_total", "counter", "Records appended by any process, which is the next offset.")
 	for _, l := range all {
@@ -90,7 +96,7 @@ func (s *Server) metrics(c *call) error {
 
 	e.family("fsync_duration_seconds", "histogram", "Duration of this server's syncs of records.")
 	for _, l := range all {
-		h, below := l.written.fsync, uint64(0)
+		h, below := written[l.Name].fsync, uint64(0)
 		if h.Count == 0 {
 			continue
 		}

@@ -18,13 +18,13 @@ type logStatus struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
 	Error            string  `json:"error,omitempty"`
 
-	written writerStats
+	writer *writer // nil if the log cannot be opened
 }
 
 // status describes a log as far as it can be read.
 func (s *Server) status(ctx context.Context, l *openLog) logStatus {
 	overview, err := inspect.Describe(ctx, l.path, l.source)
-	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), written: l.writer.stats()}
+	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), writer: &l.writer}
 	if err != nil {
 		status.Error = err.Error()
 	}
