@@ -49,10 +49,9 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 			return err
 		}
 		info := log.Info()
-		for _, segment := range info.Segments {
-			if e.Bytes += segment.Bytes; segment.Bytes > 0 && segment.ModTime.After(o.LastAppend) {
-				o.LastAppend = segment.ModTime.UTC().Truncate(time.Millisecond)
-			}
+		var appended time.Time
+		if e.Bytes, _, appended = totalOf(info.Segments); appended.After(o.LastAppend) {
+			o.LastAppend = appended
 		}
 		o.Records, o.Bytes, o.Partitions = o.Records+e.Next-e.Start, o.Bytes+e.Bytes, append(o.Partitions, e)
 		return info.Err

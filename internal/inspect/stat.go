@@ -272,18 +272,27 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	l.addProblems(problems...)
 	l.Sizes = sizes.result()
 	for _, s := range sum.Segments {
-		appended := s.ModTime.UTC().Truncate(time.Millisecond)
 		l.Segments = append(l.Segments, Segment{
 			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
-			LastAppend: appended, State: s.State, Index: s.IndexState, File: s.Records,
+			LastAppend: appendTime(s.ModTime), State: s.State, Index: s.IndexState, File: s.Records,
 			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
 		})
-		l.Bytes += s.Bytes
-		l.IndexBytes += s.IndexBytes
-		if l.Bytes > 0 && appended.After(l.LastAppend) {
-			l.LastAppend = appended
-		}
 	}
+	l.Bytes, l.IndexBytes, l.LastAppend = totalOf(info.Segments)
 	l.Compression = compressionOf(Partition{Log: l})
 	return l
 }
+
+// totalOf adds up the sizes of segments. lastAppend is zero if all are empty.
+func totalOf(segments []reader.SegmentInfo) (bytes, indexBytes int64, lastAppend time.Time) {
+	for _, s := range segments {
+		bytes, indexBytes = bytes+s.Bytes, indexBytes+s.IndexBytes
+		if s.Bytes > 0 && s.ModTime.After(lastAppend) {
+			lastAppend = s.ModTime
+		}
+	}
+	return bytes, indexBytes, appendTime(lastAppend)
+}
+
+// appendTime returns t as the results show it.
+func appendTime(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
