@@ -69,6 +69,9 @@ func (r *Reader) startBack(before uint64) error {
 // fillBack reads the block of records that ends before r.next.
 func (r *Reader) fillBack() error {
 	r.finish()
+	if r.log.remote != nil {
+		return r.fillRemoteBack()
+	}
 	final := false
 	for t := (attempts{}); t.another(r.log, turns); {
 		r.bad = badRange{}

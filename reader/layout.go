@@ -74,7 +74,13 @@ func (l *Log) Refresh() error {
 	return err
 }
 
-func (l *Log) refresh() (*layout, error) { return l.refreshFrom(nil) }
+func (l *Log) refresh() (*layout, error) {
+	if l.remote != nil {
+		_, _, err := l.remoteBounds(l.ctx)
+		return l.layout.Load(), err
+	}
+	return l.refreshFrom(nil)
+}
 
 // refreshFrom is refresh where the segments were listed already.
 func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {

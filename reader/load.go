@@ -18,6 +18,9 @@ func (r *Reader) fillOnce() error {
 	if err := r.begin(); err != nil {
 		return err
 	}
+	if r.log.remote != nil {
+		return r.fillRemote()
+	}
 	final := false
 	for t := (attempts{}); t.another(r.log, turns); {
 		r.bad = badRange{}

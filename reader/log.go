@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
@@ -27,11 +28,12 @@ type Log struct {
 
 // shared is the state that a Log shares with its views.
 type shared struct {
-	root  Log // the Log that Open returns
-	place segment.Place
-	live  *segment.Live // nil: the writer, if any, is another process
-	store segment.Store
-	log   *slog.Logger
+	root   Log // the Log that Open returns
+	place  segment.Place
+	live   *segment.Live // nil: the writer, if any, is another process
+	store  segment.Store
+	remote *remoteLog // nil for a local log
+	log    *slog.Logger
 
 	surveying sync.Mutex
 	rolled    uint64 // base of the last segment that this process created; guarded by surveying
@@ -54,9 +56,12 @@ type shared struct {
 
 // Open opens the partition directory or JSON-lines file at path for reading. It
 // takes no lock and writes nothing. A damaged log can be opened; reads of the
-// damaged part fail.
+// damaged part fail. path may also be a URL; see [example.com/jlq/cluster].
 func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
+	if remote.IsURL(path) {
+		return openRemote(path, filled)
+	}
 	place, err := segment.Locate(filled.FS, path)
 	if err != nil {
 		return nil, err
@@ -74,6 +79,14 @@ func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts 
 }
 
 func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
+	l := newLog(place, live, opts)
+	if err := l.probe(pairs); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+func newLog(place segment.Place, live *segment.Live, opts Options) *Log {
 	s := &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
@@ -82,10 +95,7 @@ func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Op
 	}
 	l.life, l.end = context.WithCancelCause(context.Background())
 	l.ctx = l.life
-	if err := l.probe(pairs); err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	return l, nil
+	return l
 }
 
 // probe opens the last segment, so that Open reports a missing or forbidden file.

@@ -17,8 +17,8 @@ const (
 type Piece = iter.Seq2[Lines, error]
 
 // Pieces splits [Log.Blocks] into pieces that can be read concurrently. A piece of a
-// partition does its own I/O. For a plain file, or with Options.Skip, the loop over
-// Pieces reads and copies the data.
+// partition does its own I/O. For a plain file, on a cluster, or with Options.Skip, the
+// loop over Pieces reads and copies the data.
 //
 // An error is yielded by the piece in which it occurs. A piece that is trimmed
 // before it is read is an error if an earlier piece has yielded records, and is
@@ -27,7 +27,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	if from == Earliest {
 		from = 0
 	}
-	if l.place.Bare || l.opts.Skip != nil {
+	if l.place.Bare || l.opts.Skip != nil || l.remote != nil {
 		return copies(l.Blocks(from, to))
 	}
 	return func(yield func(Piece) bool) {

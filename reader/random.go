@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -220,6 +221,9 @@ func (l *Log) remap(src *source) {
 // and its length without the newline. In a compressed segment, the position counts
 // decompressed bytes.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
+	if l.remote != nil {
+		return "", 0, 0, remote.Error("locate", l.place.Path, remote.ErrNeedsFiles)
+	}
 	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
 		defer h.Release()
 		return l.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil

@@ -27,7 +27,7 @@ const Earliest uint64 = 3 << 62 // far from any valid offset, even after an unde
 // includes any carriage return or byte order mark.
 type Record struct {
 	Offset   uint64 // sequence number in the log, or UnknownOffset
-	Position int64  // byte position in the records file
+	Position int64  // byte position in the records file; negative on a cluster
 	Data     []byte
 }
 
@@ -43,7 +43,7 @@ var bom = []byte(jsonl.BOM)
 // order mark before the first record of a file is skipped.
 func (r Record) Decode(v any) error {
 	data := r.Data
-	if r.Position == 0 {
+	if r.Position == 0 || r.Position < 0 && r.Offset == 0 {
 		data = bytes.TrimPrefix(data, bom)
 	}
 	return jsonl.Unmarshal(data, v)

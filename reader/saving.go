@@ -51,7 +51,7 @@ func (r *Reader) fill() error {
 
 // mayBeSaving reports whether a save in progress could have caused err.
 func (r *Reader) mayBeSaving(err error) bool {
-	if err == io.EOF {
+	if err == io.EOF || r.log.remote != nil {
 		return false
 	}
 	ly := r.log.layout.Load()

@@ -111,6 +111,9 @@ func (l *Log) lastFile() (vfs.Info, error) {
 
 // isSmall reports whether the existing segments are small enough to check every record.
 func (l *Log) isSmall() (bool, error) {
+	if l.remote != nil {
+		return l.remote.small.Load(), nil
+	}
 	left := l.smallBytes
 	for _, s := range l.layout.Load().slots {
 		info, err := l.store.Stat(s.Pair)

@@ -22,7 +22,7 @@ const settle = 20 * time.Millisecond
 // about to publish. If size equals [BehindLimit], there may be more. Both results
 // are 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
-	if l.place.Bare || l.live != nil {
+	if l.place.Bare || l.live != nil || l.remote != nil {
 		return 0, 0, nil
 	}
 	if _, _, err := l.watermark(); err != nil && !isMissingSegment(err) {

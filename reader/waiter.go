@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ const watchedPoll = time.Second
 type Waiter struct {
 	changed  chan struct{}
 	subs     map[target]*subscription // nil for a target that could not be watched
+	remotes  map[*remoteLog]func()    // ends the subscription to each log on a cluster
 	retry    time.Time                // when to try those targets again
 	acquired bool                     // notifications must be released
 }
@@ -74,11 +76,18 @@ func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Dur
 func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 	if w.subs == nil {
 		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
+		w.remotes = map[*remoteLog]func(){}
 	}
 	retry := time.Now().After(w.retry)
 	wanted := make(map[target]bool, len(at))
 	for _, p := range at {
 		if p.Log.live != nil {
+			continue
+		}
+		if p.Log.remote != nil {
+			if poll = cmp.Or(poll, watchedPoll); w.remotes[p.Log.remote] == nil {
+				w.watchRemote(p.Log)
+			}
 			continue
 		}
 		t := p.Log.watchTarget()
@@ -103,6 +112,7 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 			delete(w.subs, t)
 		}
 	}
+	w.unwatchRemotes(at)
 	return poll
 }
 
@@ -133,6 +143,7 @@ func (w *Waiter) Close() error {
 	for _, s := range w.subs {
 		notifications.unsubscribe(s)
 	}
+	w.unwatchRemotes(nil)
 	acquired := w.acquired
 	*w = Waiter{}
 	if !acquired {

@@ -16,6 +16,9 @@ func (l *Log) watermark() (start, next uint64, err error) {
 	if l.live != nil {
 		return l.layout.Load().start, l.live.Next(), nil
 	}
+	if l.remote != nil {
+		return l.remoteBounds(l.ctx)
+	}
 	for t := (attempts{}); t.another(l, 4); {
 		ly := l.layout.Load()
 		next, more, err := l.edge(ly)
@@ -149,6 +152,9 @@ func (l *Log) indexed() bool { return !l.place.Bare || l.live != nil }
 // Invalid entries at the end of the index are not counted. In a plain file, Bounds
 // counts the lines that the index does not cover; ctx cancels that.
 func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
+	if l.remote != nil {
+		return l.remoteBounds(ctx)
+	}
 	if l.indexed() {
 		if start, next, err = l.watermark(); err == nil {
 			next, err = l.soundEnd(next)

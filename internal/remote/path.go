@@ -43,6 +43,9 @@ func Join(elem ...string) string {
 	return path
 }
 
+// Dir is like filepath.Dir, but keeps the form of a URL.
+func Dir(path string) string { return Join(filepath.Dir(path)) }
+
 // userinfo ends at the last @, because a password may contain an unescaped @ or slash.
 var userinfo = regexp.MustCompile(`\b(nats|tls):/+\S*@`)
 

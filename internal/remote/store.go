@@ -93,7 +93,7 @@ type Log interface {
 	// ErrConflict. Unless the error matches ErrUnknown, nothing was stored.
 	Append(expect *uint64, records [][]byte) (first uint64, err error)
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
-	Watch(changed func()) (stop func() error, err error)
+	Watch(changed func()) (stop func(), err error)
 }
 
 // State describes a log.

@@ -53,6 +53,9 @@ func (e *CorruptError) Error() string {
 	if filepath.Base(e.Path) == MetaName { // it has no records to point to
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
+	if e.Position < 0 { // a log on a cluster has no positions
+		return fmt.Sprintf("%s: corrupt at offset %d: %v", e.Path, e.Offset, e.Err)
+	}
 	return fmt.Sprintf("%s: corrupt at %s%s: %v", e.Path, e.offsets(), e.positions(), e.Err)
 }
 

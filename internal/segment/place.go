@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -18,6 +19,9 @@ type Place struct {
 // Locate finds out what path denotes. A path that does not exist gives an
 // error that matches [fs.ErrNotExist].
 func Locate(fsys vfs.FS, path string) (Place, error) {
+	if remote.IsURL(path) {
+		return Place{}, remote.Error("open", path, remote.ErrNeedsFiles)
+	}
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return Place{}, err

@@ -107,8 +107,8 @@ func (o ownership) on(fsys FS) FS {
 	if l, ok := fsys.(likeFS); ok {
 		fsys = l.FS
 	}
-	if _, ok := fsys.(osFS); ok {
-		return osFS{o}
+	if _, ok := fsys.(urlFS); ok {
+		return urlFS{osFS{o}}
 	}
 	return fsys
 }

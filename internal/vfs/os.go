@@ -11,8 +11,8 @@ import (
 )
 
 // OS is the file system of the operating system. On Linux and macOS it is
-// also a [Mapper], and everywhere a [Networker].
-var OS FS = osFS{}
+// also a [Mapper], and everywhere a [Networker]. It can also inspect URLs; see package remote.
+var OS FS = urlFS{}
 
 type osFS struct{ own ownership }
 

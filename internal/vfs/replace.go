@@ -8,6 +8,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+
+	"example.com/jlq/internal/remote"
 )
 
 // OpenRegular opens a regular file for reading and says what it opened.
@@ -172,6 +174,9 @@ func sweep(fsys FS, name string) error {
 // ReadFile returns the content of a file of at most limit bytes; a larger
 // one is [ErrTooLarge], found before it is read.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
+	if remote.IsURL(name) {
+		return readURL(name, limit)
+	}
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
