@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/settings"
 	"example.com/jlq/internal/vfs"
@@ -34,6 +35,9 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // no such file, as for a plain file, both results are zero. An invalid file is a
 // [*ConfigError]. ReadConfig takes no lock. opts may be nil.
 func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
+	if remote.IsURL(path) {
+		return Config{}, "", nil
+	}
 	o := opts.withDefaults()
 	dir, err := configDir(o.FS, path)
 	if errors.Is(err, ErrNoSegments) {

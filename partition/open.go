@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
@@ -33,10 +34,15 @@ var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
 //
 // Open applies the log's stored [Config]. If that is invalid, the error is a
 // [*ConfigError].
+//
+// path may also be a URL; see [example.com/jlq/cluster].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
+	}
+	if remote.IsURL(path) {
+		return openRemote(path, o)
 	}
 	p := &Partition{opts: o, handoff: newHandoff(o.LockWait, func(err error) {
 		o.Logger.Info("waiting for the write lock", "log", path, "error", err)

@@ -13,14 +13,14 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// remote is a file system that says of one directory that it is another
+// networkFS is a file system that says of one directory that it is another
 // machine's.
-type remote struct {
+type networkFS struct {
 	vfs.FS
 	dir string
 }
 
-func (r remote) Network(dir string) (string, error) {
+func (r networkFS) Network(dir string) (string, error) {
 	if filepath.Clean(dir) == r.dir {
 		return "nfs", nil
 	}
@@ -33,7 +33,7 @@ func TestNetworkRefused(t *testing.T) {
 	for _, name := range []string{"p", "p/", "p.jsonl"} {
 		dir := t.TempDir()
 		path := dir + string(filepath.Separator) + name
-		opts := &Options{FS: remote{vfs.OS, dir}}
+		opts := &Options{FS: networkFS{vfs.OS, dir}}
 		_, err := Open(path, opts)
 		require.ErrorIs(t, err, ErrNetwork)
 		_, err = os.Lstat(path)
@@ -42,7 +42,7 @@ func TestNetworkRefused(t *testing.T) {
 		p := mustOpen(t, path, &Options{FS: opts.FS, AllowNetwork: true})
 		require.NoError(t, p.Close())
 		if name != "p.jsonl" {
-			opts.FS = remote{vfs.OS, filepath.Clean(path)}
+			opts.FS = networkFS{vfs.OS, filepath.Clean(path)}
 		}
 		_, err = Open(path, opts)
 		require.ErrorIs(t, err, ErrNetwork)

@@ -64,6 +64,7 @@ type Partition struct {
 	place    segment.Place
 	log      *reader.Log
 	recovery RecoveryReport
+	remote   *remoteWriter // set instead of write for a log on a cluster
 	closed   atomic.Bool
 
 	// These fields are zero in a read-only partition.
@@ -104,6 +105,9 @@ func (p *Partition) Recovery() RecoveryReport { return p.recovery }
 // retain data. If data is invalid, the error wraps a [*SyntaxError] or
 // [ErrTooLarge].
 func (p *Partition) Append(data []byte) (offset uint64, err error) {
+	if p.remote != nil {
+		return p.remote.appendOne(data)
+	}
 	if p.write == nil {
 		return 0, ErrReadOnly
 	}
@@ -115,6 +119,9 @@ func (p *Partition) Append(data []byte) (offset uint64, err error) {
 // records were stored. If a record is invalid, none is stored, and the error
 // wraps a [*RecordError].
 func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
+	if p.remote != nil {
+		return p.remote.appendConsecutive(nil, data)
+	}
 	if p.write == nil {
 		return 0, &BatchError{Err: ErrReadOnly}
 	}
@@ -125,6 +132,10 @@ func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
 // stores nothing and returns a [*ConflictError]. This makes it safe to retry an
 // append whose outcome is unknown.
 func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
+	if p.remote != nil {
+		_, err := p.remote.appendConsecutive(&expect, data)
+		return err
+	}
 	if p.write == nil {
 		return ErrReadOnly
 	}
@@ -154,6 +165,9 @@ func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 // it are stored. If r fails, the error wraps r's error, and any partial last line
 // is discarded. See [writer.Writer.ReadFrom].
 func (p *Partition) ReadFrom(r io.Reader) (int64, error) {
+	if p.remote != nil {
+		return p.remote.readFrom(r)
+	}
 	if p.write == nil {
 		return 0, &BatchError{Err: ErrReadOnly}
 	}
@@ -193,7 +207,7 @@ func (p *Partition) Reader(from uint64) *reader.Reader { return p.log.Reader(fro
 func (p *Partition) Log() *reader.Log { return p.log }
 
 // Writer returns the writer that appends to p, or nil if p was opened by
-// [OpenReader]. Close p, not the writer.
+// [OpenReader] or is on a cluster. Close p, not the writer.
 func (p *Partition) Writer() *writer.Writer { return p.write }
 
 // OffsetAt returns the offset of the first record whose timestamp in field is at
@@ -216,8 +230,12 @@ func (p *Partition) Bounds() (start, next uint64) {
 }
 
 // Durable returns the durable watermark: every record below this offset survives
-// a power loss. It returns 0 for a read-only partition.
+// a power loss. It returns 0 for a read-only partition. On a cluster, it returns the
+// offset after the last record that p has appended.
 func (p *Partition) Durable() (next uint64) {
+	if p.remote != nil {
+		return p.remote.next.Load()
+	}
 	if p.write == nil {
 		return 0
 	}
@@ -227,6 +245,9 @@ func (p *Partition) Durable() (next uint64) {
 // Sync makes every record that was acknowledged before the call durable. In an
 // audit log, it also signs them.
 func (p *Partition) Sync() error {
+	if p.remote != nil {
+		return nil // the cluster acknowledges a record only after it is replicated
+	}
 	if p.write == nil {
 		return ErrReadOnly
 	}

@@ -24,7 +24,7 @@ var ErrNoSegments = writer.ErrNoSegments
 // and appends continue in the current one.
 func (p *Partition) Roll() error {
 	if p.write == nil {
-		return ErrReadOnly
+		return p.noWriter("roll")
 	}
 	err := p.write.Roll()
 	if errors.Is(err, ErrNoSegments) || errors.Is(err, ErrEmptySegment) {

@@ -36,6 +36,8 @@ func (p *Partition) Stats() Stats {
 	s.Start, s.Next = p.Bounds()
 	if p.write != nil {
 		s.Written = p.write.Stats()
+	} else if p.remote != nil {
+		s.Written.Records, s.Written.Bytes = p.remote.records.Load(), p.remote.bytes.Load()
 	}
 	return s
 }

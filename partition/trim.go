@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/writer"
 )
@@ -28,6 +29,9 @@ func (p *Partition) Trim(before uint64) error {
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
+	}
+	if p.log.Remote() != nil {
+		return TrimPlan{}, p.noWriter("trim")
 	}
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
@@ -57,7 +61,7 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
 	if p.write == nil {
-		return TrimPlan{}, ErrReadOnly
+		return TrimPlan{}, p.noWriter("trim")
 	}
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
@@ -191,6 +195,9 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 		if p.signing == nil { // otherwise each segment is signed when it is sealed
 			if d.signed, err = p.checkpoint(); err != nil {
 				return TrimPlan{}, err
+			}
+			if d.signed == nil && p.opts.mirror.audit {
+				d.signed = &merkle.Checkpoint{} // the first checkpoint needs the hash of every record
 			}
 		}
 		plan := d.plan()

@@ -2,9 +2,11 @@ package query
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"sort"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -42,6 +44,9 @@ func (r *run) openInputs() error {
 		if r.inputs = append(r.inputs, in); in.source.streamed {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue
+		}
+		if r.Positions && l.Log.Remote() != nil {
+			return fmt.Errorf("%s: byte positions are %w", l.Path, remote.ErrNeedsFiles)
 		}
 		in.reportFraming(in.source.format)
 		in.openViews(l.Log)

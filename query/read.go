@@ -94,7 +94,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 		return context.Cause(r.ctx)
 	}
 	id.Offset = rec.Offset
-	out.Data, out.ID, out.Position = rec.Data, id, rec.Position
+	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
 	out.kind, out.err = r.classify(rec.Data, false)
 	return emit(out)
 }

@@ -124,7 +124,7 @@ func (b *batch) check() error {
 	}
 	b.checked = true
 	for i := range b.records {
-		if err := opts.Validate.Check(b.records[i].Data, opts.MaxRecordBytes); err != nil {
+		if err := opts.Check(b.t.dir, b.records[i].Data); err != nil {
 			return &partition.RecordError{Index: i, Err: err}
 		}
 	}
@@ -154,22 +154,20 @@ func (b *batch) store(v *view, s *share) {
 	}
 	defer b.t.using(s.partition)()
 	p, err := b.t.writer(s.partition)
-	stored, first := 0, uint64(0)
+	stored := 0
 	if err == nil {
-		stored = len(data)
-		if first, err = p.AppendBatch(data); err != nil {
-			stored = 0
-		}
+		err = p.AppendRuns(nil, data, func(first uint64, n int) {
+			for k, r := range s.records[stored : stored+n] {
+				b.ids[r] = ID{v.meta.Name, s.partition, first + uint64(k)}
+			}
+			stored += n
+		})
 	}
 	if part, ok := errors.AsType[*partition.BatchError](err); ok {
-		first, stored = part.First, part.Stored
 		s.unknown, err = part.Unknown, part.Err
 	}
 	if refused, ok := errors.AsType[*partition.RecordError](err); ok {
 		err = &partition.RecordError{Index: s.records[refused.Index], Err: refused.Err}
-	}
-	for k, r := range s.records[:stored] {
-		b.ids[r] = ID{v.meta.Name, s.partition, first + uint64(k)}
 	}
 	if err != nil {
 		s.again, s.err = b.t.failed(v, s.partition, err)

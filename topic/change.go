@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"reflect"
 	"slices"
+
+	"example.com/jlq/internal/remote"
 )
 
 // Audience selects the clients from which a partition is hidden.
@@ -30,6 +32,10 @@ func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 	return change(dir, &o, func(m *Meta) error {
 		if n < 1 || n > MaxPartitions-m.Partitions {
 			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions)}
+		}
+		if from := m.Partitions; remote.IsURL(dir) {
+			m.Partitions += n
+			return makeRemotePartitions(dir, m, from)
 		}
 		if err := checkSigner(dir, m, &o); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
@@ -43,6 +44,9 @@ func Create(dir string, partitions int, opts *Options) error {
 	}
 	if err := m.check(); err != nil {
 		return &fs.PathError{Op: "create", Path: dir, Err: err}
+	}
+	if remote.IsURL(dir) {
+		return createRemote(dir, m)
 	}
 	if err := refuseNetwork(dir, &o); err != nil {
 		return err

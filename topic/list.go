@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 )
 
@@ -24,8 +25,11 @@ func List(root string, opts *Options) ([]Listed, error) {
 	}
 	var found []Listed
 	for _, name := range names {
-		dir := filepath.Join(root, name)
+		dir := remote.Join(root, name)
 		info, err := o.fs().Stat(dir)
+		if errors.Is(err, remote.ErrUnavailable) {
+			return nil, err
+		}
 		if err != nil || !info.Mode.IsDir() {
 			continue // a dangling link, a file: no topic
 		}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
@@ -62,6 +63,9 @@ func settle(fsys vfs.FS, dir string) (Meta, error) {
 // change changes the topic.json of dir, under its lock: do gets what is there,
 // and where it returns nil, what it made of that is written, durably.
 func change(dir string, o *Options, do func(*Meta) error) (m Meta, err error) {
+	if remote.IsURL(dir) {
+		return changeRemote(dir, do)
+	}
 	fsys := o.fs()
 	if _, err := ReadMeta(fsys, dir); err != nil {
 		return Meta{}, err // nothing is made in what is no topic

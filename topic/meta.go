@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
@@ -100,7 +101,7 @@ func (m *Meta) clone() Meta {
 }
 
 // PartitionPath returns the directory of partition i of the topic in dir.
-func PartitionPath(dir string, i int) string { return filepath.Join(dir, strconv.Itoa(i)) }
+func PartitionPath(dir string, i int) string { return remote.Join(dir, strconv.Itoa(i)) }
 
 // ReadMeta reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
 // not a topic, and [ErrNewerFormat] if the format is too new. A damaged or lost
@@ -112,7 +113,7 @@ func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
 	if fsys == nil {
 		fsys = vfs.OS
 	}
-	path := filepath.Join(dir, segment.TopicName)
+	path := remote.Join(dir, segment.TopicName)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	if err != nil {
 		return Meta{}, readError(fsys, dir, path, err)
@@ -177,11 +178,16 @@ func (m *Meta) check() error {
 
 // writeMeta replaces the topic.json of dir durably. The caller holds the lock.
 func writeMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
-	m.Format = Format
-	data, err := json.Marshal(m)
+	data, err := m.encode()
 	if err != nil {
 		return err
 	}
 	path := filepath.Join(dir, segment.TopicName)
-	return vfs.ReplaceFile(vfs.Like(fsys), path, append(data, '\n'), perm)
+	return vfs.ReplaceFile(vfs.Like(fsys), path, data, perm)
+}
+
+func (m Meta) encode() ([]byte, error) {
+	m.Format = Format
+	data, err := json.Marshal(m)
+	return append(data, '\n'), err
 }

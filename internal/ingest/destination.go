@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
@@ -17,7 +18,7 @@ import (
 // Open is like [partition.Open], but fails at once for an audit log without its key.
 func Open(path string, opts *partition.Options) (*partition.Partition, error) {
 	// Opening would record the modes of opts in partition.json. It reports any other error.
-	if opts.SigningKey == nil {
+	if opts.SigningKey == nil && !remote.IsURL(path) {
 		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) {
 			return nil, err
 		}

@@ -210,10 +210,21 @@ func (a *Appender) acknowledge(stored int, err error) error {
 // markInvalid validates items and reports whether any is invalid.
 func (a *Appender) markInvalid(items []item) (found bool) {
 	for i := range items {
-		items[i].err = a.Options.Validate.Check(items[i].data, a.Options.MaxRecordBytes)
+		items[i].err = a.check(items[i].data)
 		found = found || items[i].err != nil
 	}
 	return found
+}
+
+// check validates a record. Without a destination, it cannot apply the limit of a cluster.
+func (a *Appender) check(record []byte) error {
+	path := ""
+	if a.Topic != nil {
+		path = a.Topic.Path()
+	} else if a.Partition != nil {
+		path = a.Partition.Path()
+	}
+	return a.Options.Check(path, record)
 }
 
 func (a *Appender) reject(name string, it *item) error {
@@ -244,27 +255,21 @@ func (a *Appender) writePartition(items []item) (stored int, err error) {
 	for i := range items {
 		a.records = append(a.records, items[i].data)
 	}
-	var first uint64
-	if a.Expect != nil && a.Result.Stored == 0 {
-		first, err = *a.Expect, a.Partition.AppendAt(*a.Expect, a.records...)
-	} else {
-		first, err = a.Partition.AppendBatch(a.records)
+	expect := a.Expect
+	if a.Result.Stored > 0 {
+		expect = nil
 	}
-	if err == nil {
-		stored = len(items)
-	} else if batch, ok := errors.AsType[*partition.BatchError](err); ok {
-		first, stored, err = batch.First, batch.Stored, batch.Err
-		a.Result.Unknown = a.Result.Unknown || batch.Unknown
-	}
-	if stored == 0 {
-		return 0, err
-	}
-	if a.Result.Stored == 0 {
-		a.Result.First = first
-	}
-	a.Result.Next = first + uint64(stored)
-	for offset := first; a.Ack != nil && offset < a.Result.Next; offset++ {
-		a.ids = append(a.ids, topic.ID{Offset: offset})
+	err = a.Partition.AppendRuns(expect, a.records, func(first uint64, n int) {
+		if stored == 0 && a.Result.Stored == 0 {
+			a.Result.First = first
+		}
+		stored, a.Result.Next = stored+n, first+uint64(n)
+		for k := 0; a.Ack != nil && k < n; k++ {
+			a.ids = append(a.ids, topic.ID{Offset: first + uint64(k)})
+		}
+	})
+	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
+		a.Result.Unknown, err = a.Result.Unknown || batch.Unknown, batch.Err
 	}
 	return stored, err
 }

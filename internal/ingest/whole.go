@@ -24,7 +24,7 @@ func (a *Appender) AppendWhole(name string, data []byte) error {
 // destination.
 func (a *Appender) CheckWhole(name string, data []byte) error {
 	for _, it := range splitWhole(data) {
-		if err := a.Options.Validate.Check(it.data, a.Options.MaxRecordBytes); err != nil {
+		if err := a.check(it.data); err != nil {
 			return &InvalidError{Input: name, Line: it.line, Raw: it.data, Err: err}
 		}
 	}

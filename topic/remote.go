@@ -1,0 +1,66 @@
+package topic
+
+import (
+	"errors"
+	"io/fs"
+
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// createRemote is create for a URL. As with files, topic.json is written last, and an
+// interrupted call can be repeated.
+func createRemote(url string, m Meta) error {
+	_, err := remote.Open(url)
+	switch {
+	case err == nil:
+		return remote.Error("create", url, errors.New("a log with this name exists"))
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, segment.ErrTopic):
+		return err
+	}
+	return remote.Update(remote.Join(url, segment.TopicName), func(old []byte) ([]byte, error) {
+		if old != nil {
+			return nil, remote.Error("create", url, ErrExists)
+		}
+		if err := makeRemotePartitions(url, &m, 0); err != nil {
+			return nil, err
+		}
+		return m.encode()
+	})
+}
+
+// makeRemotePartitions creates the partitions of m from number from on, unless they exist.
+func makeRemotePartitions(url string, m *Meta, from int) error {
+	if m.Audit {
+		return remote.Error("sign", url, remote.ErrNeedsFiles)
+	}
+	for i := from; i < m.Partitions; i++ {
+		err := remote.Create(PartitionPath(url, i), 0)
+		if errors.Is(err, fs.ErrExist) {
+			_, err = remote.Open(PartitionPath(url, i)) // fails if another kind of log took the name
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeRemote is change for a URL. It may call do more than once.
+func changeRemote(url string, do func(*Meta) error) (m Meta, err error) {
+	path := remote.Join(url, segment.TopicName)
+	err = remote.Update(path, func(old []byte) ([]byte, error) {
+		if old == nil {
+			return nil, readError(vfs.OS, url, path, fs.ErrNotExist)
+		}
+		if m, err = parseMeta(old); err != nil {
+			return nil, corrupt(path, err)
+		}
+		if err := do(&m); err != nil {
+			return nil, err
+		}
+		return m.encode()
+	})
+	return m, err
+}
