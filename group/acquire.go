@@ -38,6 +38,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 			continue
 		}
 		c := m.g.newClaim(n)
+		c.member = m.Info().ID
 		switch err := c.acquire(); {
 		case errors.Is(err, errBusy):
 		case err != nil:

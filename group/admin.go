@@ -167,6 +167,9 @@ func (g *Group) Unregister(ctx context.Context) error {
 // joins concurrently has its file in one of them or recreates it. Errors are
 // ignored because the directories hold no state.
 func (g *Group) clear(claims []*claim) {
+	if g.src.leased() {
+		return
+	}
 	for _, c := range claims {
 		if !c.named() {
 			continue // it is the lock of another, in the place of one that was moved

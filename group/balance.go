@@ -122,6 +122,7 @@ func (m *Member) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.releaseExpired()
 	s := shareOf(m.ship.info.ID, numbers, members)
 	held := m.Partitions()
 	give := s.surplus(held)
@@ -169,7 +170,7 @@ func (m *Member) living() ([]MemberInfo, error) {
 	if err := m.appear(); err != nil {
 		return nil, err
 	}
-	return append(members, m.ship.info), errors.Join(old.lock.Close(), m.giveUp(m.orphans()))
+	return append(members, m.ship.info), errors.Join(old.close(), m.giveUp(m.orphans()))
 }
 
 // registered returns an error where the group is not known any more.
@@ -185,7 +186,7 @@ func (m *Member) registered() error {
 // would find.
 func (m *Member) orphans() (numbers []int) {
 	for _, s := range *m.list.Load() {
-		if !s.claim.named() {
+		if s.claim.lock != nil && !s.claim.named() {
 			numbers = append(numbers, s.claim.number)
 		}
 	}

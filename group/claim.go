@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -27,10 +28,12 @@ type claim struct {
 	g      *Group
 	number int
 	key    string
+	member string // ID of the member that claims it, or ""
 	path   string
 	log    *reader.Log
 	ownLog bool
-	lock   vfs.Lock // nil where nothing is committed
+	lock   vfs.Lock     // nil with Options.NoCommit, and on a cluster
+	lease  remote.Lease // replaces lock on a cluster
 	gen    uint64
 
 	// next is where delivery begins. Attempts of the record there ended with
@@ -69,6 +72,9 @@ type begun struct {
 
 // acquire locks the claim's directory.
 func (c *claim) acquire() error {
+	if c.g.src.leased() {
+		return c.acquireLease()
+	}
 	dir := c.g.claimDir(c.number)
 	err := again(func() (err error) {
 		if err = mkdirs(c.g.inherit(), c.g.opts.dirMode(), parents(dir, 3)...); err == nil {
@@ -217,6 +223,9 @@ func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
 // sign writes who has the claim, for those who list members. It holds nothing
 // that anybody decides by, so it need not survive anything.
 func (c *claim) sign(id string) error {
+	if c.lease != nil {
+		return nil // the lease holds the ID
+	}
 	name := filepath.Join(c.g.claimDir(c.number), holderName)
 	if err := ifExists(c.g.src.fs.Remove(name)); err != nil {
 		return err
@@ -269,6 +278,8 @@ func (c *claim) close() error {
 	var err error
 	if c.lock != nil {
 		err = c.lock.Close()
+	} else if c.lease != nil {
+		err = c.lease.Close()
 	}
 	if c.log != nil && c.ownLog {
 		err = errors.Join(err, c.log.Close())

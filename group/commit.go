@@ -50,7 +50,7 @@ func (m *Member) markHeld(c *claim) error {
 	if c.held.Load() {
 		return nil
 	}
-	if !c.marked && c.lock != nil {
+	if !c.marked && !m.g.opts.NoCommit {
 		if err := m.markTogether(c); err != nil {
 			return err
 		}

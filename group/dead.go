@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -97,7 +98,7 @@ func (d *deadLetters) write(l *Letter) error {
 	if d.opts.NoCommit {
 		return nil // it comes again next time
 	}
-	line, err := l.line()
+	line, err := l.line(d.maxBytes())
 	if err != nil {
 		return err
 	}
@@ -114,15 +115,23 @@ func (d *deadLetters) write(l *Letter) error {
 	return err
 }
 
+// maxBytes returns the size of the largest dead letter that can include its record.
+func (d *deadLetters) maxBytes() int {
+	if store, _, err := remote.Find(d.dir); err == nil {
+		return min(maxLetter, store.MaxBytes())
+	}
+	return maxLetter
+}
+
 // line encodes a letter. A record is in it as it is stored; one that is nested
 // so deep that the letter would be too deep goes as bytes.
-func (l *Letter) line() ([]byte, error) {
+func (l *Letter) line(limit int) ([]byte, error) {
 	line, err := jsonl.Marshal(l)
 	if err == nil && l.Record != nil && jsonl.CheckStrict(line, -1) != nil {
 		l.RecordB64, l.Record = l.Record, nil
 		line, err = jsonl.Marshal(l)
 	}
-	if err == nil && len(line) > maxLetter {
+	if err == nil && len(line) > limit {
 		l.Record, l.RecordB64, l.Left = nil, nil, true
 		line, err = jsonl.Marshal(l)
 	}
@@ -136,10 +145,7 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 		}
 		return d.p, nil
 	}
-	if err := mkdirsDurably(vfs.Like(d.opts.FS, d.model), d.opts.dirMode(), parents(d.dir, 3)...); err != nil {
-		return nil, err
-	}
-	mode, err := vfs.PermLike(d.opts.FS, d.model, d.opts.Mode)
+	mode, err := d.create()
 	if err != nil {
 		return nil, err
 	}
@@ -150,12 +156,26 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 	return p, err
 }
 
+// create prepares the dead-letter partition, and returns the permission of its files.
+func (d *deadLetters) create() (fs.FileMode, error) {
+	if remote.IsURL(d.dir) {
+		if err := remote.Create(d.dir, 0); err != nil && !errors.Is(err, fs.ErrExist) {
+			return 0, err
+		}
+		return 0, d.change(func(*marks) {}) // a cluster lists a directory only if it has a file
+	}
+	if err := mkdirsDurably(vfs.Like(d.opts.FS, d.model), d.opts.dirMode(), parents(d.dir, 3)...); err != nil {
+		return 0, err
+	}
+	return vfs.PermLike(d.opts.FS, d.model, d.opts.Mode)
+}
+
 // recover opens the letters where there are any, once: what a power loss took of
 // their index, and who lists them goes by that, is made again.
 func (d *deadLetters) recover() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.recovered || d.closed {
+	if d.recovered || d.closed || remote.IsURL(d.dir) {
 		return nil
 	}
 	_, err := d.opts.FS.Stat(d.dir)

@@ -13,7 +13,8 @@ func (s *stream) fastPath() bool {
 func (s *stream) plain() bool {
 	return !s.stopped && !s.paused && !s.reading && !s.moving && !s.filters && s.opts.Decode == nil &&
 		s.failures == 0 && s.attempts == 0 && len(s.unreported) == 0 && len(s.retries) == 0 && len(s.redrive.wanted) == 0 &&
-		len(s.acked) == 0 && len(s.nacks) == 0 && s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load()
+		len(s.acked) == 0 && len(s.nacks) == 0 && s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load() &&
+		!s.claim.expired()
 }
 
 // step finishes the current message and reuses it for the next record. It is

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -25,15 +26,20 @@ type MemberInfo struct {
 	Only  *int      `json:"only,omitempty"` // set if the member consumes only this partition of a topic
 }
 
-// String returns the member's name and process ID for display.
+// String returns the member's name and process ID for display, and its host if that is
+// not this one.
 func (i MemberInfo) String() string {
-	switch {
-	case i.PID == 0:
+	if i.PID == 0 {
 		return "another member"
-	case i.Name == "":
-		return fmt.Sprintf("process %d", i.PID)
 	}
-	return fmt.Sprintf("%s, process %d", i.Name, i.PID)
+	text := fmt.Sprintf("process %d", i.PID)
+	if host, err := os.Hostname(); err == nil && i.Host != "" && i.Host != host {
+		text += " on " + i.Host
+	}
+	if i.Name != "" {
+		text = i.Name + ", " + text
+	}
+	return text
 }
 
 const (
@@ -53,10 +59,11 @@ func newID(now time.Time) string {
 
 // membership is a locked file that shows other members that this one is alive.
 type membership struct {
-	fs   vfs.FS
-	path string
-	info MemberInfo
-	lock vfs.Lock
+	fs    vfs.FS
+	path  string
+	info  MemberInfo
+	lock  vfs.Lock
+	lease remote.Lease // replaces fs, path and lock on a cluster
 }
 
 // announce creates the membership file of a new member. The file gets its final name
@@ -66,6 +73,9 @@ func (g *Group) announce() (*membership, error) {
 	info.Host, _ = os.Hostname() // for display only, so it may be empty
 	if number, ok := g.src.pinned(); ok {
 		info.Only = &number
+	}
+	if g.src.leased() {
+		return g.announceLease(info)
 	}
 	var err error
 	for range maxNewMember {
@@ -109,7 +119,17 @@ func (m *membership) create(perm fs.FileMode) (err error) {
 
 // leave removes the file before unlocking it, so no stale file is ever visible.
 func (m *membership) leave() error {
-	return errors.Join(ifExists(m.fs.Remove(m.path)), m.lock.Close())
+	if m.lease != nil {
+		return m.close()
+	}
+	return errors.Join(ifExists(m.fs.Remove(m.path)), m.close())
+}
+
+func (m *membership) close() error {
+	if m.lease != nil {
+		return m.lease.Close()
+	}
+	return m.lock.Close()
 }
 
 // ifExists returns err, or nil if err matches fs.ErrNotExist.
@@ -169,6 +189,10 @@ func (r *roster) probe(path, name string) (info MemberInfo, alive bool, err erro
 	id, beginning := strings.CutSuffix(name, newSuffix)
 	if !isID(id) {
 		return info, false, nil
+	}
+	if r.g.src.leased() {
+		info, err = r.read(path, name)
+		return info, err == nil, ifExists(err)
 	}
 	lock, err := lockNamed(r.g.src.fs, path)
 	switch {

@@ -114,7 +114,9 @@ func (s *stream) ready() error {
 }
 
 // blocked reports whether nothing is given out until somebody does something.
-func (s *stream) blocked() bool { return s.stopped || s.paused || s.serial && s.unacked > 0 }
+func (s *stream) blocked() bool {
+	return s.stopped || s.paused || s.serial && s.unacked > 0 || s.claim.expired()
+}
 
 // again returns a message whose time has come again.
 func (s *stream) again() (*Message, func() (*Message, error)) {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -52,16 +52,24 @@ func (m *marks) try(n uint64) {
 	m.Tried[n]++
 }
 
-func (d *deadLetters) marksPath() string { return filepath.Join(d.dir, marksName) }
+func (d *deadLetters) marksPath() string { return remote.Join(d.dir, marksName) }
 
 // marks reads redrive.json.
 func (d *deadLetters) marks() (marks, error) {
 	data, err := vfs.ReadFile(d.opts.FS, d.marksPath(), maxMarksBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return marks{Format: marksFormat}, nil
+		return d.parseMarks(nil)
 	}
 	if err != nil {
 		return marks{}, err
+	}
+	return d.parseMarks(data)
+}
+
+// parseMarks decodes redrive.json. data is nil if the file does not exist.
+func (d *deadLetters) parseMarks(data []byte) (marks, error) {
+	if data == nil {
+		return marks{Format: marksFormat}, nil
 	}
 	var m marks
 	if err := json.Unmarshal(data, &m); err != nil || m.Format < 1 {
@@ -77,21 +85,27 @@ func (d *deadLetters) marks() (marks, error) {
 // change updates redrive.json durably. It takes a lock because members and
 // Redrive calls update the file concurrently.
 func (d *deadLetters) change(do func(*marks)) (err error) {
+	apply := func(m marks, err error) ([]byte, error) {
+		if err != nil {
+			return nil, err
+		}
+		do(&m)
+		data, err := json.Marshal(&m)
+		return append(data, '\n'), err
+	}
+	if remote.IsURL(d.dir) {
+		return remote.Update(d.marksPath(), func(old []byte) ([]byte, error) { return apply(d.parseMarks(old)) })
+	}
 	lock, err := d.lockMarks()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	m, err := d.marks()
+	data, err := apply(d.marks())
 	if err != nil {
 		return err
 	}
-	do(&m)
-	data, err := json.Marshal(&m)
-	if err != nil {
-		return err
-	}
-	return vfs.ReplaceFile(vfs.Like(d.opts.FS, d.model), d.marksPath(), append(data, '\n'), d.opts.Mode)
+	return vfs.ReplaceFile(vfs.Like(d.opts.FS, d.model), d.marksPath(), data, d.opts.Mode)
 }
 
 // lockMarks waits for the lock. The lock file is never removed, so all processes

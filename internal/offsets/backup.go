@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -12,6 +13,9 @@ import (
 // after its last commit, so that later damage to the file does not lose that
 // commit. It changes nothing if the current version is unusable.
 func Settle(fsys vfs.FS, p Place) (err error) {
+	if remote.IsURL(p.File) {
+		return nil
+	}
 	fsys = p.inherit(fsys)
 	lock, err := takeLock(fsys, p, 0)
 	if err != nil {

@@ -50,7 +50,7 @@ func encode(f *File) ([]byte, error) {
 	if f.Groups == nil {
 		f.Groups = map[string]map[string]Entry{}
 	}
-	f.limitProgress()
+	f.limitProgress(maxFilePairs)
 	data, err := json.Marshal(f)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -62,16 +63,16 @@ func (p Place) Model() string {
 func (p Place) inherit(fsys vfs.FS) vfs.FS { return vfs.Like(fsys, p.File, p.Model(), p.Path) }
 
 // MembersDir returns the directory of a group's membership files.
-func (p Place) MembersDir(group string) string { return filepath.Join(p.Groups, group, "members") }
+func (p Place) MembersDir(group string) string { return remote.Join(p.Groups, group, "members") }
 
 // ClaimDir is the directory whose lock is the claim on a partition.
 func (p Place) ClaimDir(group string, partition int) string {
-	return filepath.Join(p.Groups, group, strconv.Itoa(partition))
+	return remote.Join(p.Groups, group, strconv.Itoa(partition))
 }
 
 // DeadDir is the partition directory of a group's dead letters.
 func (p Place) DeadDir(group string, partition int) string {
-	return filepath.Join(p.Dead, group, strconv.Itoa(partition))
+	return remote.Join(p.Dead, group, strconv.Itoa(partition))
 }
 
 // Locate returns the group paths of an existing log. It follows symbolic links,
@@ -132,7 +133,7 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 }
 
 func dirAt(dir string, topic topicMeta, partition int) Place {
-	file := filepath.Join(dir, fileName)
+	file := remote.Join(dir, fileName)
 	return Place{
 		Path: dir, Dir: dir, File: file, Lock: file + ".lock",
 		Groups: filepath.Join(dir, "groups"), Dead: filepath.Join(dir, "dead"),
@@ -187,7 +188,7 @@ func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
 	if !ok {
 		return Place{}, false, nil
 	}
-	dir := filepath.Dir(filepath.Clean(path))
+	dir := remote.Dir(filepath.Clean(path))
 	topic, ok, err := readTopic(fsys, dir)
 	if err != nil || !ok {
 		return Place{}, false, err

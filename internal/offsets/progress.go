@@ -59,9 +59,8 @@ func (p Progress) From(offset uint64) (rest Progress) {
 	return rest
 }
 
-// limitProgress discards the progress of the entries that exceed maxFilePairs.
-func (f *File) limitProgress() {
-	room := maxFilePairs
+// limitProgress discards the progress of the entries that exceed room pairs in total.
+func (f *File) limitProgress(room int) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		entries := f.Groups[group]
 		for _, key := range slices.Sorted(maps.Keys(entries)) {

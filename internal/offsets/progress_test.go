@@ -58,7 +58,7 @@ func TestProgressOfAFileIsBounded(t *testing.T) {
 	for i := range 300 {
 		f.Set("g", strconv.Itoa(i), full)
 	}
-	f.limitProgress()
+	f.limitProgress(maxFilePairs)
 	pairs := 0
 	for _, e := range f.Groups["g"] {
 		require.Equal(t, full.Next, e.Next)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -31,6 +32,10 @@ func (f *Fallback) String() string {
 // version was used. Errors name the file, and match [ErrDamaged] if both
 // versions are unusable.
 func Read(fsys vfs.FS, p Place) (File, *Fallback, error) {
+	if remote.IsURL(p.File) {
+		f, err := readRemote(p)
+		return f, nil, err
+	}
 	s, err := load(fsys, p)
 	return s.file, s.fallback, err
 }

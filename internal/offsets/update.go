@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -19,8 +20,12 @@ const maxBad = 10_000
 //
 // After any other error the file holds the old version, with one exception. If
 // the directory sync failed, it holds the new version, which a power loss may
-// revert.
+// revert. On a cluster, change may be called again, even on its own result, and after an
+// error the file may hold either version.
 func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
+	if remote.IsURL(p.File) {
+		return nil, updateRemote(p, change)
+	}
 	fsys = p.inherit(fsys)
 	lock, err := takeLock(fsys, p, perm)
 	if err != nil {
