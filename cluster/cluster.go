@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/partition"
+)
+
+// Errors to test for with [errors.Is].
+var (
+	// ErrUnavailable means that no server can be reached, or that an operation did not
+	// finish within Options.Timeout, as when most replicas are down. It is safe to try again.
+	ErrUnavailable = remote.ErrUnavailable
+	// ErrNeedsFiles means that only a local log supports the operation or option.
+	ErrNeedsFiles = remote.ErrNeedsFiles
+)
+
+// Cluster is a connection to a NATS server or cluster. It reconnects by itself. It is safe
+// for concurrent use and must be closed.
+type Cluster struct {
+	prefix string
+	close  func()
+}
+
+// Connect connects to one of the servers in address, which has the form
+// nats://[USER:PASSWORD@|TOKEN@]HOST[:PORT][,HOST[:PORT]...]. The scheme tls:// requires
+// TLS. The connection learns of the other servers of the cluster. opts may be nil. Errors
+// and paths never contain a password or token.
+func Connect(address string, opts *Options) (*Cluster, error) {
+	o, err := opts.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	public, servers, err := o.takeAddress(address)
+	if err != nil {
+		return nil, err
+	}
+	s := &store{opts: o, reads: make(chan struct{}, maxReads)}
+	if err := s.connect(servers); err != nil {
+		return nil, fmt.Errorf("%s: %w", public, err)
+	}
+	prefix, unmount := remote.Mount(public, s)
+	return &Cluster{prefix: prefix, close: sync.OnceFunc(func() {
+		unmount()
+		s.conn.Close()
+	})}, nil
+}
+
+// connect opens s.conn and checks that the server has the features that jlq uses.
+func (s *store) connect(servers string) error {
+	options, err := s.opts.client()
+	if err != nil {
+		return err
+	}
+	s.conn, err = nats.Connect(servers, append(options, nats.ErrorHandler(s.asyncError))...)
+	if err != nil {
+		return explainConnect(err)
+	}
+	var major, minor int
+	version := s.conn.ConnectedServerVersion()
+	enabled, _ := s.conn.ConnectedServerJetStream()
+	clustered := s.conn.ConnectedClusterName() != ""
+	switch _, err = fmt.Sscanf(version, "%d.%d", &major, &minor); {
+	case err != nil || major == 2 && minor < 12:
+		// An older server ignores the headers of a batch, so it could store part of one.
+		err = fmt.Errorf("the server has version %q; atomic batches need nats-server 2.12 or later", version)
+	case !enabled && !clustered:
+		err = errors.New("JetStream is not enabled; start the server with --jetstream")
+	}
+	if err != nil {
+		s.conn.Close()
+		return err
+	}
+	if s.opts.Replicas == 0 {
+		if s.opts.Replicas = 1; clustered {
+			s.opts.Replicas = 3
+		}
+	}
+	s.maxBytes = int(s.conn.MaxPayload()) - headerBytes
+	return nil
+}
+
+// Path returns the URL of the log or topic with a name, such as orders, or of one partition
+// of a topic, such as orders/0. Names follow the rule of [example.com/jlq/topic.CheckName].
+// The URL is valid in this process until c is closed.
+func (c *Cluster) Path(name string) string {
+	if name == "" {
+		return c.prefix
+	}
+	return c.prefix + "/" + name
+}
+
+// Open is [partition.Open] for the log with a name. It creates the log if necessary.
+func (c *Cluster) Open(name string, opts *partition.Options) (*partition.Partition, error) {
+	return partition.Open(c.Path(name), opts)
+}
+
+// OpenReader is [partition.OpenReader] for the log with a name.
+func (c *Cluster) OpenReader(name string, opts *partition.Options) (*partition.Partition, error) {
+	return partition.OpenReader(c.Path(name), opts)
+}
+
+// Close closes the connection. Close logs and group members first, because their later
+// calls fail. A second call has no effect.
+func (c *Cluster) Close() error {
+	c.close()
+	return nil
+}

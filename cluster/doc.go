@@ -1,0 +1,39 @@
+// Package cluster stores logs on a NATS JetStream cluster, which replicates them and lets
+// producers and consumers run on any host. It needs nats-server 2.12 or later.
+//
+//	c, err := cluster.Connect("nats://a:4222,b:4222,c:4222", nil)
+//	...
+//	defer c.Close()
+//	p, err := c.Open("orders", nil) // a *partition.Partition
+//
+// While a [Cluster] is open, packages partition, reader, topic, group, query, mirror and
+// server accept the result of [Cluster.Path] wherever they accept a path. This is the only
+// package that links the NATS client.
+//
+// # Differences from a local log
+//
+//   - Any number of processes may append at once. An acknowledged record is stored exactly
+//     once, on a majority of the replicas. Options.Sync has no effect; the servers decide
+//     when to call fsync.
+//   - A batch is stored in atomic parts of up to 1,000 records. If another writer appends
+//     between two parts, AppendBatch and AppendAt stop with a *partition.BatchError.
+//   - A record cannot exceed the server's max_payload.
+//   - Records have no byte position, so Record.Position is negative.
+//   - Segments, retention, compression and signing fail with [ErrNeedsFiles].
+//   - A consumer holds its partitions by a lease; see [Options].
+//
+// # Failures of an append
+//
+// Each batch carries a random ID and a condition that only one write can satisfy: the
+// sequence number of the last message on its subject or, for AppendAt, in its stream. A
+// retry repeats both.
+//
+//	failure                             the retry finds              result
+//	the batch was lost or incomplete    the condition is true        the retry is stored
+//	the reply was lost                  a batch with the same ID     its offset is returned
+//	another writer was first            a batch with another ID      a new condition is used
+//	no reply until the timeout          nothing                      BatchError.Unknown is set
+//	the process was killed              nothing                      all or none of the part is stored
+//
+// docs/format.md describes the streams.
+package cluster

@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/partition"
+)
+
+const (
+	format       = 1
+	formatKey    = "jlq.format"
+	nameKey      = "jlq.name"
+	streamPrefix = "jlq~"
+
+	// headerBytes is the part of max_payload that is reserved for headers.
+	headerBytes = 256
+
+	// maxReads limits the replies on their way to one connection. The server disconnects a
+	// client that has more than 64 MiB pending.
+	maxReads = 16
+)
+
+// store implements remote.Store.
+type store struct {
+	opts     Options
+	conn     *nats.Conn
+	maxBytes int
+	reads    chan struct{} // holds one element for each read in progress
+
+	timedOut atomic.Pointer[time.Time] // when an operation last timed out
+	denied   atomic.Pointer[error]     // the last permission that the server refused
+}
+
+func (s *store) MaxBytes() int { return s.maxBytes }
+
+// escape validates a name and joins its elements with separator. A dot becomes =, because
+// a stream name or an element of a subject cannot contain one.
+func escape(name, separator string) (string, error) {
+	if name == "" {
+		return "", errors.New("the URL has no log name; use nats://HOST:PORT/NAME")
+	}
+	for element := range strings.SplitSeq(name, "/") {
+		if err := offsets.CheckName(element); err != nil {
+			return "", err
+		}
+	}
+	return strings.NewReplacer(".", "=", "/", separator).Replace(name), nil
+}
+
+func unescape(element string) string { return strings.ReplaceAll(element, "=", ".") }
+
+// newLog returns the log with a name, which need not exist. A log outside a topic uses the
+// stream of partition 0, so the server keeps a log and a topic from sharing a name.
+func (s *store) newLog(name string) (*log, error) {
+	escaped, err := escape(name, "~")
+	if !strings.Contains(name, "/") {
+		escaped += "~0"
+	}
+	stream := streamPrefix + escaped
+	return &log{store: s, name: name, stream: stream, subject: strings.ReplaceAll(stream, "~", ".")}, err
+}
+
+func (l *log) config(first uint64) jetstream.StreamConfig {
+	config := jetstream.StreamConfig{
+		Name: l.stream, Subjects: []string{l.subject + ".*"}, Replicas: l.opts.Replicas, Storage: jetstream.FileStorage,
+		AllowAtomicPublish: true, AllowDirect: true,
+		Discard:  jetstream.DiscardNew, // a size limit that an operator adds must not drop records silently
+		Metadata: map[string]string{formatKey: strconv.Itoa(format), nameKey: l.name},
+	}
+	if first > 0 {
+		config.FirstSeq = first + 1
+	}
+	return config
+}
+
+func (s *store) Create(name string, first uint64) error {
+	l, err := s.newLog(name)
+	if err != nil {
+		return err
+	}
+	// The server reports no error for a stream that exists with the same configuration.
+	if _, err := l.describe(); err == nil {
+		return fs.ErrExist
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return s.retry(context.Background(), func(ctx context.Context) error { return s.createStream(ctx, l.config(first)) })
+}
+
+func (s *store) createStream(ctx context.Context, config jetstream.StreamConfig) error {
+	return s.api(ctx, "STREAM.CREATE."+config.Name, config, &struct{}{})
+}
+
+// describe returns the description of the log's stream.
+func (l *log) describe() (info *jetstream.StreamInfo, err error) {
+	err = l.retry(context.Background(), func(ctx context.Context) error {
+		info, err = l.info(ctx, l.stream, "")
+		return err
+	})
+	return info, err
+}
+
+func (s *store) Open(name string) (remote.Log, error) {
+	l, err := s.newLog(name)
+	if err != nil {
+		return nil, err
+	}
+	info, err := l.describe()
+	if err != nil {
+		return nil, err
+	}
+	switch version, err := strconv.Atoi(info.Config.Metadata[formatKey]); {
+	case err != nil:
+		return nil, fmt.Errorf("%w: stream %s has no %s in its metadata", partition.ErrNotLog, l.stream, formatKey)
+	case version > format:
+		return nil, fmt.Errorf("%w: format %d; the highest supported format is %d", partition.ErrNewerFormat, version, format)
+	case info.Config.Metadata[nameKey] == name+"/0":
+		return nil, partition.ErrTopic
+	case info.Config.Metadata[nameKey] != name:
+		return nil, fs.ErrNotExist
+	}
+	l.created, l.appends = info.Created, make(chan lane, maxAppends)
+	for range maxAppends {
+		l.appends <- lane{}
+	}
+	return l, nil
+}
+
+func (s *store) Exists(name string) error {
+	if name == "" {
+		return nil
+	}
+	if _, err := s.Open(name); !errors.Is(err, partition.ErrTopic) {
+		return err
+	}
+	return nil
+}
+
+func (s *store) List(dir string) (names []string, err error) {
+	if dir == "" {
+		names, err = s.listLogs()
+	} else {
+		names, err = s.listFiles(dir)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+// listLogs returns the names that have a partition 0.
+func (s *store) listLogs() (names []string, err error) {
+	for {
+		var page struct {
+			Total   int
+			Streams []string
+		}
+		err := s.retry(context.Background(), func(ctx context.Context) error {
+			return s.api(ctx, "STREAM.NAMES", map[string]any{"subject": "jlq.*.0.*", "offset": len(names)}, &page)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, stream := range page.Streams {
+			names = append(names, unescape(strings.TrimSuffix(strings.TrimPrefix(stream, streamPrefix), "~0")))
+		}
+		if len(page.Streams) == 0 || len(names) >= page.Total {
+			return names, nil
+		}
+	}
+}
