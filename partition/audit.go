@@ -99,7 +99,7 @@ func (p *Partition) admitAudit() error {
 	if p.signing != nil {
 		return p.signing.admit()
 	}
-	if p.audited.Load() || p.inAuditTopic.Load() {
+	if (p.audited.Load() || p.inAuditTopic.Load()) && !p.opts.mirror.on {
 		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
 	}
 	return nil
@@ -214,7 +214,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 		return fmt.Errorf("%s: %w: records %d to %d were trimmed before they were signed", dir, ErrAuditMismatch, from, start-1)
 	}
 	if next > from {
-		if err := p.hashStored(s.signer, next); err != nil {
+		if err := p.hashStored(cmp.Or(p.opts.initAudit, context.Background()), s.signer, p.pairs, next); err != nil {
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
@@ -231,7 +231,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 }
 
 // hashStored reads the records that signer lacks, up to offset next, and adds them.
-func (p *Partition) hashStored(signer *merkle.Signer, next uint64) (err error) {
+func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
 	meta := p.meta.current()
 	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, MaxRecordBytes: p.lineLimit(&meta)})
 	if err != nil {
@@ -243,8 +243,7 @@ func (p *Partition) hashStored(signer *merkle.Signer, next uint64) (err error) {
 			return err
 		}
 	}
-	ctx := cmp.Or(p.opts.initAudit, context.Background())
-	pairs := segment.Kept(p.pairs, signer.Next())
+	pairs = segment.Kept(pairs, signer.Next())
 	var done, total int64
 	for _, pair := range pairs {
 		info, err := p.store().Stat(pair)
@@ -256,7 +255,7 @@ func (p *Partition) hashStored(signer *merkle.Signer, next uint64) (err error) {
 	for i, pair := range pairs {
 		end := next
 		if i+1 < len(pairs) {
-			end = pairs[i+1].Base
+			end = min(end, pairs[i+1].Base)
 		}
 		for block, err := range log.Blocks(signer.Next(), end) {
 			if err := cmp.Or(err, context.Cause(ctx)); err != nil {

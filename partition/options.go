@@ -162,6 +162,9 @@ type Options struct {
 	initAudit context.Context
 	member    merkle.Member
 
+	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
+	mirror mirrorOptions
+
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64
 }
@@ -187,7 +190,7 @@ func (o *Options) writer() writer.Options {
 		tail = -1 // a cache would lack the records of other processes
 	}
 	return writer.Options{
-		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate,
+		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate, AllowEmpty: o.mirror.on,
 		Compact: o.Compact, MaxRecordBytes: o.MaxRecordBytes, Batch: o.batch, TailCache: tail,
 		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
 	}

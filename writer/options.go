@@ -101,6 +101,9 @@ type Options struct {
 	Validate Validate
 	// Compact accepts multi-line JSON and stores it without insignificant whitespace.
 	Compact bool
+	// AllowEmpty accepts empty records, which a copy of another log may need. It is not
+	// for use outside this module.
+	AllowEmpty bool
 	// MaxRecordBytes is the record size limit, at most 2 GiB; 0 means 16 MiB.
 	MaxRecordBytes int
 	// Batch is the batch size limit in bytes; 0 means 4 MiB. It is raised if necessary

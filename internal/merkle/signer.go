@@ -71,20 +71,30 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if current != key.public.text { // both keys sign the checkpoint of a rotation
 		return nil, fmt.Errorf("%s: %w: %s was replaced by a key rotation", dir, ErrWrongKey, key)
 	}
+	s, err := loadEdge(fsys, dir, perm, c)
+	if err != nil {
+		return nil, err
+	}
+	s.key, s.signed, s.history = key, c, history
+	if root, err := s.root(c.Size); err != nil || root != c.Root {
+		return nil, cmp.Or(err, wrongHashes(dir))
+	}
+	return s, nil
+}
+
+// loadEdge returns a Signer with the right edge of the stored tree of c, unauthenticated.
+func loadEdge(fsys vfs.FS, dir string, perm fs.FileMode, c *Checkpoint) (*Signer, error) {
 	tree, err := OpenTree(fsys, dir, c)
 	if err != nil {
 		return nil, err
 	}
-	s := &Signer{fs: fsys, dir: dir, perm: perm, key: key, signed: c, head: *c, history: history, flushed: c.Size}
+	s := &Signer{fs: fsys, dir: dir, perm: perm, head: *c, flushed: c.Size}
 	for level := range s.levels {
 		n := c.Size >> (level * TileHeight)
 		s.levels[level] = make([]byte, n%TileWidth*tlog.HashSize)
 		if err := tree.Read(level, n-n%TileWidth, s.levels[level]); err != nil {
 			return nil, err
 		}
-	}
-	if root, err := s.root(c.Size); err != nil || root != c.Root {
-		return nil, cmp.Or(err, wrongHashes(dir))
 	}
 	return s, nil
 }

@@ -1,0 +1,192 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// partHashes is the number of hashes in one file on a cluster. They take 64 KiB, which is
+// far below the default max_payload.
+const partHashes = 2048
+
+// checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
+func (l *link) checkpoint(path string) (*merkle.Checkpoint, error) {
+	if path == l.from && l.source.Place().Bare {
+		return nil, nil
+	}
+	c, err := merkle.ReadCheckpoint(l.fs, path)
+	return c, ignore(err, merkle.ErrNotAudit)
+}
+
+// sourceCheckpoint returns the checkpoint and the history of the source, and checks that
+// they continue those of the destination. It returns nil if there is nothing to copy.
+func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err error) {
+	old := l.signed
+	switch c, err = l.checkpoint(l.from); {
+	case err != nil, c == nil && old == nil:
+		return nil, nil, err
+	case c == nil:
+		return nil, nil, diverged(l.from, l.to, "it is an audit log, but the source is not")
+	case old != nil && bytes.Equal(c.Note, old.Note):
+		return nil, nil, nil
+	}
+	if history, err = merkle.HistoryText(l.fs, l.from, c); err != nil || old == nil {
+		return c, history, err
+	}
+	switch {
+	case c.Origin != old.Origin || c.First != old.First:
+		err = diverged(l.from, l.to, "it is the audit log %s, but the source is %s", old.Origin, c.Origin)
+	case c.Size < old.Size:
+		err = diverged(l.from, l.to, "its checkpoint ends at offset %d, but that of the source ends at %d", old.Next(), c.Next())
+	case c.Size == old.Size && c.Root != old.Root:
+		err = diverged(l.from, l.to, "the checkpoints sign different records below offset %d", c.Next())
+	case sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash:
+		err = diverged(l.from, l.to, "its history has an adoption or a key rotation that the source lacks")
+	}
+	return c, history, err
+}
+
+// copyCheckpoint stores c, after the records that it covers.
+func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) (err error) {
+	switch {
+	case c.Next() > l.next:
+		return fmt.Errorf("%s: %w: the signed records from offset %d on are missing; run 'jlq verify' on it", l.from, merkle.ErrMismatch, l.next)
+	case l.partitions > 0 && c.Member.Partitions > l.partitions:
+		// Usually partitions were just added. Then copyTopic updates topic.json and starts again.
+		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
+	case l.local != nil:
+		if err = l.local.CopyCheckpoint(ctx, c, history); errors.Is(err, merkle.ErrMismatch) {
+			err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
+		}
+	default:
+		if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
+			err = remote.Update(remote.Join(l.to, segment.HistoryName), func(old []byte) ([]byte, error) {
+				if bytes.HasPrefix(old, history) {
+					return old, nil // another mirror may have stored a checkpoint that needs the rest
+				}
+				return history, nil
+			})
+		}
+		if err == nil {
+			err = remote.Update(remote.Join(l.to, segment.CheckpointName), func(old []byte) ([]byte, error) {
+				if !bytes.Equal(old, c.Note) && !bytes.Equal(old, cmp.Or(l.signed, &merkle.Checkpoint{}).Note) {
+					return nil, diverged(l.from, l.to, "another writer replaced its checkpoint")
+				}
+				return c.Note, nil
+			})
+		}
+	}
+	if err == nil {
+		l.signed = c
+	}
+	return err
+}
+
+// copyTrimmed copies the hashes of the signed records below the start of the destination.
+// It runs before the records are copied, because a later trim of the source removes some.
+func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
+	if l.start < c.First {
+		return diverged(l.from, l.to, "it starts at offset %d, but the source became an audit log that starts at %d", l.start, c.First)
+	}
+	size := int64(l.start - c.First)
+	if size == 0 {
+		return nil
+	}
+	source, err := l.hashes(l.from, c)
+	if err != nil {
+		return err
+	}
+	stored, err := l.hashes(l.to, c)
+	if err != nil {
+		return err
+	}
+	buf := make([]byte, partHashes*tlog.HashSize)
+	for level := 0; size>>(level*merkle.TileHeight) > 0; level++ {
+		first, end := int64(0), size>>(level*merkle.TileHeight)
+		if level == 0 {
+			first = end - end%merkle.TileWidth // the level above stands in for the full tiles
+		}
+		// Files are stored whole and in order, so the last hash shows that a level is complete.
+		if first == end || l.next > l.start && stored(level, end-1, buf[:tlog.HashSize]) == nil {
+			continue
+		}
+		parts := func(put func(index int64, hashes []byte) error) error {
+			for index := first; index < end; index += partHashes {
+				hashes := buf[:min(end-index, partHashes)*tlog.HashSize]
+				if err := cmp.Or(context.Cause(ctx), source(level, index, hashes)); err != nil {
+					return err
+				}
+				if err := put(index, hashes); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		if l.cluster != nil {
+			err = parts(func(index int64, hashes []byte) error {
+				name, _ := partName(c, level, index)
+				return remote.Update(remote.Join(l.to, name), func([]byte) ([]byte, error) { return hashes, nil })
+			})
+		} else {
+			name := fmt.Sprint(segment.TilesPrefix, level)
+			if level == 0 {
+				name, _ = partName(c, level, first)
+			}
+			like := vfs.Like(l.fs, filepath.Join(l.to, segment.MetaName))
+			err = vfs.Replace(like, filepath.Join(l.to, name), 0, func(w io.Writer) error {
+				return parts(func(_ int64, hashes []byte) error {
+					_, err := w.Write(hashes)
+					return err
+				})
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("cannot copy the hashes of the trimmed records below offset %d: %w", l.start, err)
+		}
+	}
+	return nil
+}
+
+// partName returns the file on a cluster that holds a hash, and the hash's position in it.
+func partName(c *merkle.Checkpoint, level int, index int64) (name string, position int64) {
+	if level == 0 {
+		within := index % merkle.TileWidth
+		return fmt.Sprint(segment.EdgePrefix, c.First+uint64(index-within)), within * tlog.HashSize
+	}
+	return fmt.Sprintf("%s%d.%d", segment.TilesPrefix, level, index/partHashes), index % partHashes * tlog.HashSize
+}
+
+// hashes returns a function like [merkle.Tree.Read] for the log at path. On a cluster, one
+// call must stay within one file.
+func (l *link) hashes(path string, c *merkle.Checkpoint) (func(level int, index int64, dst []byte) error, error) {
+	if !remote.IsURL(path) {
+		tree, err := merkle.OpenTree(l.fs, path, c)
+		return tree.Read, err
+	}
+	return func(level int, index int64, dst []byte) error {
+		name, position := partName(c, level, index)
+		data, err := vfs.ReadFile(l.fs, remote.Join(path, name), partHashes*tlog.HashSize)
+		if err := ignore(err, fs.ErrNotExist); err != nil {
+			return err
+		}
+		if int64(len(data)) < position+int64(len(dst)) {
+			return &merkle.MismatchError{Path: remote.Join(path, name), Reason: "the file is missing or too short; records were removed from the stream"}
+		}
+		copy(dst, data[position:])
+		return nil
+	}, nil
+}

@@ -1,0 +1,48 @@
+// Package mirror copies a log to another place, with its offsets and bytes unchanged.
+//
+//	result, err := mirror.Copy(ctx, "orders", "/backup/orders", &mirror.Options{Follow: true})
+//
+// The source is a partition, a plain file or a topic. The destination is a partition or a
+// topic. Either may be on a cluster; see [example.com/jlq/cluster.Connect].
+//
+// # Divergence
+//
+// The destination's next offset is the only record of progress. Before it appends, [Copy]
+// requires that offset to be within the source, and compares the last 1,000 records that
+// both logs hold. It does not compare earlier records. While it follows, it compares the
+// last copied record again before it copies more. Every append is conditional on the
+// next offset, so a second writer causes an error instead of a duplicate.
+//
+// # Durability
+//
+// Only durable records are copied, so a power loss cannot make the source reuse an offset
+// that the destination holds. A cluster and a SyncAlways writer publish only durable
+// records. For any other source, Copy first syncs the file that holds the last record.
+//
+// # Audit logs
+//
+// Copy needs no key. It copies the hashes of trimmed records, the history and the latest
+// checkpoint. A local destination computes the other hashes from its own records, and
+// accepts the checkpoint only if they lead to its root. A cluster stores these files with
+// the log:
+//
+//	audit.tilesN.K     the hashes of audit.tilesN from number 2,048*K on, for trimmed records only
+//	audit.edge-OFFSET  as in a partition
+//	audit.history      as in a partition
+//	audit.checkpoint   as in a partition
+//
+// # Crashes
+//
+// The next call continues from each of these states:
+//
+//	a crash before this step     leaves
+//	register the hold            nothing
+//	create each log              a hold on all records; an empty directory, or some empty logs
+//	write topic.json             empty logs that the topic does not list, or no topic yet
+//	store the trimmed hashes     an empty log; each file of hashes is absent or whole
+//	append a batch               a prefix of the source; recovery removes a torn record
+//	hash the records             records that no checkpoint covers yet
+//	replace the history          the same, with hashes that are ignored and later overwritten
+//	replace the checkpoint       the same, with events that are ignored
+//	advance the hold             a hold that keeps more records than necessary
+package mirror

@@ -1,0 +1,105 @@
+package mirror
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"sync"
+
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
+)
+
+// hold keeps a consumer group of a local source at the position of the destination, until
+// stop is called. Only a follower registers the group. Any copy advances an existing one.
+//
+// It writes offsets.json directly, because package group cannot commit in a partition that
+// is hidden from consumers.
+func (j *job) hold() (stop func()) {
+	stop = func() {}
+	if remote.IsURL(j.from) {
+		return stop
+	}
+	to := remote.Join(j.to)
+	if abs, err := filepath.Abs(to); err == nil && !remote.IsURL(to) {
+		to = abs
+	}
+	sum := sha256.Sum256([]byte(to))
+	name := fmt.Sprintf("mirror-%x", sum[:4])
+	place, err := offsets.Locate(j.fs, j.from)
+	if err != nil {
+		return stop // opening the source reports it
+	}
+	file, _, _ := offsets.Read(j.fs, place) // an update reports the error
+	existed := file.Groups[name] != nil
+	if !existed && !j.Follow {
+		return stop
+	}
+
+	var saved map[int]position // nil until an update succeeds
+	warned := false
+	update := func(last bool) {
+		j.mu.Lock()
+		at := maps.Clone(j.at)
+		j.mu.Unlock()
+		// A mirror that could not start must not block retention.
+		release := last && !existed && !j.started.Load()
+		if saved != nil && maps.Equal(at, saved) && !release {
+			return
+		}
+		_, err := offsets.Update(j.fs, place, 0, func(f *offsets.File) error {
+			if release {
+				delete(f.Groups, name)
+				return nil
+			}
+			f.Register(name) // without an entry, it holds every record
+			if place.Partition >= 0 {
+				// The source is one partition, so the rest of its topic must not be held.
+				now, err := offsets.Locate(j.fs, j.from)
+				if err != nil {
+					return err
+				}
+				for i := range now.Partitions {
+					if i != place.Partition {
+						f.Set(name, place.Key(i), offsets.Entry{Next: offsets.MaxNext})
+					}
+				}
+			}
+			for i, p := range at {
+				key := place.Key(max(i, place.Partition))
+				e, _ := f.Lookup(name, key)
+				f.Set(name, key, offsets.Entry{Next: p.next, Gen: e.Gen})
+			}
+			return nil
+		})
+		if err != nil {
+			if !warned {
+				j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from, "error", err)
+			}
+			warned = true
+			return
+		}
+		saved = at
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		if j.result.Group = name; release {
+			j.result.Group = ""
+		}
+	}
+
+	update(false) // before the start of the source is read
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for sleep(ctx) {
+			update(false)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+		update(true)
+	}
+}

@@ -1,0 +1,361 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+const (
+	// overlap is the number of records that are compared before a copy resumes.
+	overlap = 1000
+	// poll is how often a follower looks for changes that add no record.
+	poll = time.Second
+)
+
+// link copies one partition. It belongs to one goroutine.
+type link struct {
+	*job
+	from, to   string
+	number     int // in its topic
+	partitions int // the count in the destination's topic.json; 0 outside a topic
+
+	source  *reader.Log
+	local   *partition.Partition // the destination, unless it is on a cluster
+	cluster remote.Log
+	limit   int // the largest record that the destination accepts, in bytes
+
+	start, next uint64             // the bounds of the destination
+	last        []byte             // the SHA-256 of its last record; nil if that was never read
+	signed      *merkle.Checkpoint // its checkpoint, or nil
+}
+
+// run copies the partition once, or until ctx ends if the job follows.
+func (l *link) run(ctx context.Context) error {
+	err := l.limited(ctx, func() error {
+		err := l.open(ctx)
+		if err == nil {
+			l.started.Store(true)
+			err = l.catchUp(ctx)
+		}
+		if err != nil || !l.Follow {
+			return l.close(err) // within the limit, because a topic can have thousands of partitions
+		}
+		return nil
+	})
+	if err != nil || !l.Follow {
+		return err
+	}
+	var waiter reader.Waiter
+	defer waiter.Close() // it only watches
+	for err == nil {
+		if err = waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source, Next: l.next}); err == nil {
+			err = l.limited(ctx, func() error { return l.catchUp(ctx) })
+		}
+	}
+	return l.close(err)
+}
+
+// close closes both logs. It returns err, unless that is nil.
+func (l *link) close(err error) error {
+	if l.local != nil {
+		err = cmp.Or(err, l.local.Close())
+	}
+	if l.source != nil {
+		err = cmp.Or(err, l.source.Close())
+	}
+	l.local, l.source = nil, nil
+	return err
+}
+
+func (l *link) read(path string, wholeLines bool) (*reader.Log, error) {
+	return reader.Open(path, &reader.Options{FS: l.fs, MaxRecordBytes: math.MaxInt32, WholeLines: wholeLines, Logger: l.Logger})
+}
+
+// open opens both logs, creates the destination if necessary, and checks that it can be continued.
+func (l *link) open(ctx context.Context) (err error) {
+	if l.source, err = l.read(l.from, l.Follow); err != nil {
+		return err
+	}
+	start, _, err := l.source.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	if remote.IsURL(l.to) {
+		if err := l.openCluster(start); err != nil {
+			return err
+		}
+		return l.compare(ctx, true)
+	}
+	// Opening a writer changes partition.json, so a wrong destination is refused before
+	// that. Other errors may be the result of a crash, which the writer repairs.
+	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
+		return err
+	}
+	if err := l.openLocal(start, 0); err != nil {
+		return err
+	}
+	return l.compare(ctx, true)
+}
+
+func (l *link) openCluster(start uint64) error {
+	store, _, err := remote.Find(l.to)
+	if err != nil {
+		return err
+	}
+	l.limit = store.MaxBytes()
+	if l.cluster, err = remote.Open(l.to); errors.Is(err, fs.ErrNotExist) {
+		if err := ignore(remote.Create(l.to, start), fs.ErrExist); err != nil {
+			return err
+		}
+		l.cluster, err = remote.Open(l.to)
+	}
+	return err
+}
+
+// openLocal opens the destination for records of at least size bytes.
+func (l *link) openLocal(start uint64, size int) error {
+	// A plain file cannot tell a torn record from a whole one, so a copy could not resume.
+	if info, err := l.fs.Stat(l.to); err == nil && !info.Mode.IsDir() || err != nil && foreign.LinesName(l.to) {
+		return fmt.Errorf("%s: %w: the destination cannot be a plain file; specify a directory, without an extension such as .jsonl", l.to, fs.ErrInvalid)
+	}
+	c, err := l.checkpoint(l.from)
+	if err != nil {
+		return err
+	}
+	var mode fs.FileMode
+	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
+		if mode, err = vfs.PermLike(l.fs, filepath.Join(l.job.to, segment.TopicName), 0); err != nil {
+			return err
+		}
+	}
+	l.limit = max(size, jsonl.DefaultMaxBytes)
+	l.local, err = partition.OpenMirror(l.to, start, c != nil, &partition.Options{
+		MaxRecordBytes: l.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
+	})
+	return err
+}
+
+// compare loads the state of the destination, and checks that it is an earlier state of the
+// source. Unless recovered is set, the destination may have records that are not published.
+func (l *link) compare(ctx context.Context, recovered bool) error {
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return err
+	}
+	defer dest.Close() // it was only read
+	if l.signed, err = l.checkpoint(l.to); err != nil {
+		return err
+	}
+	if _, _, err := l.sourceCheckpoint(); err != nil {
+		return err
+	}
+	for {
+		if l.start, l.next, err = dest.Bounds(ctx); err != nil {
+			return err
+		}
+		if !recovered {
+			if lines, _, err := dest.Behind(); err != nil || lines > 0 || l.next == l.start {
+				return err
+			}
+		}
+		start, end, err := l.bounds(ctx)
+		if err != nil {
+			return err
+		}
+		first := max(start, l.start, l.next-min(l.next, overlap))
+		until := max(first, min(end, l.next))
+		want, err := digests(l.source, first, until)
+		var got [][sha256.Size]byte
+		if err == nil {
+			got, err = digests(dest, first, until)
+		}
+		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > first {
+			continue // retention trimmed one of the logs
+		} else if err != nil {
+			return err
+		}
+		for i := range want {
+			if got[i] != want[i] {
+				return l.differs(first + uint64(i))
+			}
+		}
+		if l.last = nil; len(got) > 0 && until == l.next {
+			l.last = got[len(got)-1][:]
+		}
+		if recovered {
+			l.advance(l.number, position{l.next, max(end, l.next)}, 0, 0)
+		}
+		return nil
+	}
+}
+
+// digests returns the SHA-256 of each record in [from, to).
+func digests(log *reader.Log, from, to uint64) (sums [][sha256.Size]byte, err error) {
+	if from == to {
+		return nil, nil
+	}
+	for block, err := range log.Blocks(from, to) {
+		if err != nil {
+			return nil, err
+		}
+		for line := range bytes.Lines(block.Data) {
+			sums = append(sums, sha256.Sum256(bytes.TrimSuffix(line, []byte{'\n'})))
+		}
+	}
+	if uint64(len(sums)) != to-from {
+		return nil, changed(log, from)
+	}
+	return sums, nil
+}
+
+func changed(log *reader.Log, offset uint64) error {
+	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.Path(), offset)
+}
+
+func (l *link) differs(offset uint64) error {
+	return diverged(l.from, l.to, "the records at offset %d differ", offset)
+}
+
+func (l *link) gap(start uint64) error {
+	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
+}
+
+// bounds returns the bounds of the source, and checks that they contain l.next.
+func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
+	if start, end, err = l.source.Bounds(ctx); err != nil {
+		return 0, 0, err
+	}
+	if l.next < start {
+		return 0, 0, l.gap(start)
+	}
+	if l.next <= end {
+		return start, end, nil
+	}
+	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
+	if l.source.Place().Bare {
+		// A copy that did not follow may have taken a last line that still lacks its newline.
+		if all, err := l.read(l.from, false); err == nil {
+			defer all.Close() // it was only read
+			if _, next, err := all.Bounds(ctx); err == nil && next >= l.next {
+				return start, end, nil
+			}
+		}
+	} else if !remote.IsURL(l.from) {
+		if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
+			return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
+		}
+	}
+	return 0, 0, diverged(l.from, l.to, "%s", reason)
+}
+
+// catchUp copies the records and the checkpoint that the source has now.
+func (l *link) catchUp(ctx context.Context) error {
+	// The checkpoint is read first, so that the bounds include its records.
+	c, history, err := l.sourceCheckpoint()
+	if err != nil {
+		return err
+	}
+	if c != nil && l.signed == nil {
+		if err := l.copyTrimmed(ctx, c); err != nil {
+			return err
+		}
+	}
+	start, end, err := l.bounds(ctx)
+	if err != nil {
+		return err
+	}
+	if end > l.next {
+		if l.next > start && l.next > l.start {
+			// The source may have been replaced by a longer log.
+			if err := l.compareLast(ctx); err != nil {
+				return err
+			}
+		}
+		if err := l.syncSource(end); err != nil {
+			return err
+		}
+		err := l.copyRecords(ctx, end)
+		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {
+			return l.gap(gone.Start)
+		} else if err != nil {
+			return err
+		}
+	}
+	if c == nil {
+		return nil
+	}
+	return l.copyCheckpoint(ctx, c, history)
+}
+
+// compareLast checks that the source still has the last record of the destination.
+func (l *link) compareLast(ctx context.Context) error {
+	if l.last == nil {
+		return l.compare(ctx, true)
+	}
+	sums, err := digests(l.source, l.next-1, l.next)
+	if _, trimmed := errors.AsType[*partition.RangeError](err); trimmed {
+		return nil
+	}
+	if err == nil && !bytes.Equal(sums[0][:], l.last) {
+		return l.differs(l.next - 1)
+	}
+	return err
+}
+
+// syncSource makes the records of the source below end durable. Waiting for the synced
+// position in partition.json would not do: under SyncOS it advances only every 64 MiB.
+func (l *link) syncSource(end uint64) error {
+	if remote.IsURL(l.from) {
+		return nil
+	}
+	path := l.from
+	if !l.source.Place().Bare {
+		// The mode is read after the bounds. A writer syncs the records of its predecessor
+		// before it changes the mode.
+		meta, ok, err := segment.ReadMeta(l.fs, l.from)
+		if err != nil || ok && meta.Sync == segment.SyncAlwaysName {
+			return err
+		}
+		// A roll has synced every earlier segment.
+		if path, _, _, err = l.source.Locate(end - 1); err != nil {
+			return err
+		}
+	}
+	flag := os.O_RDONLY
+	if runtime.GOOS == "windows" { // it syncs only a file that is open for writing
+		flag = os.O_RDWR
+	}
+	f, err := l.fs.Open(path, flag, 0)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // the segment was sealed, and then compressed
+	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EINVAL): // a read-only medium has nothing to sync
+	case errors.Is(err, fs.ErrPermission):
+		l.Logger.Warn("cannot sync the source, so the copy may include records that are not durable", "log", l.from, "error", err)
+	default:
+		return err
+	}
+	return nil
+}

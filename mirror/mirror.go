@@ -1,0 +1,180 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// maxCopying is the number of partitions that are copied at once.
+const maxCopying = 8
+
+// Options configure [Copy]. A nil *Options selects the defaults.
+type Options struct {
+	// Follow continues with new records and partitions until the context ends. It
+	// registers a consumer group with a local source, so that retention keeps the records
+	// that are not copied yet. The group remains after Copy returns; see [Result].
+	Follow bool
+
+	// AllowNetwork permits a destination on a network file system, where locks and fsync
+	// may be unreliable.
+	AllowNetwork bool
+
+	// Progress, if not nil, receives the totals after each batch. Calls do not overlap,
+	// and they delay the copy.
+	Progress func(Result)
+
+	// Logger receives events that no call reports, such as a recovery or a group that
+	// cannot be registered. nil disables logging.
+	Logger *slog.Logger
+
+	fs    vfs.FS // for tests; nil means the operating system
+	batch int    // for tests; the most records in one append
+}
+
+// Result describes one call of [Copy].
+type Result struct {
+	Records uint64 // records that were copied
+	Bytes   int64  // their size, including newlines
+	Behind  uint64 // records that were seen in the source and are not copied yet
+
+	// Group is the consumer group that holds records in the source for this destination,
+	// or "". Delete the group when the destination is no longer updated.
+	Group string
+}
+
+// DivergedError reports a destination that cannot be continued from the source.
+type DivergedError struct {
+	From, To string // the logs; in a topic, the partitions if their records differ
+	Reason   string // what differs, and at which offset
+}
+
+// Error implements error.
+func (e *DivergedError) Error() string {
+	return fmt.Sprintf("%s has diverged from %s: %s", e.To, e.From, e.Reason)
+}
+
+func diverged(from, to, format string, args ...any) error {
+	return &DivergedError{From: from, To: to, Reason: fmt.Sprintf(format, args...)}
+}
+
+// Copy appends to the log at to the durable records of the log at from that it lacks. It
+// creates the destination if necessary, and holds its write lock. opts may be nil.
+//
+// If the destination is not an earlier state of the source, the error is a
+// [*DivergedError]. If ctx ends, the error is its cause. The result is valid even after
+// an error. Its records are durable, and another call continues after them.
+func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
+	j := &job{from: from, to: to, slots: make(chan struct{}, maxCopying), at: map[int]position{}}
+	if opts != nil {
+		j.Options = *opts
+	}
+	j.fs = cmp.Or(j.fs, vfs.OS)
+	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
+
+	if remote.IsURL(from) || remote.IsURL(to) {
+		if remote.Join(from) == remote.Join(to) {
+			return Result{}, sameLog(from, to)
+		}
+	} else if a, err := j.fs.Stat(from); err != nil {
+		return Result{}, err
+	} else if b, err := j.fs.Stat(to); err == nil && a.Same(b) {
+		return Result{}, sameLog(from, to)
+	}
+
+	stop := j.hold()
+	var err error
+	if topic.IsTopic(from, &topic.Options{Partition: partition.Options{FS: j.fs}}) {
+		err = j.copyTopic(ctx)
+	} else if err = j.checkSource(ctx); err == nil {
+		err = (&link{job: j, from: from, to: to}).run(ctx)
+	}
+	stop()
+	return j.result, err
+}
+
+func sameLog(from, to string) error {
+	return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, remote.Redact(from), remote.Redact(to))
+}
+
+// checkSource refuses a local source whose lines are not records, such as a compressed file.
+func (j *job) checkSource(ctx context.Context) error {
+	if remote.IsURL(j.from) {
+		return nil
+	}
+	place, err := segment.Locate(j.fs, j.from)
+	if err != nil || !place.Bare {
+		return err
+	}
+	return foreign.Check(ctx, j.fs, j.from, segment.BarePair(j.from).Index, foreign.ReadLines)
+}
+
+// job is one call of Copy.
+type job struct {
+	Options
+	from, to string
+	slots    chan struct{} // has an element for each partition that is being copied
+	started  atomic.Bool   // the destination has passed its checks
+
+	mu     sync.Mutex
+	result Result
+	at     map[int]position // by partition number; 0 outside a topic
+}
+
+// position is the next offset of a destination and of its source.
+type position struct{ next, end uint64 }
+
+// advance records the position of a partition after records with the given size were stored.
+func (j *job) advance(number int, at position, records int, size int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	old := j.at[number]
+	j.at[number] = at
+	j.result.Behind += (at.end - at.next) - (old.end - old.next)
+	j.result.Records += uint64(records)
+	j.result.Bytes += int64(size)
+	if j.Progress != nil && records > 0 {
+		j.Progress(j.result)
+	}
+}
+
+// limited runs do when fewer than maxCopying other calls are running.
+func (j *job) limited(ctx context.Context, do func() error) error {
+	select {
+	case j.slots <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	defer func() { <-j.slots }()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return do()
+}
+
+func ignore(err, target error) error {
+	if errors.Is(err, target) {
+		return nil
+	}
+	return err
+}
+
+// forget removes a deleted partition from the totals.
+func (j *job) forget(number int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result.Behind -= j.at[number].end - j.at[number].next
+	delete(j.at, number)
+}
