@@ -82,7 +82,7 @@ func (o *Options) takeAddress(address string) (public, servers string, err error
 		var userErr, passwordErr error
 		o.User, userErr = url.PathUnescape(user)
 		o.Password, passwordErr = url.PathUnescape(password)
-		if userErr != nil || passwordErr != nil || strings.Contains(password, "://") {
+		if userErr != nil || passwordErr != nil || strings.Contains(hosts[:at], "://") {
 			return "", "", invalid
 		}
 		o.Token, hosts = "", hosts[at+1:]

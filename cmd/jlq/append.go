@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -104,8 +105,9 @@ type appendCommand struct {
 	settings              settingFlags
 	signingKey            signingKeyFlag
 
-	logs     []*partition.Partition // every partition that can receive records
-	poisoned poisonWarnings
+	logs      []*partition.Partition // every partition that can receive records
+	poisoned  poisonWarnings
+	onCluster bool
 }
 
 func (a *app) appendCmd() *cobra.Command {
@@ -144,7 +146,7 @@ func (a *app) appendCmd() *cobra.Command {
 }
 
 func (c *appendCommand) run(ctx context.Context, path string, files []string) error {
-	if len(files) == 0 {
+	if c.onCluster = remote.IsURL(path); len(files) == 0 {
 		files = []string{"-"}
 	}
 	if err := cmp.Or(c.settings.configure("append", path, &c.Options), c.configure(), checkAppendArgs(path, files)); err != nil {
@@ -282,7 +284,7 @@ func (c *appendCommand) openDestination(path string) (log io.Closer, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if p.Recovery().Created && !p.Log().Place().Bare && filepath.Ext(p.Path()) != "" {
+	if p.Recovery().Created && !p.Log().Place().Bare && !c.onCluster && filepath.Ext(p.Path()) != "" {
 		c.report("%s: created as a partition directory; for a plain file, use a name that ends in .jsonl, .ndjson or .records", p.Path())
 	}
 	c.Partition, c.logs = p, []*partition.Partition{p}

@@ -74,6 +74,8 @@ func (c *appendCommand) reportFailure(err error) {
 	}
 	c.report("%s", invalidLineText(invalid))
 	switch syntax, ok := errors.AsType[*partition.SyntaxError](err); {
+	case !ok && len(invalid.Raw) <= int(c.max) && c.onCluster:
+		c.hint("raise max_payload in the configuration of every server, or use --on-bad to skip such records")
 	case !ok && !invalid.Reframed && bytes.HasPrefix(invalid.Raw, []byte("[")):
 		c.hint("use --max-record to raise the size limit, or --input array to store each element as a record")
 	case !ok:
@@ -137,7 +139,9 @@ func (c *appendCommand) reportResult(path string) {
 		where = fmt.Sprintf(", at offsets between %d and %d, interleaved with other writers", r.First, r.Next-1)
 	}
 	c.report("%s: %s stored%s", path, ui.Records(r.Stored), where)
-	if r.Unknown {
+	if r.Unknown && c.onCluster {
+		c.report("%s: the next batch may also have been stored; check with 'jlq tail' once the cluster is available", path)
+	} else if r.Unknown {
 		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
 	}
 	if r.Keyless > 0 {

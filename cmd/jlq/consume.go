@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/grammar"
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jq"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -178,6 +179,9 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 	if err != nil {
 		return err
+	}
+	if c.printer != nil && c.printer.Layout.Positions() && remote.IsURL(c.path) {
+		return fmt.Errorf("%s: byte positions are %w", c.path, remote.ErrNeedsFiles)
 	}
 	if err := refuseForeign(c.path); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/jq"
 	groupfiles "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/shell"
 	"example.com/jlq/internal/ui"
@@ -175,7 +176,7 @@ func (c *consumeCommand) explain(err error) error {
 		err = one.Err // its path already names the partition
 	}
 	err = withPath(c.path, err)
-	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved {
+	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && !errors.Is(err, remote.ErrUnavailable) {
 		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
 	}
 	return groupError(err, c.path)

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/frame"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -110,7 +111,7 @@ func exitCode(err error) int {
 		return exitMissing
 	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
 		return exitInvalid
-	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, remote.ErrUnavailable):
 		return exitLocked
 	}
 	return exitUsage

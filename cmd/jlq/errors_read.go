@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/help"
 	"example.com/jlq/internal/jq"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -46,6 +47,8 @@ func (s *source) explain(err error) error {
 	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
+	case corrupt && remote.IsURL(path):
+		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = true
 		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", path)}

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/help"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/spell"
 	"example.com/jlq/query"
@@ -111,9 +112,10 @@ func turned(cmd *cobra.Command, what, log string, rest []string) error {
 	}
 }
 
+// exists reports whether an argument names a file or has the form of a URL.
 func exists(path string) bool {
 	_, err := os.Lstat(path)
-	return err == nil
+	return err == nil || remote.IsURL(path)
 }
 
 func takes(cmd *cobra.Command, flag string) bool { return cmd.Flags().Lookup(flag) != nil }

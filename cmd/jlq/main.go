@@ -15,6 +15,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
+	err = cmp.Or(err, a.cluster.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
 		// Incomplete output takes precedence over any other failure.
 		a.complain(err)
@@ -71,6 +73,7 @@ type app struct {
 	ui    *ui.Console // stderr: messages and progress bars
 	told  error       // the last error reported
 
+	cluster clusterFlags
 	fromEnv []string // the environment variables that set flags
 }
 

@@ -26,9 +26,10 @@ const rootLong = `jlq appends to, queries, follows and verifies logs. A log is s
 an index of their byte positions.
 
 LOG is a partition directory, a topic directory (see 'jlq help topic'), a record ID such as
-orders-0@42, or any JSON-lines file. Read commands also accept compressed files, and - or no
-LOG for stdin (see 'jlq help input'). Records are numbered from 0. An OFFSET or RANGE is start,
-end, N, -N (the last N), A:B, @TIME or @T1:T2 (see 'jlq help offsets').
+orders-0@42, any JSON-lines file, or nats://HOST:PORT/NAME (see 'jlq help cluster'). Read
+commands also accept compressed files, and - or no LOG for stdin (see 'jlq help input').
+Records are numbered from 0. An OFFSET or RANGE is start, end, N, -N (the last N), A:B, @TIME
+or @T1:T2 (see 'jlq help offsets').
 
 Sizes in flags are in bytes, or have the suffix K, M, G or T (powers of 1,024). Sizes in output
 use kB, MB and GB (powers of 1,000). Data goes to stdout and messages go to stderr. Most flags
@@ -40,19 +41,26 @@ corrupt records, 5 index mismatch, 6 locked or timed out (see 'jlq help exit-cod
 // root builds the command tree.
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
-		Use:               "jlq",
-		Short:             "store, query and follow JSON-lines logs",
-		Long:              rootLong,
-		Args:              unknownCommand,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		PersistentPreRunE: func(cmd *cobra.Command, args []string) error { unguard(args); return settleZone(cmd) },
+		Use:           "jlq",
+		Short:         "store, query and follow JSON-lines logs",
+		Long:          rootLong,
+		Args:          unknownCommand,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			unguard(args)
+			if err := settleZone(cmd); err != nil {
+				return err
+			}
+			return a.connect(cmd, args)
+		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE: func(*cobra.Command, []string) error {
 			_, err := a.out.Write([]byte(firstSteps))
 			return err
 		},
 	}
+	a.cluster.add(root)
 	root.SetOut(a.out)
 	root.SetErr(a.ui.Stderr)
 	root.SetIn(a.stdin)
@@ -62,7 +70,7 @@ func (a *app) root() *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
 		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
-		a.importCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
+		a.importCmd(), a.mirrorCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
 		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
 	root.SetHelpFunc(a.showHelp)
 	for _, cmd := range help.Commands(root) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/query"
 )
 
@@ -95,7 +96,15 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 		return e.Name() == "topic.json" || e.Name() == "partition.json" || filepath.Ext(e.Name()) == ".jsonl" || strings.HasSuffix(e.Name(), ".jsonl.zst")
 	}
 	for first := true; ; first = false {
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
+		if remote.IsURL(path) {
+			log, err := query.Open(path, nil)
+			if err == nil {
+				return log.Close()
+			}
+			if !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		} else if info, err := os.Stat(path); err == nil && info.IsDir() {
 			if entries, err := os.ReadDir(path); err != nil || slices.ContainsFunc(entries, isLogFile) {
 				return err
 			}

@@ -26,7 +26,7 @@ type category struct{ title, names string }
 var (
 	commandCategories = []category{
 		{"Reading", "get cat head tail filter grep view seek sample count stat"},
-		{"Writing", "append import roll topic"},
+		{"Writing", "append import mirror roll topic"},
 		{"Consumer groups", "consume group dead"},
 		{"Console and HTTP API", "serve"},
 		{"Maintenance", "index verify repair trim"},
@@ -49,6 +49,7 @@ var (
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
 		{"Segments and retention", "compress segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},
+		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst replicas cluster-timeout lease"},
 		{"Input and bad records", "input on-bad max-record"},
 		{"Other", ""},
 	}
@@ -82,7 +83,7 @@ func flagSections(cmd *cobra.Command) []section[*pflag.Flag] {
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 	var flags []*pflag.Flag
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
 			flags = append(flags, f)
 		}

@@ -16,6 +16,8 @@ var (
 	times string
 	//go:embed topics/formats.txt
 	formats string
+	//go:embed topics/cluster.txt
+	cluster string
 	//go:embed topics/jq.txt
 	jq string
 	//go:embed topics/exit-codes.txt
@@ -34,6 +36,7 @@ func Topics() []Topic {
 		{"time", "time syntax and record timestamps", times},
 		{"formats", "output formats and templates for -F", formats},
 		{"jq", "transforming records with --jq", jq},
+		{"cluster", "logs on a NATS JetStream cluster", cluster},
 		{"exit-codes", "the meaning of each exit code", exitCodes},
 		{"environment", "setting flags through environment variables", environment},
 	}

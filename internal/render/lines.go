@@ -37,10 +37,13 @@ func NewLines(ctx context.Context, inputs []query.Input) Lines {
 	lines := Lines{}
 	for _, in := range inputs {
 		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
-		if in.Log != nil {
-			f.files = in.Log.Files()
+		if in.Log != nil && in.Log.Remote() != nil {
+			f.log = nil // like a stream, it counts as one file
 		}
-		if in.Log == nil || in.Log.Place().Bare {
+		if f.log != nil {
+			f.files = f.log.Files()
+		}
+		if f.log == nil || f.log.Place().Bare {
 			f.known = math.MaxUint64
 		}
 		lines[logKey{in.Source, in.ID.Partition}] = f

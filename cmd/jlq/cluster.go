@@ -1,0 +1,106 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/cluster"
+	"example.com/jlq/internal/remote"
+)
+
+// fileCommands lists the commands that work only on local files, with their subcommands.
+var fileCommands = []string{"audit", "bench", "compress", "config", "import", "index", "repair", "roll", "topic delete", "trim", "verify", "view"}
+
+// clusterFlags holds the flags that every command has for logs on a cluster.
+type clusterFlags struct {
+	opts           cluster.Options
+	timeout, lease ageFlag
+	connected      map[string]*cluster.Cluster // by address
+}
+
+// add defines the flags. Passwords and tokens have none, because other users can see arguments.
+func (f *clusterFlags) add(root *cobra.Command) {
+	flags, o := root.PersistentFlags(), &f.opts
+	flags.StringVar(&o.Credentials, "creds", "", "NATS credentials `FILE` (default $NATS_CREDS)")
+	flags.StringVar(&o.NKey, "nkey", "", "`FILE` with an NKey seed (default $NATS_NKEY)")
+	flags.StringVar(&o.TLSCA, "tlsca", "", "`FILE` with the CAs of the servers (default $NATS_CA)")
+	flags.StringVar(&o.TLSCert, "tlscert", "", "`FILE` with a client certificate (default $NATS_CERT)")
+	flags.StringVar(&o.TLSKey, "tlskey", "", "`FILE` with that certificate's key (default $NATS_KEY)")
+	flags.BoolVar(&o.TLSFirst, "tlsfirst", false, "start TLS before the server's greeting")
+	flags.IntVar(&o.Replicas, "replicas", 0, "keep `N` copies of a new log (default 3, or 1 on a single server)")
+	f.timeout, f.lease = ageFlag(30*time.Second), ageFlag(15*time.Second)
+	flags.Var(&f.timeout, "cluster-timeout", "fail if the cluster does not respond for this long")
+	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")
+}
+
+// connect connects to the cluster of each URL in args, and replaces the URL by a path without
+// credentials, which the library accepts.
+func (a *app) connect(cmd *cobra.Command, args []string) error {
+	if cmd.Name() == "grep" && len(args) > 0 && !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file") {
+		args = args[1:] // the pattern may be a URL
+	}
+	command := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	for i, url := range args {
+		if !remote.IsURL(url) {
+			continue
+		}
+		if slices.ContainsFunc(fileCommands, func(name string) bool { return strings.HasPrefix(command+" ", name+" ") }) {
+			return &usageError{
+				fmt.Errorf("%s works only on local files, and %s is on a cluster", command, url),
+				"run 'jlq help cluster' for the alternatives",
+			}
+		}
+		// A password may contain a slash, and each server of a list may repeat the scheme.
+		hosts := max(strings.LastIndexByte(url, '@')+1, strings.LastIndex(url, "://")+len("://"))
+		_, name, _ := strings.Cut(url[hosts:], "/")
+		c, err := a.clusterAt(strings.TrimSuffix(url, name))
+		if err != nil {
+			return err
+		}
+		args[i] = c.Path(strings.TrimRight(name, "/"))
+	}
+	return nil
+}
+
+// clusterAt returns the connection to an address.
+func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
+	f := &a.cluster
+	if c := f.connected[address]; c != nil {
+		return c, nil
+	}
+	o := f.opts
+	for variable, option := range map[string]*string{
+		"NATS_CREDS": &o.Credentials, "NATS_NKEY": &o.NKey, "NATS_CA": &o.TLSCA, "NATS_CERT": &o.TLSCert, "NATS_KEY": &o.TLSKey,
+		"NATS_USER": &o.User, "NATS_PASSWORD": &o.Password, "NATS_TOKEN": &o.Token,
+	} {
+		*option = cmp.Or(*option, os.Getenv(variable))
+	}
+	o.Timeout, o.Lease, o.Logger = time.Duration(f.timeout), time.Duration(f.lease), a.logger()
+	c, err := cluster.Connect(address, &o)
+	if errors.Is(err, os.ErrPermission) {
+		return nil, &usageError{err, "run 'jlq help cluster' to see how to pass credentials"}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if f.connected == nil {
+		f.connected = map[string]*cluster.Cluster{}
+	}
+	f.connected[address] = c
+	return c, nil
+}
+
+// close closes all connections.
+func (f *clusterFlags) close() (err error) {
+	for _, c := range f.connected {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
