@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
@@ -36,13 +37,17 @@ func (t *Topic) lookOut() {
 // exists, Refresh and all later operations return a [*GoneError]. A topic opened
 // by [Open] refreshes itself periodically.
 func (t *Topic) Refresh() error {
+	// Outside the lock, so that callers do not wait in turn for a cluster.
+	info, err := t.opts.fs().Stat(filepath.Join(t.dir, segment.TopicName))
+	if errors.Is(err, remote.ErrUnavailable) {
+		return err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := t.now.Load()
 	if v.gone != nil {
 		return v.gone
 	}
-	info, err := t.opts.fs().Stat(filepath.Join(t.dir, segment.TopicName))
 	if err == nil && sameFile(info, t.info) {
 		return nil
 	}
