@@ -28,6 +28,10 @@ lines are not indexed) or damaged. Its last append is the modification time of i
 Sizes count uncompressed bytes. If segments are compressed, "stored" is the size of the
 records on disk. For an audit log, stat shows the offsets that the checkpoint covers.
 
+For a log on a cluster, stat shows its stream, the leader, and how many of the configured
+replicas are current. Its size is what one replica stores, including the server's overhead
+for each record. It has no segments, index or record sizes, and --watch shows one total.
+
 For a compressed file or other stream (see 'jlq help input'), stat describes the decoded
 records.
 

@@ -78,3 +78,19 @@ func TestWatchRepeatsTheHeading(t *testing.T) {
 		require.Regexp(t, `^time .*\n(\d.*\n){20}time .*\n\d.*\n$`, stdout.String())
 	})
 }
+
+func TestStatusTextOfCluster(t *testing.T) {
+	stream := &inspect.Stream{Name: "jlq~a~0", Leader: "n2", Replicas: 3, Current: 2}
+	l := &inspect.Log{Path: "nats://h/a", Kind: inspect.KindPartition, Next: 5, Records: 5, Bytes: 300, Stream: stream}
+	s := &inspect.Status{Path: l.Path, Kind: l.Kind, Name: "a", Records: 5, Bytes: 300, Partitions: []inspect.Partition{{Log: l}}}
+	require.Equal(t, `log       nats://h/a (partition)
+records   5, offsets 0 to 5 (next)
+stored    300 (300 B) in one replica
+appended  -
+stream    jlq~a~0
+leader    n2
+replicas  2 of 3 current
+`, statusText(s, false))
+	s.Kind = inspect.KindTopic
+	require.Regexp(t, `(?m)^ +0 +5 +0 +5 +300 +2/3 +- +jlq~a~0 +n2 +no$`, statusText(s, false))
+}

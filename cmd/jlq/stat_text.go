@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
@@ -23,7 +24,12 @@ func statusText(s *inspect.Status, abridge bool) string {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
+	onCluster := remote.IsURL(s.Path)
 	sizes := func() {
+		if onCluster {
+			line("stored", "%d (%s) in one replica", s.Bytes, ui.Bytes(s.Bytes))
+			return
+		}
 		line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
 		if s.CompressedSegments > 0 {
 			line("stored", "%d (%s), %s", s.StoredBytes, ui.Bytes(s.StoredBytes), ui.Count(s.CompressedSegments, "compressed segment"))
@@ -36,15 +42,16 @@ func statusText(s *inspect.Status, abridge bool) string {
 		if len(s.Deleted) > 0 {
 			line("deleted", "%v", s.Deleted)
 		}
-		t := ui.NewTable("rrrrrrlll")
-		t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
-		for _, p := range s.Partitions {
-			t.Add(ui.Int(p.Number), ui.Int(p.Records), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Bytes),
-				ui.Int(len(p.Segments)), appendTimeText(p.LastAppend), p.Index, cmp.Or(p.Hidden, "no"))
-		}
-		b.WriteString(t.Text("  "))
+		b.WriteString(partitionTable(s.Partitions, onCluster).Text("  "))
+	} else if l := s.Partitions[0].Log; onCluster {
+		line("log", "%s (%s)", l.Path, l.Kind)
+		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
+		sizes()
+		line("appended", "%s", appendTimeText(l.LastAppend))
+		line("stream", "%s", l.Stream.Name)
+		line("leader", "%s", cmp.Or(l.Stream.Leader, "-"))
+		line("replicas", "%d of %d current", l.Stream.Current, l.Stream.Replicas)
 	} else {
-		l := s.Partitions[0].Log
 		line("log", "%s (%s)", l.Path, l.Kind)
 		caveat := ""
 		if l.Ahead > 0 {
@@ -84,6 +91,25 @@ func statusText(s *inspect.Status, abridge bool) string {
 		b.WriteString(lagTable(s.Groups).Text("  "))
 	}
 	return b.String()
+}
+
+func partitionTable(partitions []inspect.Partition, onCluster bool) *ui.Table {
+	t := ui.NewTable("rrrrrrllll")
+	if onCluster {
+		t.Add("partition", "records", "start", "next", "stored", "replicas", "last append", "stream", "leader", "hidden")
+	} else {
+		t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
+	}
+	for _, p := range partitions {
+		row := []string{ui.Int(p.Number), ui.Int(p.Records), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Bytes)}
+		if s := p.Stream; s != nil {
+			row = append(row, fmt.Sprintf("%d/%d", s.Current, s.Replicas), appendTimeText(p.LastAppend), s.Name, cmp.Or(s.Leader, "-"))
+		} else {
+			row = append(row, ui.Int(len(p.Segments)), appendTimeText(p.LastAppend), p.Index)
+		}
+		t.Add(append(row, cmp.Or(p.Hidden, "no"))...)
+	}
+	return t
 }
 
 func indexStateText(l *inspect.Log) string {

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -65,7 +66,7 @@ func ExportOffsets(path string, logger *slog.Logger) ([]byte, error) {
 // removed or truncated concurrently has no such line.
 func Unterminated(path string) (bool, error) {
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || remote.IsURL(path) {
 		return false, nil
 	}
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {

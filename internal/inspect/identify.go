@@ -7,13 +7,18 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
 )
 
-// DirKind returns KindTopic or KindPartition, or "" if dir is another directory.
+// DirKind returns KindTopic or KindPartition, or "" if dir is another directory or the root of
+// a cluster.
 func DirKind(dir string) (string, error) {
+	if remote.IsURL(dir) {
+		return kindOfURL(dir)
+	}
 	if topic.IsTopic(dir, nil) {
 		return KindTopic, nil
 	}
@@ -30,9 +35,15 @@ func DirKind(dir string) (string, error) {
 	return "", err
 }
 
+// Names returns the sorted names in a directory, or those of the logs and topics of a cluster.
+func Names(dir string) ([]string, error) { return vfs.OS.List(dir) }
+
 // FindSymlink returns the path of a symbolic link among the files of the log at path,
 // including those of its groups, or "" if there is none. The log need not exist.
 func FindSymlink(path string) (link string, err error) {
+	if remote.IsURL(path) {
+		return "", nil
+	}
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
 		roots = append(roots, segment.BarePair(path).Index)

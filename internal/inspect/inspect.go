@@ -1,5 +1,6 @@
 // Package inspect reports the state of a topic, partition or plain file: its status
-// ([Stat]), append rate ([Watch]) and consumer lag ([Lag], [Alarm]).
+// ([Stat]), append rate ([Watch]) and consumer lag ([Lag], [Alarm]). A path may be the URL
+// of a log on a connected cluster.
 //
 // It modifies no file and prints nothing, and it works while writers and consumers
 // are active. The JSON encoding of its results is the --json output of jlq, so keys
@@ -10,6 +11,7 @@ import (
 	"cmp"
 	"log/slog"
 
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -38,7 +40,11 @@ func (o *Options) open(path string) (*reader.Log, error) {
 
 // readTopic returns the metadata of the topic at path, or nil if it is not a topic.
 func readTopic(fsys vfs.FS, path string) (*topic.Meta, error) {
-	if !topic.IsTopic(path, &topic.Options{Partition: partition.Options{FS: fsys}}) {
+	if remote.IsURL(path) {
+		if kind, err := kindOfURL(path); kind != KindTopic {
+			return nil, err
+		}
+	} else if !topic.IsTopic(path, &topic.Options{Partition: partition.Options{FS: fsys}}) {
 		return nil, nil
 	}
 	meta, err := topic.ReadMeta(fsys, path)

@@ -72,19 +72,23 @@ type GroupSummary struct {
 
 // Summarize totals the result of [Lag] by group.
 func Summarize(rows []GroupLag) (groups []GroupSummary) {
-	pids := map[int]bool{}
+	type process struct {
+		host string
+		pid  int
+	}
+	members := map[process]bool{}
 	for i, r := range rows {
 		if i == 0 || rows[i-1].Group != r.Group {
 			groups = append(groups, GroupSummary{Group: r.Group})
-			clear(pids)
+			clear(members)
 		}
 		if r.Member != nil && r.Member.PID > 0 {
-			pids[r.Member.PID] = true
+			members[process{r.Member.Host, r.Member.PID}] = true
 		}
 		g := &groups[len(groups)-1]
 		g.Partitions++
 		g.Lag += r.Lag
-		g.Members = len(pids)
+		g.Members = len(members)
 		g.Age = max(g.Age, Duration(r.AgeSeconds))
 	}
 	return groups

@@ -3,9 +3,11 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -15,9 +17,10 @@ type Overview struct {
 	Kind       string    `json:"kind"`
 	Topic      string    `json:"topic,omitempty"` // the name in record IDs
 	Records    uint64    `json:"records"`
-	Bytes      int64     `json:"bytes"` // before compression
+	Bytes      int64     `json:"bytes"` // before compression; on a cluster, as in [remote.State]
 	LastAppend time.Time `json:"last_append,omitzero"`
 	Audit      bool      `json:"audit,omitempty"`
+	Cluster    bool      `json:"cluster,omitempty"`
 	Partitions []Extent  `json:"partitions"` // including hidden ones
 	Groups     []Backlog `json:"groups"`
 }
@@ -43,24 +46,36 @@ type Backlog struct {
 // Describe returns the overview of the log at path, which s has open. With an error, the
 // result covers the partitions and groups that could be read.
 func Describe(ctx context.Context, path string, s *query.Source) (o Overview, err error) {
-	o = Overview{Kind: KindPartition, Partitions: []Extent{}, Groups: []Backlog{}}
+	o = Overview{Kind: KindPartition, Cluster: remote.IsURL(path), Partitions: []Extent{}, Groups: []Backlog{}}
 	add := func(log *reader.Log, e Extent) (err error) {
-		if e.Start, e.Next, err = log.Bounds(ctx); err != nil {
-			return err
-		}
-		info := log.Info()
 		var appended time.Time
-		if e.Bytes, _, appended = totalOf(info.Segments); appended.After(o.LastAppend) {
+		if stream := log.Remote(); stream != nil {
+			state, err := stream.State(ctx)
+			if err != nil {
+				return remote.Error("stat", log.Path(), err)
+			}
+			e.Start, e.Next, e.Bytes, appended = state.Start, state.Next, state.Bytes, appendTime(state.LastAppend)
+		} else if e.Start, e.Next, err = log.Bounds(ctx); err != nil {
+			return err
+		} else {
+			info := log.Info()
+			e.Bytes, _, appended = totalOf(info.Segments)
+			err = info.Err
+		}
+		if appended.After(o.LastAppend) {
 			o.LastAppend = appended
 		}
 		o.Records, o.Bytes, o.Partitions = o.Records+e.Next-e.Start, o.Bytes+e.Bytes, append(o.Partitions, e)
-		return info.Err
+		return err
 	}
 	inputs, err := s.Inputs() // also reloads topic.json
 	if t := s.Topic(); t != nil {
 		meta := t.Meta()
 		o.Kind, o.Topic, o.Audit = KindTopic, meta.Name, meta.Audit
 		for _, n := range meta.All() {
+			if errors.Is(err, remote.ErrUnavailable) {
+				break
+			}
 			p, partitionErr := t.Partition(n)
 			if partitionErr == nil {
 				partitionErr = add(p.Log(), Extent{Partition: n, Hidden: hiddenFrom(&meta, n)})
@@ -71,10 +86,13 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 		in := inputs[0]
 		if o.Topic, err = in.ID.Topic, add(in.Log, Extent{Partition: in.ID.Partition}); in.Log.Place().Bare {
 			o.Kind = KindFile
-		} else {
+		} else if !o.Cluster {
 			checkpoint, auditErr := readAudit(path)
 			o.Audit, err = checkpoint != nil, cmp.Or(err, auditErr)
 		}
+	}
+	if errors.Is(err, remote.ErrUnavailable) { // each further request would wait as long
+		return o, err
 	}
 
 	rows, lagErr := Lag(ctx, path, nil)
@@ -83,7 +101,9 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]
 		backlog, deadErr := BacklogOf(ctx, path, g.Group, own)
-		o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr)
+		if o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr); errors.Is(deadErr, remote.ErrUnavailable) {
+			break
+		}
 		for _, row := range own {
 			err = cmp.Or(err, row.Err) // the lag of that partition is unknown
 		}

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
@@ -93,7 +94,8 @@ type Log struct {
 	Segments   []Segment     `json:"segments"`
 	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
 	Problems   []Problem     `json:"problems,omitempty"`
-	Audit      *Audit        `json:"audit,omitempty"` // nil unless this is an audit log
+	Audit      *Audit        `json:"audit,omitempty"`  // nil unless this is an audit log
+	Stream     *Stream       `json:"stream,omitempty"` // nil unless the log is on a cluster
 	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
@@ -158,8 +160,8 @@ func (l *Log) addProblems(errs ...error) {
 }
 
 // Stat returns the status of the topic, partition or plain file at path. It fails
-// only if path cannot be opened or ctx is done. Other errors are part of the result,
-// in Log.Problems and Status.Errors.
+// only if path cannot be opened, its cluster is unavailable or ctx is done. Other errors
+// are part of the result, in Log.Problems and Status.Errors.
 func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 	o := opts.withDefaults()
 	meta, err := readTopic(o.fs, path)
@@ -168,7 +170,9 @@ func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 	}
 	s := &Status{Path: path, Partitions: []Partition{}}
 	var groupErr error
-	s.Groups, groupErr = Lag(ctx, path, o.Logger)
+	if s.Groups, groupErr = Lag(ctx, path, o.Logger); errors.Is(groupErr, remote.ErrUnavailable) {
+		return nil, groupErr
+	}
 	if meta == nil {
 		l, err := statLog(ctx, path, &o)
 		if err != nil {
@@ -183,6 +187,8 @@ func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 			switch {
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
+			case errors.Is(err, remote.ErrUnavailable): // each further partition would wait as long
+				return nil, err
 			case err != nil:
 				s.Errors = append(s.Errors, fmt.Errorf("partition %d: %w", n, err))
 			default:
@@ -227,6 +233,9 @@ func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
 		return nil, err
 	}
 	defer log.Close() // read-only
+	if stream := log.Remote(); stream != nil {
+		return statStream(ctx, path, stream)
+	}
 	info := log.Info()
 	for deadline := time.Now().Add(retryFor); ; {
 		l := describe(ctx, path, log, info)

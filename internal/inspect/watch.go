@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/topic"
@@ -98,7 +99,8 @@ func Watch(path string, opts *Options, notify func(path string, e Event)) (*Watc
 //
 // For a topic it returns each partition that grew, and a total. Otherwise it returns
 // each segment that grew, or the last segment if none did, and a total if several
-// did. A missing log is not an error: Sample reports an event and returns no rows.
+// did. A log on a cluster has no segments, so it has only a total. A missing log is not
+// an error: Sample reports an event and returns no rows.
 func (w *Watcher) Sample() ([]Growth, error) {
 	now := time.Now()
 	elapsed := now.Sub(w.sampled).Seconds()
@@ -132,7 +134,7 @@ func (w *Watcher) Sample() ([]Growth, error) {
 			g.Partition, g.Segment, g.Segments = &n, nil, 0
 			l.idle = &Growth{Size: g.Size, appended: g.appended}
 			partitions = append(partitions, g)
-			if g.Bytes > 0 {
+			if g.Bytes > 0 || g.Records != nil && *g.Records > 0 {
 				rows = append(rows, g)
 			}
 		} else if l.idle != nil {
@@ -148,7 +150,9 @@ func (w *Watcher) Sample() ([]Growth, error) {
 	for i := range rows {
 		g := &rows[i]
 		g.Time = now.UTC().Truncate(time.Millisecond)
-		g.AgeSeconds = max(0, now.Sub(g.appended).Seconds())
+		if !g.appended.IsZero() { // an empty log on a cluster has no time
+			g.AgeSeconds = max(0, now.Sub(g.appended).Seconds())
+		}
 		g.BytesPerSecond = float64(g.Bytes) / elapsed
 		if g.Records != nil {
 			g.RecordsPerSecond = new(float64(*g.Records) / elapsed)
@@ -189,6 +193,9 @@ type watchedLog struct {
 	baseline bool // last can be compared with the next sample
 	last     watchedSegment
 	idle     *Growth // its share of a topic's total while it cannot be sampled
+
+	stream remote.Log   // on a cluster, which uses only idle of the above; nil without a baseline
+	state  remote.State // of stream at the last sample
 }
 
 type watchedSegment struct {
@@ -201,6 +208,9 @@ type watchedSegment struct {
 // sample returns the growth of the segments, without rates. It returns no rows on
 // the first call, or after the partition directory was missing or replaced.
 func (l *watchedLog) sample(fsys vfs.FS, path string, now time.Time) (rows []Growth, replaced bool, err error) {
+	if remote.IsURL(path) {
+		return l.sampleStream(path)
+	}
 	if replaced, err = l.list(fsys, path, now); err != nil {
 		// A rotated plain file is often missing briefly. Its successor counts as growth.
 		l.baseline, l.cached = l.baseline && l.store.Place.Bare, false
