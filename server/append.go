@@ -2,14 +2,12 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,6 +15,7 @@ import (
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -34,23 +33,57 @@ type stored struct {
 	Count      uint64   `json:"count"`
 	Keyless    uint64   `json:"keyless,omitempty"`
 	Partitions []stored `json:"partitions,omitempty"`
+	Runs       []run    `json:"runs,omitempty"` // nil if the offsets are consecutive
+}
+
+// run is a range of consecutive offsets.
+type run struct {
+	First uint64 `json:"first"`
+	Count uint64 `json:"count"`
 }
 
 // add counts a record. The records of one partition must be added in order.
 func (s *stored) add(id topic.ID, inTopic bool) {
-	if s.Count++; !inTopic {
-		s.First = cmp.Or(s.First, &id.Offset)
+	if !inTopic {
+		s.addOffset(id.Offset)
 		return
 	}
+	s.Count++
 	i, found := slices.BinarySearchFunc(s.Partitions, id.Partition, func(p stored, n int) int { return *p.Partition - n })
 	if !found {
-		s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition), First: new(id.Offset)})
+		s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition)})
 	}
-	s.Partitions[i].Count++
+	s.Partitions[i].addOffset(id.Offset)
 }
 
-func (s *Server) appendRecords(c *call) error {
+// addOffset counts a record of one partition. On a cluster, the records of other producers
+// can come between the batches of one request.
+func (s *stored) addOffset(offset uint64) {
+	if s.First == nil {
+		s.First = new(offset)
+	}
+	if s.Runs == nil && offset != *s.First+s.Count {
+		s.Runs = []run{{*s.First, s.Count}}
+	}
+	if s.Count++; s.Runs == nil {
+		return
+	}
+	if last := &s.Runs[len(s.Runs)-1]; offset == last.First+last.Count {
+		last.Count++
+	} else {
+		s.Runs = append(s.Runs, run{offset, 1})
+	}
+}
+
+func (s *Server) appendRecords(c *call) (err error) {
 	a := &ingest.Appender{Key: c.field("key")}
+	var result stored
+	defer func() {
+		if err != nil && c.status == 0 && (result.Count > 0 || a.Result.Unknown || errors.Is(err, remote.ErrUnavailable)) {
+			e := classify(err)
+			e.Stored, e.Unknown, err = &result, a.Result.Unknown, e
+		}
+	}()
 	if expect := c.number("expect", 0, 0, math.MaxInt64); c.has("expect") {
 		a.Expect = &expect
 	}
@@ -81,6 +114,9 @@ func (s *Server) appendRecords(c *call) error {
 		if c.has("key") || c.has("partition") {
 			return failure(http.StatusNotFound, "no topic is named %q; create it with 'jlq topic create'", c.req.PathValue("log"))
 		}
+		if store, _, err := remote.Find(s.catalog.dir); err == nil { // without a log, the check lacks this limit
+			a.Options.MaxRecordBytes = min(store.MaxBytes(), jsonl.DefaultMaxBytes)
+		}
 		if err := a.CheckWhole("body", body); err != nil {
 			return c.invalidLine(err)
 		}
@@ -99,7 +135,6 @@ func (s *Server) appendRecords(c *call) error {
 		return failure(http.StatusBadRequest, "%s is a topic, so expect requires partition", l.name)
 	}
 
-	var result stored
 	a.Ack = func(ids []topic.ID) error {
 		for _, id := range ids {
 			if c.has("partition") {
@@ -130,15 +165,13 @@ func (s *Server) appendRecords(c *call) error {
 	if err = l.write(&s.opts, store); needsReopen(err) && result.Count == 0 && !a.Result.Unknown {
 		err = l.write(&s.opts, store)
 	}
-	switch result.Keyless = a.Result.Keyless; {
-	case err == nil:
-		return c.reply(result)
-	case result.Count > 0 || a.Result.Unknown:
-		e := classify(err)
-		e.Stored, e.Unknown = &result, a.Result.Unknown
-		return e
+	if errors.Is(err, partition.ErrNoKey) && s.catalog.cluster { // a signing key would not help
+		return failure(http.StatusConflict, "%v", err)
 	}
-	return c.invalidLine(err)
+	if result.Keyless = a.Result.Keyless; err != nil {
+		return c.invalidLine(err)
+	}
+	return c.reply(result)
 }
 
 // invalidLine adds the line and column to an [*ingest.InvalidError]. It returns other errors unchanged.
@@ -167,21 +200,27 @@ func (c *call) invalidLine(err error) error {
 
 // create creates an empty log, unless another request has just done so.
 func (c *catalog) create(name string, expect *uint64) error {
-	c.creating.Lock()
-	defer c.creating.Unlock()
+	if !c.cluster { // a stream is created atomically
+		c.creating.Lock()
+		defer c.creating.Unlock()
+	}
 	l, err := c.acquire(name)
 	if err == nil {
 		c.release(l)
 		return nil
+	} else if errors.Is(err, remote.ErrUnavailable) {
+		return err
 	}
 	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
 	unfinished := errors.Is(err, partition.ErrNotLog)
-	// Other names with a dot could be taken for the index or the groups of a plain file.
-	if topic.CheckName(name) != nil || strings.Contains(name, ".") && !foreign.LinesName(name) {
+	if err := topic.CheckName(name); err != nil && c.cluster {
+		return fmt.Errorf("cannot create the log: %w", err)
+	} else if err != nil || !c.cluster && strings.Contains(name, ".") && !foreign.LinesName(name) {
+		// Other names with a dot could be taken for the index or the groups of a plain file.
 		return failure(http.StatusBadRequest, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
 	}
-	path := filepath.Join(c.dir, name)
-	if entries, err := os.ReadDir(path); len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	path := remote.Join(c.dir, name)
+	if entries, err := os.ReadDir(path); !c.cluster && (len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return failure(http.StatusConflict, "cannot create a log named %q, because another file has that name", name)
 	}
 	if err := refuseLinks(path); err != nil {

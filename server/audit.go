@@ -3,19 +3,26 @@ package server
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
+
+var errClusterAudit = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", remote.ErrNeedsFiles)
 
 func (s *Server) verifyAudit(c *call) error {
 	const maxProblems = 100
 	l, err := c.openLog()
 	if err != nil {
 		return err
+	}
+	if s.catalog.cluster {
+		return errClusterAudit
 	}
 	report, err := audit.Verify(c.ctx, l.path, &audit.VerifyOptions{UseLogKey: true})
 	if err != nil && !errors.Is(err, audit.ErrMismatch) {
@@ -45,6 +52,9 @@ func (s *Server) proof(c *call) error {
 	l, err := c.openRange(position)
 	if err != nil {
 		return err
+	}
+	if s.catalog.cluster {
+		return errClusterAudit
 	}
 	rec, err := l.source.Get(c.ctx, &query.Query{Range: position}, nil)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -61,6 +62,12 @@ func classify(err error) *apiError {
 	switch {
 	case errors.Is(err, context.Canceled):
 		e.status = statusClientClosed
+	case errors.Is(err, remote.ErrUnavailable):
+		e.status = http.StatusServiceUnavailable
+	case errors.Is(err, remote.ErrNeedsFiles):
+		e.status = http.StatusUnprocessableEntity
+	case errors.Is(err, remote.ErrTooLarge):
+		e.status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, query.ErrNoPartition):
 		return with(http.StatusBadRequest, "use a record ID such as orders-0@42")
 	case errors.Is(err, topic.ErrName):

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 )
 
 // counters counts the finished requests.
@@ -58,7 +60,7 @@ func (e *exposition) sample(suffix string, value any, labels ...string) {
 
 func (s *Server) metrics(c *call) error {
 	all, err := s.statusOfAll(c.ctx)
-	if err != nil {
+	if err != nil && !errors.Is(err, remote.ErrUnavailable) { // jlq_log_up reports an outage
 		return err
 	}
 	var e exposition

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/alert"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 )
 
 // maxLagSamples is an hour at the default interval.
@@ -40,7 +41,8 @@ func (s *Server) monitor() {
 	for failing := false; s.life.Err() == nil; {
 		now := time.Now()
 		all, err := s.statusOfAll(s.life)
-		if err == nil {
+		// In an outage every log has an error, so its alerts show that and keep their state.
+		if err == nil || errors.Is(err, remote.ErrUnavailable) {
 			s.history.add(now, all)
 			var groups []alert.Group
 			failed := map[string]error{}
@@ -55,7 +57,8 @@ func (s *Server) monitor() {
 				}
 			}
 			s.alerts.Update(now, groups, failed)
-		} else if !failing && s.life.Err() == nil {
+		}
+		if err != nil && !failing && s.life.Err() == nil {
 			s.opts.Logger.Warn("rates and alerts are not being updated", "error", err)
 		}
 		failing = err != nil
@@ -83,6 +86,12 @@ func (h *history) add(now time.Time, all []logStatus) {
 			key := groupKey{l.Name, backlog.Group}
 			samples := append(h.lag[key], lagSample{now.UTC().Truncate(time.Millisecond), backlog.Lag})
 			lags[key] = samples[max(0, len(samples)-maxLagSamples):]
+		}
+	}
+	// A log that could not be read may still have its groups.
+	for key, samples := range h.lag {
+		if lags[key] == nil && slices.ContainsFunc(all, func(l logStatus) bool { return l.Name == key.log && l.Error != "" }) {
+			lags[key] = samples
 		}
 	}
 	h.measured, h.growth, h.lag = now, growths, lags

@@ -85,6 +85,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/log"}]
     get:
       summary: Get segments, record sizes, the audit checkpoint and problems
+      description: On a cluster, each partition has a `stream` with its leader and replicas, and no segments or record sizes.
       operationId: stat
       responses:
         "200": {description: The output of `jlq stat --json`., content: {application/json: {schema: {type: object}}}}
@@ -137,6 +138,9 @@ paths:
         The body is one JSON value per line, optionally with `Content-Encoding: gzip`. The response is sent once
         all records are durable. If a line is invalid, the status is 400 and nothing is stored. A log that does not
         exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
+
+        On a cluster, a new log is always a partition, and only each batch of up to 1,000 records is atomic. The records
+        of other producers can come between batches; see `runs`. A record above the cluster's `max_payload` gives 413.
       parameters:
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
@@ -541,9 +545,9 @@ components:
     Error:
       description: |
         400 invalid request or record, 401 no valid token, 403 change or origin not allowed, 404 not found,
-        408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body too large,
-        415 unknown content encoding, 422 the log's records do not allow the request, 429 too many requests,
-        500 damage or I/O error, 503 shutting down, 507 disk full.
+        408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body or record too large,
+        415 unknown content encoding, 422 the log's records do not allow the request or it needs local files,
+        429 too many requests, 500 damage or I/O error, 503 shutting down or cluster unavailable, 507 disk full.
       content:
         application/json:
           schema:
@@ -571,9 +575,10 @@ components:
         first: {type: integer, description: The offset of the first record. Omitted for a topic.}
         count: {type: integer}
         keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
+        runs: {$ref: "#/components/schemas/Runs"}
         partitions:
           type: array
-          description: Only for a topic. The records of each partition are consecutive.
+          description: Only for a topic. The records of a partition are consecutive unless it has `runs`.
           items:
             type: object
             required: [partition, first, count]
@@ -581,6 +586,16 @@ components:
               partition: {type: integer}
               first: {type: integer}
               count: {type: integer}
+              runs: {$ref: "#/components/schemas/Runs"}
+    Runs:
+      type: array
+      description: The ranges of offsets that the records got, in order. Omitted if there is only one, as always in a local log.
+      items:
+        type: object
+        required: [first, count]
+        properties:
+          first: {type: integer}
+          count: {type: integer}
     Entry:
       type: object
       required: [id, partition, offset, size, data]
@@ -611,10 +626,11 @@ components:
         kind: {type: string, enum: [topic, partition, file]}
         topic: {type: string, description: "The topic name in record IDs, if any."}
         records: {type: integer}
-        bytes: {type: integer, description: The size of the records before compression.}
+        bytes: {type: integer, description: "The size of the records before compression. On a cluster, what one replica stores."}
         records_per_second: {type: number, description: The append rate between the last two measurements.}
         last_append: {type: string, format: date-time}
         audit: {type: boolean}
+        cluster: {type: boolean, description: The log is on a cluster.}
         error: {type: string, description: Why the other values are incomplete.}
         partitions:
           type: array

@@ -106,6 +106,9 @@ type Server struct {
 
 // New returns a server for path: a topic, a partition, a JSON-lines file, or a directory
 // that contains such logs. It locks and changes nothing until a request does.
+//
+// path may also be a result of [example.com/jlq/cluster.Cluster.Path], for one log or, with an
+// empty name, for all. Close the server before the cluster. Options.SigningKey must be nil.
 func New(path string, opts *Options) (*Server, error) {
 	o := *cmp.Or(opts, &Options{})
 	if err := checkTokens(o.Token, o.ReadToken); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 )
 
 // logStatus is an overview with the name and rate that only the server knows.
@@ -28,27 +29,40 @@ func (s *Server) status(ctx context.Context, l *openLog) logStatus {
 	if err != nil {
 		status.Error = err.Error()
 	}
+	if s.catalog.cluster && isReplaced(err) {
+		s.catalog.forget(l)
+	}
 	return status
 }
 
-// statusOfAll describes all logs, including those that cannot be opened.
+// statusOfAll describes all logs, including those that cannot be opened. If a cluster is
+// unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
-	names, err := s.catalog.names()
+	names, outage := s.catalog.names()
+	if outage != nil && !errors.Is(outage, remote.ErrUnavailable) {
+		return nil, outage
+	}
 	all := []logStatus{}
 	for _, name := range names {
-		if l, err := s.catalog.acquire(name); err == nil {
+		if ctx.Err() != nil {
+			break
+		}
+		l, err := (*openLog)(nil), outage // otherwise each log would wait for its own timeout
+		if err == nil {
+			l, err = s.catalog.acquire(name)
+		}
+		if err == nil {
 			all = append(all, s.status(ctx, l))
 			s.catalog.release(l)
 		} else if classify(err).status != http.StatusNotFound {
-			kind, info, _ := s.catalog.identify(name) // err has the cause
-			if kind == "" && info != nil && info.IsDir() {
-				kind = inspect.KindPartition // or a topic whose directory cannot be read
-			}
-			empty := inspect.Overview{Kind: cmp.Or(kind, inspect.KindFile), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+			empty := inspect.Overview{Kind: s.catalog.kindOf(name), Cluster: s.catalog.cluster, Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
+			if s.catalog.only != "" && errors.Is(err, remote.ErrUnavailable) {
+				outage = err
+			}
 		}
 	}
-	return all, cmp.Or(err, context.Cause(ctx))
+	return all, cmp.Or(context.Cause(ctx), outage)
 }
 
 func (s *Server) listLogs(c *call) error {

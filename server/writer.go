@@ -7,6 +7,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/ingest"
 	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -34,6 +35,9 @@ type destination struct {
 // that the server does not lock out the commands of jlq.
 func (o *Options) writeOptions(path string) (partition.Options, error) {
 	opts := partition.Options{Shared: true, LockWait: o.lockWait, NoCreate: true, Logger: o.Logger}
+	if remote.IsURL(path) { // a cluster has no audit logs
+		return opts, nil
+	}
 	signed, err := audit.Enabled(path)
 	if signed {
 		opts.SigningKey = o.SigningKey
@@ -125,6 +129,11 @@ func (l *openLog) openDestination(o *Options, config partition.Config) (*destina
 // close closes d, unless another request has done so.
 func (w *writer) close(d *destination) error {
 	w.stats() // saves the final counts
+	return w.discard(d)
+}
+
+// discard is close without the statistics, which wait for a cluster that is unavailable.
+func (w *writer) discard(d *destination) error {
 	w.mu.Lock()
 	if w.open != d {
 		d = nil

@@ -37,6 +37,9 @@ consume, reset groups and change partitions. The server appends as a --shared wr
 an fsync before each response. With --signing-key it can append to audit logs, and new logs
 become audit logs.
 
+DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
+serve the same cluster. While it is unavailable, requests fail with status 503.
+
 An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients
 can address the server by IP address, as localhost, by a name in its certificate, or by
 --allow-host.

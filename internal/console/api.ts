@@ -53,6 +53,7 @@ declare namespace API {
     records_per_second: number;
     last_append?: string;
     audit?: boolean;
+    cluster?: boolean;
     error?: string;
     partitions: Partition[];
     groups: Group[];
@@ -60,8 +61,10 @@ declare namespace API {
   type Stat = {
     partition?: number;
     partitions?: Stat[];
+    records: number;
     bytes: number;
     index_bytes: number;
+    stream?: { name: string; leader?: string; replicas: number; current_replicas: number; last_append?: string };
     sizes?: { p50: number; p99: number; max: number };
     problems?: string[];
     audit?: { origin: string; first: number; next: number; time: string };

@@ -10,6 +10,7 @@ import { groupsTab, groupTab } from "./groups.js";
 import { kindBadges } from "./overview.js";
 import { partitionsTab } from "./partitions.js";
 import { segmentsTab } from "./segments.js";
+import { streamsTab } from "./streams.js";
 
 /** @param {string} name @param {string[]} path below the log @param {AbortSignal} signal */
 export async function logPage(name, [tab = "", group], signal) {
@@ -19,7 +20,9 @@ export async function logPage(name, [tab = "", group], signal) {
     { path: "", label: "Records", render: explorer },
     { path: "groups", label: "Groups", render: group ? groupTab.bind(null, group) : groupsTab },
     ...(log.kind === "topic" ? [{ path: "partitions", label: "Partitions", render: partitionsTab }] : []),
-    { path: "segments", label: "Segments", render: segmentsTab },
+    log.cluster
+      ? { path: "streams", label: "Streams", render: streamsTab }
+      : { path: "segments", label: "Segments", render: segmentsTab },
     ...(log.audit ? [{ path: "audit", label: "Audit", render: auditTab }] : []),
   ];
   const links = tabs.map(({ path, label }) =>

@@ -5,7 +5,7 @@ import { bytes, number, rate, sum, time } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 
 /** @param {API.Log} log */
-export const kindBadges = (log) => [badge(log.kind), log.audit && badge("audit", "good")];
+export const kindBadges = (log) => [badge(log.kind), log.cluster && badge("cluster"), log.audit && badge("audit", "good")];
 
 /** @param {number} count */
 export const deadLetters = (count) => (count ? badge(number(count), "bad") : "0");
@@ -42,14 +42,15 @@ export function overviewPage(signal) {
             ">Dead letters": (log) => (log.groups.length ? deadLetters(sum(log.groups, (group) => group.dead_letters)) : "–"),
             ">Last append (UTC)": (log) => time(log.last_append),
           },
-          empty("No logs yet", "Create one in the served directory with ", h("code", {}, "jlq append"), "."),
+          empty("No logs yet", "Create one in the served directory or cluster with ", h("code", {}, "jlq append"), "."),
         ),
       ),
-      h(
-        "p",
-        "muted",
-        "A served directory shows only topics, partitions, .jsonl, .ndjson and .records files, and .log files that start with a JSON object.",
-      ),
+      !logs.some((log) => log.cluster) &&
+        h(
+          "p",
+          "muted",
+          "A served directory shows only topics, partitions, .jsonl, .ndjson and .records files, and .log files that start with a JSON object.",
+        ),
     ];
   });
   return h("div", "page", content);
