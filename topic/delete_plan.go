@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/partition"
 )
@@ -89,6 +90,9 @@ func (e *RefusedError) Error() string {
 
 // PlanDelete is a dry run of [Delete]. It takes no lock and changes nothing.
 func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
+	if remote.IsURL(dir) {
+		return DeletePlan{}, remote.Error("delete", dir, remote.ErrNeedsFiles)
+	}
 	o := opts.withDefaults()
 	m, err := ReadMeta(o.fs(), dir)
 	if err != nil {
