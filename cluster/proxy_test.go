@@ -1,0 +1,268 @@
+package cluster_test
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/cluster"
+	"example.com/jlq/group"
+	"example.com/jlq/internal/natstest"
+	"example.com/jlq/partition"
+)
+
+// verdict is what a proxy does with one frame of the NATS protocol.
+type verdict int
+
+const (
+	pass verdict = iota
+	drop
+	cut // drop the frame and close the connection
+)
+
+// proxy relays the frames between clients and a single server.
+type proxy struct {
+	address string
+	rule    atomic.Pointer[func(frame []byte) verdict]
+}
+
+// listen serves each connection to a new loopback port until t ends, and returns its URL.
+// serve must return when its connection is closed.
+func listen(t *testing.T, serve func(net.Conn)) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			defer conn.Close()
+			running.Go(func() { serve(conn) })
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+	})
+	return "nats://" + listener.Addr().String()
+}
+
+func startProxy(t *testing.T, node *natstest.Node) *proxy {
+	p := &proxy{}
+	p.address = listen(t, func(client net.Conn) {
+		server, err := net.Dial("tcp", strings.TrimPrefix(node.Address, "nats://"))
+		if err != nil {
+			client.Close()
+			return
+		}
+		var both sync.WaitGroup
+		both.Go(func() { p.relay(server, client) })
+		both.Go(func() { p.relay(client, server) })
+		both.Wait()
+	})
+	return p
+}
+
+func (p *proxy) relay(to, from net.Conn) {
+	defer to.Close()
+	defer from.Close()
+	for r := bufio.NewReader(from); ; {
+		frame, err := r.ReadBytes('\n')
+		if err != nil {
+			return
+		}
+		// The last word of these operations is the size of the payload that follows.
+		if words := strings.Fields(string(frame)); strings.HasSuffix(words[0], "PUB") || strings.HasSuffix(words[0], "MSG") {
+			size, _ := strconv.Atoi(words[len(words)-1])
+			payload := make([]byte, size+len("\r\n"))
+			if _, err := io.ReadFull(r, payload); err != nil {
+				return
+			}
+			frame = append(frame, payload...)
+		}
+		if rule := p.rule.Load(); rule != nil {
+			switch (*rule)(frame) {
+			case drop:
+				continue
+			case cut:
+				return
+			}
+		}
+		if _, err := to.Write(frame); err != nil {
+			return
+		}
+	}
+}
+
+// once applies v to the next frame that contains text, after it calls meanwhile. It returns
+// a function that reports whether that has happened.
+func (p *proxy) once(text string, v verdict, meanwhile func()) (happened func() bool) {
+	var used, done atomic.Bool
+	p.rule.Store(new(func(frame []byte) verdict {
+		if !bytes.Contains(frame, []byte(text)) || used.Swap(true) {
+			return pass
+		}
+		meanwhile()
+		done.Store(true)
+		return v
+	}))
+	return done.Load
+}
+
+// recordAck identifies the acknowledgement of an append.
+const recordAck = `{"stream":"jlq~orders~0",`
+
+func TestLostMessages(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		batch   int // selects the size: 1 record for batch 0, and 20 for batch 1
+		text    string
+		verdict verdict
+	}{
+		"reply to a record":       {0, recordAck, drop},
+		"reply to a batch":        {1, recordAck, drop},
+		"reply and connection":    {1, recordAck, cut},
+		"record":                  {0, `"i":0}`, drop},
+		"first record of a batch": {1, `"i":0}`, drop},
+		"middle of a batch":       {1, `"i":10}`, drop},
+		"commit of a batch":       {1, `"i":19}`, drop},
+		"connection in a batch":   {1, `"i":10}`, cut},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			node := natstest.Start(t, 1).Nodes[0]
+			network := startProxy(t, node)
+			rival := open(t, connect(t, node.Address, cluster.Options{}).Path("orders"), nil)
+			p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)
+			var books ledger
+			rivalErr := make(chan error, 1)
+			network.once(c.text, c.verdict, func() { rivalErr <- books.append(rival, "rival", 3) })
+			require.NoError(t, books.append(p, "first", c.batch))
+			require.NoError(t, <-rivalErr)
+
+			// AppendAt must not mistake its own batch for a conflict.
+			id := batchID{"second", c.batch}
+			_, next := rival.Bounds()
+			happened := network.once(c.text, c.verdict, func() {})
+			require.NoError(t, p.AppendAt(next, id.records()...))
+			await(t, "the fault", happened)
+			books.ack(id, next)
+			books.check(t, contents(t, rival))
+		})
+	}
+}
+
+// AppendAt must not mistake an equal batch of a rival for its own.
+func TestLostAppendAtLosesToRival(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	rival := open(t, connect(t, node.Address, cluster.Options{}).Path("orders"), nil)
+	p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)
+	rivalErr := make(chan error, 1)
+	network.once(string(record(2)), drop, func() { rivalErr <- rival.AppendAt(0, records(0, 3)...) })
+	as[*partition.ConflictError](t, p.AppendAt(0, records(0, 3)...))
+	require.NoError(t, <-rivalErr)
+	require.Equal(t, records(0, 3), contents(t, p))
+}
+
+func TestLostReplyToReader(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	fill(t, open(t, connect(t, node.Address, cluster.Options{}).Path("orders"), nil), 0, 100)
+	for _, v := range []verdict{drop, cut} {
+		happened := network.once(string(record(50)), v, func() {})
+		require.Equal(t, records(0, 100), contents(t, openReader(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)))
+		require.True(t, happened())
+	}
+}
+
+func TestLostRepliesToGroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for many retries")
+	}
+	t.Parallel()
+	network := startProxy(t, natstest.Start(t, 1).Nodes[0])
+	path := connect(t, network.address, cluster.Options{Lease: time.Hour}).Path("orders")
+	fill(t, open(t, path, nil), 0, 10)
+
+	// This rule drops the reply to the first attempt of every commit, lease and dead letter.
+	write := regexp.MustCompile(`(?s)^HPUB \S+ (\S+) .*Jlq-Write: (\w+)`)
+	var attempted, lost sync.Map
+	var dropped atomic.Bool
+	network.rule.Store(new(func(frame []byte) verdict {
+		if m := write.FindStringSubmatch(string(frame)); m != nil {
+			if _, again := attempted.LoadOrStore(m[2], true); !again {
+				lost.Store(m[1], true)
+			}
+		} else if words := strings.Fields(string(frame)); len(words) > 1 {
+			if _, ok := lost.Load(words[1]); ok {
+				dropped.Store(true)
+				return drop
+			}
+		}
+		return pass
+	}))
+	g := openGroup(t, path, &group.Options{CommitEvery: -1})
+	m := join(t, g)
+	var got []int
+	for msg, err := range m.MessagesToEnd(deadline(t)) {
+		require.NoError(t, err)
+		require.Equal(t, 1, msg.Attempts)
+		if got = append(got, int(msg.Offset)); msg.Offset == 3 {
+			msg.Dead(io.ErrUnexpectedEOF)
+		} else {
+			msg.Ack()
+		}
+	}
+	require.Equal(t, span(0, 10), got)
+	require.NoError(t, m.Close())
+	require.True(t, dropped.Load())
+	l := lag(t, g)
+	require.EqualValues(t, 10, l.Committed)
+	require.Nil(t, l.Member)
+	require.Len(t, contents(t, openReader(t, g.DeadPath(0), nil)), 1)
+}
+
+func TestUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	direct := open(t, connect(t, node.Address, cluster.Options{}).Path("orders"), nil)
+	p := openHasty(t, network.address)
+
+	// The server stores the batch, and then none of its replies arrives.
+	var stored atomic.Bool
+	network.rule.Store(new(func(frame []byte) verdict {
+		if bytes.Contains(frame, []byte(recordAck)) {
+			stored.Store(true)
+		}
+		if stored.Load() && bytes.Contains(frame, []byte("MSG ")) {
+			return drop
+		}
+		return pass
+	}))
+	var err error
+	await(t, "an attempt that reaches the server", func() bool {
+		_, err = p.AppendBatch(records(0, 5))
+		require.ErrorIs(t, err, cluster.ErrUnavailable)
+		return as[*partition.BatchError](t, err).Unknown
+	})
+	require.ErrorContains(t, err, "may have been stored")
+	await(t, "the batch", stored.Load)
+	require.Equal(t, records(0, 5), contents(t, direct))
+}
