@@ -10,6 +10,8 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // hold keeps a consumer group of a local source at the position of the destination, until
@@ -44,6 +46,10 @@ func (j *job) hold() (stop func()) {
 		j.mu.Lock()
 		at := maps.Clone(j.at)
 		j.mu.Unlock()
+		if place.Topic != "" && place.Partition >= 0 {
+			// A group holds every partition of its topic, so it skips those that are not copied.
+			at = j.withOthers(place, at[0])
+		}
 		// A mirror that could not start must not block retention.
 		release := last && !existed && !j.started.Load()
 		if saved != nil && maps.Equal(at, saved) && !release {
@@ -55,20 +61,8 @@ func (j *job) hold() (stop func()) {
 				return nil
 			}
 			f.Register(name) // without an entry, it holds every record
-			if place.Partition >= 0 {
-				// The source is one partition, so the rest of its topic must not be held.
-				now, err := offsets.Locate(j.fs, j.from)
-				if err != nil {
-					return err
-				}
-				for i := range now.Partitions {
-					if i != place.Partition {
-						f.Set(name, place.Key(i), offsets.Entry{Next: offsets.MaxNext})
-					}
-				}
-			}
 			for i, p := range at {
-				key := place.Key(max(i, place.Partition))
+				key := place.Key(i)
 				e, _ := f.Lookup(name, key)
 				f.Set(name, key, offsets.Entry{Next: p.next, Gen: e.Gen})
 			}
@@ -102,4 +96,26 @@ func (j *job) hold() (stop func()) {
 		running.Wait()
 		update(true)
 	}
+}
+
+// withOthers returns own as the position of the partition at place, and the end of each other
+// partition of its topic. It omits those that it cannot read, so they stay held.
+func (j *job) withOthers(place offsets.Place, own position) map[int]position {
+	at := map[int]position{}
+	if own != (position{}) {
+		at[place.Partition] = own
+	}
+	m, _ := topic.ReadMeta(j.fs, place.Dir)
+	for _, i := range m.All() {
+		if i == place.Partition {
+			continue
+		}
+		if log, err := reader.Open(topic.PartitionPath(place.Dir, i), &reader.Options{FS: j.fs}); err == nil {
+			if _, next, err := log.Bounds(context.Background()); err == nil {
+				at[i] = position{next, next}
+			}
+			_ = log.Close() // it was only read
+		}
+	}
+	return at
 }

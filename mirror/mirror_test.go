@@ -305,14 +305,12 @@ func TestHold(t *testing.T) {
 	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 20}}, holds(t, from))
 
 	add(t, from, opts, 30, 50)
-	add(t, other, opts, 30, 30)
-	c, err := load(nil, other)
-	require.NoError(t, err)
-	require.EqualValues(t, 30, c.Start, "the rest of the topic is not held")
+	add(t, other, opts, 30, 0)
 	r, err = Copy(t.Context(), from, to, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 30, r.Records)
 	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 50}}, holds(t, from))
+	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 30}}, holds(t, other))
 }
 
 func TestReadOnlySource(t *testing.T) {

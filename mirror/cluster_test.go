@@ -1,0 +1,120 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/cluster"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+func TestCluster(t *testing.T) {
+	c, err := cluster.Connect(natstest.Start(t, 1).Address(), nil)
+	require.NoError(t, err)
+	defer c.Close()
+
+	t.Run("audit topic", func(t *testing.T) {
+		from, to := paths(t)
+		opts := auditTopic(t, from, partHashes*merkle.TileWidth+300) // two parts of audit.tiles1
+		_, err := topic.Hide(from, 2, topic.Producers, nil)
+		require.NoError(t, err)
+		first, second := c.Path("first"), c.Path("second")
+		mustCopy(t, from, first)
+		mustCopy(t, first, second)
+		mustCopy(t, second, to)
+		requireSigned(t, from, to, opts.SigningKey)
+
+		up, down := follow(t, from, first, Options{}), follow(t, first, to, Options{})
+		_, err = topic.AddPartitions(from, 1, &topic.Options{Partition: *opts})
+		require.NoError(t, err)
+		add(t, topic.PartitionPath(from, 0), opts, 10, 0)
+		add(t, topic.PartitionPath(from, 3), opts, 10, 0)
+		want, err := audit.Checkpoint(from)
+		require.NoError(t, err)
+		eventually(t, func() bool { got, _ := audit.Checkpoint(to); return bytes.Equal(want, got) })
+		for _, wait := range []func(bool) (Result, error){up, down} {
+			_, err = wait(true)
+			require.ErrorIs(t, err, context.Canceled)
+		}
+		requireSame(t, nil, from, to)
+		requireSigned(t, from, to, opts.SigningKey)
+		add(t, topic.PartitionPath(to, 0), opts, 1, 0)
+	})
+
+	t.Run("resume", func(t *testing.T) {
+		from, restored := paths(t)
+		opts := &partition.Options{SigningKey: newKey(t)}
+		add(t, from, opts, 7, 7)
+		add(t, from, opts, 2500, 0)
+		to := c.Path("resume")
+		for _, want := range []uint64{1000, 1000, 500} {
+			ctx, cancel := context.WithCancel(t.Context())
+			r, _ := Copy(ctx, from, to, &Options{Progress: func(Result) { cancel() }})
+			require.Equal(t, want, r.Records)
+			if _, err := merkle.ReadCheckpoint(vfs.OS, to); r.Behind > 0 {
+				require.ErrorIs(t, err, merkle.ErrNotAudit)
+			}
+			// A copy of the unfinished copy gets the trimmed hashes later.
+			mustCopy(t, to, restored)
+		}
+		require.Zero(t, mustCopy(t, from, to))
+		mustCopy(t, to, restored)
+		requireSigned(t, from, restored, opts.SigningKey)
+	})
+
+	t.Run("any bytes", func(t *testing.T) {
+		from, restored := paths(t)
+		require.NoError(t, os.WriteFile(from+".jsonl", []byte(oddLines+strings.Repeat("x", 2<<20)+"\n"), 0o600))
+		r, err := Copy(t.Context(), from+".jsonl", c.Path("bytes"), nil)
+		require.ErrorIs(t, err, partition.ErrTooLarge)
+		require.ErrorContains(t, err, "record 5 ")
+		require.EqualValues(t, 5, r.Records)
+		mustCopy(t, c.Path("bytes"), restored)
+		got, err := load(nil, restored)
+		require.NoError(t, err)
+		require.Equal(t, oddLines, got.Lines)
+
+		log, err := remote.Open(c.Path("bytes"))
+		require.NoError(t, err)
+		_, err = log.Append(nil, [][]byte{[]byte("{\n}")})
+		require.NoError(t, err)
+		r, err = Copy(t.Context(), c.Path("bytes"), restored, nil)
+		require.ErrorIs(t, err, jsonl.ErrNewline)
+		require.Zero(t, r.Records)
+	})
+
+	t.Run("diverged", func(t *testing.T) {
+		from, other := paths(t)
+		add(t, from, nil, 10, 0)
+		to := c.Path("diverged")
+		_, err := Copy(t.Context(), from, to, &Options{batch: 5, Progress: func(Result) {
+			if log, err := remote.Open(to); err == nil {
+				_, _ = log.Append(nil, [][]byte{[]byte("{}")})
+			}
+		}})
+		requireDiverged(t, err, "another writer appended to it at offset 5")
+		_, err = Copy(t.Context(), from, to, nil)
+		requireDiverged(t, err, "the records at offset 5 differ")
+		_, err = Copy(t.Context(), to, to+"/", nil)
+		require.ErrorContains(t, err, "the same log")
+
+		require.NoError(t, topic.Create(other, 1, nil))
+		_, err = Copy(t.Context(), other, to, nil)
+		requireDiverged(t, err, "is not a topic")
+		mustCopy(t, other, c.Path("topic"))
+		_, err = Copy(t.Context(), from, c.Path("topic"), nil)
+		require.ErrorIs(t, err, partition.ErrTopic)
+	})
+}
