@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -51,9 +50,6 @@ func again(do func() error) (err error) {
 // missing. They hold locks and nothing that has to survive, so they are not
 // synced.
 func mkdirs(fsys vfs.FS, perm fs.FileMode, dirs ...string) error {
-	if remote.IsURL(dirs[0]) {
-		return nil // a cluster has no directories
-	}
 	for _, dir := range dirs {
 		if err := fsys.Mkdir(dir, perm); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err

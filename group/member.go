@@ -110,7 +110,10 @@ func (m *Member) appear() (err error) {
 	g, dir := m.g, m.g.membersDir()
 	var ship *membership
 	err = again(func() (err error) {
-		if err = mkdirs(g.inherit(), g.opts.dirMode(), parents(dir, 3)...); err == nil {
+		if !g.src.leased() {
+			err = mkdirs(g.inherit(), g.opts.dirMode(), parents(dir, 3)...)
+		}
+		if err == nil {
 			ship, err = g.announce()
 		}
 		return err

@@ -32,7 +32,7 @@ func TestScriptsUseEveryFlag(t *testing.T) {
 		if cmd.Runnable() && !used[cmd.CommandPath()] {
 			missing = append(missing, cmd.CommandPath())
 		}
-		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if name := cmd.CommandPath() + " --" + f.Name; f.Name != "help" && !f.Hidden && !used[name] {
 				missing = append(missing, name)
 			}
@@ -66,6 +66,9 @@ func use(root *cobra.Command, words []string, used map[string]bool) {
 func useFlag(cmd *cobra.Command, word string, used map[string]bool) {
 	if long, ok := strings.CutPrefix(word, "--"); ok {
 		long, _, _ = strings.Cut(long, "=")
+		if cmd.InheritedFlags().Lookup(long) != nil {
+			cmd = cmd.Root()
+		}
 		used[cmd.CommandPath()+" --"+long] = true
 		return
 	}
