@@ -65,6 +65,7 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error)
 	if !b.exact {
 		free = b.lane
 	}
+	l.seen.Store(b.last)
 	_ = l.conn.Publish(l.subject, nil) // followers also poll
 	return b.last - uint64(len(records)), nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -22,21 +23,32 @@ type log struct {
 	subject      string    // announces appends; the records are on subjects one level below it
 	created      time.Time // identifies the stream
 	appends      chan lane // the lanes that no append is using
+
+	seen atomic.Uint64 // the end of the log is at least this
 }
+
+var errShorter = errors.New("the stream lacks records that it had; its servers may have lost data")
 
 func (l *log) State(ctx context.Context) (remote.State, error) {
 	var info *jetstream.StreamInfo
+	seen := l.seen.Load()
 	err := l.retry(ctx, func(ctx context.Context) (err error) {
-		info, err = l.info(ctx, l.stream, "")
-		return err
+		switch info, err = l.info(ctx, l.stream, ""); {
+		case err != nil:
+			return err
+		case !info.Created.Equal(l.created):
+			return fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
+		case info.State.LastSeq < seen:
+			// A leader that resumes after a suspension replies until it learns of its successor.
+			return transient{errShorter}
+		}
+		return nil
 	})
 	if err != nil {
 		return remote.State{}, err
 	}
-	if !info.Created.Equal(l.created) {
-		return remote.State{}, fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
-	}
 	s := info.State
+	l.seen.Store(s.LastSeq)
 	state := remote.State{Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
 	if s.Msgs > 0 {
 		state.Start, state.LastAppend = s.FirstSeq-1, s.LastTime

@@ -78,6 +78,8 @@ func (s *store) unavailable(err error) error {
 	switch e, _ := errors.AsType[*jetstream.APIError](err); {
 	case !s.conn.IsConnected():
 		reason = "no server can be reached"
+	case err == errShorter:
+		reason = err.Error()
 	case e != nil && e.ErrorCode == codeNoPeers:
 		reason = fmt.Sprintf("it cannot place %d replicas (%s); start more servers or use fewer replicas", s.opts.Replicas, e.Description)
 	case e != nil:

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -29,7 +30,7 @@ type PartitionLag struct {
 
 	// Oldest is the timestamp of the first unconsumed record, or zero if Lag is 0.
 	// If the record has no timestamp, Oldest is the time of the last append to its
-	// segment and Estimated is true.
+	// segment, or to its stream on a cluster, and Estimated is true.
 	Oldest    time.Time `json:"oldest,omitzero"`
 	Estimated bool      `json:"estimated,omitempty"`
 
@@ -116,7 +117,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 			if l.Start, l.Next, l.Err = start, next, err; err == nil {
 				c := g.newClaim(n)
 				c.log = log
-				l.measure(c, file.Groups[g.name][c.key], info)
+				l.measure(ctx, c, file.Groups[g.name][c.key], info)
 			}
 		}
 		if opened && own {
@@ -129,7 +130,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 }
 
 // measure fills in the fields that depend on the records in [l.Start, l.Next).
-func (l *PartitionLag) measure(c *claim, e offsets.Entry, info func() reader.Info) {
+func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, info func() reader.Info) {
 	if _, l.Err = c.compareOffset(e, l.Start, l.Next); l.Err == nil {
 		l.Err = c.restore(e.Progress, l.Next)
 	}
@@ -148,6 +149,11 @@ func (l *PartitionLag) measure(c *claim, e offsets.Entry, info func() reader.Inf
 		}
 	}
 	l.Estimated = true
+	if log := c.log.Remote(); log != nil {
+		state, err := log.State(ctx)
+		l.Oldest, l.Err = state.LastAppend, cmp.Or(l.Err, err)
+		return
+	}
 	segments := info().Segments
 	if i := sort.Search(len(segments), func(i int) bool { return segments[i].Base > oldest }); i > 0 {
 		l.Oldest = segments[i-1].ModTime
