@@ -13,7 +13,10 @@ import (
 func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Mark{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
-		return []segment.Files{{Pair: p.store().Pair(p.opts.mirror.first)}}, p.refuseForeign(meta)
+		if first := p.opts.mirror.first; first > 0 && meta == nil { // partition.json would keep its start of 0
+			return []segment.Files{{Pair: p.store().Pair(first)}}, p.refuseForeign(nil)
+		}
+		return []segment.Files{{Pair: p.store().Pair(0)}}, p.refuseForeign(meta)
 	}
 	from, err := p.chainFrom(meta, found)
 	if err != nil {

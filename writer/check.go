@@ -32,7 +32,10 @@ func (w *Writer) check(data [][]byte) (bad int, err error) {
 func (w *Writer) checkPart(data [][]byte) (bad int, err error) {
 	limit := w.opts.maxRecord()
 	for i, rec := range data {
-		if err := w.opts.Validate.Check(rec, limit); err != nil && (len(rec) > 0 || !w.opts.AllowEmpty) {
+		if err := w.opts.Validate.Check(rec, limit); err != nil {
+			if len(rec) == 0 && w.opts.AllowEmpty {
+				continue
+			}
 			return i, err
 		}
 	}
