@@ -163,7 +163,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 		err = refuseLinks(path)
 	}
 	if errors.Is(err, remote.ErrUnavailable) {
-		return nil, err // the log stays open, so that its tails and leases can outlast the outage
+		return nil, err // the log stays open, so that its consumers do not take the outage for a deletion
 	}
 
 	c.mu.Lock()

@@ -2,9 +2,10 @@ package server
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -105,6 +106,25 @@ func TestCluster(t *testing.T) {
 	require.ErrorContains(t, err, "cannot be signed")
 }
 
+func TestClusterLogIsReplaced(t *testing.T) {
+	t.Parallel()
+	nats := natstest.Start(t, 1)
+	f, other := serve(t, connect(t, nats, nil).Path("")), serve(t, connect(t, nats, nil).Path(""))
+	f.post("app/records", records(0, 3))
+
+	// No jlq command deletes a stream.
+	conn, err := net.Dial("tcp", strings.TrimPrefix(nats.Nodes[0].Address, "nats://"))
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "CONNECT {}\r\nPUB $JS.API.STREAM.DELETE.jlq~app~0 reply 0\r\n\r\n")
+	require.NoError(t, err)
+	other.await(func() bool { return strings.HasPrefix(other.async("GET app", nil)(), "404 ") })
+
+	other.post("app/records", records(5, 6))
+	require.JSONEq(t, `{"first":1,"count":1}`, f.post("app/records", records(6, 7)))
+	require.Equal(t, records(5, 7), f.get("app/records"))
+}
+
 func TestStoredRuns(t *testing.T) {
 	var s stored
 	for _, offset := range []uint64{5, 6, 9, 10, 11, 20} {
@@ -153,32 +173,28 @@ func TestClusterOutage(t *testing.T) {
 	}
 	appendLines(t, connect(t, nats, nil).Path("app"), nil, records(0, 3))
 	succeeds("POST app/groups/g/seek?to=start&create=true", "")
-	open, err := f.catalog.acquire("app")
-	for err != nil {
-		open, err = f.catalog.acquire("app")
-	}
-	f.catalog.release(open)
+	f.catalog.mu.Lock()
+	open := f.catalog.logs["app"]
+	f.catalog.mu.Unlock()
 
 	nats.Nodes[0].Kill()
-	var requests sync.WaitGroup
-	replies := make([]string, 7)
-	for i, request := range []string{
+	var replies []func() string
+	for _, request := range []string{
 		"POST app/records", "POST new/records", "GET app", "GET app/page", "GET /v1/logs", "POST app/groups/g/fetch", "GET app/stat",
 	} {
-		reply := f.async(request, strings.NewReader("1"))
-		requests.Go(func() { replies[i] = reply() })
+		replies = append(replies, f.async(request, strings.NewReader("1")))
 	}
 	require.Contains(t, f.get("/metrics"), `jlq_log_up{log="app"} 0`)
-	requests.Wait()
-	for _, reply := range replies {
-		require.Regexp(t, `^503 .*the cluster is unavailable`, reply)
+	for i, reply := range replies {
+		text := reply()
+		require.Regexp(t, `^503 .*the cluster is unavailable`, text)
+		require.Equal(t, i < 2, strings.Contains(text, `"stored":{"count":0}`), text)
 	}
-	require.Contains(t, replies[0], `"stored":{"count":0}`)
 	require.NoError(t, open.dropped.Err(), "the log must not seem deleted")
 
 	nats.Nodes[0].Restart()
 	nats.Wait()
 	succeeds("GET app/records?offset=2", "")
 	succeeds("POST app/records", "1")
-	succeeds("POST app/groups/g/fetch", "")
+	succeeds("POST app/groups/g/seek?to=end", "")
 }

@@ -78,7 +78,7 @@ export function partitionsTab({ name }, signal) {
             "actions",
             hidden && visibilityAction(path, partition, "Unhide"),
             hidden !== "from all" && visibilityAction(path, partition, "Hide"),
-            deleteAction(path, partition),
+            !log.cluster && deleteAction(path, partition),
           ),
       },
       empty("No partitions", "Add one to append to this topic."),
