@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/help"
 	groups "example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -94,7 +95,7 @@ func noTopic(path, command string) error {
 
 // topicError adds a hint if path does not exist or is not a topic.
 func topicError(path string, err error) error {
-	if errors.Is(err, topic.ErrNotTopic) {
+	if errors.Is(err, topic.ErrNotTopic) && !remote.IsURL(path) {
 		return &usageError{err: err, hint: "run 'jlq topic create " + path + "' to create a topic in a new or empty directory"}
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
