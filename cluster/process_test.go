@@ -22,10 +22,12 @@ import (
 // childRole makes the test binary a client of the log orders instead of a test.
 const childRole = "JLQ_CLUSTER_ROLE"
 
-// runChild returns only after a failure, because the parent kills the child. The lease is
-// short, so a slow machine can end it early. The tests allow for that.
+// childLease is short, so a slow machine can end it early. The tests allow for that.
+const childLease = 3 * time.Second
+
+// runChild returns only after a failure, because the parent kills the child.
 func runChild(role, address string) error {
-	c, err := cluster.Connect(address, &cluster.Options{Timeout: patience, Lease: 3 * time.Second})
+	c, err := cluster.Connect(address, &cluster.Options{Timeout: patience, Lease: childLease})
 	if err != nil {
 		return err
 	}
@@ -162,11 +164,12 @@ func TestKillProducers(t *testing.T) {
 	books.check(t, contents(t, p))
 }
 
-func TestKillConsumers(t *testing.T) {
+func TestKillConsumersOnCluster(t *testing.T) {
 	servers := faultCluster(t)
 	path := connect(t, servers.Address(), cluster.Options{}).Path("orders")
 	top, _ := fillTopic(t, path, 2, 0)
-	g := openGroup(t, path, &group.Options{MaxAttempts: -1})
+	// After a crash, MaxInFlight records are delivered one at a time, which is slow.
+	g := openGroup(t, path, &group.Options{MaxAttempts: -1, MaxInFlight: 8})
 	var committed, seen [2]int
 	deliver := func(number, offset int) {
 		require.GreaterOrEqual(t, offset, committed[number], "a committed record is delivered again")
@@ -240,4 +243,33 @@ func TestPausedConsumerIsFenced(t *testing.T) {
 	// The old owner is still a member, so it takes over in turn.
 	require.NoError(t, m.Close())
 	require.Equal(t, [2]int{0, 15}, old.next())
+}
+
+// The servers must expire a lease that they stored before a restart, and a member whose own
+// lease expired during the outage must join again.
+func TestOutageOutlastsLeases(t *testing.T) {
+	servers := faultCluster(t)
+	path := connect(t, servers.Address(), cluster.Options{}).Path("orders")
+	p := open(t, path, nil)
+	fill(t, p, 0, 1)
+	owner := startChild(t, "consume", servers.Address())
+	owner.next()
+	standby := startChild(t, "consume", servers.Address())
+	await(t, "two members", func() bool {
+		members, err := openGroup(t, path, nil).Members()
+		require.NoError(t, err)
+		return len(members) == 2
+	})
+
+	for _, node := range servers.Nodes {
+		node.Kill()
+	}
+	owner.killAfter(0)
+	time.Sleep(childLease) // the length of the outage
+	for _, node := range servers.Nodes {
+		node.Restart()
+	}
+	fill(t, p, 1, 2)
+	for standby.next() != [2]int{0, 1} {
+	}
 }

@@ -3,9 +3,11 @@ package cluster_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -179,6 +181,33 @@ func TestLostAppendAtLosesToRival(t *testing.T) {
 	require.Equal(t, records(0, 3), contents(t, p))
 }
 
+func TestRivalBetweenPartsOfABatch(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	rival := open(t, connect(t, node.Address, cluster.Options{}).Path("orders"), nil)
+	p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)
+	rivalErr := make(chan error, 1)
+	interrupt := func() {
+		_, err := rival.Append(record(-1))
+		rivalErr <- err
+	}
+
+	// AppendBatch promises consecutive offsets, so it must stop.
+	network.once(recordAck, pass, interrupt)
+	_, err := p.AppendBatch(records(0, 1500))
+	require.NoError(t, <-rivalErr)
+	failed := as[*partition.BatchError](t, err)
+	require.Equal(t, partition.BatchError{Stored: 1000, Err: failed.Err}, *failed)
+
+	// ReadFrom does not, so it must continue.
+	network.once(recordAck, pass, interrupt)
+	_, err = p.ReadFrom(bytes.NewReader(lines(records(1000, 2500))))
+	require.NoError(t, err)
+	require.NoError(t, <-rivalErr)
+	require.Equal(t, slices.Concat(records(0, 1000), records(-1, 0), records(1000, 2000), records(-1, 0), records(2000, 2500)), contents(t, p))
+}
+
 func TestLostReplyToReader(t *testing.T) {
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
@@ -236,6 +265,72 @@ func TestLostRepliesToGroup(t *testing.T) {
 	require.EqualValues(t, 10, l.Committed)
 	require.Nil(t, l.Member)
 	require.Len(t, contents(t, openReader(t, g.DeadPath(0), nil)), 1)
+}
+
+// A member must not deliver the records of a read that outlasted its lease.
+func TestLeaseEndsDuringRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for leases")
+	}
+	t.Parallel()
+	t.Run("idle", func(t *testing.T) { testLeaseEndsDuringRead(t, false) })
+	t.Run("busy", func(t *testing.T) { testLeaseEndsDuringRead(t, true) })
+}
+
+// A busy member finds the next record directly after an ack, so it takes the fast path.
+func testLeaseEndsDuringRead(t *testing.T, busy bool) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	direct := connect(t, node.Address, cluster.Options{}).Path("orders")
+	p := open(t, direct, nil)
+	fill(t, p, 0, 1)
+	opts := &group.Options{CommitEvery: -1, MaxAttempts: -1}
+	old := join(t, openGroup(t, connect(t, network.address, cluster.Options{Lease: childLease}).Path("orders"), opts))
+	ctx := deadline(t)
+	delivered := make(chan uint64, 100)
+	work, finish := context.WithCancel(ctx)
+	defer finish()
+	go func() {
+		defer close(delivered)
+		for msg, err := range old.Messages(ctx) {
+			if err == nil {
+				if delivered <- msg.Offset; busy {
+					<-work.Done()
+				}
+				msg.Ack()
+			}
+		}
+	}()
+	require.Zero(t, <-delivered)
+
+	// The network stalls from the reply that holds record 1 until the takeover is complete.
+	var stalled atomic.Bool
+	stall, heal := context.WithCancel(ctx)
+	defer heal()
+	network.rule.Store(new(func(frame []byte) verdict {
+		if bytes.Contains(frame, record(1)) || stalled.Load() {
+			stalled.Store(true)
+			<-stall.Done()
+		}
+		return pass
+	}))
+	fill(t, p, 1, 3)
+	finish()
+	await(t, "the read", stalled.Load)
+	m := join(t, openGroup(t, direct, opts))
+	for take(t, m, 1)[0] != 2 {
+	}
+	require.NoError(t, m.Close())
+	fill(t, p, 3, 4)
+	heal()
+	for offset := range delivered {
+		if offset != 0 {
+			require.EqualValues(t, 3, offset)
+			return
+		}
+	}
+	t.Fatal("the old owner did not recover")
 }
 
 func TestUnknownOutcome(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/natstest"
@@ -243,11 +245,13 @@ func TestNeedsFiles(t *testing.T) {
 	c, p, _ := singleLog(t, 10)
 	require.ErrorIs(t, p.Roll(), cluster.ErrNeedsFiles)
 	require.ErrorIs(t, p.Trim(5), cluster.ErrNeedsFiles)
-	for _, opts := range []partition.Options{{SegmentBytes: 1 << 20}, {Retention: partition.Retention{MaxRecords: 1}}, {Compress: true}} {
+	key, err := audit.GenerateKey("example.com/shop", filepath.Join(t.TempDir(), "key"))
+	require.NoError(t, err)
+	for _, opts := range []partition.Options{{SegmentBytes: 1 << 20}, {Retention: partition.Retention{MaxRecords: 1}}, {Compress: true}, {SigningKey: key}} {
 		_, err := c.Open("new", &opts)
 		require.ErrorIs(t, err, cluster.ErrNeedsFiles)
 	}
-	_, err := c.OpenReader("new", nil)
+	_, err = c.OpenReader("new", nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	for rec, err := range p.Records(0) {
 		require.NoError(t, err)

@@ -28,6 +28,11 @@ func (s *stream) step() (*Message, func() (*Message, error), error) {
 		work, err := s.unread(err)
 		return nil, work, err
 	}
+	if s.claim.expired() { // a read can outlast the lease
+		s.leave()
+		s.read, s.reading = rec, true
+		return nil, nil, errBlocked
+	}
 	m := s.cur
 	m.Record, m.Value, m.Attempts = rec, nil, 1
 	m.state.Store(current)

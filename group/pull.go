@@ -191,7 +191,8 @@ func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 // else is in flight and all before is committed: one of these may have killed it,
 // and if that happens again, the committed offset says which.
 func (s *stream) admit(rec reader.Record) (work func() (*Message, error), err error) {
-	if !s.w.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
+	// The read of rec may have outlasted the lease.
+	if s.claim.expired() || !s.w.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil, errBlocked
 	}
 	if rec.Offset >= s.single {
