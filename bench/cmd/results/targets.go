@@ -61,6 +61,9 @@ var targets = []target{
 	ratio("serve: append in batches of 4,000", "Serve/append/post-4000", "Serve/append/command", 2),
 	ratio("serve: a page, 10,000,000 records against 100,000", "Serve/page/n=10000000", "Serve/page/n=100000", 1.25),
 	absolute("serve: 500 live tails", "Serve/tails/n=500", memory, 190), // 200 MB
+	ratio("cluster: mirror at 0.9 times the rate of a bare client", "Cluster/mirror/jlq", "Cluster/mirror/nats.go", 1.11),
+	ratio("cluster: scan at 0.9 times the rate of a bare client", "Cluster/scan/jlq", "Cluster/scan/nats.go", 1.11),
+	constantMemory("mirror"), constantMemory("cat"),
 	above("Filter/level/read", ratio("filter .level == \"error\"", "Filter/level/jlq", "Filter/level/naive", 0.05)),
 	above("Filter/amount/read", ratio("filter .amount > 990", "Filter/amount/jlq", "Filter/amount/naive", 0.1)),
 	above("Filter/level/read", ratio("filter .level == \"error\"", "Filter/level/jlq", "Filter/level/duckdb", 0.4)),
@@ -97,6 +100,15 @@ func absolute(work, of, unit string, limit float64) target {
 // sized is a target of what may not depend on the size of the log.
 func sized(work, command string) target {
 	return ratio(work+", 10,000,000 records against 100,000", "Commands/n=10000000/"+command, "Commands/n=100000/"+command, 1.5)
+}
+
+// constantMemory is the target of a command whose memory must not grow with a cluster's log.
+func constantMemory(command string) target {
+	small, large := "Cluster/memory/n=100000/"+command, "Cluster/memory/n=400000/"+command
+	return target{
+		work: "cluster: memory of " + command + ", 400,000 records against 100,000", than: small, limit: 1.25,
+		of: key{large, memory}, to: []key{{small, memory}},
+	}
 }
 
 // above names the floor of a target.

@@ -194,6 +194,22 @@ var serveTerms = map[string]terms{
 	"n=500":      {note: "100 clients never read, and 400 read every record on the same processors"},
 }
 
+var clusterMirrorTerms = map[string]terms{
+	"nats.go": {note: "reads the lines and publishes atomic batches of 1,000, each with an expected last sequence; no retries"},
+	"jlq":     {note: "mirror.Copy to an empty log, including opening both logs"},
+}
+
+var clusterScanTerms = map[string]terms{
+	"nats.go": {note: "an ordered consumer with 4,096 messages in flight"},
+	"jlq":     {note: "Records"},
+	"local":   {note: "Records on a local log in the page cache"},
+}
+
+var clusterAppendTerms = map[string]terms{
+	"local": {note: "a local log with SyncAlways"},
+	"jlq":   {note: "three replicas with `sync_interval: always`"},
+}
+
 var compressTerms = map[string]terms{
 	"jlq":  {note: "`jlq compress`: independent frames and a seek table, synced and read back"},
 	"zstd": {note: "`zstd` at its default level: one frame, so no random access; no sync", unfair: true},

@@ -239,6 +239,27 @@ var workloads = []workload{
 		title: "Append beside live tails",
 		text:  "20,000 JSON records in batches of 1,000, beside n tails. Memory is the server's peak.",
 	}}},
+	{"Cluster", false, []part{{
+		prefix: "Cluster/mirror", unit: perRecord, bases: []string{"nats.go"}, terms: clusterMirrorTerms,
+		title: "Mirror a local log to a cluster",
+		text:  "100,000 JSON records. Three servers on loopback share the processors and the disk, and fsync each write. The client is connected to the stream's leader.",
+	}, {
+		prefix: "Cluster/scan", unit: perRecord, bases: []string{"nats.go", "local"}, terms: clusterScanTerms,
+		title: "Scan a log on a cluster",
+		text:  "100,000 JSON records on the same servers.",
+	}, {
+		prefix: "Cluster/append-one", unit: perRecord, bases: []string{"local"}, terms: clusterAppendTerms,
+		title: "Append to a cluster one by one",
+		text:  "500 JSON records from one goroutine.",
+	}, {
+		prefix: "Cluster/append-batch", unit: perRecord, bases: []string{"local"}, terms: clusterAppendTerms,
+		title: "Append to a cluster in batches of 1,000",
+		text:  "100,000 JSON records from one goroutine.",
+	}, {
+		prefix: "Cluster/memory", unit: perRun, also: []string{memory},
+		title: "Memory of commands on a cluster",
+		text:  "`jlq mirror` copies n JSON records to the cluster, and `jlq cat` reads them. MiB is the peak memory of the command.",
+	}}},
 	{"Filter", false, []part{{
 		prefix: "Filter/level", unit: perRecord, also: []string{bytesRate}, bases: []string{"naive", "read"}, terms: filterTerms,
 		title: "Filter a log of 256 MB by .level == \"error\"",
