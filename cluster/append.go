@@ -46,8 +46,11 @@ type batch struct {
 }
 
 func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error) {
-	b := &batch{log: l, lane: <-l.appends, id: rand.Text(), records: records}
-	free := b.lane
+	free, timeout, err := take(context.Background(), l.store, l.appends, l.opts.Timeout)
+	if err != nil {
+		return 0, err
+	}
+	b := &batch{log: l, lane: free, id: rand.Text(), records: records}
 	defer func() { l.appends <- free }()
 	if expect != nil {
 		b.lane, b.exact = lane{l.subject + ".at", *expect}, true
@@ -56,7 +59,7 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error)
 	for _, record := range records {
 		limit += time.Duration(len(record)) * time.Microsecond // allows for 1 MB/s
 	}
-	if err = l.retryFor(context.Background(), l.opts.Timeout, limit, b.attempt); err != nil {
+	if err = l.retryFor(context.Background(), timeout, limit, b.attempt); err != nil {
 		if free = (lane{}); b.unknown {
 			err = fmt.Errorf("%w; %w", err, remote.ErrUnknown)
 		}
@@ -65,7 +68,7 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error)
 	if !b.exact {
 		free = b.lane
 	}
-	l.seen.Store(b.last)
+	remote.Raise(&l.seen, b.last)
 	_ = l.conn.Publish(l.subject, nil) // followers also poll
 	return b.last - uint64(len(records)), nil
 }
@@ -139,7 +142,7 @@ func (b *batch) send(ctx context.Context) error {
 		for i, record := range b.records[:last] {
 			msg.Data = record
 			if err := b.conn.PublishMsg(msg); err != nil {
-				return sendError(err)
+				return b.sendError(msg.Subject, err)
 			}
 			if sequence[0] = strconv.Itoa(i + 2); i == 0 {
 				msg.Header.Del(writeHeader)

@@ -21,6 +21,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 )
 
@@ -82,10 +83,11 @@ func TestPassword(t *testing.T) {
 		{user: reader, password: %[1]q, permissions: {publish: {deny: "jlq.>"}}}
 	]}`, password)).Address()
 	accepted(t, address, cluster.Options{User: "alice", Password: password})
-	accepted(t, withUser(address, "alice:"+password), cluster.Options{})
+	accepted(t, withUser(address, "alice:"+strings.Replace(password, "/", "%2F", 1)), cluster.Options{})
 	accepted(t, withUser(address, "alice:"+secret+"%40%2F%3A"+secret), cluster.Options{})
 	require.ErrorIs(t, refused(t, withUser(address, "alice:"+secret), cluster.Options{}), fs.ErrPermission)
 	for _, malformed := range []string{
+		withUser(address, "alice:"+password), // its slash is not encoded
 		withUser(address, "alice:"+secret+"%zz"),
 		withUser(address, "alice:"+secret) + "/orders",
 		withUser(address, "alice:"+secret) + "," + withUser(address, "alice:"+secret+"x"),
@@ -103,6 +105,7 @@ func TestPassword(t *testing.T) {
 	require.Len(t, contents(t, p), 3)
 	_, err = p.Append(record(0))
 	require.ErrorIs(t, err, fs.ErrPermission)
+	require.NotErrorIs(t, err, remote.ErrUnknown)
 	require.NotContains(t, err.Error(), secret)
 }
 

@@ -29,7 +29,7 @@ type Cluster struct {
 
 // Connect connects to one of the servers in address, which has the form
 // nats://[USER:PASSWORD@|TOKEN@]HOST[:PORT][,HOST[:PORT]...]. The scheme tls:// requires
-// TLS. The connection learns of the other servers of the cluster. opts may be nil. Errors
+// TLS. Connect tries each server once, and then learns of the others in the cluster. opts may be nil. Errors
 // and paths never contain a password or token.
 func Connect(address string, opts *Options) (*Cluster, error) {
 	o, err := opts.withDefaults()
@@ -41,6 +41,9 @@ func Connect(address string, opts *Options) (*Cluster, error) {
 		return nil, err
 	}
 	s := &store{opts: o, reads: make(chan struct{}, maxReads)}
+	for range maxReads {
+		s.reads <- struct{}{}
+	}
 	if err := s.connect(servers); err != nil {
 		return nil, fmt.Errorf("%s: %w", public, err)
 	}

@@ -85,8 +85,9 @@ func testAppend(t *testing.T, host newHost) {
 		require.NoError(t, err)
 		require.EqualValues(t, n, offset)
 	}
-	_, err := p.AppendBatch(nil)
+	end, err := p.AppendBatch(nil)
 	require.NoError(t, err)
+	require.EqualValues(t, 3, end)
 	// These sizes are on both sides of the server's limit for an atomic batch.
 	next := 3
 	for _, size := range []int{1, 2, 1000, 1001, 2500} {

@@ -56,7 +56,7 @@ func (s *store) put(ctx context.Context, msg *nats.Msg, last uint64) (sequence u
 	msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(last, 10))
 	var ack jetstream.PubAck
 	if err = s.request(ctx, msg, &ack); errors.Is(err, nats.ErrNoResponders) {
-		if err := s.createStream(ctx, s.bucketConfig()); err != nil && err != fs.ErrExist {
+		if err := s.createStream(ctx, s.bucketConfig()); err != nil {
 			return 0, err
 		}
 	}

@@ -48,7 +48,7 @@ func (l *log) State(ctx context.Context) (remote.State, error) {
 		return remote.State{}, err
 	}
 	s := info.State
-	l.seen.Store(s.LastSeq)
+	remote.Raise(&l.seen, s.LastSeq)
 	state := remote.State{Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
 	if s.Msgs > 0 {
 		state.Start, state.LastAppend = s.FirstSeq-1, s.LastTime
@@ -67,15 +67,14 @@ func (l *log) State(ctx context.Context) (remote.State, error) {
 // Read asks the nearest replica, which needs no consumer on the server. A replica holds only
 // committed records, but may lack the latest ones. The leader decides whether one is missing.
 func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records [][]byte, err error) {
-	select {
-	case l.reads <- struct{}{}:
-		defer func() { <-l.reads }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	slot, timeout, err := take(ctx, l.store, l.reads, l.timeout())
+	if err != nil {
+		return nil, err
 	}
+	defer func() { l.reads <- slot }()
 	const maxRecords = 8192
 	count := min(to-from, maxRecords)
-	err = l.retry(ctx, func(ctx context.Context) error {
+	err = l.retryFor(ctx, timeout, firstAttempt, func(ctx context.Context) error {
 		for ; count > 1; count /= 2 {
 			if records, err = l.readBatch(ctx, from, count, maxBytes); err != errGap {
 				break
@@ -104,19 +103,20 @@ func (l *log) readBatch(ctx context.Context, from, count uint64, maxBytes int) (
 	if err != nil {
 		return nil, err
 	}
+	subject := jetstream.DefaultAPIPrefix + "DIRECT.GET." + l.stream
 	replies := make(chan *nats.Msg, count+1)
 	sub, err := l.conn.ChanSubscribe(l.conn.NewInbox(), replies)
 	if err != nil {
-		return nil, sendError(err)
+		return nil, l.sendError(subject, err)
 	}
 	defer unsubscribe(sub)
-	if err := l.conn.PublishRequest(jetstream.DefaultAPIPrefix+"DIRECT.GET."+l.stream, sub.Subject, request); err != nil {
-		return nil, sendError(err)
+	if err := l.conn.PublishRequest(subject, sub.Subject, request); err != nil {
+		return nil, l.sendError(subject, err)
 	}
 	for {
 		select {
 		case <-ctx.Done():
-			return nil, transient{ctx.Err()}
+			return nil, l.sendError(subject, ctx.Err())
 		case m := <-replies:
 			switch {
 			case m.Header == nil:

@@ -35,8 +35,8 @@ type Options struct {
 	// TLSFirst starts TLS before the server's greeting, for a server with handshake_first.
 	TLSFirst bool
 
-	// Timeout limits each operation, including its retries. The default is 30 seconds.
-	// Electing a new leader takes up to about 10 seconds.
+	// Timeout limits each operation after Connect, including its retries. The default is 30
+	// seconds. Electing a new leader takes up to about 10 seconds.
 	Timeout time.Duration
 	// Lease is how long a consumer keeps its partitions after it has died or lost its
 	// connection. It is rounded up to whole seconds. The default is 15 seconds. If an
@@ -50,6 +50,12 @@ type Options struct {
 	Logger *slog.Logger
 }
 
+// The defaults of Options.Timeout and Options.Lease.
+const (
+	DefaultTimeout = 30 * time.Second
+	DefaultLease   = 15 * time.Second
+)
+
 func (o *Options) withDefaults() (Options, error) {
 	c := *cmp.Or(o, &Options{})
 	switch {
@@ -60,8 +66,8 @@ func (o *Options) withDefaults() (Options, error) {
 	case (c.TLSCert == "") != (c.TLSKey == ""):
 		return c, errors.New("cluster: a TLS client certificate and its key must be given together")
 	}
-	c.Timeout = cmp.Or(c.Timeout, 30*time.Second)
-	c.Lease = (cmp.Or(c.Lease, 15*time.Second) + time.Second - 1).Truncate(time.Second)
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Lease = (cmp.Or(c.Lease, DefaultLease) + time.Second - 1).Truncate(time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
 }
@@ -82,7 +88,8 @@ func (o *Options) takeAddress(address string) (public, servers string, err error
 		var userErr, passwordErr error
 		o.User, userErr = url.PathUnescape(user)
 		o.Password, passwordErr = url.PathUnescape(password)
-		if userErr != nil || passwordErr != nil || strings.Contains(hosts[:at], "://") {
+		// After a slash, the @ may be part of a name, and what follows is then not a host.
+		if userErr != nil || passwordErr != nil || strings.Contains(hosts[:at], "/") {
 			return "", "", invalid
 		}
 		o.Token, hosts = "", hosts[at+1:]

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -15,85 +15,6 @@ import (
 
 	"example.com/jlq/internal/remote"
 )
-
-// transient marks the failure of one attempt that store.retry repeats.
-type transient struct{ error }
-
-func (e transient) Unwrap() error { return e.error }
-
-const (
-	firstAttempt = 2 * time.Second // each attempt that times out makes the next one longer
-	maxPause     = 250 * time.Millisecond
-
-	// afterOutage is the timeout of an operation that directly follows a timeout. Without it,
-	// cleaning up after the failure would wait the whole timeout for each of its steps.
-	afterOutage = time.Second
-)
-
-// retry calls try until its error is not transient, or the timeout has passed.
-func (s *store) retry(ctx context.Context, try func(context.Context) error) error {
-	timeout := s.opts.Timeout
-	if at := s.timedOut.Load(); at != nil && time.Since(*at) < afterOutage {
-		timeout = min(timeout, afterOutage)
-	}
-	return s.retryFor(ctx, timeout, firstAttempt, try)
-}
-
-// retryFor is retry with a timeout, and a limit for the first attempt.
-func (s *store) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
-	denied := s.denied.Load()
-	for left, pause := timeout, 2*time.Millisecond; ; pause = min(2*pause, maxPause) {
-		limit = min(limit, left)
-		begun := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, limit)
-		err := try(attempt)
-		cancel()
-		again, ok := errors.AsType[transient](err)
-		switch {
-		case !ok:
-			return err
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case s.conn.IsClosed():
-			return errors.Join(fmt.Errorf("the connection to the cluster: %w", fs.ErrClosed), s.conn.LastError())
-		case s.denied.Load() != denied:
-			return fmt.Errorf("%w: %v", fs.ErrPermission, *s.denied.Load())
-		}
-		// Time during which this process was suspended does not count.
-		sleep := pause/2 + rand.N(pause)
-		if left -= min(time.Since(begun), limit) + sleep; left <= 0 {
-			s.timedOut.Store(new(time.Now()))
-			return s.unavailable(again.error)
-		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			limit += limit / 2
-		}
-		time.Sleep(sleep)
-	}
-}
-
-// unavailable explains a timeout whose last attempt failed with err.
-func (s *store) unavailable(err error) error {
-	reason := "a majority of its servers must be running"
-	switch e, _ := errors.AsType[*jetstream.APIError](err); {
-	case !s.conn.IsConnected():
-		reason = "no server can be reached"
-	case err == errShorter:
-		reason = err.Error()
-	case e != nil && e.ErrorCode == codeNoPeers:
-		reason = fmt.Sprintf("it cannot place %d replicas (%s); start more servers or use fewer replicas", s.opts.Replicas, e.Description)
-	case e != nil:
-		reason = e.Description + "; " + reason
-	}
-	return fmt.Errorf("%w after %v: %s", ErrUnavailable, s.opts.Timeout, reason)
-}
-
-// asyncError saves a refusal of the server, which otherwise looks like a lost reply.
-func (s *store) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
-	if errors.Is(err, nats.ErrPermissionViolation) {
-		s.denied.Store(&err)
-	}
-}
 
 // The error codes of JetStream that need their own handling.
 const (
@@ -105,9 +26,18 @@ const (
 	codeWriteInFlight jetstream.ErrorCode = 10164
 )
 
-// transientCodes report an election, a server that is starting, an overload, or a batch that
-// lost some of its messages.
-var transientCodes = []jetstream.ErrorCode{10004, codeNoPeers, 10006, 10008, 10009, 10118, 10167, 10176, 10210}
+// transientCodes lists the errors after which a request is repeated.
+var transientCodes = []jetstream.ErrorCode{
+	10004, // the cluster has not finished starting
+	codeNoPeers,
+	10006, // JetStream is not in clustered mode, as on a server that is starting
+	10008, // there is no leader
+	10009, // this server is no longer the leader
+	10118, // the stream is offline
+	10167, // the stream has too many requests queued
+	10176, // some messages of the batch were lost
+	10210, // the stream has too many incomplete batches
+}
 
 // errNoMessage reports that a stream exists, but lacks the requested message.
 var errNoMessage = errors.New("no such message")
@@ -116,7 +46,7 @@ var errNoMessage = errors.New("no such message")
 func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 	reply, err := s.conn.RequestMsgWithContext(ctx, msg)
 	if err != nil {
-		return sendError(err)
+		return s.sendError(msg.Subject, err)
 	}
 	var status struct{ Error *jetstream.APIError }
 	if err := json.Unmarshal(reply.Data, &status); err != nil {
@@ -140,12 +70,29 @@ func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 	}
 }
 
-// sendError classifies an error of the NATS client.
-func sendError(err error) error {
+// sendError classifies the failure of a request on a subject.
+func (s *store) sendError(subject string, err error) error {
 	if errors.Is(err, nats.ErrMaxPayload) {
 		return remote.ErrTooLarge
 	}
+	denied, ok := s.denied.LoadAndDelete(subject)
+	if !ok {
+		denied, ok = s.denied.Load(nats.InboxPrefix)
+	}
+	if ok {
+		return fmt.Errorf("%w: %v", fs.ErrPermission, denied)
+	}
 	return transient{err}
+}
+
+// asyncError saves a refusal of the server, which otherwise looks like a lost reply.
+func (s *store) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
+	if quoted := strings.Split(err.Error(), `"`); errors.Is(err, nats.ErrPermissionViolation) && len(quoted) > 1 {
+		if strings.HasPrefix(quoted[1], nats.InboxPrefix) {
+			quoted[1] = nats.InboxPrefix // no reply can arrive
+		}
+		s.denied.Store(quoted[1], err)
+	}
 }
 
 // api calls an operation of the JetStream API once.

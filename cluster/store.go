@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,10 +40,10 @@ type store struct {
 	opts     Options
 	conn     *nats.Conn
 	maxBytes int
-	reads    chan struct{} // holds one element for each read in progress
+	reads    chan struct{} // has an element for each further read that may start
 
 	timedOut atomic.Pointer[time.Time] // when an operation last timed out
-	denied   atomic.Pointer[error]     // the last permission that the server refused
+	denied   sync.Map                  // the errors of the subjects for which the server refused permission
 }
 
 func (s *store) MaxBytes() int { return s.maxBytes }
@@ -62,10 +64,17 @@ func escape(name, separator string) (string, error) {
 
 func unescape(element string) string { return strings.ReplaceAll(element, "=", ".") }
 
+// logName matches a log, a partition and its dead letters. With any other name, the subjects of
+// two logs could overlap.
+var logName = regexp.MustCompile(`^[^/]+((/dead/[^/]+)?/(0|[1-9][0-9]*))?$`)
+
 // newLog returns the log with a name, which need not exist. A log outside a topic uses the
 // stream of partition 0, so the server keeps a log and a topic from sharing a name.
 func (s *store) newLog(name string) (*log, error) {
 	escaped, err := escape(name, "~")
+	if err == nil && !logName.MatchString(name) {
+		err = fs.ErrNotExist
+	}
 	if !strings.Contains(name, "/") {
 		escaped += "~0"
 	}
@@ -91,26 +100,15 @@ func (s *store) Create(name string, first uint64) error {
 	if err != nil {
 		return err
 	}
-	// The server reports no error for a stream that exists with the same configuration.
-	if _, err := l.describe(); err == nil {
-		return fs.ErrExist
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	return s.retry(context.Background(), func(ctx context.Context) error { return s.createStream(ctx, l.config(first)) })
 }
 
+// createStream tries once to create a stream, unless it exists.
 func (s *store) createStream(ctx context.Context, config jetstream.StreamConfig) error {
-	return s.api(ctx, "STREAM.CREATE."+config.Name, config, &struct{}{})
-}
-
-// describe returns the description of the log's stream.
-func (l *log) describe() (info *jetstream.StreamInfo, err error) {
-	err = l.retry(context.Background(), func(ctx context.Context) error {
-		info, err = l.info(ctx, l.stream, "")
+	if err := s.api(ctx, "STREAM.CREATE."+config.Name, config, &struct{}{}); err != fs.ErrExist {
 		return err
-	})
-	return info, err
+	}
+	return nil
 }
 
 func (s *store) Open(name string) (remote.Log, error) {
@@ -118,7 +116,11 @@ func (s *store) Open(name string) (remote.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, err := l.describe()
+	var info *jetstream.StreamInfo
+	err = s.retry(context.Background(), func(ctx context.Context) error {
+		info, err = s.info(ctx, l.stream, "")
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -302,4 +303,26 @@ func TestOnlyClusterLinksNATS(t *testing.T) {
 	}
 	require.Contains(t, deps("."), "nats-io")
 	require.NotContains(t, deps("../partition", "../topic", "../group", "../query", "../mirror"), "nats-io")
+}
+
+func TestTopicRefusesLeftoverRecords(t *testing.T) {
+	t.Parallel()
+	path := connect(t, natstest.Start(t, 1).Address(), cluster.Options{}).Path("orders")
+	require.NoError(t, topic.Create(path, 1, nil))
+	leftover, err := remote.OpenOrCreate(path+"/2", 0)
+	require.NoError(t, err)
+	_, err = leftover.Append(nil, [][]byte{record(0)})
+	require.NoError(t, err)
+
+	_, err = topic.AddPartitions(path, 2, nil)
+	require.ErrorIs(t, err, topic.ErrNotEmpty)
+	m, err := topic.AddPartitions(path, 1, nil)
+	require.NoError(t, err)
+	require.Equal(t, 2, m.Partitions)
+
+	err = nil
+	for _, err = range open(t, path+"/0", nil).Verify(t.Context()) {
+		break
+	}
+	require.ErrorIs(t, err, cluster.ErrNeedsFiles)
 }

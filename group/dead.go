@@ -98,7 +98,7 @@ func (d *deadLetters) write(l *Letter) error {
 	if d.opts.NoCommit {
 		return nil // it comes again next time
 	}
-	line, err := l.line(d.maxBytes())
+	line, err := l.line(min(maxLetter, remote.MaxBytes(d.dir)))
 	if err != nil {
 		return err
 	}
@@ -113,14 +113,6 @@ func (d *deadLetters) write(l *Letter) error {
 		return errors.Join(err, p.Close())
 	}
 	return err
-}
-
-// maxBytes returns the size of the largest dead letter that can include its record.
-func (d *deadLetters) maxBytes() int {
-	if store, _, err := remote.Find(d.dir); err == nil {
-		return min(maxLetter, store.MaxBytes())
-	}
-	return maxLetter
 }
 
 // line encodes a letter. A record is in it as it is stored; one that is nested
@@ -159,7 +151,7 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 // create prepares the dead-letter partition, and returns the permission of its files.
 func (d *deadLetters) create() (fs.FileMode, error) {
 	if remote.IsURL(d.dir) {
-		if err := remote.Create(d.dir, 0); err != nil && !errors.Is(err, fs.ErrExist) {
+		if _, err := remote.OpenOrCreate(d.dir, 0); err != nil {
 			return 0, err
 		}
 		return 0, d.change(func(*marks) {}) // a cluster lists a directory only if it has a file

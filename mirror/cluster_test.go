@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"context"
+	"io/fs"
 	"os"
 	"strings"
 	"testing"
@@ -51,6 +52,30 @@ func TestCluster(t *testing.T) {
 		requireSame(t, nil, from, to)
 		requireSigned(t, from, to, opts.SigningKey)
 		add(t, topic.PartitionPath(to, 0), opts, 1, 0)
+	})
+
+	t.Run("interrupted topic", func(t *testing.T) {
+		from, _ := paths(t)
+		require.NoError(t, topic.Create(from, 3, &topic.Options{Name: "orders"}))
+		add(t, topic.PartitionPath(from, 1), nil, 5, 0)
+		_, err := topic.Delete(from, topic.Deletion{Partitions: []int{0}, Force: true}, nil)
+		require.NoError(t, err)
+		_, err = remote.OpenOrCreate(c.Path("interrupted/0"), 0)
+		require.NoError(t, err)
+		for _, to := range []string{c.Path("interrupted"), c.Path("headless")} {
+			require.EqualValues(t, 5, mustCopy(t, from, to).Records)
+			_, err = vfs.OS.Stat(to)
+			require.NoError(t, err)
+		}
+	})
+
+	t.Run("names inside a log", func(t *testing.T) {
+		from, _ := paths(t)
+		add(t, from, nil, 5, 0)
+		for _, name := range []string{"a/7", "a/0/1", "a/b"} {
+			_, err := Copy(t.Context(), from, c.Path(name), nil)
+			require.ErrorIs(t, err, fs.ErrNotExist, name)
+		}
 	})
 
 	t.Run("resume", func(t *testing.T) {

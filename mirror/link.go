@@ -1,10 +1,8 @@
 package mirror
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
-	"time"
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
@@ -23,13 +21,6 @@ import (
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
-)
-
-const (
-	// overlap is the number of records that are compared before a copy resumes.
-	overlap = 1000
-	// poll is how often a follower looks for changes that add no record.
-	poll = time.Second
 )
 
 // link copies one partition. It belongs to one goroutine.
@@ -118,16 +109,14 @@ func (l *link) open(ctx context.Context) (err error) {
 }
 
 func (l *link) openCluster(start uint64) error {
-	store, _, err := remote.Find(l.to)
+	_, name, err := remote.Find(l.to)
 	if err != nil {
 		return err
 	}
-	l.limit = store.MaxBytes()
-	if l.cluster, err = remote.Open(l.to); errors.Is(err, fs.ErrNotExist) {
-		if err := ignore(remote.Create(l.to, start), fs.ErrExist); err != nil {
-			return err
-		}
-		l.cluster, err = remote.Open(l.to)
+	if l.limit = remote.MaxBytes(l.to); l.partitions == 0 && strings.Contains(name, "/") {
+		l.cluster, err = remote.Open(l.to) // only its topic creates a partition
+	} else {
+		l.cluster, err = remote.OpenOrCreate(l.to, start)
 	}
 	return err
 }
@@ -153,119 +142,6 @@ func (l *link) openLocal(start uint64, size int) error {
 		MaxRecordBytes: l.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
 	})
 	return err
-}
-
-// compare loads the state of the destination, and checks that it is an earlier state of the
-// source. Unless recovered is set, the destination may have records that are not published.
-func (l *link) compare(ctx context.Context, recovered bool) error {
-	dest, err := l.read(l.to, false)
-	if err != nil {
-		return err
-	}
-	defer dest.Close() // it was only read
-	if l.signed, err = l.checkpoint(l.to); err != nil {
-		return err
-	}
-	if _, _, err := l.sourceCheckpoint(); err != nil {
-		return err
-	}
-	for {
-		if l.start, l.next, err = dest.Bounds(ctx); err != nil {
-			return err
-		}
-		if !recovered {
-			if lines, _, err := dest.Behind(); err != nil || lines > 0 || l.next == l.start {
-				return err
-			}
-		}
-		start, end, err := l.bounds(ctx)
-		if err != nil {
-			return err
-		}
-		first := max(start, l.start, l.next-min(l.next, overlap))
-		until := max(first, min(end, l.next))
-		want, err := digests(l.source, first, until)
-		var got [][sha256.Size]byte
-		if err == nil {
-			got, err = digests(dest, first, until)
-		}
-		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > first {
-			continue // retention trimmed one of the logs
-		} else if err != nil {
-			return err
-		}
-		for i := range want {
-			if got[i] != want[i] {
-				return l.differs(first + uint64(i))
-			}
-		}
-		if l.last = nil; len(got) > 0 && until == l.next {
-			l.last = got[len(got)-1][:]
-		}
-		if recovered {
-			l.advance(l.number, position{l.next, max(end, l.next)}, 0, 0)
-		}
-		return nil
-	}
-}
-
-// digests returns the SHA-256 of each record in [from, to).
-func digests(log *reader.Log, from, to uint64) (sums [][sha256.Size]byte, err error) {
-	if from == to {
-		return nil, nil
-	}
-	for block, err := range log.Blocks(from, to) {
-		if err != nil {
-			return nil, err
-		}
-		for line := range bytes.Lines(block.Data) {
-			sums = append(sums, sha256.Sum256(bytes.TrimSuffix(line, []byte{'\n'})))
-		}
-	}
-	if uint64(len(sums)) != to-from {
-		return nil, changed(log, from)
-	}
-	return sums, nil
-}
-
-func changed(log *reader.Log, offset uint64) error {
-	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.Path(), offset)
-}
-
-func (l *link) differs(offset uint64) error {
-	return diverged(l.from, l.to, "the records at offset %d differ", offset)
-}
-
-func (l *link) gap(start uint64) error {
-	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
-}
-
-// bounds returns the bounds of the source, and checks that they contain l.next.
-func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
-	if start, end, err = l.source.Bounds(ctx); err != nil {
-		return 0, 0, err
-	}
-	if l.next < start {
-		return 0, 0, l.gap(start)
-	}
-	if l.next <= end {
-		return start, end, nil
-	}
-	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
-	if l.source.Place().Bare {
-		// A copy that did not follow may have taken a last line that still lacks its newline.
-		if all, err := l.read(l.from, false); err == nil {
-			defer all.Close() // it was only read
-			if _, next, err := all.Bounds(ctx); err == nil && next >= l.next {
-				return start, end, nil
-			}
-		}
-	} else if !remote.IsURL(l.from) {
-		if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
-			return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
-		}
-	}
-	return 0, 0, diverged(l.from, l.to, "%s", reason)
 }
 
 // catchUp copies the records and the checkpoint that the source has now.
@@ -305,21 +181,6 @@ func (l *link) catchUp(ctx context.Context) error {
 		return nil
 	}
 	return l.copyCheckpoint(ctx, c, history)
-}
-
-// compareLast checks that the source still has the last record of the destination.
-func (l *link) compareLast(ctx context.Context) error {
-	if l.last == nil {
-		return l.compare(ctx, true)
-	}
-	sums, err := digests(l.source, l.next-1, l.next)
-	if _, trimmed := errors.AsType[*partition.RangeError](err); trimmed {
-		return nil
-	}
-	if err == nil && !bytes.Equal(sums[0][:], l.last) {
-		return l.differs(l.next - 1)
-	}
-	return err
 }
 
 // syncSource makes the records of the source below end durable. Waiting for the synced

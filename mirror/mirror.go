@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/remote"
@@ -177,4 +178,17 @@ func (j *job) forget(number int) {
 	defer j.mu.Unlock()
 	j.result.Behind -= j.at[number].end - j.at[number].next
 	delete(j.at, number)
+}
+
+// poll is how often a follower looks for changes that add no record.
+const poll = time.Second
+
+// sleep waits for one poll interval, and reports whether ctx is still live.
+func sleep(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(poll):
+		return true
+	}
 }

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
@@ -61,16 +60,6 @@ func (j *job) copyTopic(ctx context.Context) error {
 		if err == nil || unchanged() {
 			return err
 		}
-	}
-}
-
-// sleep waits for one poll interval, and reports whether ctx is still live.
-func sleep(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(poll):
-		return true
 	}
 }
 
@@ -146,6 +135,10 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	data = append(data, '\n')
 	path := remote.Join(j.to, segment.TopicName)
 	if !local {
+		// A cluster finds a topic by its partition 0, even if that is deleted.
+		if _, err := remote.OpenOrCreate(topic.PartitionPath(j.to, 0), 0); err != nil {
+			return err
+		}
 		return remote.Update(path, func([]byte) ([]byte, error) { return data, nil })
 	}
 	lock := filepath.Join(j.to, segment.TopicLock)
@@ -174,7 +167,7 @@ func (j *job) destinationTopic() (topic.Meta, error) {
 		if _, err = remote.Open(j.to); err == nil {
 			return m, notTopic
 		}
-		return m, ignore(err, fs.ErrNotExist)
+		return m, ignore(ignore(err, fs.ErrNotExist), segment.ErrTopic) // an interrupted call leaves partitions
 	}
 	if err := j.fs.Mkdir(j.to, 0o700); !errors.Is(err, fs.ErrExist) {
 		return m, err

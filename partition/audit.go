@@ -54,7 +54,7 @@ func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Opt
 // current, and the log must be reopened.
 func (p *Partition) RotateKey(next *SigningKey) error {
 	if p.write == nil {
-		return ErrReadOnly
+		return p.noWriter("rotate the key of")
 	}
 	switch {
 	case next == nil:

@@ -1,12 +1,15 @@
 package partition
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"time"
 
 	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
@@ -209,4 +212,18 @@ func (o *Options) filePerm() fs.FileMode {
 		return 0o600
 	}
 	return o.Mode.Perm()
+}
+
+// Check returns the error for which the log at path would reject a record, or nil. o may be nil.
+//
+// It is not for use outside this module.
+func (o *Options) Check(path string, record []byte) error {
+	return cmp.Or(o, &Options{}).check(record, remote.MaxBytes(path))
+}
+
+func (o *Options) check(record []byte, maxPayload int) error {
+	if len(record) > maxPayload {
+		return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxPayload)
+	}
+	return o.Validate.Check(record, o.MaxRecordBytes)
 }

@@ -142,6 +142,29 @@ func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
 	return p.write.AppendAt(expect, data...)
 }
 
+// AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not
+// nil. On a cluster it continues if another writer appends between two parts of the batch.
+// It calls stored for each run of consecutive records, in order, even if it then fails.
+//
+// It is not for use outside this module.
+func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) (err error) {
+	if p.remote != nil {
+		return p.remote.append(expect, data, false, stored)
+	}
+	var first uint64
+	if expect != nil {
+		first, err = *expect, p.AppendAt(*expect, data...)
+	} else {
+		first, err = p.AppendBatch(data)
+	}
+	if err == nil && len(data) > 0 {
+		stored(first, len(data))
+	} else if batch, ok := errors.AsType[*BatchError](err); ok && batch.Stored > 0 {
+		stored(batch.First, batch.Stored)
+	}
+	return err
+}
+
 // AppendValue encodes v as one line of JSON and stores it.
 func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 	data, err := jsonl.Marshal(v)

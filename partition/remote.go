@@ -43,7 +43,7 @@ func openRemote(url string, o Options) (*Partition, error) {
 	p := &Partition{opts: o}
 	p.log, err = reader.Open(url, o.reader())
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(name, "/") { // only its topic creates a partition
-		if err := remote.Create(url, 0); err != nil && !errors.Is(err, fs.ErrExist) {
+		if _, err := remote.OpenOrCreate(url, 0); err != nil {
 			return nil, err
 		}
 		p.recovery.Created = true
@@ -61,42 +61,6 @@ func openRemote(url string, o Options) (*Partition, error) {
 	return p, nil
 }
 
-// AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not
-// nil. On a cluster it continues if another writer appends between two parts of the batch.
-// It calls stored for each run of consecutive records, in order, even if it then fails.
-//
-// It is not for use outside this module.
-func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) (err error) {
-	if p.remote != nil {
-		return p.remote.append(expect, data, false, stored)
-	}
-	var first uint64
-	if expect != nil {
-		first, err = *expect, p.AppendAt(*expect, data...)
-	} else {
-		first, err = p.AppendBatch(data)
-	}
-	if err == nil && len(data) > 0 {
-		stored(first, len(data))
-	} else if batch, ok := errors.AsType[*BatchError](err); ok && batch.Stored > 0 {
-		stored(batch.First, batch.Stored)
-	}
-	return err
-}
-
-// Check returns the error for which the log at path would reject a record, or nil.
-//
-// It is not for use outside this module.
-func (o *Options) Check(path string, record []byte) error {
-	if remote.IsURL(path) {
-		// Without a connection, the append reports the error.
-		if store, _, err := remote.Find(path); err == nil && len(record) > store.MaxBytes() {
-			return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, store.MaxBytes())
-		}
-	}
-	return o.Validate.Check(record, o.MaxRecordBytes)
-}
-
 // appendConsecutive implements AppendBatch and AppendAt.
 func (w *remoteWriter) appendConsecutive(expect *uint64, data [][]byte) (first uint64, err error) {
 	found := false
@@ -105,6 +69,11 @@ func (w *remoteWriter) appendConsecutive(expect *uint64, data [][]byte) (first u
 			first, found = at, true
 		}
 	})
+	if err == nil && !found { // as in a local log, an empty batch gets the next offset
+		if _, first, err = w.p.log.Bounds(context.Background()); err != nil {
+			err = &BatchError{Err: err}
+		}
+	}
 	return first, err
 }
 
@@ -147,7 +116,9 @@ func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, s
 			result.Err, result.Unknown = remote.Error("append", p.Path(), err), errors.Is(err, remote.ErrUnknown)
 			return &result
 		}
-		w.count(first, n, size)
+		w.records.Add(uint64(n))
+		w.bytes.Add(uint64(size + n))
+		remote.Raise(&w.next, first+uint64(n))
 		if stored(first, n); result.Stored == 0 {
 			result.First = first
 		}
@@ -165,7 +136,7 @@ func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, s
 	return nil
 }
 
-func (w *remoteWriter) check(record []byte) error { return w.p.opts.Check(w.p.Path(), record) }
+func (w *remoteWriter) check(record []byte) error { return w.p.opts.check(record, w.maxPayload) }
 
 // validate returns the records as they are to be stored.
 func (w *remoteWriter) validate(data [][]byte) ([][]byte, error) {
@@ -194,14 +165,6 @@ func (w *remoteWriter) conflict(expect uint64) error {
 		return &BatchError{Err: err}
 	}
 	return &ConflictError{Expect: expect, Next: next}
-}
-
-func (w *remoteWriter) count(first uint64, records, size int) {
-	w.records.Add(uint64(records))
-	w.bytes.Add(uint64(size + records))
-	for old := w.next.Load(); old < first+uint64(records) && !w.next.CompareAndSwap(old, first+uint64(records)); {
-		old = w.next.Load()
-	}
 }
 
 // readFrom implements ReadFrom. It stores the lines that it has whenever it needs more input.

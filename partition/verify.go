@@ -75,6 +75,10 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
+		if p.log.Remote() != nil {
+			yield(Problem{}, p.noWriter("verify"))
+			return
+		}
 		err := p.checker().Verify(ctx, (*check.Totals)(n), func(found check.Problem) bool { return yield(Problem(found), nil) })
 		if err != nil {
 			yield(Problem{}, err)

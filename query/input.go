@@ -46,7 +46,7 @@ func (r *run) openInputs() error {
 			continue
 		}
 		if r.Positions && l.Log.Remote() != nil {
-			return fmt.Errorf("%s: byte positions are %w", l.Path, remote.ErrNeedsFiles)
+			return fmt.Errorf("%s: %w", l.Path, remote.ErrNoPositions)
 		}
 		in.reportFraming(in.source.format)
 		in.openViews(l.Log)

@@ -222,7 +222,7 @@ func (l *Log) remap(src *source) {
 // decompressed bytes.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
 	if l.remote != nil {
-		return "", 0, 0, remote.Error("locate", l.place.Path, remote.ErrNeedsFiles)
+		return "", 0, 0, remote.Error("locate", l.place.Path, remote.ErrNoPositions)
 	}
 	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
 		defer h.Release()

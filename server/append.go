@@ -114,9 +114,8 @@ func (s *Server) appendRecords(c *call) (err error) {
 		if c.has("key") || c.has("partition") {
 			return failure(http.StatusNotFound, "no topic is named %q; create it with 'jlq topic create'", c.req.PathValue("log"))
 		}
-		if store, _, err := remote.Find(s.catalog.dir); err == nil { // without a log, the check lacks this limit
-			a.Options.MaxRecordBytes = min(store.MaxBytes(), jsonl.DefaultMaxBytes)
-		}
+		// Without a log, the check lacks the limit of a cluster.
+		a.Options.MaxRecordBytes = min(remote.MaxBytes(s.catalog.dir), jsonl.DefaultMaxBytes)
 		if err := a.CheckWhole("body", body); err != nil {
 			return c.invalidLine(err)
 		}

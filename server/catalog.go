@@ -194,7 +194,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 		return nil, err
 	}
 
-	l = &openLog{name: name, path: path, kind: kind, info: info, users: 2}
+	l = &openLog{name: name, path: path, kind: kind, info: info, users: 2} // the catalog and the caller
 	if err := l.open(c); err != nil {
 		return nil, err
 	}

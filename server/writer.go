@@ -35,7 +35,7 @@ type destination struct {
 // that the server does not lock out the commands of jlq.
 func (o *Options) writeOptions(path string) (partition.Options, error) {
 	opts := partition.Options{Shared: true, LockWait: o.lockWait, NoCreate: true, Logger: o.Logger}
-	if remote.IsURL(path) { // a cluster has no audit logs
+	if remote.IsURL(path) { // records cannot be signed on a cluster
 		return opts, nil
 	}
 	signed, err := audit.Enabled(path)

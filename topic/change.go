@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,7 +30,12 @@ func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone
 // call reuses.
 func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 	o := opts.withDefaults()
+	before := 0
 	return change(dir, &o, func(m *Meta) error {
+		// On a cluster, a repeated call may see the result of the first.
+		if before = cmp.Or(before, m.Partitions); before != m.Partitions {
+			return fmt.Errorf("%s: the number of partitions changed from %d to %d during the call; check it before adding more", dir, before, m.Partitions)
+		}
 		if n < 1 || n > MaxPartitions-m.Partitions {
 			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions)}
 		}

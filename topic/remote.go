@@ -1,7 +1,9 @@
 package topic
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"example.com/jlq/internal/remote"
@@ -30,18 +32,24 @@ func createRemote(url string, m Meta) error {
 	})
 }
 
-// makeRemotePartitions creates the partitions of m from number from on, unless they exist.
+// makeRemotePartitions creates the partitions of m from number from on. It reuses the
+// empty ones that an interrupted call has left.
 func makeRemotePartitions(url string, m *Meta, from int) error {
 	if m.Audit {
 		return remote.Error("sign", url, remote.ErrNeedsFiles)
 	}
 	for i := from; i < m.Partitions; i++ {
-		err := remote.Create(PartitionPath(url, i), 0)
-		if errors.Is(err, fs.ErrExist) {
-			_, err = remote.Open(PartitionPath(url, i)) // fails if another kind of log took the name
-		}
+		path := PartitionPath(url, i)
+		log, err := remote.OpenOrCreate(path, 0)
 		if err != nil {
 			return err
+		}
+		state, err := log.State(context.Background())
+		if err == nil && state.Next > 0 {
+			err = fmt.Errorf("%w: stream %s has records; remove it with 'nats stream rm'", ErrNotEmpty, state.Stream)
+		}
+		if err != nil {
+			return remote.Error("create", path, err)
 		}
 	}
 	return nil

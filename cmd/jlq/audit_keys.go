@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/remote"
 )
 
 // signingKeyFlag is the path given to --signing-key.
@@ -55,12 +54,12 @@ func loadPublicKeys(paths []string) (keys []*audit.PublicKey, err error) {
 	return keys, nil
 }
 
-// redact removes secret keys, and the credentials in URLs, from a message. Messages quote
-// arguments, variables and invalid input, and any of these can be a key by mistake.
+// redact removes secret keys from a message. Messages quote arguments, variables and
+// invalid input, and any of these can be a key by mistake.
 func redact(text string) string {
-	before, key, found := strings.Cut(remote.Redact(text), merkle.SecretPrefix)
+	before, key, found := strings.Cut(text, merkle.SecretPrefix)
 	if !found {
-		return before
+		return text
 	}
 	return before + "[secret key]" + redact(key[strings.IndexAny(key+" ", " \n"):])
 }

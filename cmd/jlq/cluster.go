@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ type clusterFlags struct {
 	opts           cluster.Options
 	timeout, lease ageFlag
 	connected      map[string]*cluster.Cluster // by address
+	args           []string                    // the command line, which may contain credentials
 }
 
 // add defines the flags. Passwords and tokens have none, because other users can see arguments.
@@ -35,7 +37,7 @@ func (f *clusterFlags) add(root *cobra.Command) {
 	flags.StringVar(&o.TLSKey, "tlskey", "", "`FILE` with that certificate's key (default $NATS_KEY)")
 	flags.BoolVar(&o.TLSFirst, "tlsfirst", false, "start TLS before the server's greeting")
 	flags.IntVar(&o.Replicas, "replicas", 0, "keep `N` copies of a new log (default 3, or 1 on a single server)")
-	f.timeout, f.lease = ageFlag(30*time.Second), ageFlag(15*time.Second)
+	f.timeout, f.lease = ageFlag(cluster.DefaultTimeout), ageFlag(cluster.DefaultLease)
 	flags.Var(&f.timeout, "cluster-timeout", "fail if the cluster does not respond for this long")
 	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")
 }
@@ -43,8 +45,13 @@ func (f *clusterFlags) add(root *cobra.Command) {
 // connect connects to the cluster of each URL in args, and replaces the URL by a path without
 // credentials, which the library accepts.
 func (a *app) connect(cmd *cobra.Command, args []string) error {
-	if cmd.Name() == "grep" && len(args) > 0 && !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file") {
+	switch name := cmd.Name(); {
+	case len(args) == 0, name == cobra.ShellCompRequestCmd, name == "help", name == "man":
+		return nil
+	case name == "grep" && !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file"):
 		args = args[1:] // the pattern may be a URL
+	case name == "append" && slices.ContainsFunc(args[1:], remote.IsURL):
+		return &usageError{errors.New("append: a FILE cannot be a URL"), "use 'jlq mirror URL LOG', or 'jlq cat URL | jlq append LOG'"}
 	}
 	command := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 	for i, url := range args {
@@ -57,7 +64,7 @@ func (a *app) connect(cmd *cobra.Command, args []string) error {
 				"run 'jlq help cluster' for the alternatives",
 			}
 		}
-		// A password may contain a slash, and each server of a list may repeat the scheme.
+		// Each server of a list may repeat the scheme. Connect rejects a slash before an @.
 		hosts := max(strings.LastIndexByte(url, '@')+1, strings.LastIndex(url, "://")+len("://"))
 		_, name, _ := strings.Cut(url[hosts:], "/")
 		c, err := a.clusterAt(strings.TrimSuffix(url, name))
@@ -95,6 +102,20 @@ func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
 	}
 	f.connected[address] = c
 	return c, nil
+}
+
+// redact removes from a message the credentials of the URLs on the command line, even of
+// misspelled ones. Other text stays as it is, because it may be an excerpt of a record.
+func (f *clusterFlags) redact(text string) string {
+	for _, arg := range f.args {
+		if scheme, rest, ok := strings.Cut(arg, "://"); ok && !strings.Contains(scheme, `"`) && strings.Contains(rest, "@") {
+			secret := rest[:strings.LastIndexByte(rest, '@')+1]
+			for _, form := range []string{secret, strings.Trim(strconv.Quote(secret), `"`), strings.ReplaceAll(secret, "'", `'\''`)} {
+				text = strings.ReplaceAll(text, "/"+form, "/")
+			}
+		}
+	}
+	return text
 }
 
 // close closes all connections.

@@ -181,7 +181,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		return err
 	}
 	if c.printer != nil && c.printer.Layout.Positions() && remote.IsURL(c.path) {
-		return fmt.Errorf("%s: byte positions are %w", c.path, remote.ErrNeedsFiles)
+		return withPath(c.path, remote.ErrNoPositions)
 	}
 	if err := refuseForeign(c.path); err != nil {
 		return err

@@ -41,6 +41,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	defer stop()
 	a := newApp(stdin, stdout, stderr)
 	defer a.ui.FlushReports()
+	a.cluster.args = args
 	root := a.root()
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		enableCompletion(root)
@@ -84,11 +85,11 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 
 // report prints a message to stderr.
 func (a *app) report(format string, args ...any) {
-	a.ui.Report("%s", redact(fmt.Sprintf(format, args...)))
+	a.ui.Report("%s", redact(a.cluster.redact(fmt.Sprintf(format, args...))))
 }
 
 // hint suggests an action, unless text is empty.
-func (a *app) hint(text string) { a.ui.Hint(redact(text)) }
+func (a *app) hint(text string) { a.ui.Hint(redact(a.cluster.redact(text))) }
 
 // logger reports what the library does on its own, such as crash recovery.
 func (a *app) logger() *slog.Logger { return a.ui.Logger(slog.LevelInfo) }

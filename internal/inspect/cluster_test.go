@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"io/fs"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,6 +69,10 @@ func TestCluster(t *testing.T) {
 	nats.Nodes[0].Kill()
 	_, err = Stat(t.Context(), impatient.Path("orders"), nil)
 	require.ErrorIs(t, err, cluster.ErrUnavailable)
+	require.Eventually(t, func() bool { // once the client has noticed
+		_, err = Stat(t.Context(), impatient.Path("orders"), nil)
+		return strings.Contains(err.Error(), "no server can be reached")
+	}, time.Minute, time.Millisecond)
 	_, err = DirKind(impatient.Path("orders"))
 	require.ErrorIs(t, err, cluster.ErrUnavailable)
 }

@@ -194,7 +194,8 @@ type watchedLog struct {
 	last     watchedSegment
 	idle     *Growth // its share of a topic's total while it cannot be sampled
 
-	stream remote.Log   // on a cluster, which uses only idle of the above; nil without a baseline
+	// A log on a cluster uses only these fields and idle.
+	stream remote.Log   // nil without a baseline
 	state  remote.State // of stream at the last sample
 }
 

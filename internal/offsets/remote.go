@@ -35,10 +35,7 @@ func decodeRemote(p Place, data []byte) (File, error) {
 }
 
 func updateRemote(p Place, change func(*File) error) error {
-	store, _, err := remote.Find(p.File)
-	if err != nil {
-		return err
-	}
+	limit := remote.MaxBytes(p.File)
 	return remote.Update(p.File, func(old []byte) ([]byte, error) {
 		f, err := decodeRemote(p, old)
 		if err == nil {
@@ -48,9 +45,9 @@ func updateRemote(p Place, change func(*File) error) error {
 			return nil, err
 		}
 		// Progress must not make a commit fail. A pair has up to 42 bytes.
-		for pairs := maxFilePairs; ; pairs = min(pairs/2, store.MaxBytes()/42) {
+		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
 			f.limitProgress(pairs)
-			if data, err := encode(&f); err != nil || len(data) <= store.MaxBytes() || pairs == 0 {
+			if data, err := encode(&f); err != nil || len(data) <= limit || pairs == 0 {
 				return data, err
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 )
@@ -46,11 +46,14 @@ func Join(elem ...string) string {
 // Dir is like filepath.Dir, but keeps the form of a URL.
 func Dir(path string) string { return Join(filepath.Dir(path)) }
 
-// userinfo ends at the last @, because a password may contain an unescaped @ or slash.
-var userinfo = regexp.MustCompile(`\b(nats|tls):/+\S*@`)
-
-// Redact removes the passwords and tokens from the URLs in text.
-func Redact(text string) string { return userinfo.ReplaceAllString(text, "$1://") }
+// Redact removes the password or token from a URL.
+func Redact(url string) string {
+	scheme, rest, _ := strings.Cut(url, ":/")
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 && IsURL(url) {
+		return scheme + "://" + rest[at+1:]
+	}
+	return url
+}
 
 var mounts = struct {
 	sync.RWMutex
@@ -93,15 +96,6 @@ func Error(op, url string, err error) error {
 	return &fs.PathError{Op: op, Path: Join(Redact(url)), Err: err}
 }
 
-// Create calls [Store.Create] for a URL.
-func Create(url string, first uint64) error {
-	s, name, err := Find(url)
-	if err != nil {
-		return err
-	}
-	return Error("create", url, s.Create(name, first))
-}
-
 // Open calls [Store.Open] for a URL.
 func Open(url string) (Log, error) {
 	s, name, err := Find(url)
@@ -110,6 +104,32 @@ func Open(url string) (Log, error) {
 	}
 	log, err := s.Open(name)
 	return log, Error("open", url, err)
+}
+
+// OpenOrCreate is like [Open], but creates a missing log with the first offset first.
+func OpenOrCreate(url string, first uint64) (Log, error) {
+	s, name, err := Find(url)
+	if err != nil {
+		return nil, err
+	}
+	log, err := s.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = s.Create(name, first); err == nil {
+			log, err = s.Open(name)
+		}
+	}
+	return log, Error("create", url, err)
+}
+
+// MaxBytes returns [Store.MaxBytes] for a URL. For any other path, or if the store is not
+// mounted, it returns math.MaxInt.
+func MaxBytes(path string) int {
+	if IsURL(path) {
+		if s, _, err := Find(path); err == nil {
+			return s.MaxBytes()
+		}
+	}
+	return math.MaxInt
 }
 
 // Update calls [Store.Update] for a URL.

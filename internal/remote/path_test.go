@@ -21,10 +21,11 @@ func TestURLsSurviveFilepath(t *testing.T) {
 
 func TestRedact(t *testing.T) {
 	for text, want := range map[string]string{
-		"open nats://u:p@a/x: failed":      "open nats://a/x: failed",
-		"tls://p@s/s@a:1/x and nats://t@b": "tls://a:1/x and nats://b",
-		"nats:/u:p@a/x":                    "nats://a/x",
-		"nats://a/x: no record x-0@5":      "nats://a/x: no record x-0@5",
+		"nats://u:p@a/x":       "nats://a/x",
+		"tls://p@s s/s@a:1/x":  "tls://a:1/x",
+		"nats:/u:p@a/x":        "nats://a/x",
+		"nats://a/x":           "nats://a/x",
+		"backups:/me@home/log": "backups:/me@home/log",
 	} {
 		require.Equal(t, want, Redact(text))
 	}

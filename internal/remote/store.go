@@ -15,6 +15,8 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,11 +29,21 @@ var (
 	ErrUnknown = errors.New("the write may have been stored")
 	// ErrConflict reports that the condition of a write was false. Nothing was stored.
 	ErrConflict = errors.New("another writer was first")
-	// ErrTooLarge reports a file that exceeds [Store.MaxBytes].
+	// ErrTooLarge reports a file or record that exceeds [Store.MaxBytes].
 	ErrTooLarge = errors.New("too large for the server's max_payload")
 	// ErrMissing reports that a log does not hold a record below its end.
 	ErrMissing = errors.New("the record was deleted from its stream")
 )
+
+// ErrNoPositions reports a request for the byte position of a record.
+var ErrNoPositions = fmt.Errorf("byte positions are %w", ErrNeedsFiles)
+
+// Raise sets an offset that goroutines share to n, unless it is higher.
+func Raise(offset *atomic.Uint64, n uint64) {
+	for old := offset.Load(); old < n && !offset.CompareAndSwap(old, n); {
+		old = offset.Load()
+	}
+}
 
 // MaxBatch is the most records that [Log.Append] accepts.
 const MaxBatch = 1000
@@ -40,8 +52,8 @@ const MaxBatch = 1000
 // missing name is an error that matches fs.ErrNotExist. All methods are safe for
 // concurrent use and return within the store's timeout.
 type Store interface {
-	// Create creates an empty log whose first record will have the offset first. If the
-	// log exists, the error matches fs.ErrExist.
+	// Create creates an empty log whose first record will have the offset first. It does
+	// nothing if the name is taken.
 	Create(name string, first uint64) error
 	// Open opens a log.
 	Open(name string) (Log, error)

@@ -25,7 +25,8 @@ func (u urlFS) Lstat(name string) (Info, error) {
 	return u.osFS.Lstat(name)
 }
 
-// statURL describes a log or topic as a directory. Below those, only a file has a dot in its name.
+// statURL describes a log or topic as a directory. A name below those is taken for a file if
+// it has a dot, as topic.json does. Leases and the directories of groups cannot be described.
 func statURL(url string) (Info, error) {
 	store, name, err := remote.Find(url)
 	if err != nil {

@@ -1,0 +1,144 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// overlap is the number of records that are compared before a copy resumes.
+const overlap = 1000
+
+// compare loads the state of the destination, and checks that it is an earlier state of the
+// source. Unless recovered is set, the destination may have records that are not published.
+func (l *link) compare(ctx context.Context, recovered bool) error {
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return err
+	}
+	defer dest.Close() // it was only read
+	if l.signed, err = l.checkpoint(l.to); err != nil {
+		return err
+	}
+	if _, _, err := l.sourceCheckpoint(); err != nil {
+		return err
+	}
+	for {
+		if l.start, l.next, err = dest.Bounds(ctx); err != nil {
+			return err
+		}
+		if !recovered {
+			if lines, _, err := dest.Behind(); err != nil || lines > 0 || l.next == l.start {
+				return err
+			}
+		}
+		start, end, err := l.bounds(ctx)
+		if err != nil {
+			return err
+		}
+		first := max(start, l.start, l.next-min(l.next, overlap))
+		until := max(first, min(end, l.next))
+		want, err := digests(l.source, first, until)
+		var got [][sha256.Size]byte
+		if err == nil {
+			got, err = digests(dest, first, until)
+		}
+		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > first {
+			continue // retention trimmed one of the logs
+		} else if err != nil {
+			return err
+		}
+		for i := range want {
+			if got[i] != want[i] {
+				return l.differs(first + uint64(i))
+			}
+		}
+		if l.last = nil; len(got) > 0 && until == l.next {
+			l.last = got[len(got)-1][:]
+		}
+		if recovered {
+			l.advance(l.number, position{l.next, max(end, l.next)}, 0, 0)
+		}
+		return nil
+	}
+}
+
+// digests returns the SHA-256 of each record in [from, to).
+func digests(log *reader.Log, from, to uint64) (sums [][sha256.Size]byte, err error) {
+	if from == to {
+		return nil, nil
+	}
+	for block, err := range log.Blocks(from, to) {
+		if err != nil {
+			return nil, err
+		}
+		for line := range bytes.Lines(block.Data) {
+			sums = append(sums, sha256.Sum256(bytes.TrimSuffix(line, []byte{'\n'})))
+		}
+	}
+	if uint64(len(sums)) != to-from {
+		return nil, changed(log, from)
+	}
+	return sums, nil
+}
+
+func changed(log *reader.Log, offset uint64) error {
+	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.Path(), offset)
+}
+
+func (l *link) differs(offset uint64) error {
+	return diverged(l.from, l.to, "the records at offset %d differ", offset)
+}
+
+func (l *link) gap(start uint64) error {
+	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
+}
+
+// bounds returns the bounds of the source, and checks that they contain l.next.
+func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
+	if start, end, err = l.source.Bounds(ctx); err != nil {
+		return 0, 0, err
+	}
+	if l.next < start {
+		return 0, 0, l.gap(start)
+	}
+	if l.next <= end {
+		return start, end, nil
+	}
+	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
+	if l.source.Place().Bare {
+		// A copy that did not follow may have taken a last line that still lacks its newline.
+		if all, err := l.read(l.from, false); err == nil {
+			defer all.Close() // it was only read
+			if _, next, err := all.Bounds(ctx); err == nil && next >= l.next {
+				return start, end, nil
+			}
+		}
+	} else if !remote.IsURL(l.from) {
+		if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
+			return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
+		}
+	}
+	return 0, 0, diverged(l.from, l.to, "%s", reason)
+}
+
+// compareLast checks that the source still has the last record of the destination.
+func (l *link) compareLast(ctx context.Context) error {
+	if l.last == nil {
+		return l.compare(ctx, true)
+	}
+	sums, err := digests(l.source, l.next-1, l.next)
+	if _, trimmed := errors.AsType[*partition.RangeError](err); trimmed {
+		return nil
+	}
+	if err == nil && !bytes.Equal(sums[0][:], l.last) {
+		return l.differs(l.next - 1)
+	}
+	return err
+}
