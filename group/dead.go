@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -118,7 +119,13 @@ func (d *deadLetters) write(l *Letter) error {
 // line encodes a letter. A record is in it as it is stored; one that is nested
 // so deep that the letter would be too deep goes as bytes.
 func (l *Letter) line(limit int) ([]byte, error) {
-	line, err := jsonl.Marshal(l)
+	// Marshal would remove the record's whitespace, which a redrive must deliver.
+	envelope := *l
+	envelope.Record = nil
+	line, err := jsonl.Marshal(&envelope)
+	if err == nil && l.Record != nil {
+		line = slices.Concat(line[:len(line)-1], []byte(`,"record":`), l.Record, []byte("}"))
+	}
 	if err == nil && l.Record != nil && jsonl.CheckStrict(line, -1) != nil {
 		l.RecordB64, l.Record = l.Record, nil
 		line, err = jsonl.Marshal(l)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
@@ -276,4 +277,13 @@ func TestCommitSyncSettlesRedrivenRecords(t *testing.T) {
 		require.Empty(t, listed(t, open(t, mem.Kill(), "log", Options{})))
 		require.Error(t, m.Close(), "its file system is gone")
 	})
+}
+
+func TestDeadLetterKeepsTheWhitespaceOfItsRecord(t *testing.T) {
+	const record = `{"a": 1.50,  "b": ["<\u00e9>" ]}`
+	line, err := (&Letter{Group: "g", Record: []byte(record)}).line(maxLetter)
+	require.NoError(t, err)
+	var stored Letter
+	require.NoError(t, jsonl.Unmarshal(line, &stored))
+	require.Equal(t, Letter{Group: "g", Record: []byte(record)}, stored)
 }
