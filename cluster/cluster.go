@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -62,7 +63,7 @@ func (s *store) connect(servers string) error {
 	}
 	s.conn, err = nats.Connect(servers, append(options, nats.ErrorHandler(s.asyncError))...)
 	if err != nil {
-		return explainConnect(err)
+		return explainConnect(err, s.opts.TLSCA != "" || strings.HasPrefix(servers, "tls:"))
 	}
 	var major, minor int
 	version := s.conn.ConnectedServerVersion()

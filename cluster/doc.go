@@ -6,8 +6,8 @@
 //	defer c.Close()
 //	p, err := c.Open("orders", nil) // a *partition.Partition
 //
-// While a [Cluster] is open, packages partition, reader, topic, group, query, mirror and
-// server accept the result of [Cluster.Path] wherever they accept a path. This is the only
+// While a [Cluster] is open, packages partition, reader, topic, group, queue, query, mirror
+// and server accept the result of [Cluster.Path] wherever they accept a path. This is the only
 // package that links the NATS client.
 //
 // # Differences from a local log

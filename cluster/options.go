@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -154,12 +155,16 @@ func (o *Options) client() ([]nats.Option, error) {
 	return options, nil
 }
 
-// explainConnect classifies a failure to connect.
-func explainConnect(err error) error {
+// explainConnect classifies a failure to connect. secure reports that the client asked for TLS.
+func explainConnect(err error, secure bool) error {
 	network, isNetwork := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization):
 		return fmt.Errorf("%w: %v; check the credentials", os.ErrPermission, err)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("cannot connect: %v; specify the CA that signed the server's certificate", err)
+	case secure && isNetwork && network.Op != "dial" && !network.Timeout(): // in TLS 1.3, the refusal follows the handshake
+		return fmt.Errorf("the server closed the TLS connection: %v; check whether it requires a client certificate", err)
 	case isNetwork && network.Op == "remote error": // a TLS alert
 	case isNetwork, errors.Is(err, nats.ErrNoServers), errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: cannot connect: %v; check the address, and that a server is running", ErrUnavailable, err)

@@ -36,6 +36,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
@@ -80,7 +81,11 @@ type Writer struct {
 
 // Open opens or creates the log at path. Its errors are those of [partition.Open].
 // For an audit log without Options.Log.SigningKey, it fails with [partition.ErrNoKey].
+// It refuses a log on a cluster.
 func Open(path string, opts *Options) (*Writer, error) {
+	if remote.IsURL(path) {
+		return nil, remote.Error("open", path, errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'"))
+	}
 	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
 	if w.opts.Log.FS == nil {
 		// Reopening must find the same log after a change of working directory.

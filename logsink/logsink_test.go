@@ -142,3 +142,8 @@ func TestDefaultReportsToStderr(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^jlq: .*not stored.*\nplain text\njlq: .*closed\n"late"\n$`, string(out))
 }
+
+func TestClusterIsRefused(t *testing.T) {
+	_, err := Open("nats://user:secret@host/app", nil)
+	require.ErrorContains(t, err, "nats://host/app: a logger must not wait for a cluster")
+}

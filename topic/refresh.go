@@ -20,14 +20,16 @@ import (
 func (t *Topic) lookOut() {
 	tick := time.NewTicker(t.opts.Reload)
 	defer tick.Stop()
-	for {
+	for failing := false; ; {
 		select {
 		case <-t.stop:
 			return
 		case <-tick.C:
-			if err := t.Refresh(); err != nil && !errors.Is(err, fs.ErrClosed) {
+			err := t.Refresh()
+			if err != nil && !failing && !errors.Is(err, fs.ErrClosed) {
 				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("cannot read topic.json; keeping the previous partition list", "topic", t.dir, "error", err)
 			}
+			failing = err != nil
 		}
 	}
 }

@@ -139,9 +139,10 @@ func (c *appendCommand) reportResult(path string) {
 		where = fmt.Sprintf(", at offsets between %d and %d, interleaved with other writers", r.First, r.Next-1)
 	}
 	c.report("%s: %s stored%s", path, ui.Records(r.Stored), where)
-	if r.Unknown && c.onCluster {
-		c.report("%s: the next batch may also have been stored; check with 'jlq tail' once the cluster is available", path)
-	} else if r.Unknown {
+	if r.Uncertain != "" {
+		c.report("%s: any of these records may be stored or missing; all earlier ones are stored, and no later ones", r.Uncertain)
+	}
+	if r.Unknown && !c.onCluster {
 		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
 	}
 	if r.Keyless > 0 {

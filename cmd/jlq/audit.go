@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/partition"
 )
@@ -225,6 +226,8 @@ func auditError(path string, err error) error {
 // auditHint returns a hint if err concerns the key or the signatures of a log.
 func auditHint(path string, err error) string {
 	switch log := shellword.Quote(path); {
+	case errors.Is(err, audit.ErrNoKey) && remote.IsURL(path):
+		return "append to the local log that it is a copy of, and run 'jlq mirror' again"
 	case errors.Is(err, audit.ErrNoKey):
 		return "pass the secret key with --signing-key FILE, or set JLQ_SIGNING_KEY to its path"
 	case errors.Is(err, audit.ErrWrongKey):

@@ -3,9 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/group"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/mirror"
@@ -65,6 +69,13 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	}
 	if r.Group != "" {
 		a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, shellword.Quote(from))
+	}
+	if err == nil && r.Records > 0 && remote.IsURL(to) && !remote.IsURL(from) {
+		// An error only loses the hint.
+		had, _ := group.List(from, nil)
+		if has, _ := group.List(to, nil); len(has) == 0 && slices.ContainsFunc(had, func(name string) bool { return !strings.HasPrefix(name, "mirror-") }) {
+			a.hint("consumer groups are not copied; before you move a consumer, set its offsets with 'jlq group reset --create'")
+		}
 	}
 	if errors.As(err, new(*mirror.DivergedError)) {
 		return &codeError{exitInvalid, &usageError{err: err, hint: "check the order of FROM and TO; to start over, mirror to a new destination"}}

@@ -70,6 +70,11 @@ type Result struct {
 	Skipped uint64
 	Unknown bool // a failed append may have stored more; reopening the log decides
 
+	// Uncertain names the input of a failed batch that may be stored in part, such as
+	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
+	// stored records are known to be a prefix of the input.
+	Uncertain string
+
 	// For a partition: the stored records are in [First, Next), possibly among those
 	// of other writers.
 	First, Next uint64
@@ -179,6 +184,12 @@ func (a *Appender) store(name string, items []item) error {
 		// checked here only after a failure.
 		if err != nil && stored == 0 && a.markInvalid(items[:n]) {
 			continue
+		}
+		if first := stored; err != nil && (a.Result.Unknown || a.Topic != nil && stored > 0) {
+			if a.Topic != nil {
+				first = 0 // its partitions fail separately
+			}
+			a.Result.Uncertain = fmt.Sprintf("%s to %d", location(name, items[min(first, n-1)].line, a.reframed), items[n-1].line)
 		}
 		if err := a.acknowledge(stored, err); err != nil {
 			return err

@@ -152,3 +152,19 @@ func TestImportResumes(t *testing.T) {
 	_, err = run(half, frame)
 	require.ErrorContains(t, err, "has only 1500")
 }
+
+func TestFailedTopicBatchIsNamed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "orders")
+	require.NoError(t, topic.Create(dir, 2, nil))
+	top, err := topic.Open(dir, nil)
+	require.NoError(t, err)
+	defer top.Close()
+	failing, err := top.Partition(1)
+	require.NoError(t, err)
+	require.NoError(t, failing.Close())
+
+	a := Appender{Topic: top}
+	require.ErrorIs(t, a.Append(t.Context(), "input", strings.NewReader("1\n2\n3\n4\n"), nil), fs.ErrClosed)
+	require.EqualValues(t, 2, a.Result.Stored)
+	require.Equal(t, "input:1 to 4", a.Result.Uncertain)
+}

@@ -88,12 +88,22 @@ func Find(url string) (s Store, name string, err error) {
 	return s, name, nil
 }
 
+// IsFile reports whether a name in a store is that of a file such as orders/topic.json.
+func IsFile(name string) bool {
+	slash := strings.LastIndexByte(name, '/')
+	return slash >= 0 && strings.Contains(name[slash:], ".")
+}
+
 // Error returns err as a *fs.PathError for url, or nil if err is nil.
 func Error(op, url string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &fs.PathError{Op: op, Path: Join(Redact(url)), Err: err}
+	url = Join(Redact(url))
+	if _, name, _ := split(url); errors.Is(err, ErrUnavailable) && IsFile(name) {
+		url = Dir(url) // the user named the log, which may not have this file
+	}
+	return &fs.PathError{Op: op, Path: url, Err: err}
 }
 
 // Open calls [Store.Open] for a URL.

@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"io/fs"
-	"strings"
 
 	"example.com/jlq/internal/remote"
 )
@@ -25,14 +24,14 @@ func (u urlFS) Lstat(name string) (Info, error) {
 	return u.osFS.Lstat(name)
 }
 
-// statURL describes a log or topic as a directory. A name below those is taken for a file if
-// it has a dot, as topic.json does. Leases and the directories of groups cannot be described.
+// statURL describes a log or topic as a directory. It cannot describe a lease, or the
+// directories of a group.
 func statURL(url string) (Info, error) {
 	store, name, err := remote.Find(url)
 	if err != nil {
 		return Info{}, err
 	}
-	if slash := strings.LastIndexByte(name, '/'); slash < 0 || !strings.Contains(name[slash:], ".") {
+	if !remote.IsFile(name) {
 		return Info{Mode: fs.ModeDir | 0o700, Links: 1}, remote.Error("stat", url, store.Exists(name))
 	}
 	f, err := store.Read(name)
