@@ -19,6 +19,9 @@ import (
 
 // TestCrash stops a first copy and an update before each change to the files.
 func TestCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("repeats the copy for every file operation")
+	}
 	oldKey, key := newKey(t), newKey(t)
 	crashes := []*vfstest.CrashConfig{
 		nil, // a kill
@@ -29,10 +32,8 @@ func TestCrash(t *testing.T) {
 	}
 	var at string
 	defer func() { t.Log("last case:", at) }()
-	stride := 1
-	if !testplan.Full() {
-		stride = len(crashes)
-	}
+	// A run tries some kinds of crash at each step, and the seed rotates them.
+	stride, turn := testplan.Count(len(crashes), 2), int(testplan.Seed(t)%10)
 	for _, update := range []bool{false, true} {
 		base := vfstest.NewMem()
 		opts := partition.Options{FS: base, SigningKey: oldKey}
@@ -53,7 +54,7 @@ func TestCrash(t *testing.T) {
 		require.NoError(t, err)
 
 		for step, done := 1, false; !done; step++ {
-			for i := step % stride; i < len(crashes); i += stride {
+			for i := (step + turn) % stride; i < len(crashes); i += stride {
 				at = fmt.Sprintf("update %t, step %d, crash %d", update, step, i)
 				mem := base.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 				var changes atomic.Int64

@@ -17,6 +17,9 @@ import (
 // TestClusterLikeLocal runs each command line on local logs and on a cluster, and requires
 // the same stdout and exit code.
 func TestClusterLikeLocal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts three servers and a hundred commands")
+	}
 	if runtime.GOOS == "windows" {
 		t.Skip("--exec needs a POSIX shell")
 	}
