@@ -203,8 +203,16 @@ func TestCommandMemory(t *testing.T) {
 	const n = 1_000_000
 	jlq, dir := buildJLQ(t), t.TempDir()
 	require.NoError(t, shortLog(dir, n))
+	// Most of the peak is pages of the program, and how many the kernel maps depends on the page
+	// cache. So the limit is relative to the same command on a small log, and below the index's size.
+	const few = 1000
+	small := t.TempDir()
+	require.NoError(t, shortLog(small, few))
 	for name, args := range constant(dir, n) {
-		t.Run(name, func(t *testing.T) { requireMemory(t, jlq, args, 24) })
+		t.Run(name, func(t *testing.T) {
+			_, baseline := runMeasured(t, jlq, constant(small, few)[name])
+			requireMemory(t, jlq, args, min(baseline>>20+5, 32))
+		})
 	}
 	// What is examined or checked in parallel takes blocks for each processor.
 	for name, args := range whole(dir, scratchFor(t, dir)) {
