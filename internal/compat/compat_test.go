@@ -39,7 +39,7 @@ var (
 
 const (
 	root   = "../.."
-	latest = "049bd89" // the newest release
+	latest = "7f43f54" // the newest release
 )
 
 // difference is one incompatibility. Release files refer to it by name.
