@@ -133,7 +133,8 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
+		_, search := segment.ParseSearchName(name)
+		if _, _, ours := segment.ParseName(name); ours || search || segment.IsChecksumName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,

@@ -49,7 +49,7 @@ type RepairReport struct {
 // They also keep their offsets if the index or the next segment shows how many records
 // were lost. Damage at the end of the last segment is truncated. An index that does not
 // match the records is rebuilt. Valid records that do not match their checksums are
-// accepted and get new checksums.
+// accepted and get new checksums. A repaired segment loses its search index.
 //
 // A compressed segment whose records must change is decompressed first, and the original
 // is kept as <base>.zst.bad. One with a damaged seek table is left unchanged.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -60,8 +61,8 @@ func (a *app) orStdin(logs []string) []string {
 // withoutIndexes drops the index files that a pattern such as app.jsonl* matches.
 func withoutIndexes(logs []string) []string {
 	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
-		log, isIndex := strings.CutSuffix(path, ".index")
-		return isIndex && slices.Contains(logs, log)
+		ext := filepath.Ext(path)
+		return (ext == ".index" || ext == ".search") && slices.Contains(logs, strings.TrimSuffix(path, ext))
 	})
 }
 

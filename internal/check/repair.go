@@ -130,6 +130,12 @@ func (r *repairer) execute() error {
 			}
 		}
 		r.done, r.total, r.begun = 0, p.info.Size, true
+		// A wrong index or checksum may be the trace of an edit that the repair accepts.
+		if p.changesRecords() || p.indexReason != "" || len(p.changed) > 0 {
+			if err := segment.DiscardSearch(r.FS, p.Pair); err != nil {
+				return err
+			}
+		}
 		if err := r.apply(p); err != nil {
 			return err
 		}

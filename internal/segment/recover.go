@@ -28,7 +28,8 @@ type RecoverOptions struct {
 //
 // Crash table, by the step before which the power fails:
 //
-//	set the torn tail aside   nothing has changed: recovery begins again
+//	discard the search index  nothing has changed: recovery begins again
+//	set the torn tail aside   the same, without a search index
 //	cut it                    the copy is found, identical, and is used again
 //	write again, sync         as after the crash before
 //	index                     derived data: derived again
@@ -63,7 +64,7 @@ func (r *recovery) create() error {
 	if err := r.refuseLost(); err != nil {
 		return err
 	}
-	if err := removeChecksums(r.fsys, r.pair); err != nil {
+	if err := errors.Join(removeChecksums(r.fsys, r.pair), DiscardSearch(r.fsys, r.pair)); err != nil {
 		return err
 	}
 	fsys := vfs.Like(r.fsys, filepath.Join(r.dir, MetaName))
@@ -167,6 +168,12 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 // table.
 func (r *recovery) mend() error {
 	r.tell()
+	// New records will take the positions of those that are cut or were lost.
+	if f := &r.found; f.recSize > f.end.pos || f.claimed > f.end.n || f.rebuild != "" {
+		if err := DiscardSearch(r.fsys, r.pair); err != nil {
+			return err
+		}
+	}
 	steps := []func() error{r.cutTail, r.writeAgain, r.repairIndex, r.promise}
 	if r.sealed {
 		steps[3] = r.syncEarlierCut

@@ -63,7 +63,7 @@ func (a *Active) create(old *Active) (err error) {
 	if a.idxInfo, err = a.idx.Stat(); err != nil {
 		return err
 	}
-	if err := removeChecksums(a.fsys, a.Pair); err != nil {
+	if err := errors.Join(removeChecksums(a.fsys, a.Pair), DiscardSearch(a.fsys, a.Pair)); err != nil {
 		return err
 	}
 	if a.rec, err = vfs.Like(a.fsys, old.Records).Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0); err != nil {

@@ -12,6 +12,7 @@
 //	00000000000000000000.index     big-endian uint64 positions, see package index
 //	00000000000000000000.crc       optional checksums, see package checksum
 //	00000000000000000000.hashes    leaf hashes of an audit log, see package merkle
+//	00000000000000000000.search    optional search index, see package skipindex
 //
 // The 20 digits are the segment's base offset. A partition that was rolled
 // has one pair for each segment; the last is active, the others sealed. A sealed
@@ -85,7 +86,8 @@ func BarePair(records string) Pair {
 func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	return own || shared || IsChecksumName(name) || isAuditName(name) || name == MetaName
+	_, search := ParseSearchName(name)
+	return own || shared || search || IsChecksumName(name) || isAuditName(name) || name == MetaName
 }
 
 // OwnedByPartition reports whether the file at path belongs to a partition. A plain log

@@ -1,0 +1,136 @@
+package partition
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
+)
+
+// placeSearch durably creates a file in place of a search index. The code that
+// removes search indexes does not read them.
+func placeSearch(t *testing.T, fsys vfs.FS, name string) {
+	require.NoError(t, vfs.ReplaceFile(fsys, name, []byte("search"), 0o600))
+}
+
+func hasFile(t *testing.T, fsys vfs.FS, name string) bool {
+	_, err := fsys.Lstat(name)
+	require.NoError(t, ignoreMissing(err))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// No power loss may leave the search index of the old records beside changed ones.
+func TestSearchIndexDiscardedBeforeRecordsChange(t *testing.T) {
+	active := segment.PairAt("p", 10)
+	open := func(fsys vfs.FS) error {
+		p, err := Open("p", &Options{FS: fsys})
+		if err != nil {
+			return err
+		}
+		return p.Close()
+	}
+	repair := func(fsys vfs.FS) error {
+		_, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, AddChecksums: true})
+		return err
+	}
+	for name, c := range map[string]struct {
+		pair segment.Pair
+		edit func(string) string
+		mend func(vfs.FS) error
+		kept bool
+	}{
+		"clean open":    {active, func(s string) string { return s }, open, true},
+		"adopted line":  {active, func(s string) string { return s + "1\n" }, open, true},
+		"torn tail":     {active, func(s string) string { return s + `{"a` }, open, false},
+		"clean repair":  {firstPair, func(s string) string { return s }, repair, true},
+		"filled hole":   {firstPair, func(s string) string { return s[:10] + "\x00" + s[11:] }, repair, false},
+		"accepted edit": {firstPair, func(s string) string { return strings.Replace(s, "3", "4", 1) }, repair, false},
+		"lost records":  {active, func(s string) string { return s[:len(s)/5] }, repair, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			base := oneSealed(t, false)
+			edited := c.edit(fileText(t, base, c.pair.Records))
+			require.NoError(t, vfs.ReplaceFile(base, c.pair.Records, []byte(edited), 0o600))
+			placeSearch(t, base, c.pair.Search())
+			eachPowerLoss(t, base, c.mend, func(after vfs.FS, finished bool) {
+				if finished {
+					require.Equal(t, c.kept, hasFile(t, after, c.pair.Search()))
+				} else if hasFile(t, after, c.pair.Search()) {
+					require.Equal(t, edited, fileText(t, after, c.pair.Records))
+				}
+			})
+		})
+	}
+}
+
+// eachPowerLoss runs work on copies of base, and calls check with what a power loss leaves
+// before each file operation and after the last. Unsynced data survives, but names revert.
+func eachPowerLoss(t *testing.T, base *vfstest.Mem, work func(vfs.FS) error, check func(after vfs.FS, finished bool)) {
+	for at, finished := 0, false; !finished; at++ {
+		mem, ops := copyOf(base), 0
+		err := work(vfstest.NewFault(mem, func(vfstest.Op) error {
+			if ops++; ops > at {
+				return errors.New("power loss")
+			}
+			return nil
+		}))
+		if finished = ops <= at; finished {
+			require.NoError(t, err)
+		}
+		check(mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesLost}), finished)
+	}
+}
+
+func TestTrimRemovesSearchIndexes(t *testing.T) {
+	base := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: base, SegmentRecords: 2})
+	appendLines(t, p, 0, 7)
+	require.NoError(t, p.Trim(2))
+	require.NoError(t, p.Close())
+	name := func(base uint64) string { return segment.PairAt("p", base).Search() }
+	// The index of segment 0 has outlived its segment.
+	for _, file := range []string{name(0), name(2), name(2) + ".tmp-1", name(4), name(0) + ".mine"} {
+		placeSearch(t, base, file)
+	}
+	trim := func(fsys vfs.FS) error {
+		p, err := Open("p", &Options{FS: fsys})
+		if err != nil {
+			return err
+		}
+		return errors.Join(p.Trim(4), p.Close())
+	}
+	eachPowerLoss(t, base, trim, func(after vfs.FS, _ bool) {
+		require.NoError(t, trim(after))
+		var left []string
+		for file := range taken(t, after) {
+			if strings.Contains(file, segment.SearchExt) {
+				left = append(left, filepath.Join("p", file))
+			}
+		}
+		require.ElementsMatch(t, []string{name(0) + ".mine", name(4)}, left)
+	})
+}
+
+func TestNewSegmentDiscardsSearchIndex(t *testing.T) {
+	mem := vfstest.NewMem()
+	require.NoError(t, mem.Mkdir("p", 0o700))
+	second := segment.PairAt("p", 1).Search()
+	placeSearch(t, mem, firstPair.Search())
+	placeSearch(t, mem, second)
+	p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 1})
+	appendLines(t, p, 0, 2)
+	require.NoError(t, p.Close())
+	require.False(t, hasFile(t, mem, firstPair.Search()))
+	require.False(t, hasFile(t, mem, second))
+
+	placeSearch(t, mem, second)
+	_, err := Open(second, &Options{FS: mem})
+	require.ErrorContains(t, err, "is a file of a partition")
+}
