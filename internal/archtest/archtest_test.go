@@ -37,6 +37,7 @@ var groups = [][]string{
 	{"partition"},
 	{"internal/check", "internal/settings"},
 	{"internal/merkle"},
+	{"internal/skipindex"},
 	{"reader", "writer"},
 	{"internal/segment"},
 	{"index"},
@@ -45,7 +46,7 @@ var groups = [][]string{
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
 		"internal/seekable",
 	},
-	{"internal/jsonl", "internal/vfs", "internal/remote", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units"},
+	{"internal/jsonl", "internal/vfs", "internal/remote", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units", "internal/words"},
 }
 
 // denied lists imports that are forbidden although the order allows them.

@@ -1,0 +1,148 @@
+package skipindex
+
+import (
+	"io"
+	"slices"
+
+	"example.com/jlq/internal/words"
+)
+
+// A filter is a blocked Bloom filter: all bits of a word are in one bucket. Each bucket
+// ends with a checksum, so a lookup reads and verifies only that bucket.
+const (
+	bucketBytes = 128
+	bucketBits  = 8 * (bucketBytes - 4)
+	bitsPerWord = 12
+	maxProbes   = 8
+
+	// minRatio is the least number of bytes of lines for each byte of their filter. It keeps
+	// the index under 5% of a log with very many distinct words, at the cost of precision.
+	minRatio   = 21
+	maxBuckets = maxBlockBytes / minRatio / bucketBytes
+)
+
+// sizeFilter chooses the filter of b for n distinct words.
+func (b *Block) sizeFilter(n int) {
+	b.buckets = max(1, min((n*bitsPerWord+bucketBits-1)/bucketBits, int(min(b.End-b.Position, maxBlockBytes))/minRatio/bucketBytes))
+	b.probes = min(max(b.buckets*bucketBits*7/10/max(n, 1), 1), maxProbes) // the optimum is ln 2 times the bits per word
+}
+
+func (b *Block) bucketOf(h words.Hash) int { return int(uint64(h>>32) * uint64(b.buckets) >> 32) }
+
+// nextBit advances the sequence of bits that starts at the hash of a word.
+func nextBit(state *words.Hash) (index uint64, mask byte) {
+	*state *= 0xd1342543de82ef95
+	bit := uint64(*state>>32) * bucketBits >> 32
+	return bit / 8, 1 << (bit % 8)
+}
+
+// appendFilter appends the buckets of b, without their checksums.
+func (b *Block) appendFilter(dst []byte, set *wordSet) []byte {
+	start, size := len(dst), b.buckets*bucketBytes
+	dst = slices.Grow(dst, size)[:start+size]
+	clear(dst[start:])
+	for _, h := range set.slots {
+		if h != 0 {
+			bucket := dst[start+b.bucketOf(h)*bucketBytes:]
+			for range b.probes {
+				i, mask := nextBit(&h)
+				bucket[i] |= mask
+			}
+		}
+	}
+	return dst
+}
+
+// prober looks up words in the filters of one sidecar.
+type prober struct {
+	file  io.ReaderAt
+	block *Block
+	reads int    // of single buckets of block
+	whole bool   // buf holds the whole filter
+	buf   []byte // buckets
+	err   error
+}
+
+// lacks reports whether the filter of b proves that no line satisfies need.
+func (p *prober) lacks(b *Block, need *words.Need) (bool, error) {
+	p.block, p.reads, p.whole = b, 0, false
+	return !need.Holds(p.has) && p.err == nil, p.err
+}
+
+func (p *prober) has(h words.Hash) bool {
+	const maxReads = 6 // reading a whole filter costs about as much as this many buckets
+	b, n := p.block, p.block.bucketOf(h)
+	if p.reads++; p.reads <= maxReads {
+		p.read(n, 1)
+	} else if !p.whole {
+		p.read(0, b.buckets)
+		p.whole = true
+	}
+	bucket := p.buf[:bucketBytes]
+	if p.whole {
+		bucket = p.buf[n*bucketBytes:][:bucketBytes]
+	}
+	if p.err == nil && !sealed(bucket, b.seed+uint32(n)) {
+		p.err = errDamaged
+	}
+	for range b.probes {
+		if i, mask := nextBit(&h); bucket[i]&mask == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// read reads n buckets into p.buf.
+func (p *prober) read(first, n int) {
+	p.buf = slices.Grow(p.buf[:0], n*bucketBytes)[:n*bucketBytes]
+	if p.err == nil {
+		p.err = readFull(p.file, p.buf, p.block.filter+int64(first)*bucketBytes)
+	}
+}
+
+// verify checks every bucket of b.
+func (p *prober) verify(b *Block) error {
+	p.block = b
+	p.read(0, b.buckets)
+	for n := 0; n < b.buckets && p.err == nil; n++ {
+		if !sealed(p.buf[n*bucketBytes:][:bucketBytes], b.seed+uint32(n)) {
+			p.err = errDamaged
+		}
+	}
+	return p.err
+}
+
+// wordSet is a hash set with linear probing. It is several times faster than a map.
+type wordSet struct {
+	slots []words.Hash // 0 is free; the length is a power of two
+	n     int
+}
+
+func (s *wordSet) reset() {
+	if s.slots == nil {
+		s.slots = make([]words.Hash, 64)
+	}
+	clear(s.slots)
+	s.n = 0
+}
+
+func (s *wordSet) add(h words.Hash, _, _ int) {
+	mask := uint32(len(s.slots) - 1)
+	i := uint32(h>>32) & mask
+	for ; s.slots[i] != 0; i = (i + 1) & mask {
+		if s.slots[i] == h {
+			return
+		}
+	}
+	s.slots[i] = h
+	if s.n++; 2*s.n > len(s.slots) {
+		old := s.slots
+		s.slots, s.n = make([]words.Hash, 2*len(old)), 0
+		for _, h := range old {
+			if h != 0 {
+				s.add(h, 0, 0)
+			}
+		}
+	}
+}

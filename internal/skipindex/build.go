@@ -1,0 +1,128 @@
+package skipindex
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"hash/crc32"
+	"io"
+	"iter"
+	"slices"
+	"sync"
+
+	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/words"
+)
+
+const (
+	defaultBlockBytes = 1 << 20
+
+	// maxBlockBytes bounds the memory for one block. A longer line is an Opaque block.
+	maxBlockBytes = 4 << 20
+)
+
+// chunk is the input and the result of indexing one block.
+type chunk struct {
+	Block         // From and To are counted from the start of the block
+	lines  []byte // empty for a line that exceeds maxBlockBytes
+	filter []byte
+	err    error
+}
+
+var errTruncated = errors.New("the file was truncated while it was being indexed")
+
+var chunks = sync.Pool{New: func() any { return new(chunk) }}
+
+// split yields the whole lines of records[from:to] in chunks of up to size bytes, or of
+// one longer line. The consumer returns them to the pool. If whole is set, split omits
+// the last lines unless they fill a chunk.
+func split(ctx context.Context, records io.ReaderAt, from, to int64, size int, whole bool) iter.Seq[*chunk] {
+	return func(yield func(*chunk) bool) {
+		for from < to && (!whole || to-from >= int64(size)) {
+			c := chunks.Get().(*chunk)
+			c.Block = Block{Position: from}
+			if c.err = c.read(ctx, records, to, size); c.err == nil && c.End == 0 {
+				return // the last line is incomplete
+			}
+			failed := c.err != nil
+			if from = c.End; !yield(c) || failed {
+				return
+			}
+		}
+	}
+}
+
+// read reads lines from c.Position and sets c.End and c.sum, unless there is no newline
+// before to.
+func (c *chunk) read(ctx context.Context, records io.ReaderAt, to int64, size int) error {
+	c.lines = c.lines[:0]
+	for at := c.Position; at < to && c.End == 0; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if len(c.lines)+size > maxBlockBytes {
+			c.lines, c.Flags = c.lines[:0], Opaque
+		}
+		held, n := len(c.lines), int(min(int64(size), to-at))
+		c.lines = slices.Grow(c.lines, n)[:held+n]
+		part := c.lines[held:]
+		if got, err := records.ReadAt(part, at); got < n {
+			if err == io.EOF {
+				return errTruncated
+			}
+			return err
+		}
+		i := bytes.LastIndexByte(part, '\n')
+		if at > c.Position {
+			i = bytes.IndexByte(part, '\n')
+		}
+		if i >= 0 {
+			part, c.lines, c.End = part[:i+1], c.lines[:held+i+1], at+int64(i)+1
+		}
+		c.sum = crc32.Update(c.sum, castagnoli, part)
+		at += int64(n)
+	}
+	if c.Flags == Opaque {
+		c.lines, c.To, c.Longest = c.lines[:0], 1, c.End-c.Position-1
+	}
+	return nil
+}
+
+// scratch is the working memory for indexing one chunk.
+type scratch struct {
+	set       wordSet
+	respelled []byte
+}
+
+// index computes the entry and the filter of c.
+func (c *chunk) index(s *scratch, timeField string) {
+	s.set.reset()
+	words.Each(c.lines, s.set.add)
+	for line := range bytes.Lines(c.lines) {
+		line = line[:len(line)-1]
+		c.Longest = max(c.Longest, int64(len(line)))
+		if jsonl.CheckStrict(line, -1) == nil {
+			s.respelled = filter.AppendRespelled(s.respelled[:0], line)
+			words.Each(s.respelled, s.set.add)
+		} else if c.Flags |= Invalid; bytes.IndexByte(line, 0) >= 0 {
+			c.Flags |= Opaque
+		}
+		switch t, ok := jsonl.Time(line, timeField); {
+		case !ok && c.To == 0:
+			c.Flags |= Inherits
+		case !ok:
+		case c.Flags&Timed == 0:
+			c.Min, c.Max, c.Latest, c.Flags = t, t, t, c.Flags|Timed
+		default:
+			if c.Latest = t; t.Before(c.Min) {
+				c.Min = t
+			} else if t.After(c.Max) {
+				c.Max = t
+			}
+		}
+		c.To++
+	}
+	c.sizeFilter(s.set.n)
+	c.filter = c.appendFilter(c.filter[:0], &s.set)
+}

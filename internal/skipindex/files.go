@@ -1,0 +1,136 @@
+package skipindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+)
+
+// openSidecar opens or creates the sidecar for writing, with the owner and mode of the records.
+func (r *recordsFile) openSidecar() (vfs.File, error) {
+	fsys, path := r.store.FS, r.sidecar()
+	records, _, err := r.store.StatStored(r.Pair)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+	}
+	like := vfs.Like(fsys, r.Records, r.Compressed())
+	var perm fs.FileMode // 0 copies the mode
+	if records.Mode&0o200 == 0 {
+		// The records are read-only, but later updates must be able to write.
+		if perm, err = vfs.PermLike(fsys, r.stored(), 0); err != nil {
+			return nil, err
+		}
+		perm |= 0o200
+	}
+	return like.Open(path, os.O_RDWR|os.O_CREATE, perm)
+}
+
+// stored returns the path that the records have now.
+func (r *recordsFile) stored() string {
+	if _, compressed, err := r.store.StatStored(r.Pair); err == nil && compressed {
+		return r.Compressed()
+	}
+	return r.Records
+}
+
+// lock waits for the lock of the open sidecar and describes the file. It returns errAgain
+// if the previous holder removed the file.
+func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.Info, error) {
+	lock, err := r.store.FS.Lock(r.sidecar())
+	for ; errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.sidecar()) {
+		select {
+		case <-ctx.Done():
+			return nil, vfs.Info{}, context.Cause(ctx)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, vfs.Info{}, errAgain
+	} else if err != nil {
+		return nil, vfs.Info{}, err
+	}
+	info, err := file.Stat()
+	named, namedErr := r.store.FS.Stat(r.sidecar())
+	if err == nil && namedErr == nil && info.Same(named) && info.Same(lock.Info()) {
+		return lock, info, nil
+	}
+	if err = errors.Join(err, lock.Close()); err == nil {
+		err = errAgain
+	}
+	return nil, vfs.Info{}, err
+}
+
+// removeSidecar removes the sidecar of r, if it has one. Beside a plain file, the name
+// may belong to a file of the user, which must not be lost.
+func (r *recordsFile) removeSidecar() error {
+	if r.store.Place.Bare {
+		file, _, err := vfs.OpenRegular(r.store.FS, r.sidecar())
+		if err != nil {
+			return unlessMissing(err)
+		}
+		head := make([]byte, len(magic))
+		if _, err = file.ReadAt(head, 0); err == io.EOF {
+			err = nil
+		}
+		if err = errors.Join(err, file.Close()); err != nil {
+			return err
+		}
+		// A crash can leave zeros in place of all or part of the header.
+		if !strings.HasPrefix(magic, strings.TrimRight(string(head), "\x00")) {
+			return fmt.Errorf("%s: the file is not a search index; move or remove it", r.sidecar())
+		}
+	}
+	return unlessMissing(r.store.FS.Remove(r.sidecar()))
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Remove removes the search index of a log. A log without one is not an error.
+func Remove(log *reader.Log) error {
+	files, err := filesOf(vfs.OS, log)
+	if err == nil && log.Place().Bare && len(files) > 0 {
+		return files[0].removeSidecar()
+	} else if err != nil {
+		return err
+	}
+	return removeSegments(vfs.OS, log, false)
+}
+
+// removeSegments removes the sidecars in a partition: all, or only those without records.
+func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
+	if log.Place().Bare {
+		return nil
+	}
+	store := log.Place().Store(fsys)
+	names, err := fsys.List(log.Path())
+	for _, name := range names {
+		digits, isSidecar := strings.CutSuffix(name, Suffix)
+		base, notNumber := strconv.ParseUint(digits, 10, 64)
+		if !isSidecar || notNumber != nil {
+			continue
+		}
+		r := recordsFile{Pair: store.Pair(base), store: store}
+		if _, statErr := store.Lstat(r.Pair); filepath.Base(r.sidecar()) == name && (!onlyOrphans || errors.Is(statErr, fs.ErrNotExist)) {
+			err = errors.Join(err, r.removeSidecar())
+		}
+	}
+	return err
+}

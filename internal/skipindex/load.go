@@ -1,0 +1,111 @@
+package skipindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/words"
+	"example.com/jlq/reader"
+)
+
+// Index is what the sidecars of a log say about one query.
+type Index struct {
+	// Blocks are in ascending order. Records without a usable sidecar leave gaps.
+	Blocks []Block
+	// Uncovered is the size of those records, in bytes.
+	Uncovered int64
+	// OtherTimeField reports that some time bounds are not those of the requested field.
+	OtherTimeField bool
+	// Ignored lists the sidecars that are stale, damaged or unreadable.
+	Ignored []*Problem
+}
+
+// Load reads the search index of a log and sets Block.Lacks by the result of need, which
+// it calls only if there is a sidecar. It returns nil if there is none. For a plain file,
+// it also tells log where the blocks start, so that reads need not count the lines before.
+func Load(ctx context.Context, log *reader.Log, timeField string, need func() *words.Need) *Index {
+	if log.Remote() != nil {
+		return nil
+	}
+	files, err := filesOf(vfs.OS, log)
+	hasSidecar := func(r recordsFile) bool { _, err := vfs.OS.Stat(r.sidecar()); return err == nil }
+	if err != nil || !slices.ContainsFunc(files, hasSidecar) {
+		return nil // reading the records reports err
+	}
+	x, wanted := new(Index), need()
+	for _, r := range files {
+		err := r.read(func(s *opened) (err error) {
+			p := prober{file: s.file}
+			for i := 0; i < len(s.blocks) && err == nil; i++ {
+				s.blocks[i].Lacks, err = p.lacks(&s.blocks[i], wanted)
+			}
+			if err == nil && r.store.Place.Bare {
+				err = log.AssumeLines(s.records.RecInfo, func(yield func(uint64, int64) bool) {
+					for i := 0; i < len(s.blocks) && yield(s.blocks[i].To, s.blocks[i].End); i++ {
+					}
+				})
+			}
+			if err == nil {
+				x.Blocks = append(x.Blocks, s.blocks...)
+				x.Uncovered += max(0, s.records.RecInfo.Size-s.covered())
+				x.OtherTimeField = x.OtherTimeField || s.timeField != timeField
+			}
+			return err
+		})
+		if ctx.Err() != nil {
+			return nil
+		}
+		if problem, ok := errors.AsType[*Problem](err); ok {
+			x.Ignored = append(x.Ignored, problem)
+		}
+		if err != nil {
+			info, _ := r.store.Stat(r.Pair) // reading the records reports the error
+			x.Uncovered += info.Size
+		}
+	}
+	return x
+}
+
+// Status is the result of [Check].
+type Status struct {
+	Report             // what the usable sidecars cover; Added and Rebuilt are zero
+	Missing int        // records files that are not empty and have no sidecar
+	Behind  int64      // bytes of whole lines that no usable sidecar covers
+	Wrong   []*Problem // sidecars that are stale or damaged
+}
+
+// Check compares the whole search index with the records, so it also finds the edits
+// that a query cannot notice. It writes nothing. To correct a wrong sidecar, call
+// [Update] with Options.Verify.
+func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
+	files, err := filesOf(vfs.OS, log)
+	for _, r := range files {
+		var covered int64
+		err := r.read(func(s *opened) error {
+			err := s.verify(ctx, true)
+			if err == nil {
+				status.add(s)
+				covered = s.covered()
+			}
+			return err
+		})
+		problem, wrong := errors.AsType[*Problem](err)
+		if ctx.Err() != nil || err != nil && !wrong && !errors.Is(err, fs.ErrNotExist) {
+			return status, cmp.Or(context.Cause(ctx), err)
+		}
+		behind, behindErr := r.linesAfter(covered)
+		if behindErr != nil {
+			return status, behindErr
+		}
+		if status.Behind += behind; wrong {
+			status.Wrong = append(status.Wrong, problem)
+		} else if err != nil && behind > 0 {
+			status.Missing++
+		}
+	}
+	return status, err
+}

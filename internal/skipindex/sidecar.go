@@ -1,0 +1,129 @@
+package skipindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// opened is a sidecar together with the records that it describes.
+type opened struct {
+	header
+	blocks  []Block
+	file    vfs.File
+	records *segment.Handle
+}
+
+// covered returns the position after the last block.
+func (s *opened) covered() int64 {
+	if len(s.blocks) == 0 {
+		return 0
+	}
+	return s.blocks[len(s.blocks)-1].End
+}
+
+// read opens the sidecar of r and calls use. The error is a [*Problem] if the sidecar or
+// use is at fault, and matches fs.ErrNotExist if either file is missing.
+func (r *recordsFile) read(use func(*opened) error) (err error) {
+	file, info, err := vfs.OpenRegular(r.store.FS, r.sidecar())
+	if errors.Is(err, fs.ErrNotExist) {
+		return err
+	} else if err != nil {
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			err = e.Err
+		}
+		return &Problem{r.sidecar(), err}
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if info.Size == 0 {
+		return fs.ErrNotExist // an update has just created it
+	}
+	s := &opened{file: file}
+	if s.records, err = r.store.Open(r.Pair); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.records.Close()) }()
+	if s.header, s.blocks, err = r.readSidecar(file, s.records); err == nil {
+		err = use(s)
+	}
+	if err != nil {
+		return &Problem{r.sidecar(), err}
+	}
+	return nil
+}
+
+// verify checks every filter and, if lines is set, the lines of every block.
+func (s *opened) verify(ctx context.Context, lines bool) (err error) {
+	p := prober{file: s.file}
+	for i := 0; i < len(s.blocks) && err == nil; i++ {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err = p.verify(&s.blocks[i]); err == nil && lines {
+			err = s.blocks[i].compare(s.records.Rec)
+		}
+	}
+	return err
+}
+
+func stampOf(info vfs.Info) stamp { return stamp{info.Size, info.ModTime.UnixNano(), info.Ino} }
+
+// The reasons why a sidecar is stale.
+var (
+	errShorter  = errors.New("the records were truncated after it was built")
+	errModified = errors.New("the records were modified after it was built")
+	errReplaced = errors.New("the records were replaced after it was built")
+)
+
+// readSidecar returns the blocks of a sidecar if they still describe the records in h.
+func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []Block, error) {
+	head, err := readHeader(f)
+	if err != nil {
+		return head, nil, err
+	}
+	blocks, err := readBlocks(f, head, r.Base)
+	if err != nil || len(blocks) == 0 {
+		return head, nil, err
+	}
+	// The file must be examined after the header, which a concurrent update may have advanced.
+	info, err := h.Rec.Stat()
+	if err != nil {
+		return head, nil, err
+	}
+	then, now, last := head.stamp, stampOf(info), &blocks[len(blocks)-1]
+	switch {
+	case now.size < then.size || now.size < last.End || last.To > r.next:
+		err = errShorter
+	case now.size == then.size && now.modTime != then.modTime:
+		// An append changes the time before the size, so look again.
+		if info, err = h.Rec.Stat(); err == nil && info.Size == then.size {
+			err = errModified
+		} else if err == nil {
+			return r.readSidecar(f, h)
+		}
+	case now.size > then.size && now.inode != then.inode && !h.IsCompressed:
+		err = errReplaced
+	case now.size > then.size || r.next == noNext:
+		// Any edit that changes a length moves the last block, and recovery rewrites it.
+		err = last.compare(h.Rec)
+	}
+	return head, blocks, err
+}
+
+// compare fails if the lines of b have changed.
+func (b *Block) compare(records io.ReaderAt) error {
+	sum := crc32.New(castagnoli)
+	if _, err := io.Copy(sum, io.NewSectionReader(records, b.Position, b.End-b.Position)); err != nil {
+		return fmt.Errorf("reading the records: %w", err)
+	}
+	if sum.Sum32() != b.sum {
+		return errModified
+	}
+	return nil
+}

@@ -1,0 +1,244 @@
+package skipindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"runtime"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/inorder"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+)
+
+// Options configures [Update]. Nil is the same as the zero value.
+type Options struct {
+	// Progress, if not nil, receives the bytes of records that are done, and their total.
+	Progress func(done, total int64)
+
+	// TimeField names the timestamp, as in [reader.TimeRange]. A sidecar that was built
+	// for another field is replaced.
+	TimeField string
+
+	// WholeBlocks is for frequent updates in the background. It leaves a short last block
+	// of a growing file unindexed, and does not check the existing filters for damage.
+	WholeBlocks bool
+
+	// Verify also compares the existing blocks with the records, as [Check] does.
+	Verify bool
+
+	// Workers limits the goroutines that index blocks. 0 means GOMAXPROCS, up to 4.
+	Workers int
+
+	// BlockBytes and FS replace the block size and the file system in tests.
+	BlockBytes int
+	FS         vfs.FS
+}
+
+// Report describes the search index of a log.
+type Report struct {
+	Blocks         int
+	Records, Added uint64 // records covered, and how many of them the update indexed
+	Bytes, Covered int64  // size of the sidecars, and of the records that they cover
+	Rebuilt        string // why an existing sidecar was replaced; empty if none was
+}
+
+func (r *Report) add(s *opened) {
+	r.Blocks, r.Bytes, r.Covered = r.Blocks+len(s.blocks), r.Bytes+s.end, r.Covered+s.covered()
+	if n := len(s.blocks); n > 0 {
+		r.Records += s.blocks[n-1].To - s.blocks[0].From
+	}
+}
+
+// Update builds or extends the search index of a partition or a plain file of lines, and
+// removes the sidecars of segments that no longer exist. It may run alongside queries, a
+// writer, a trim and a conversion, and it waits for another Update. A segment that fails
+// does not stop the others. If ctx ends, Update keeps the blocks that are done.
+func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
+	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx}
+	u.FS, u.BlockBytes = cmp.Or(u.FS, vfs.OS), cmp.Or(u.BlockBytes, defaultBlockBytes)
+	if u.Workers <= 0 {
+		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
+	}
+	if len(u.TimeField) > maxFieldBytes {
+		return Report{}, fmt.Errorf("%s: the name of the time field is longer than %d bytes", log.Path(), maxFieldBytes)
+	}
+	files, err := filesOf(u.FS, log)
+	if err != nil {
+		return Report{}, err
+	}
+	sizes := make([]int64, len(files))
+	for i := 0; i < len(files) && u.Progress != nil; i++ {
+		info, _ := files[i].store.Stat(files[i].Pair) // update reports the error
+		sizes[i], u.total = info.Size, u.total+info.Size
+	}
+	for i := range files {
+		failed := u.update(&files[i])
+		for failed == errAgain {
+			failed = u.update(&files[i])
+		}
+		if ctx.Err() != nil {
+			return u.report, context.Cause(ctx)
+		}
+		if trimmed := errors.Is(failed, fs.ErrNotExist) && !log.Place().Bare; !trimmed {
+			err = cmp.Or(err, failed)
+		}
+		u.done += sizes[i]
+		u.progress(0)
+	}
+	return u.report, cmp.Or(err, removeSegments(u.FS, log, true))
+}
+
+type updater struct {
+	Options
+	ctx         context.Context
+	report      Report
+	done, total int64 // bytes of the finished files, and of all
+}
+
+func (u *updater) progress(position int64) {
+	if u.Progress != nil {
+		u.Progress(min(u.done+position, u.total), u.total)
+	}
+}
+
+// errAgain reports that a sidecar was removed, so that its update must start again.
+var errAgain = errors.New("the sidecar was removed")
+
+// update brings the sidecar of one records file up to date.
+func (u *updater) update(r *recordsFile) (err error) {
+	closing := func(c io.Closer) {
+		if closeErr := c.Close(); err == nil {
+			err = closeErr
+		}
+	}
+	file, err := r.openSidecar()
+	if err != nil {
+		return err
+	}
+	defer closing(file)
+	lock, info, err := r.lock(u.ctx, file)
+	if err != nil {
+		return err
+	}
+	defer closing(lock)
+	s := &opened{file: file}
+	if s.records, err = r.store.Open(r.Pair); err != nil {
+		return err
+	}
+	defer closing(s.records)
+
+	if info.Size == 0 {
+		s.header = header{end: headerBytes, timeField: u.TimeField}
+		_, err = file.WriteAt(s.header.encode(), 0)
+	} else if reason := u.reuse(r, s, info); u.ctx.Err() != nil {
+		return context.Cause(u.ctx)
+	} else if reason != nil {
+		// Queries that have the old file open can finish with it.
+		u.report.Rebuilt = cmp.Or(u.report.Rebuilt, reason.Error())
+		return cmp.Or(r.removeSidecar(), errAgain)
+	} else if info.Size > s.end {
+		err = file.Truncate(s.end) // an interrupted update did not commit these blocks
+	}
+	if err == nil {
+		err = u.extend(r, s)
+	}
+	u.report.add(s)
+	return err
+}
+
+// reuse reads an existing sidecar into s, or returns the reason to replace it.
+func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
+	// Each update of a growing file can add a short block.
+	const spareBlocks = 64
+	records := s.records.RecInfo
+	wider := info.Mode.Perm() &^ records.Mode.Perm() & 0o044
+	if info.GID != records.GID {
+		wider |= info.Mode.Perm() &^ (records.Mode.Perm() << 3) & 0o040
+	}
+	switch s.header, s.blocks, err = r.readSidecar(s.file, s.records); {
+	case err != nil:
+		return err
+	case s.timeField != u.TimeField:
+		return errors.New("it was built for another time field")
+	case wider != 0:
+		return errors.New("its permissions were wider than those of the records")
+	case int64(len(s.blocks)) > 3*s.covered()/int64(u.BlockBytes)+spareBlocks:
+		return errors.New("it had many short blocks")
+	case u.WholeBlocks && !u.Verify:
+		return nil
+	}
+	return s.verify(u.ctx, u.Verify)
+}
+
+// extend appends the blocks after the last one in s.
+func (u *updater) extend(r *recordsFile, s *opened) error {
+	const commitBlocks = 256 // the most work that a crash loses
+	to, err := r.published(s.records)
+	if err != nil || to <= s.covered() {
+		return err
+	}
+	next, end, pending := r.Base, s.end, []Block(nil)
+	if len(s.blocks) > 0 {
+		next = s.blocks[len(s.blocks)-1].To
+	}
+	commit := func() error {
+		if len(pending) == 0 {
+			return nil
+		}
+		head := header{end, stampOf(s.records.RecInfo), s.timeField}
+		if err := s.file.Sync(); err != nil {
+			return err
+		}
+		if _, err := s.file.WriteAt(head.encode(), 0); err != nil {
+			return err
+		}
+		u.report.Added += next - pending[0].From
+		s.header, s.blocks, pending = head, append(s.blocks, pending...), nil
+		return nil
+	}
+
+	idle := make(chan *scratch, u.Workers)
+	for range u.Workers {
+		idle <- new(scratch)
+	}
+	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, u.WholeBlocks && r.next == noNext)
+	for result := range inorder.EachN(u.ctx, u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
+		if *result = c; c.err == nil {
+			work := <-idle
+			c.index(work, u.TimeField)
+			idle <- work
+		}
+	}) {
+		c := *result
+		c.From, c.To = next, next+c.To
+		if c.err == nil && !r.store.Place.Bare {
+			// Offsets are counted here by newlines, but queries take them from the offset index.
+			if at, err := index.Entry(s.records.Idx, c.To-r.Base); err != nil || at != c.End || c.To > r.next {
+				c.err = fmt.Errorf("the records after offset %d do not match their offset index; run 'jlq verify'", c.From)
+			}
+		}
+		if c.err != nil {
+			return errors.Join(fmt.Errorf("%s: %w", s.records.Path(), c.err), commit())
+		}
+		data := append(c.encode(r.Base), c.filter...)
+		for n := range c.buckets {
+			seal(data[entryBytes+n*bucketBytes:][:bucketBytes], c.seed+uint32(n))
+		}
+		if _, err := s.file.WriteAt(data, end); err != nil {
+			return err
+		}
+		next, end, pending = c.To, end+int64(len(data)), append(pending, c.Block)
+		u.progress(c.End)
+		if chunks.Put(c); len(pending) == commitBlocks {
+			if err := commit(); err != nil {
+				return err
+			}
+		}
+	}
+	return commit()
+}

@@ -1,0 +1,160 @@
+package words
+
+import (
+	"regexp/syntax"
+	"slices"
+	"strings"
+)
+
+// Need is a condition that the words of a line satisfy if the line matches a query.
+// The nil Need is satisfied by every line.
+type Need struct {
+	word  Hash
+	text  string // of word
+	parts []*Need
+	any   bool // one of the parts is enough
+}
+
+// All returns the condition that every part holds.
+func All(parts ...*Need) *Need {
+	parts = slices.DeleteFunc(slices.Clone(parts), func(n *Need) bool { return n == nil })
+	return combine(parts, false)
+}
+
+// Any returns the condition that at least one part holds. It is nil without parts.
+func Any(parts ...*Need) *Need {
+	if slices.Contains(parts, nil) {
+		return nil
+	}
+	return combine(parts, true)
+}
+
+func combine(parts []*Need, any bool) *Need {
+	switch len(parts) {
+	case 0:
+		return nil
+	case 1:
+		return parts[0]
+	}
+	return &Need{parts: parts, any: any}
+}
+
+// Holds reports whether the words for which has returns true satisfy n.
+func (n *Need) Holds(has func(Hash) bool) bool {
+	if n == nil {
+		return true
+	}
+	if n.parts == nil {
+		return has(n.word)
+	}
+	for _, part := range n.parts {
+		if part.Holds(has) == n.any {
+			return n.any
+		}
+	}
+	return !n.any
+}
+
+// String describes the start of a non-nil condition, such as "(a or b) and c".
+func (n *Need) String() string {
+	const maxParts = 6
+	if n.parts == nil {
+		return n.text
+	}
+	var texts []string
+	for _, part := range n.parts[:min(len(n.parts), maxParts)] {
+		if part.parts == nil || part.any == n.any {
+			texts = append(texts, part.String())
+		} else {
+			texts = append(texts, "("+part.String()+")")
+		}
+	}
+	if len(n.parts) > maxParts {
+		texts = append(texts, "...")
+	}
+	if n.any {
+		return strings.Join(texts, " or ")
+	}
+	return strings.Join(texts, " and ")
+}
+
+// Wildcard stands for any text in a template. It does not occur in valid UTF-8.
+const Wildcard = "\xff"
+
+// Template returns the words of a text that has no word directly before or after it.
+// It omits words that touch a [Wildcard], because they may be parts of longer ones.
+func Template(text string) *Need {
+	var all []*Need
+	Each([]byte(text), func(h Hash, start, end int) {
+		if !strings.HasSuffix(text[:start], Wildcard) && !strings.HasPrefix(text[end:], Wildcard) {
+			all = append(all, &Need{word: h, text: text[start:end]})
+		}
+	})
+	// Long words tend to be rare, so they decide with fewer lookups.
+	slices.SortStableFunc(all, func(a, b *Need) int { return len(b.text) - len(a.text) })
+	return combine(all, false)
+}
+
+// Regexp returns the words of any text that contains a match of expr. If whole is set,
+// the match has no word directly before or after it. An invalid expr needs no words.
+func Regexp(expr string, whole bool) *Need {
+	re, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return nil
+	}
+	var choices []*Need
+	for _, text := range templates(re) {
+		if !whole {
+			text = Wildcard + text + Wildcard
+		}
+		choices = append(choices, Template(text))
+	}
+	return Any(choices...)
+}
+
+// templates returns at least one template. Each match of re fits one of them.
+func templates(re *syntax.Regexp) (all []string) {
+	const maxProduct, maxClass = 256, 4
+	switch re.Op {
+	case syntax.OpLiteral:
+		return []string{string(re.Rune)}
+	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText:
+		return []string{" "}
+	case syntax.OpEmptyMatch, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
+		return []string{""} // \b knows only ASCII, so it can match within a word
+	case syntax.OpCapture:
+		return templates(re.Sub[0])
+	case syntax.OpQuest:
+		return append(templates(re.Sub[0]), "")
+	case syntax.OpAlternate:
+		for _, sub := range re.Sub {
+			all = append(all, templates(sub)...)
+		}
+		return all
+	case syntax.OpCharClass:
+		for bounds := range slices.Chunk(re.Rune, 2) {
+			for r := bounds[0]; r <= bounds[1] && len(all) <= maxClass; r++ {
+				all = append(all, string(r))
+			}
+		}
+		if len(all) > 0 && len(all) <= maxClass {
+			return all
+		}
+	case syntax.OpConcat:
+		all = []string{""}
+		for _, sub := range re.Sub {
+			heads, tails := all, templates(sub)
+			if len(heads)*len(tails) > maxProduct {
+				tails = []string{Wildcard}
+			}
+			all = nil
+			for _, head := range heads {
+				for _, tail := range tails {
+					all = append(all, head+tail)
+				}
+			}
+		}
+		return all
+	}
+	return []string{Wildcard}
+}

@@ -1,0 +1,46 @@
+package reader
+
+import (
+	"iter"
+
+	"example.com/jlq/internal/vfs"
+)
+
+// AssumeLines tells a plain file the offsets and positions of some lines, in ascending
+// order, so that reads need not count the lines before them. It fails with [ErrChanged]
+// if the log does not read the file that info describes.
+//
+// It is not for use outside this module.
+func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+	src, _, err := l.bareEnd()
+	if err != nil {
+		return err
+	}
+	defer src.release()
+	if !src.RecInfo.Same(info) {
+		return ErrChanged
+	}
+	if err := src.confirm(); err != nil {
+		return err
+	}
+	var last mark
+	for offset, position := range starts {
+		last = mark{offset, position}
+	}
+	before := make([]byte, min(checkBytes, last.pos))
+	if _, err := src.readAt(before, last.pos-int64(len(before))); err != nil {
+		return err
+	}
+	for offset, position := range starts {
+		if position < last.pos {
+			src.lines.add(mark{offset, position}, nil)
+		}
+	}
+	src.lines.add(last, before)
+	return nil
+}
+
+// RecordLimit returns the size in bytes of the largest record that the log reads.
+//
+// It is not for use outside this module.
+func (l *Log) RecordLimit() int64 { return l.layout.Load().limit }
