@@ -132,7 +132,7 @@ func (c *grepCommand) syntaxHint(cmd *cobra.Command) string {
 }
 
 func (c *grepCommand) readPatterns(path string) error {
-	const maxBytes = 4 << 20
+	const maxBytes = 8 << 20 // 100,000 SHA-256 digests fit
 	in := c.stdin
 	if path != "-" {
 		file, err := os.Open(path)

@@ -15,17 +15,21 @@
 //
 // # Search strategies
 //
-// There are three strategies, which give the same results. The fastest is first:
+// There are four strategies, which give the same results. The fastest is first:
 //
 //   - Prefilter. If every match contains one of a few required literals, the
 //     block is scanned for the rarest byte of each. Only lines that contain a
 //     literal are matched further, and a literal pattern needs no further
 //     matching.
+//   - Literal set, if all patterns are literals. A hash filter reads a few bytes
+//     at regular intervals, and a binary search verifies its candidates. No
+//     regular expression is compiled, so there may be very many patterns.
 //   - DFA. Its states are built on demand, and it runs across line boundaries.
 //   - Package regexp, line by line, for patterns that need too many states.
 //
-// A search switches to the DFA if most lines pass the prefilter, and to package
-// regexp if the DFA's state cache fills too often.
+// A search skips the prefilter if a sample of the data shows that it would be
+// slower, or if most lines pass it. It switches to package regexp if the DFA's
+// state cache fills too often.
 //
 // A Matcher is immutable and safe for concurrent use.
 package grep

@@ -8,12 +8,43 @@ func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 	if m.never {
 		return
 	}
+	if m.set != nil {
+		m.findLiterals(line, each)
+		return
+	}
 	if m.word {
 		m.findWords(line, each)
 		return
 	}
 	for _, at := range m.re.FindAllIndex(line, -1) {
 		if at[0] < at[1] && !each(at[0], at[1]) {
+			return
+		}
+	}
+}
+
+// findLiterals is Find for a literal set.
+func (m *Matcher) findLiterals(line []byte, each func(start, end int) bool) {
+	s := m.acquire()
+	defer m.release(s)
+	text := s.fold(line)
+	// Folding can change the size of a character, so positions in text are converted
+	// to positions in line by advancing through both.
+	inText, inLine := 0, 0
+	unfold := func(at int) int {
+		if m.set.folder == nil {
+			return at
+		}
+		for inText < at {
+			inText, inLine = afterRune(text, inText), afterRune(line, inLine)
+		}
+		return inLine
+	}
+	scan := setScan{set: m.set, text: text}
+	for start, end := scan.next(0); start >= 0; start, end = scan.next(end) {
+		if start == end {
+			end = afterRune(text, end)
+		} else if !each(unfold(start), unfold(end)) {
 			return
 		}
 	}

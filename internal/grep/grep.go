@@ -48,6 +48,7 @@ type Matcher struct {
 	invert   bool
 	required [][]literal // every match contains a literal from each set
 	whole    bool        // each literal is a complete match
+	set      *literalSet // if all patterns are literals; replaces re, rest and nfa
 	re       *regexp.Regexp
 	rest     *regexp.Regexp // with Word, finds the matches after the first
 	word     bool
@@ -66,15 +67,30 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	if opts == nil {
 		opts = &Options{}
 	}
-	var all []string
+	all := make([]string, 0, len(patterns))
 	for _, p := range patterns {
-		all = append(all, strings.Split(p, "\n")...)
+		all = slices.AppendSeq(all, strings.SplitSeq(p, "\n"))
 	}
-	all = unique(all)
 	m := &Matcher{invert: opts.Invert, never: len(all) == 0, word: opts.Word && !opts.Line}
-	expr, err := join(all, opts)
-	if err != nil {
+	m.idle.New = func() any { return m.newSearch() }
+	fold := opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(all, func(p string) bool { return hasUpper(p, opts.Fixed) })
+	if texts := literalTexts(all, opts.Fixed, fold); len(texts) > 0 {
+		m.set = newLiteralSet(texts, fold, opts)
+		m.required, m.whole = requiredTexts(texts, fold)
+		m.whole = m.whole && !opts.Word && !opts.Line
+		return m, nil
+	}
+	if err := m.compileRegexp(unique(all), fold, opts); err != nil {
 		return nil, err
+	}
+	return m, nil
+}
+
+// compileRegexp prepares m to search for the alternation of patterns.
+func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) error {
+	expr, err := join(patterns, opts.Fixed, fold)
+	if err != nil {
+		return err
 	}
 	first, rest := expr, ""
 	switch {
@@ -85,14 +101,14 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 		first, rest = `(?:^|`+notWord+`)`+after, notWord+after
 	}
 	if m.re, err = regexp.Compile(first); err != nil {
-		return nil, patternError(strings.Join(all, "|"), err)
+		return patternError(strings.Join(patterns, "|"), err)
 	}
 	if rest != "" {
 		if m.rest, err = regexp.Compile(rest); err != nil {
-			return nil, patternError(strings.Join(all, "|"), err)
+			return patternError(strings.Join(patterns, "|"), err)
 		}
 	}
-	return m, m.plan(first)
+	return m.plan(first)
 }
 
 // plan finds the fastest way to search for expr.
@@ -107,14 +123,13 @@ func (m *Matcher) plan(expr string) error {
 		return patternError(expr, err)
 	}
 	m.nfa = newNFA(prog)
-	m.idle.New = func() any { return m.newSearch() }
 	return nil
 }
 
 // join makes one expression of patterns, each of which is checked by itself.
-func join(patterns []string, opts *Options) (string, error) {
+func join(patterns []string, fixed, fold bool) (string, error) {
 	before := "(?:"
-	if opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(patterns, func(p string) bool { return hasUpper(p, opts.Fixed) }) {
+	if fold {
 		before = "(?i:"
 	}
 	var out []string
@@ -122,7 +137,7 @@ func join(patterns []string, opts *Options) (string, error) {
 		if !utf8.ValidString(p) {
 			return "", &Error{Pattern: p, Err: errors.New("invalid UTF-8"), at: -1}
 		}
-		if opts.Fixed {
+		if fixed {
 			p = regexp.QuoteMeta(p)
 		} else if err := check(p); err != nil {
 			return "", err

@@ -11,11 +11,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func compile(t testing.TB, opts Options, patterns ...string) *Matcher {
+// checked is a Matcher and an oracle, which always uses package regexp.
+type checked struct {
+	*Matcher
+	oracle *Matcher
+}
+
+func compile(t testing.TB, opts Options, patterns ...string) checked {
 	t.Helper()
 	m, err := Compile(patterns, &opts)
-	require.NoError(t, err)
-	return m
+	require.NoError(t, err, "%q", patterns)
+	if m.set == nil {
+		return checked{m, m}
+	}
+	oracle := &Matcher{invert: m.invert, word: m.word}
+	require.NoError(t, oracle.compileRegexp(strings.Split(strings.Join(patterns, "\n"), "\n"), m.set.folder != nil, &opts))
+	return checked{m, oracle}
 }
 
 // found is what Find says, as texts.
@@ -95,7 +106,7 @@ func TestMatches(t *testing.T) {
 			}
 		}
 		require.Equal(t, c.want, n > 0, "in a block: %+v", c)
-		require.Equal(t, c.want, len(regexpRuns(m, []byte(c.line))) > 0, "regexp: %+v", c)
+		require.Equal(t, c.want, len(regexpRuns(m.oracle, []byte(c.line))) > 0, "regexp: %+v", c)
 	}
 }
 
@@ -128,7 +139,7 @@ func TestFind(t *testing.T) {
 		{Options{Word: true}, `^a`, "a a", []string{"a"}},
 		{Options{Line: true}, `a|ab`, "ab", []string{"ab"}},
 	} {
-		require.Equal(t, c.want, found(compile(t, c.opts, c.pattern), c.line), "%+v", c)
+		require.Equal(t, c.want, found(compile(t, c.opts, c.pattern).Matcher, c.line), "%+v", c)
 	}
 	n := 0
 	compile(t, Options{}, "a").Find([]byte("aaa"), func(int, int) bool { n++; return false })
@@ -184,21 +195,34 @@ func lines(m *Matcher, block []byte) (out []string) {
 	return out
 }
 
-func requireAgree(t testing.TB, m *Matcher, block []byte) {
+// spans returns the positions that Find reports.
+func spans(m *Matcher, line []byte) (out [][2]int) {
+	m.Find(line, func(start, end int) bool {
+		out = append(out, [2]int{start, end})
+		return true
+	})
+	return out
+}
+
+func requireAgree(t testing.TB, m checked, block []byte) {
 	t.Helper()
 	var want []string
 	for line := range bytes.Lines(block) {
 		line = bytes.TrimSuffix(line, newline)
-		match := m.re.Match(line)
-		require.Equal(t, match, m.Matches(line), "%q %q", m.re, line)
+		match := m.oracle.re.Match(line)
+		require.Equal(t, match, m.Matches(line), "%q %q", m.oracle.re, line)
+		if m.set != nil {
+			require.Equal(t, spans(m.oracle, line), spans(m.Matcher, line), "%q %q", m.oracle.re, line)
+		}
 		if match != m.invert {
 			want = append(want, string(line))
 		}
 	}
-	require.Equal(t, want, lines(m, block), "%q", m.re)
-	require.Equal(t, len(want), m.Count(block), "%q", m.re)
-	if m.nfa != nil {
+	require.Equal(t, want, lines(m.Matcher, block), "%q", m.oracle.re)
+	require.Equal(t, len(want), m.Count(block), "%q", m.oracle.re)
+	if m.nfa != nil || m.set != nil {
 		walks := m.newSearch()
+		walks.begin(block)
 		var walked []string
 		for at := 0; at < len(block); {
 			start, end := walks.walk(block, at)
@@ -208,7 +232,7 @@ func requireAgree(t testing.TB, m *Matcher, block []byte) {
 			at = end
 		}
 		if !m.invert {
-			require.Equal(t, want, walked, "walked: %q", m.re)
+			require.Equal(t, want, walked, "walked: %q", m.oracle.re)
 		}
 	}
 }
@@ -241,14 +265,13 @@ func randomBlock(src *rand.Rand) (block []byte) {
 // matches.
 func TestAgree(t *testing.T) {
 	src := rand.New(rand.NewPCG(7, 11))
-	for i := range 800 {
+	for range 800 {
 		var patterns []string
 		for range 1 + src.IntN(3) {
 			patterns = append(patterns, randomPattern(src, src.IntN(4)))
 		}
 		opts := Options{Fixed: src.IntN(4) == 0, IgnoreCase: src.IntN(3) == 0, SmartCase: src.IntN(5) == 0, Word: src.IntN(5) == 0, Line: src.IntN(8) == 0, Invert: src.IntN(3) == 0}
-		m, err := Compile(patterns, &opts)
-		require.NoError(t, err, "%d: %q", i, patterns)
+		m := compile(t, opts, patterns...)
 		for range 3 {
 			requireAgree(t, m, randomBlock(src))
 		}
@@ -286,13 +309,13 @@ func TestManyStates(t *testing.T) {
 	requireAgree(t, m, append(bytes.ReplaceAll(block, newline, nil), '\n'))
 }
 
-// TestManyPatterns: a long list of words is one automaton.
+// TestManyPatterns: a long list of expressions is one automaton.
 func TestManyPatterns(t *testing.T) {
 	var words []string
 	for i := range 2000 {
-		words = append(words, fmt.Sprintf("word%dx", i*7))
+		words = append(words, fmt.Sprintf("word%d[xy]", i*7))
 	}
-	m := compile(t, Options{Fixed: true}, words...)
+	m := compile(t, Options{}, words...)
 	require.NotNil(t, m.nfa)
 	require.True(t, m.Matches([]byte("a word77x")))
 	require.False(t, m.Matches([]byte("a word78x")))
@@ -302,13 +325,14 @@ func TestManyPatterns(t *testing.T) {
 func FuzzAgree(f *testing.F) {
 	f.Add(`a.*b|\bc$`, []byte("ab\nxc\n\xff\n"), uint8(0))
 	f.Add(`(?i)kelvin`, []byte("\u212Aelvin\n"), uint8(3))
+	f.Add("req-000123\nreq-0001\nreq-000124", []byte("a REQ-000123 b\nreq-00012\n"), uint8(7))
 	f.Fuzz(func(t *testing.T, pattern string, block []byte, bits uint8) {
 		if len(pattern) > 60 || len(block) > 4<<10 {
 			return
 		}
-		m, err := Compile([]string{pattern}, &Options{Fixed: bits&1 > 0, IgnoreCase: bits&2 > 0, Word: bits&4 > 0, Line: bits&8 > 0, Invert: bits&16 > 0})
-		if err == nil {
-			requireAgree(t, m, block)
+		opts := Options{Fixed: bits&1 > 0, IgnoreCase: bits&2 > 0, Word: bits&4 > 0, Line: bits&8 > 0, Invert: bits&16 > 0}
+		if _, err := Compile([]string{pattern}, &opts); err == nil {
+			requireAgree(t, compile(t, opts, pattern), block)
 		}
 	})
 }

@@ -26,7 +26,7 @@ type literal struct {
 func requiredLiterals(re *syntax.Regexp) (sets [][]literal, whole bool) {
 	switch re.Op {
 	case syntax.OpLiteral:
-		if t, ok := newLiteral(re); ok {
+		if t, ok := newLiteral(string(re.Rune), re.Flags&syntax.FoldCase != 0); ok {
 			return [][]literal{{t}}, true
 		}
 	case syntax.OpCapture:
@@ -46,6 +46,34 @@ func requiredLiterals(re *syntax.Regexp) (sets [][]literal, whole bool) {
 		return alternativeLiterals(re.Sub)
 	}
 	return sets[:min(len(sets), maxSets)], false
+}
+
+// requiredTexts is requiredLiterals for the alternation of texts.
+func requiredTexts(texts []string, fold bool) (sets [][]literal, whole bool) {
+	if whole = len(texts) <= maxLiterals; !whole {
+		texts = []string{commonPrefix(texts)}
+	}
+	all := make([]literal, len(texts))
+	for i, text := range texts {
+		var ok bool
+		if all[i], ok = newLiteral(text, fold); !ok {
+			return nil, false
+		}
+	}
+	return [][]literal{all}, whole
+}
+
+// commonPrefix returns the whole characters that all texts start with.
+func commonPrefix(texts []string) string {
+	prefix := texts[0]
+	for _, text := range texts {
+		n := 0
+		for n < min(len(prefix), len(text)) && prefix[n] == text[n] {
+			n++
+		}
+		prefix = prefix[:n]
+	}
+	return strings.ToValidUTF8(prefix, "")
 }
 
 // maxSets limits the number of candidate literal sets.
@@ -76,10 +104,10 @@ func shortest(literals []literal) int {
 	return least
 }
 
-// newLiteral converts an OpLiteral. It fails if the literal has no anchor byte,
-// or contains U+FFFD, which also matches invalid UTF-8.
-func newLiteral(re *syntax.Regexp) (t literal, ok bool) {
-	t = literal{text: string(re.Rune), fold: re.Flags&syntax.FoldCase != 0}
+// newLiteral fails if text has no anchor byte, or contains U+FFFD, which also
+// matches invalid UTF-8.
+func newLiteral(text string, fold bool) (t literal, ok bool) {
+	t = literal{text: text, fold: fold}
 	if strings.ContainsRune(t.text, utf8.RuneError) {
 		return t, false
 	}

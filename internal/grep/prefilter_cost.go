@@ -13,17 +13,19 @@ const (
 	perLine       = 3000     // of running the DFA on one candidate line
 	perDFAByte    = 25       // of one DFA transition
 	perByteIndex  = 10       // of scanning one byte with Index
+	perGram       = 16       // of reading one gram in a gramFilter
+	perFoldByte   = 6        // of folding one byte
 )
 
 // choose selects the cheapest set of literals for a sample of block. It selects
-// none if the DFA alone is cheaper, unless the pattern consists of literals.
+// none if a search without the prefilter is cheaper.
 func (s *search) choose(block []byte) {
 	sample := block[:min(len(block), sampleBytes)]
 	var seen [256]int
 	for _, c := range sample {
 		seen[c]++
 	}
-	best := perDFAByte * len(sample)
+	best := s.m.walkCost(len(sample))
 	s.literals = s.literals[:0]
 	for i, set := range s.m.required {
 		literals := append([]literal(nil), set...)
@@ -34,12 +36,27 @@ func (s *search) choose(block []byte) {
 		if !s.m.whole {
 			cost += perLine * s.linesWith(literals, sample)
 		}
-		if cost < best || s.m.whole && i == 0 {
+		if cost < best || s.m.whole && s.m.set == nil && i == 0 {
 			best, s.literals = cost, literals
 		}
 	}
 	s.chosen = true
 	s.common = rare.Tally{}
+}
+
+// walkCost estimates the cost of searching size bytes without the prefilter.
+func (m *Matcher) walkCost(size int) int {
+	if m.set == nil || m.set.filters == nil {
+		return perDFAByte * size
+	}
+	cost := 0
+	for _, filter := range m.set.filters {
+		cost += perGram * size / filter.stride
+	}
+	if m.set.folder != nil {
+		cost += perFoldByte * size
+	}
+	return cost
 }
 
 // anchor selects the rarest byte of the literal, given the byte counts of a

@@ -10,12 +10,14 @@ import (
 // search is the state of one goroutine's search.
 type search struct {
 	m         *Matcher
-	dfa       *dfa      // nil means use package regexp
+	dfa       *dfa      // nil means use the literal set or package regexp
 	literals  []literal // for the prefilter; empty disables it
 	chosen    bool
 	since     int // bytes that were searched since they were chosen
 	prefilter prefilter
 	common    rare.Tally
+	scan      setScan // of the block
+	folded    []byte  // buffer for one line
 }
 
 func (m *Matcher) newSearch() *search {
@@ -27,7 +29,7 @@ func (m *Matcher) newSearch() *search {
 }
 
 func (m *Matcher) acquire() *search  { return m.idle.Get().(*search) }
-func (m *Matcher) release(s *search) { s.prefilter.block = nil; m.idle.Put(s) }
+func (m *Matcher) release(s *search) { s.prefilter.block, s.scan.text = nil, nil; m.idle.Put(s) }
 
 // Selects reports whether a line, without its newline, is selected.
 func (m *Matcher) Selects(line []byte) bool { return m.Matches(line) != m.invert }
@@ -83,6 +85,7 @@ func (m *Matcher) Count(block []byte) (n int) {
 var newline = []byte{'\n'}
 
 func (s *search) begin(block []byte) {
+	s.scan = setScan{set: s.m.set, text: block}
 	if s.m.required == nil {
 		return
 	}
@@ -104,8 +107,7 @@ func (s *search) next(block []byte, at int) (start, end int) {
 		if hit >= len(block) {
 			return len(block), len(block)
 		}
-		start = bytes.LastIndexByte(block[at:hit], '\n') + 1 + at
-		end = lineEnd(block, hit)
+		start, end = lineAround(block, at, hit)
 		if s.m.whole && sure || s.matches(withoutNewline(block[start:end])) {
 			return start, end
 		}
@@ -119,18 +121,18 @@ func (s *search) next(block []byte, at int) (start, end int) {
 
 // walk is next without the prefilter.
 func (s *search) walk(block []byte, at int) (start, end int) {
+	if set := s.m.set; set != nil && set.spansLines() {
+		hit, _ := s.scan.next(at)
+		return lineAround(block, at, hit)
+	}
 	if s.useDFA() {
-		hit, ok := s.dfa.find(block, at)
-		if ok && hit < 0 {
-			return len(block), len(block)
-		}
-		if ok {
-			return bytes.LastIndexByte(block[at:hit], '\n') + 1 + at, lineEnd(block, hit)
+		if hit, ok := s.dfa.find(block, at); ok {
+			return lineAround(block, at, hit)
 		}
 	}
 	for at < len(block) {
 		end = lineEnd(block, at)
-		if s.m.re.Match(withoutNewline(block[at:end])) {
+		if s.matches(withoutNewline(block[at:end])) {
 			return at, end
 		}
 		at = end
@@ -139,6 +141,11 @@ func (s *search) walk(block []byte, at int) (start, end int) {
 }
 
 func (s *search) matches(line []byte) bool {
+	if s.m.set != nil {
+		scan := setScan{set: s.m.set, text: s.fold(line)}
+		start, _ := scan.next(0)
+		return start >= 0
+	}
 	if s.useDFA() {
 		if hit, ok := s.dfa.find(line, 0); ok {
 			return hit >= 0
@@ -147,7 +154,26 @@ func (s *search) matches(line []byte) bool {
 	return s.m.re.Match(line)
 }
 
+// fold returns line as the literal set compares it. The result is valid until the
+// next call.
+func (s *search) fold(line []byte) []byte {
+	if s.m.set.folder == nil {
+		return line
+	}
+	s.folded = s.m.set.folder.fold(s.folded, line)
+	return s.folded
+}
+
 func (s *search) useDFA() bool { return s.dfa != nil && !s.dfa.disabled }
+
+// lineAround returns the range of the line that contains hit and starts at or
+// after from. If hit is negative, both results are len(block).
+func lineAround(block []byte, from, hit int) (start, end int) {
+	if hit < 0 {
+		return len(block), len(block)
+	}
+	return from + bytes.LastIndexByte(block[from:hit], '\n') + 1, lineEnd(block, hit)
+}
 
 // lineEnd returns the position after the next newline, or len(block).
 func lineEnd(block []byte, at int) int {

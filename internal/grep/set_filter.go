@@ -1,0 +1,191 @@
+package grep
+
+import (
+	"encoding/binary"
+	"maps"
+	"math/bits"
+	"slices"
+	"strconv"
+)
+
+// gramFilter finds the positions at which a member of a literalSet may start. It
+// has false positives but no false negatives.
+//
+// A gram is a substring of at most 8 bytes. The filter stores the grams at the
+// first stride offsets of each member and reads one gram per stride bytes of text,
+// so it reads a stored gram in every occurrence. A position must pass three tests:
+//
+//  1. grams contains the gram. This rejects most of the text.
+//  2. hints gives the offsets and key lengths of the members with that gram.
+//  3. keys contains the text at one of those offsets and lengths. This rejects IDs
+//     that only share a prefix with the members.
+type gramFilter struct {
+	stride  int
+	mask    uint64 // selects the bytes of a gram from a little-endian word
+	grams   hashBits
+	hints   []hint
+	keys    hashBits
+	lengths []int // key lengths, ascending; a member's key is its longest such prefix
+}
+
+// hint has a bit for each offset, followed by a bit for each of gramFilter.lengths.
+type hint uint32
+
+const (
+	maxStride  = 8
+	maxLengths = 32 - maxStride
+	minGram    = 4 // bytes; shorter grams match too often to be worth a longer stride
+	maxGram    = 8
+
+	ampleLength = 10 // bytes; a filter for longer members would not repay its pass
+	maxFilters  = 5  // for lengths from 1, 2, 4, 8 and 16
+)
+
+// newGramFilters returns at most maxFilters filters for members, none of which is
+// empty. The shortest member of a filter limits its grams, so members that are at
+// least twice as long go to the next filter.
+func newGramFilters(members []member) (filters []*gramFilter) {
+	byLength := map[int][]string{}
+	for _, m := range members {
+		byLength[len(m.text)] = append(byLength[len(m.text)], m.text)
+	}
+	for lengths := slices.Sorted(maps.Keys(byLength)); len(lengths) > 0; {
+		n := len(lengths)
+		if lengths[0] < ampleLength {
+			n, _ = slices.BinarySearch(lengths, 2*lengths[0])
+		}
+		var texts []string
+		for _, length := range lengths[:n] {
+			texts = append(texts, byLength[length]...)
+		}
+		filters, lengths = append(filters, newGramFilter(texts, lengths[:n])), lengths[n:]
+	}
+	return filters
+}
+
+// newGramFilter returns the filter for texts, given their distinct lengths in
+// ascending order.
+func newGramFilter(texts []string, lengths []int) *gramFilter {
+	// Short grams allow a long stride, but most grams of decimal digits must remain
+	// absent from the filter.
+	shortest, digits := lengths[0], len(strconv.Itoa(len(texts)))
+	gram := min(max(shortest/2+1, digits+1, minGram), maxGram, shortest)
+	stride := min(shortest-gram+1, maxStride)
+	f := &gramFilter{
+		stride:  stride,
+		mask:    lowBytes(gram),
+		grams:   newHashBits(stride * len(texts)),
+		hints:   make([]hint, 2*stride*len(texts)),
+		keys:    newHashBits(len(texts)),
+		lengths: lengths[:min(len(lengths), maxLengths)],
+	}
+	var text []byte
+	for _, t := range texts {
+		text = append(text[:0], t...)
+		class, _ := slices.BinarySearch(f.lengths, len(text))
+		class = min(class, len(f.lengths)-1)
+		key := keyHash(text, f.lengths[class])
+		f.keys.add(key)
+		f.keys.add(key * gramFactor)
+		for offset := range stride {
+			gram := load(text[offset:]) & f.mask
+			f.grams.add(gram * gramFactor)
+			*f.hintFor(gram) |= 1<<offset | 1<<(maxStride+class)
+		}
+	}
+	return f
+}
+
+// next returns the first candidate at or after from, or len(text).
+func (f *gramFilter) next(text []byte, from int) int {
+	for at := from + f.stride - 1; ; at += f.stride {
+		if at = f.skip(text, at); at >= len(text) {
+			return len(text)
+		}
+		gram := load(text[at:]) & f.mask
+		if !f.grams.has(gram * gramFactor) {
+			continue
+		}
+		h := uint32(*f.hintFor(gram))
+		for offsets := uint8(h); offsets != 0; {
+			offset := bits.Len8(offsets) - 1 // the leftmost start comes first
+			offsets &^= 1 << offset
+			rest := text[at-offset:]
+			for classes := h >> maxStride; classes != 0; classes &= classes - 1 {
+				if n := f.lengths[bits.TrailingZeros32(classes)]; f.hasKey(rest, n) {
+					return at - offset
+				}
+			}
+		}
+	}
+}
+
+// skip advances by whole strides to the next stored gram, or to the last bytes of
+// text. It is the hot loop, and is a function of its own so that all its variables
+// stay in registers.
+//
+//go:noinline
+func (f *gramFilter) skip(text []byte, at int) int {
+	grams, mask, stride := f.grams, f.mask, f.stride
+	for ; at >= 0 && at < len(text)-7; at += stride {
+		if grams.has(binary.LittleEndian.Uint64(text[at:at+8:at+8]) & mask * gramFactor) {
+			break
+		}
+	}
+	return at
+}
+
+// hasKey reports whether the first n bytes of text may be a key. It tests two bits,
+// because a false positive that recurs in every line costs a binary search each time.
+func (f *gramFilter) hasKey(text []byte, n int) bool {
+	if n > len(text) {
+		return false
+	}
+	key := keyHash(text, n)
+	return f.keys.has(key) && f.keys.has(key*gramFactor)
+}
+
+func (f *gramFilter) hintFor(gram uint64) *hint {
+	return &f.hints[scale(gram*hintFactor, len(f.hints))]
+}
+
+// The factors of two multiplicative hashes. Any odd numbers with well-mixed bits do.
+const (
+	gramFactor = 0x9E3779B97F4A7C15
+	hintFactor = 0xC2B2AE3D27D4EB4F
+)
+
+// keyHash hashes text[:n] in constant time, by its first and last 8 bytes.
+func keyHash(text []byte, n int) uint64 {
+	if n < 8 {
+		return load(text) & lowBytes(n) * hintFactor
+	}
+	return (bits.RotateLeft64(load(text)*gramFactor, 32) ^ load(text[n-8:])) * hintFactor
+}
+
+// load returns the first 8 bytes of text, padded with zeros.
+func load(text []byte) uint64 {
+	if len(text) >= 8 {
+		return binary.LittleEndian.Uint64(text)
+	}
+	var padded [8]byte
+	copy(padded[:], text)
+	return binary.LittleEndian.Uint64(padded[:])
+}
+
+// lowBytes returns a mask for the low n bytes of a word.
+func lowBytes(n int) uint64 { return 1<<(8*uint(n)) - 1 }
+
+// scale maps a hash to [0, n) by its high bits, which are the best mixed.
+func scale(hash uint64, n int) uint64 { return hash >> 32 * uint64(n) >> 32 }
+
+// hashBits is a Bloom filter with one hash function.
+type hashBits []uint64
+
+// newHashBits returns a filter for n entries. It has 64 bits per entry, but at
+// least 16 KiB, which fits the first cache level, and at most 1 MiB.
+func newHashBits(n int) hashBits { return make(hashBits, min(max(n, 2<<10), 128<<10)) }
+
+func (b hashBits) add(hash uint64) { b[scale(hash, len(b))] |= 1 << (hash >> 32 & 63) }
+
+func (b hashBits) has(hash uint64) bool { return b[scale(hash, len(b))]&(1<<(hash>>32&63)) != 0 }
