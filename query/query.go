@@ -7,6 +7,7 @@
 //	Source.Records   an iterator over records
 //	Source.Run       a callback for each record, and statistics
 //	Source.Copy      JSON lines written to an io.Writer
+//	Source.Print     text in a format of the caller, made in parallel
 //	Source.Count     the number of records
 //	Source.CountBy   counts and statistics by field and time
 //	Aggregate        a summary, computed in parallel

@@ -35,16 +35,58 @@ func (s *Source) Records(ctx context.Context, q *Query) iter.Seq2[Record, error]
 // it. Each write holds one or more whole results, so w should be buffered.
 func (s *Source) Copy(ctx context.Context, q *Query, w io.Writer) (Stats, error) {
 	r := newRun(q)
-	r.bulk, r.format = true, r.Format
+	r.bulk = true
 	r.OptionalOffsets = r.OptionalOffsets || r.Format == nil
+	format := appendLine
+	if r.Format != nil {
+		format = r.Format
+		r.format = func() Formatter {
+			return func(dst []byte, rec *Record, _ bool) ([]byte, bool) { return format(dst, rec), true }
+		}
+	}
 	var buf []byte
 	return r.execute(ctx, s, func(row *row) error {
 		text := row.Data
 		if row.count == 0 {
-			buf = r.appendText(buf[:0], &row.Record)
+			buf = format(buf[:0], &row.Record)
 			text = buf
 		}
 		_, err := w.Write(text)
+		return err
+	})
+}
+
+func appendLine(dst []byte, rec *Record) []byte { return append(append(dst, rec.Data...), '\n') }
+
+// A Formatter appends the text of a result to dst for [Source.Print]. It declines the
+// result by returning false. valid reports that rec.Data is known to be valid JSON. A
+// Formatter is used by one goroutine at a time, and must not keep rec.
+type Formatter func(dst []byte, rec *Record, valid bool) (text []byte, ok bool)
+
+// maxFormatters limits the workers of a Print that selects every record. Each worker
+// keeps a few MiB of text waiting, and one writer cannot keep up with more of them.
+const maxFormatters = 8
+
+// Print is like [Source.Copy] for a format that has state or can fail. It ignores q.Format.
+//
+// Workers format results in parallel where the query allows it. They get their
+// formatters from fork, which must be safe to call concurrently. If fork returns nil, the
+// worker asks again later. Print passes every result that no worker formatted to each,
+// as [Source.Run] does, so each must handle any result. Calls of each and writes to w
+// happen in the order of the results, on the calling goroutine.
+//
+// After an error, formatters may have seen results that were not written.
+func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() Formatter, each func(rec *Record, valid bool) error) (Stats, error) {
+	r := newRun(q)
+	r.bulk, r.format, r.prints = r.Take.kind == takeAll, fork, true
+	if r.JQ == nil && !r.matches() {
+		r.Workers = min(r.Workers, maxFormatters)
+	}
+	return r.execute(ctx, s, func(row *row) error {
+		if row.count == 0 {
+			return each(&row.Record, row.valid)
+		}
+		_, err := w.Write(row.Data)
 		return err
 	})
 }
@@ -100,11 +142,4 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 type partial interface {
 	Add(record []byte)
 	Reset()
-}
-
-func (r *run) appendText(dst []byte, rec *Record) []byte {
-	if r.format != nil {
-		return r.format(dst, rec)
-	}
-	return append(append(dst, rec.Data...), '\n')
 }

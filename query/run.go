@@ -30,6 +30,8 @@ type row struct {
 	err  error     // the reason to pass the record to skipInvalid
 	key  time.Time // the merge key, if a block scan computed it
 
+	valid bool // a block scan found that Data is valid JSON
+
 	// A bulk row stands for count matches. Data holds their final text, or partial
 	// holds their summary. count is 0 for a single record.
 	count   uint64
@@ -68,8 +70,10 @@ type run struct {
 	// records. The next three fields determine their content.
 	bulk       bool
 	countOnly  bool
-	format     func([]byte, *Record) []byte
+	format     func() Formatter
 	newPartial func() partial
+
+	prints bool // the run serves Source.Print
 
 	quiet atomic.Bool // skipped records are reported by another pass over them
 	mu    sync.Mutex  // serializes Notify; guards stats.Skipped and stats.Failed
@@ -212,6 +216,7 @@ func (r *run) forward(emit func(*row) error) error {
 		case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 			return in.scan(in.readAhead(slots))
 		case r.Positions || r.merged || in.scattered():
+		case r.prints && !r.matches() && in.endsInDamage():
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
 			return in.scan(in.parallel())
 		case r.bulk && r.OnBad != Skip:

@@ -21,6 +21,7 @@ type task struct {
 	data    []byte // the Data of all entries
 	entries []entry
 	partial partial
+	format  Formatter // nil until the consumer provides one
 	notes   filter.Notes
 	matches uint64
 	scanned int64 // bytes
@@ -35,12 +36,15 @@ type task struct {
 	block   []byte
 	counted int
 	rec     Record
+	valid   bool // the matches in block are valid JSON
+	first   bool // block starts the file, although its offset is unknown
 }
 
 // entry is a row in compact form.
 type entry struct {
 	kind          rowKind
-	end           int // in task.data
+	valid, first  bool // first: the record has position 0
+	end           int  // in task.data
 	offset, count uint64
 	key           time.Time
 	err           error
@@ -62,6 +66,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				e := &t.entries[i]
 				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
+				if out.valid, out.Position = e.valid, -1; e.first {
+					out.Position = 0
+				}
 				if err := emit(&out); err != nil {
 					return err
 				}
@@ -80,29 +87,36 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 // parallel scans one input on all workers.
 func (in *input) parallel() iter.Seq[*task] {
 	r := in.run
-	pieces := func(yield func(reader.Piece) bool) {
+	type piece struct {
+		blocks reader.Piece
+		first  bool // see task.first
+	}
+	pieces := func(yield func(piece) bool) {
 		for _, s := range in.byteRanges {
-			for piece := range in.log.PiecesAt(s) {
-				if !yield(piece) {
+			first := s.From == 0
+			for blocks := range in.log.PiecesAt(s) {
+				if !yield(piece{blocks, first}) {
 					return
 				}
+				first = false
 			}
 		}
 		for _, s := range in.spans {
 			if err := in.checkRetained(s); err != nil {
-				yield(func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) })
+				yield(piece{blocks: func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) }})
 				return
 			}
-			for piece := range in.log.Pieces(in.ctx, s.From, s.To) {
-				if !yield(piece) {
+			for blocks := range in.log.Pieces(in.ctx, s.From, s.To) {
+				if !yield(piece{blocks: blocks}) {
 					return
 				}
 			}
 		}
 	}
-	return inorder.EachN(in.ctx, r.Workers, pieces, func(ctx context.Context, piece reader.Piece, t *task) {
+	return inorder.EachN(in.ctx, r.Workers, pieces, func(ctx context.Context, p piece, t *task) {
 		t.reset(in)
-		for lines, err := range piece {
+		t.first = p.first
+		for lines, err := range p.blocks {
 			if t.err = cmp.Or(err, context.Cause(ctx)); t.err != nil {
 				return
 			}
@@ -111,6 +125,13 @@ func (in *input) parallel() iter.Seq[*task] {
 			}
 		}
 	})
+}
+
+// endsInDamage reports whether the index lists records beyond the bounds of the log. A
+// serial read reports them, but parallel stops at the bounds.
+func (in *input) endsInDamage() bool {
+	n, err := in.log.Ahead()
+	return n > 0 || err != nil
 }
 
 // readAhead scans one input of a merge on its own goroutine. A merge holds the tasks
@@ -159,7 +180,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
@@ -191,7 +212,11 @@ func (t *task) add(lines reader.Lines) {
 	}
 	r, block := t.run, terminated(lines.Data)
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
+	t.valid = lines.Valid || r.Filter != nil
 	t.scanned += int64(len(block))
+	if r.bulk && r.format != nil && t.format == nil {
+		t.format = r.format()
+	}
 	onlyGrep := !r.merged && r.Grep != nil && r.Filter == nil && r.OnBad != Skip
 	onlyFilter := !r.merged && r.Filter != nil && r.Grep == nil && r.Context == nil
 
@@ -272,6 +297,10 @@ func (t *task) addLines(start, end int, kind rowKind) {
 	}
 }
 
+// maxTaskText bounds the memory of a task, because a format can make a record many times
+// longer. Beyond this many bytes, the consumer formats the records one at a time.
+const maxTaskText = 4 << 20
+
 // addLine adds the line block[start:end], which excludes its newline.
 func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
@@ -281,20 +310,33 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.counted = end
 	}
 	t.rec.Data = t.block[start:end:end]
+	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
+	if t.rec.Position = -1; first {
+		t.rec.Position = 0 // a format drops the byte order mark there
+	}
 	switch {
-	case !bulk:
-		t.data = append(t.data, t.rec.Data...)
-		t.push(entry{kind: kind, offset: t.rec.ID.Offset, err: err})
-		if kind == match {
-			t.matches++
-		}
-		return
+	case !bulk, r.countOnly:
 	case t.partial != nil:
 		t.partial.Add(t.rec.Data)
-	case !r.countOnly:
-		t.data = r.appendText(t.data, &t.rec)
+	case r.format == nil:
+		t.data = appendLine(t.data, &t.rec)
+	case t.format == nil || len(t.data) > maxTaskText:
+		bulk = false
+	default:
+		var text []byte
+		if text, bulk = t.format(t.data, &t.rec, valid); bulk {
+			t.data = text
+		}
 	}
-	t.addBulk(1)
+	if bulk {
+		t.addBulk(1)
+		return
+	}
+	t.data = append(t.data, t.rec.Data...)
+	t.push(entry{kind: kind, valid: valid, first: first, offset: t.rec.ID.Offset, err: err})
+	if kind == match {
+		t.matches++
+	}
 }
 
 // addBulk records that the text of n more matches was appended to t.data.

@@ -17,14 +17,14 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 	if p.Path = s.path; p.Layout.Raw() && p.Prefix == nil {
 		return s.Copy(ctx, q, p.Console.Out)
 	}
-	stats, err = s.Run(ctx, q, func(rec *query.Record) error {
+	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
 		if rec.Gap && q.Grep == nil {
 			if err := p.Separate(); err != nil {
 				return err
 			}
 		}
 		p.Path = s.names[rec.Source]
-		err := p.Print(rec)
+		err := p.Print(rec, valid)
 		if _, ok := err.(*render.FormatError); !ok {
 			return err
 		}

@@ -58,7 +58,7 @@ type form interface {
 	append(dst []byte, rec *Record) ([]byte, error)
 }
 
-// Layout lays out records. It is for one goroutine.
+// Layout lays out records. It is not safe for concurrent use; see [Layout.Fork].
 type Layout struct {
 	opts  Options
 	form  form
@@ -110,6 +110,33 @@ func (l *Layout) newForm(fields []column) (form, error) {
 	}
 	l.end = ""
 	return newTemplate(o)
+}
+
+// Settled reports whether the first records have determined the heading, the columns and
+// the choice of the log format.
+func (l *Layout) Settled() bool {
+	v, ok := l.form.(*value)
+	return l.began && (!ok || v.log == nil || v.log.chosen)
+}
+
+// Fork returns a layout that continues l, for use on another goroutine. l must be
+// settled, and may then be in use during the call. The fork calls extra instead of
+// Options.Extra, and [Layout.Unmet] covers only its own records.
+func (l *Layout) Fork(extra func(string)) (*Layout, error) {
+	opts := l.opts
+	opts.Extra, opts.Human = extra, false
+	if v, ok := l.form.(*value); ok && v.log != nil {
+		opts.Format = "log"
+	}
+	fork, err := New(opts)
+	if err != nil {
+		return nil, err
+	}
+	if fork.began = true; l.table != nil && !l.table.given {
+		t := fork.table
+		t.columns, t.places, t.values = l.table.columns, l.table.places, make([][]byte, len(l.table.columns))
+	}
+	return fork, nil
 }
 
 // Raw reports whether what is appended is the stored bytes and a newline.

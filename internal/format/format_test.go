@@ -171,7 +171,7 @@ func TestSteadyState(t *testing.T) {
 // damaged now are laid out somehow, or refused, but end nothing.
 func TestBrokenWhereTrusted(t *testing.T) {
 	whole := `{"ts":1,"level":"info","msg":"a\tb","user":{"id":[1,{"x":"y"}]}}`
-	for _, opts := range []Options{{}, {Format: "json"}, {Format: "csv"}, {Format: "csv", Fields: "user.id,msg"}, {Fields: "msg,user"}, {Format: "log"}, {Human: true, Visible: true, Palette: Colors}, {Format: `%{user.id} %{.} %t`}} {
+	for _, opts := range []Options{{}, {Format: "json"}, {Format: "pretty"}, {Format: "csv"}, {Format: "csv", Fields: "user.id,msg"}, {Fields: "msg,user"}, {Format: "log"}, {Human: true, Visible: true, Palette: Colors}, {Format: `%{user.id} %{.} %t`}} {
 		l, err := New(opts)
 		require.NoError(t, err)
 		for cut := range whole {
@@ -203,4 +203,30 @@ func FuzzFormat(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestFork checks that a fork keeps what the first record decided.
+func TestFork(t *testing.T) {
+	const service, plain, next = `{"ts":1772409600,"msg":"a"}`, `{"msg":"a"}`, `{"level":"warn","msg":"b","ts":1772409601}`
+	for _, opts := range []Options{{Human: true}, {Format: "csv"}, {Format: "tsv", Fields: "msg"}} {
+		for _, first := range []string{service, plain} {
+			l, err := New(opts)
+			require.NoError(t, err)
+			require.False(t, l.Settled())
+			out, err := l.Append(nil, &Record{Data: []byte(first)})
+			require.NoError(t, err)
+			require.True(t, l.Settled())
+			fork, err := l.Fork(nil)
+			require.NoError(t, err)
+			out, err = fork.Append(out, &Record{Offset: 1, Data: []byte(next)})
+			require.NoError(t, err)
+			require.Equal(t, layOut(t, opts, first, next), string(out))
+		}
+	}
+
+	l, err := New(Options{Human: true})
+	require.NoError(t, err)
+	_, err = l.Append(nil, &Record{Data: []byte("not JSON")})
+	require.NoError(t, err)
+	require.False(t, l.Settled(), "only a JSON record chooses the format")
 }

@@ -9,6 +9,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"example.com/jlq/internal/format"
 	"example.com/jlq/internal/jq"
@@ -23,7 +25,8 @@ import (
 // maxReports is the number of bad records that are reported individually.
 const maxReports = 20
 
-// Printer writes records to stdout in a layout. It is not safe for concurrent use.
+// Printer writes records to stdout in a layout. Except for Fork, it is not safe for
+// concurrent use.
 type Printer struct {
 	Console *ui.Console
 	Layout  *format.Layout
@@ -32,10 +35,15 @@ type Printer struct {
 	RawText bool                      // records are raw jq strings, which may span lines
 	Prefix  func(query.Record) []byte // if not nil, starts each line
 
+	own      scratch
 	buf      []byte
 	rejected int
 	printed  bool
 	fields   *profile.Profile // of the first records, while a requested field is absent
+
+	settled atomic.Bool // later records do not affect the layout or fields
+	mu      sync.Mutex  // guards forks
+	forks   []*format.Layout
 }
 
 // FormatError reports a record that the layout cannot show.
@@ -47,26 +55,23 @@ func (e *FormatError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *FormatError) Unwrap() error { return e.Err }
 
-// Print writes one record. The error is a [*FormatError] or comes from stdout.
-func (p *Printer) Print(rec *query.Record) error {
+// Print writes one record. valid reports that it is known to be valid JSON. The error is a
+// [*FormatError] or comes from stdout.
+func (p *Printer) Print(rec *query.Record, valid bool) error {
 	if !p.RawText || !p.Console.Out.Terminal {
-		return p.print(rec, rec.Data)
+		return p.print(rec, rec.Data, valid)
 	}
 	// On a terminal the layout would escape the newlines.
 	for line := range bytes.SplitSeq(rec.Data, []byte{'\n'}) {
-		if err := p.print(rec, line); err != nil {
+		if err := p.print(rec, line, false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *Printer) print(rec *query.Record, data []byte) (err error) {
-	p.buf, err = p.Layout.Append(p.buf[:0], &format.Record{
-		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset, Position: rec.Position,
-		Data: data, Checked: p.Valid && !rec.Context,
-	})
-	if err != nil {
+func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) {
+	if p.buf, err = p.own.append(p.buf[:0], p, p.Layout, rec, data, valid); err != nil {
 		return &FormatError{err}
 	}
 
@@ -76,18 +81,69 @@ func (p *Printer) print(rec *query.Record, data []byte) (err error) {
 	}
 	if p.printed = true; p.fields != nil && p.fields.Records() < sampleRecords {
 		p.fields.Add(data)
+	} else if !p.settled.Load() && p.Layout.Settled() {
+		p.settled.Store(true)
 	}
+	return p.Console.Out.WriteLine(p.buf, "")
+}
 
+// scratch holds the buffers that one goroutine needs to format records.
+type scratch struct {
+	rec  format.Record // the layout makes it escape to the heap
+	text []byte
+}
+
+// append appends data, which stands for rec, in a layout and with the prefixes of p.
+func (s *scratch) append(dst []byte, p *Printer, layout *format.Layout, rec *query.Record, data []byte, valid bool) (_ []byte, err error) {
+	s.rec = format.Record{
+		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset, Position: rec.Position,
+		Data: data, Checked: valid || p.Valid && !rec.Context,
+	}
 	if p.Prefix == nil {
-		return p.Console.Out.WriteLine(p.buf, "")
+		return layout.Append(dst, &s.rec)
+	}
+	if s.text, err = layout.Append(s.text[:0], &s.rec); err != nil {
+		return dst, err
 	}
 	prefix := p.Prefix(*rec)
-	for line := range bytes.Lines(p.buf) {
-		if err := p.Console.Out.WriteLine(append(prefix, bytes.TrimSuffix(line, []byte{'\n'})...), "\n"); err != nil {
-			return err
-		}
+	for line := range bytes.Lines(s.text) {
+		dst = append(append(append(dst, prefix...), bytes.TrimSuffix(line, []byte{'\n'})...), '\n')
 	}
-	return nil
+	return dst, nil
+}
+
+// Fork returns a formatter for a worker of [query.Source.Print], or nil while the first
+// records still have to pass through Print. The formatter declines every record that needs
+// a message, so that Print alone reports problems, in order. Fork may be called
+// concurrently with itself and with Print.
+func (p *Printer) Fork() query.Formatter {
+	if !p.settled.Load() {
+		return nil
+	}
+	var extra bool
+	layout, err := p.Layout.Fork(func(string) { extra = true })
+	if err != nil {
+		return nil // Print still formats every record
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forks = append(p.forks, layout)
+	var s scratch
+	return func(dst []byte, rec *query.Record, valid bool) ([]byte, bool) {
+		extra = false
+		dst, err := s.append(dst, p, layout, rec, rec.Data, valid)
+		return dst, err == nil && !extra
+	}
+}
+
+// unmet returns the requested fields that no printed record had. The workers must have stopped.
+func (p *Printer) unmet() []string {
+	fields := p.Layout.Unmet()
+	for _, fork := range p.forks {
+		theirs := fork.Unmet()
+		fields = slices.DeleteFunc(fields, func(field string) bool { return !slices.Contains(theirs, field) })
+	}
+	return fields
 }
 
 // PrintJQ runs a jq program on one record that did not come from a query, and prints
@@ -95,7 +151,7 @@ func (p *Printer) print(rec *query.Record, data []byte) (err error) {
 // from Print.
 func (p *Printer) PrintJQ(ctx context.Context, runner *jq.Runner, stored *query.Record) error {
 	if runner == nil {
-		return p.Print(stored)
+		return p.Print(stored, false)
 	}
 	rec := *stored
 	runner.Note = func(kind, text string) { p.Console.Report("%s: %s: %s: %s", p.Path, RecordName(rec.ID), kind, text) }
@@ -107,7 +163,7 @@ func (p *Printer) PrintJQ(ctx context.Context, runner *jq.Runner, stored *query.
 	var printErr error
 	err := runner.Run(ctx, in, func(result []byte) bool {
 		rec.Data = result
-		printErr = p.Print(&rec)
+		printErr = p.Print(&rec, false)
 		return printErr == nil
 	})
 	return cmp.Or(printErr, err)
@@ -155,7 +211,7 @@ func (p *Printer) ReportMissingFields() {
 		}
 	}
 	const maxFields = 5
-	for i, field := range p.Layout.Unmet() {
+	for i, field := range p.unmet() {
 		if i == maxFields {
 			p.Console.Report("%s: more of the requested fields are missing", p.Path)
 			return
