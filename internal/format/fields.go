@@ -130,7 +130,7 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 	}
 	f.buf = append(f.buf, '}')
 	if f.style == indented {
-		if f.shaped, err = f.style.append(f.shaped[:0], f.buf); err != nil {
+		if f.shaped, err = jsonl.Indent(f.shaped[:0], f.buf, indent); err != nil {
 			return dst, err
 		}
 	} else {

@@ -20,8 +20,10 @@ type logView struct {
 	entry   jsonl.Entry
 	rawTime []byte // nil if the record has no time
 	at      time.Time
+	clock   clock
 	name    []byte // of the field at hand, with dots
-	out     []byte // the line
+	out     []byte // the caller's buffer, while a line is appended
+	begin   int    // of the line in out
 	lines   []byte // what stands below
 	plain   []byte // a string without its escapes
 	buf     []byte
@@ -85,7 +87,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
 		return v.shown(dst, v.buf), nil
 	}
-	v.out, v.lines = v.out[:0], v.lines[:0]
+	v.out, v.begin, v.lines = dst, len(dst), v.lines[:0]
 	v.appendHead()
 	v.appendMessage()
 	raw, _ := jsonl.Field(rec.json())
@@ -95,12 +97,13 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 		v.buf = append(append(v.buf[:0], '@'), v.text(caller)...)
 		v.out = v.colored(v.out, metaText, v.buf)
 	}
-	return append(append(dst, v.out...), v.lines...), nil
+	dst, v.out = v.out, nil
+	return append(dst, v.lines...), nil
 }
 
 // gap appends the space between two parts.
 func (v *logView) gap() {
-	if len(v.out) > 0 {
+	if len(v.out) > v.begin {
 		v.out = append(v.out, ' ')
 	}
 }
@@ -122,7 +125,7 @@ var levelStyles = [...]struct {
 // appendHead appends time, level and logger.
 func (v *logView) appendHead() {
 	if v.rawTime != nil {
-		v.buf = v.at.In(v.opts.Zone).AppendFormat(v.buf[:0], "2006-01-02 15:04:05.000Z07:00")
+		v.buf = v.clock.append(v.buf[:0], v.at.In(v.opts.Zone))
 		v.out = v.colored(v.out, timeText, v.buf)
 	}
 	if v.entry.Level != 0 {
@@ -143,7 +146,7 @@ func (v *logView) appendMessage() {
 	if raw == nil {
 		return
 	}
-	text := bytes.TrimRight(v.text(raw), "\r\n")
+	text := trimNewlines(v.text(raw))
 	if i := bytes.IndexByte(text, '\n'); i >= 0 {
 		v.below(text[i+1:])
 		text = text[:i]
@@ -163,11 +166,11 @@ func (v *logView) placed(value []byte) bool {
 
 // appendPair appends name=value, and a value of several lines below.
 func (v *logView) appendPair(raw []byte) {
-	if raw[0] == '"' {
+	if raw[0] == '"' && bytes.IndexByte(raw, '\\') >= 0 {
 		if text := v.text(raw); bytes.IndexByte(text, '\n') >= 0 {
 			v.lines = append(v.lines, "\n    "...)
 			v.lines = append(v.colored(v.lines, keyText, v.name), ':')
-			v.below(bytes.TrimRight(text, "\r\n"))
+			v.below(trimNewlines(text))
 			return
 		}
 	}
@@ -199,7 +202,11 @@ func (v *logView) cut(dst, raw []byte) []byte {
 func (v *logView) below(text []byte) {
 	for line := range bytes.Lines(text) {
 		v.lines = append(v.lines, "\n        "...)
-		v.lines = v.opts.appendShown(v.lines, bytes.ReplaceAll(bytes.TrimRight(line, "\r\n"), []byte("\t"), []byte("    ")))
+		line = trimNewlines(line)
+		for i := bytes.IndexByte(line, '\t'); i >= 0; i = bytes.IndexByte(line, '\t') {
+			v.lines, line = append(v.opts.appendShown(v.lines, line[:i]), "    "...), line[i+1:]
+		}
+		v.lines = v.opts.appendShown(v.lines, line)
 	}
 }
 
@@ -216,21 +223,21 @@ func (v *logView) text(raw []byte) []byte {
 	return v.plain
 }
 
-// bare reports whether the spelling of a string can stand without quotes.
-func bare(raw []byte) bool {
-	for _, c := range raw {
-		if c <= ' ' || c == '"' || c == '\\' || c == '=' || c == 0x7f {
-			return false
-		}
+// trimNewlines is bytes.TrimRight(text, "\r\n") without the cost of building a set.
+func trimNewlines(text []byte) []byte {
+	for len(text) > 0 && (text[len(text)-1] == '\n' || text[len(text)-1] == '\r') {
+		text = text[:len(text)-1]
 	}
-	return len(raw) > 0
+	return text
 }
 
 // colored appends text in the colour of its class.
 func (v *logView) colored(dst []byte, c class, text []byte) []byte {
 	p := &v.opts.Palette
-	dst = append(dst, p[c]...)
-	return append(v.opts.appendShown(dst, text), p.off(c)...)
+	if p[c] == "" {
+		return v.opts.appendShown(dst, text)
+	}
+	return append(v.opts.appendShown(append(dst, p[c]...), text), p[colorOff]...)
 }
 
 // shown appends JSON.

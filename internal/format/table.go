@@ -25,7 +25,7 @@ type table struct {
 	values  [][]byte
 	others  []string // members that have no column
 	told    bool
-	row     []byte
+	row     []byte // before escapeRow
 	cell    []byte
 	safe    []byte // a cell that was changed for spreadsheets
 }
@@ -52,32 +52,33 @@ func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
 			return dst, err
 		}
 	}
-	t.row = t.row[:0]
+	begin := len(dst)
 	if t.opts.Prefix != NoPrefix {
 		name := map[Prefix]string{OffsetPrefix: "offset", IDPrefix: "id"}[t.opts.Prefix]
-		t.row = append(append(t.row, name...), t.comma)
+		dst = append(append(dst, name...), t.comma)
 	}
 	for i, c := range t.columns {
 		if i > 0 {
-			t.row = append(t.row, t.comma)
+			dst = append(dst, t.comma)
 		}
-		t.text([]byte(c.name))
+		dst = t.appendText(dst, []byte(c.name))
 	}
-	return t.shown(dst), nil
+	return t.escapeRow(dst, begin), nil
 }
 
-// shown appends the row as the options want it. The tabs of tsv stand between
-// columns only, and part them on a terminal, too.
-func (t *table) shown(dst []byte) []byte {
-	if t.comma != '\t' {
-		return t.opts.appendShown(dst, t.row)
+// escapeRow escapes the row dst[begin:] for a terminal, if Options.Visible is set. Tabs
+// in a tsv row only separate columns, so they stay.
+func (t *table) escapeRow(dst []byte, begin int) []byte {
+	if !t.opts.Visible {
+		return dst
 	}
-	rest := t.row
-	for i := bytes.IndexByte(rest, '\t'); i >= 0; i = bytes.IndexByte(rest, '\t') {
-		dst = append(t.opts.appendShown(dst, rest[:i]), '\t')
+	t.row = append(t.row[:0], dst[begin:]...)
+	dst, rest := dst[:begin], t.row
+	for i := bytes.IndexByte(rest, '\t'); i >= 0 && t.comma == '\t'; i = bytes.IndexByte(rest, '\t') {
+		dst = append(AppendVisible(dst, rest[:i]), '\t')
 		rest = rest[i+1:]
 	}
-	return t.opts.appendShown(dst, rest)
+	return AppendVisible(dst, rest)
 }
 
 var (
@@ -119,20 +120,20 @@ func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	t.row = t.row[:0]
+	begin := len(dst)
 	if t.opts.Prefix != NoPrefix {
-		t.row = append(rec.appendPrefix(t.row, t.opts.Prefix), t.comma)
+		dst = append(rec.appendPrefix(dst, t.opts.Prefix), t.comma)
 	}
 	for i, raw := range values {
 		if i > 0 {
-			t.row = append(t.row, t.comma)
+			dst = append(dst, t.comma)
 		}
-		t.value(raw)
+		dst = t.appendValue(dst, raw)
 	}
-	if len(t.row) == 0 && t.comma == ',' {
-		t.row = append(t.row, `""`...) // an empty line is no row to many readers
+	if len(dst) == begin && t.comma == ',' {
+		dst = append(dst, `""`...) // many readers skip an empty line
 	}
-	return t.shown(dst), nil
+	return t.escapeRow(dst, begin), nil
 }
 
 // find returns the values of the columns, nil where one is missing.
@@ -205,41 +206,40 @@ func distinct(names []string) (out []string) {
 	return out
 }
 
-// value appends the cell of a value.
-func (t *table) value(raw []byte) {
+// appendValue appends the cell of a raw JSON value, which is nil if it is missing.
+func (t *table) appendValue(dst, raw []byte) []byte {
 	switch {
 	case len(raw) == 0 || raw[0] == 'n':
+		return dst
 	case raw[0] == '"' && len(raw) > 1:
 		raw = raw[1 : len(raw)-1]
 		if bytes.IndexByte(raw, '\\') >= 0 {
 			t.cell = jsonl.AppendUnescaped(t.cell[:0], raw)
 			raw = t.cell
 		}
-		t.text(raw)
+		return t.appendText(dst, raw)
 	case raw[0] == '{' || raw[0] == '[':
 		t.cell = jsonl.AppendCompact(t.cell[:0], raw)
-		t.text(t.cell)
-	default:
-		t.row = append(t.row, raw...)
+		return t.appendText(dst, t.cell)
 	}
+	return append(dst, raw...)
 }
 
-// text appends the cell of a text.
-func (t *table) text(text []byte) {
+// appendText appends the cell of a decoded string.
+func (t *table) appendText(dst, text []byte) []byte {
 	if !t.opts.RawCells && isFormula(text) {
 		t.safe = append(append(t.safe[:0], '\''), text...)
 		text = t.safe
 	}
 	switch {
 	case t.comma == ',':
-		t.row = appendCSV(t.row, text)
+		return appendCSV(dst, text)
 	case !t.opts.RawCells && len(text) > 0 && text[0] == '"':
 		// Spreadsheets read a leading quote in TSV as they do in CSV.
 		t.safe = AppendTSV(t.safe[:0], text)
-		t.row = appendCSV(t.row, t.safe)
-	default:
-		t.row = AppendTSV(t.row, text)
+		return appendCSV(dst, t.safe)
 	}
+	return AppendTSV(dst, text)
 }
 
 // appendCSV appends text as RFC 4180 wants it; what is empty, or has space
@@ -264,29 +264,18 @@ func needsQuotes(text []byte) bool {
 	if len(text) == 0 || jsonl.IsSpace(text[0]) || jsonl.IsSpace(text[len(text)-1]) {
 		return true
 	}
-	for _, c := range text {
-		if c == ',' || c == '"' || c == '\n' || c == '\r' {
-			return true
-		}
-	}
-	return false
+	return indexAny(text, ',', '"', '\n', '\r') < len(text)
 }
 
 // AppendTSV appends text on one line and in one column.
 func AppendTSV(dst, text []byte) []byte {
-	for _, c := range text {
-		switch c {
-		case '\t':
-			dst = append(dst, `\t`...)
-		case '\n':
-			dst = append(dst, `\n`...)
-		case '\r':
-			dst = append(dst, `\r`...)
-		case '\\':
-			dst = append(dst, `\\`...)
-		default:
-			dst = append(dst, c)
+	for {
+		i := indexAny(text, '\t', '\n', '\r', '\\')
+		if dst = append(dst, text[:i]...); i == len(text) {
+			return dst
 		}
+		dst, text = append(dst, '\\', tsvEscapes[text[i]]), text[i+1:]
 	}
-	return dst
 }
+
+var tsvEscapes = [...]byte{'\t': 't', '\n': 'n', '\r': 'r', '\\': '\\'}

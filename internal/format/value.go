@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"strconv"
 
 	"example.com/jlq/internal/jsonl"
@@ -41,22 +42,33 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 	case v.style == stored:
 		return AppendColored(dst, rec.Data, v.opts.Palette), nil
 	case !v.opts.Visible:
-		return v.style.append(dst, rec.json())
+		return v.style.append(dst, rec)
 	}
 	var err error
-	if v.buf, err = v.style.append(v.buf[:0], rec.json()); err != nil {
+	if v.buf, err = v.style.append(v.buf[:0], rec); err != nil {
 		return dst, err
 	}
 	return AppendColored(dst, v.buf, v.opts.Palette), nil
 }
 
-// append appends src, which is checked.
-func (s style) append(dst, src []byte) ([]byte, error) {
-	if s == indented {
-		return jsonl.Indent(dst, src, "  ")
+// append appends rec in the style compact or indented.
+func (s style) append(dst []byte, rec *Record) ([]byte, error) {
+	src := rec.json()
+	// A filter accepts a byte order mark on any line, but the output must not have one.
+	valid := rec.Checked && !bytes.HasPrefix(src, []byte(jsonl.BOM))
+	switch {
+	case s == indented && valid:
+		return jsonl.AppendIndented(dst, src, indent)
+	case s == indented:
+		return jsonl.Indent(dst, src, indent)
+	case valid:
+		return jsonl.AppendCompact(dst, src), nil
 	}
 	return jsonl.Compact(dst, src)
 }
+
+// indent is one level of the pretty format.
+const indent = "  "
 
 // appendShown appends text as the options want it.
 func (o *Options) appendShown(dst, text []byte) []byte {

@@ -37,16 +37,6 @@ func AppendVisibleKeepC0(dst, src []byte) []byte {
 	return AppendVisible(dst, src[start:])
 }
 
-// plainPrefix counts the leading bytes that are printable ASCII.
-func plainPrefix(src []byte) int {
-	for i, c := range src {
-		if c < 0x20 || c >= 0x7f {
-			return i
-		}
-	}
-	return len(src)
-}
-
 func appendVisibleRune(dst, raw []byte, r rune) []byte {
 	switch {
 	case r == utf8.RuneError && len(raw) == 1:
