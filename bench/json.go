@@ -27,11 +27,11 @@ var (
 // user, amount and trace, 155 to 355 bytes long, about one in 64 with escapes
 // and one in 16 with letters beyond ASCII.
 func JSON(n int) *Set {
-	g := generator{src: rand.NewPCG(jsonSeed, 0), at: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	g := newGenerator()
 	lines := make([]byte, 0, (n+1)*(MeanRecord+1))
 	ends := make([]int64, n)
 	for i := range n {
-		lines = append(g.record(lines, g.length(i)), '\n')
+		lines = append(g.standard(lines), '\n')
 		ends[i] = int64(len(lines))
 	}
 	return newSet(lines, ends)
@@ -41,48 +41,63 @@ func JSON(n int) *Set {
 // same in every release of Go.
 type generator struct {
 	src    *rand.PCG
-	at     time.Time
+	at     time.Time // of the current record
+	count  int       // records started
 	spread int
+}
+
+func newGenerator() *generator {
+	return &generator{src: rand.NewPCG(jsonSeed, 0), at: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 }
 
 func (g *generator) below(n int) int { return int(g.src.Uint64() % uint64(n)) }
 
-// length returns that of record i.
-func (g *generator) length(i int) int {
-	if i%2 == 1 {
-		return MeanRecord - g.spread
-	}
-	g.spread = g.below(2*maxSpread+1) - maxSpread
-	return MeanRecord + g.spread
-}
+func (g *generator) pick(from []string) string { return from[g.below(len(from))] }
 
-// record appends a record of length bytes to dst.
-func (g *generator) record(dst []byte, length int) []byte {
-	start := len(dst)
+// tick starts the next record.
+func (g *generator) tick() {
+	g.count++
 	g.at = g.at.Add(time.Duration(1+g.below(20_000)) * time.Microsecond)
-	tail := g.tail()
-	dst = append(dst, `{"ts":"`...)
-	dst = g.at.AppendFormat(dst, "2006-01-02T15:04:05.000000Z")
-	dst = append(dst, `","level":"`...)
-	dst = append(dst, levels[g.below(len(levels))]...)
-	dst = append(dst, `","msg":"`...)
-	dst = g.message(dst, length-(len(dst)-start)-len(tail))
-	return append(dst, tail...)
 }
 
-// tail returns what follows the message.
-func (g *generator) tail() []byte {
-	b := append([]byte(`","user":{"id":`), strconv.Itoa(g.below(1_000_000))...)
-	b = append(append(b, `,"name":"`...), names[g.below(len(names))]...)
+// standard appends the next record of JSON.
+func (g *generator) standard(dst []byte) []byte {
+	if g.count%2 == 0 {
+		g.spread = g.below(2*maxSpread+1) - maxSpread
+	} else {
+		g.spread = -g.spread
+	}
+	end := len(dst) + MeanRecord + g.spread
+	g.tick()
+	tail := strconv.AppendInt(append(make([]byte, 0, 128), `","user":{"id":`...), int64(g.below(1_000_000)), 10)
+	tail = append(append(tail, `,"name":"`...), g.pick(names)...)
 	if g.below(16) == 0 {
-		b = append(b, " Müller"...)
+		tail = append(tail, " Müller"...)
 	}
-	b = strconv.AppendFloat(append(b, `"},"amount":`...), float64(g.below(100_000))/100, 'f', 2, 64)
-	b = append(b, `,"trace":"`...)
+	tail = g.end(append(tail, `"}`...))
+	dst = g.head(dst)
+	return append(g.message(dst, end-len(dst)-len(tail)), tail...)
+}
+
+// head appends the start of a record, up to the opening quote of its message.
+func (g *generator) head(dst []byte) []byte {
+	dst = g.at.AppendFormat(append(dst, `{"ts":"`...), "2006-01-02T15:04:05.000000Z")
+	dst = append(append(dst, `","level":"`...), g.pick(levels)...)
+	return append(dst, `","msg":"`...)
+}
+
+// amount appends a field whose value is uniform from 0 to 999.99.
+func (g *generator) amount(dst []byte) []byte {
+	return strconv.AppendFloat(append(dst, `,"amount":`...), float64(g.below(100_000))/100, 'f', 2, 64)
+}
+
+// end appends the amount and the trace, and closes the record.
+func (g *generator) end(dst []byte) []byte {
+	dst = append(g.amount(dst), `,"trace":"`...)
 	for range 16 {
-		b = append(b, "0123456789abcdef"[g.below(16)])
+		dst = append(dst, "0123456789abcdef"[g.below(16)])
 	}
-	return append(b, `"}`...)
+	return append(dst, `"}`...)
 }
 
 // message appends words that fill n bytes exactly.
@@ -94,7 +109,7 @@ func (g *generator) message(dst []byte, n int) []byte {
 		dst = append(dst, quote...)
 	}
 	for len(dst) < end {
-		dst = append(append(dst, words[g.below(len(words))]...), ' ')
+		dst = append(append(dst, g.pick(words)...), ' ')
 	}
 	return dst[:end]
 }

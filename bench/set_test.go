@@ -1,11 +1,13 @@
 package bench
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"os"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -60,6 +62,34 @@ func TestJSONIsPinned(t *testing.T) {
 	set := JSON(1000)
 	require.Equal(t, "c4c44628479076e439ebda1f677b8ab57c8e85a0eefe4664a761e398df8bfaf8", sum(set.Lines(0, set.Len())))
 	require.Equal(t, set.Lines(0, 10), JSON(10).Lines(0, 10))
+}
+
+func TestShapes(t *testing.T) {
+	const n = 500
+	sums := map[string]string{
+		"standard": sum(JSON(n).Lines(0, n)),
+		"flat":     "e8d2a92f2b138a6b9ab2fe833c03eb555ef83d3363dd947dc8f9c700c949ac17",
+		"nested":   "6b27fd6492873cd1a351e48da0f04b79903e4456f7c26fd05231a10a4b5fd27c",
+		"long":     "52ef114ff7c8ea53e74035fc6c499ff48ddb3328ad1fdc162af37b509a88402b",
+	}
+	for _, s := range shapes {
+		var out bytes.Buffer
+		require.NoError(t, s.write(&out, n))
+		require.InEpsilon(t, s.bytes*n, out.Len(), 0.05, s.name)
+		traces := map[string]bool{}
+		for line := range bytes.Lines(out.Bytes()) {
+			var r struct {
+				TS                time.Time
+				Level, Msg, Trace string
+				Amount            *float64
+			}
+			require.NoError(t, json.Unmarshal(line, &r), "%s", line)
+			require.True(t, utf8.Valid(line) && !r.TS.IsZero() && r.Level != "" && r.Amount != nil, "%s", line)
+			traces[r.Trace] = true
+		}
+		require.Len(t, traces, n, s.name)
+		require.Equal(t, sums[s.name], sum(out.Bytes()), s.name)
+	}
 }
 
 func TestSetParts(t *testing.T) {
