@@ -11,8 +11,8 @@ import (
 // Appender is what a contestant of the append workloads offers.
 type Appender interface {
 	// Append stores the batch, one record or more. When it returns, the batch
-	// is as durable and as visible as the contestant's row in the results
-	// says. It does not keep the slices.
+	// is as durable and as visible as the contestant's settings make it. It
+	// does not keep the slices.
 	Append(batch [][]byte) error
 	// Close ends the use of the log.
 	Close() error

@@ -160,7 +160,12 @@ func childRun(string, int) error {
 
 func buildJLQ(tb testing.TB) string {
 	tb.Helper()
-	return buildProgram(tb, "../cmd/jlq")
+	path := filepath.Join(tb.TempDir(), "jlq.exe")
+	if _, err := exec.LookPath("go"); err != nil {
+		tb.Skip("building jlq needs the go command")
+	}
+	mustRun(tb, "go", "build", "-o", path, "../cmd/jlq")
+	return path
 }
 
 // shortTime is the time of record i of a short log: one each millisecond.

@@ -20,49 +20,20 @@ import (
 	"example.com/jlq/query"
 )
 
-// BenchmarkCountBy counts the records of a log of 256 MB in groups.
+// BenchmarkCountBy runs the groupings that BenchmarkQuery omits. It compares only
+// the number of groups; the tests below compare their values.
 func BenchmarkCountBy(b *testing.B) {
-	set := JSON(ManyRecords)
-	dir, level := fixture(b, set), []string{"level"}
-	for _, c := range []struct {
-		name          string
-		grouping      query.Grouping
-		sql, pipeline string
-	}{
-		{"level", query.Grouping{By: level}, "level, count(*) GROUP BY 1", `jq -r .level "$1" | sort | uniq -c`},
-		{"top", query.Grouping{By: []string{"user.id"}, Top: 10}, `"user".id, count(*) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10`, ""},
-		{"every", query.Grouping{By: level, Every: time.Minute}, "time_bucket(INTERVAL 1 MINUTE, ts), level, count(*) GROUP BY 1, 2 ORDER BY 1", ""},
-		{"stats", query.Grouping{By: level, Stats: "amount"},
-			"level, count(*), sum(amount), min(amount), avg(amount), max(amount), approx_quantile(amount, [0.5, 0.95, 0.99]) GROUP BY 1", ""},
+	d := newDataset(newFixtures(b), shapes[0], *queryRecords)
+	for _, c := range []struct{ name, flags, columns, sql string }{
+		{"top", "--by user.id --top 10", `"user": 'STRUCT(id BIGINT)'`, `"user".id, count(*) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10`},
+		{"every", "--by level --every 1m", "ts: 'TIMESTAMP', level: 'VARCHAR'", "time_bucket(INTERVAL 1 MINUTE, ts), level, count(*) GROUP BY 1, 2 ORDER BY 1"},
+		{"stats", "--by level --stats amount", "level: 'VARCHAR', amount: 'DOUBLE'",
+			"level, count(*), sum(amount), min(amount), avg(amount), max(amount), approx_quantile(amount, [0.5, 0.95, 0.99]) GROUP BY 1"},
 	} {
-		b.Run(c.name, func(b *testing.B) {
-			groups := func(path string) func() (int, error) {
-				src := query.FromLog(openLog(b, path))
-				return func() (int, error) {
-					counts, err := src.CountBy(b.Context(), nil, &c.grouping)
-					if err != nil {
-						return 0, err
-					}
-					return len(counts.Groups), nil
-				}
-			}
-			want, err := groups(dir)()
-			require.NoError(b, err)
-			b.Run("jlq", func(b *testing.B) { runFilter(b, set, want, groups(dir)) })
-			b.Run("jlq-bare", func(b *testing.B) { runFilter(b, set, want, groups(RecordsPath(dir))) })
-			b.Run("duckdb", func(b *testing.B) {
-				d, sql := startDuckDB(b), "FROM "+readJSON(dir, "given")+" SELECT "+c.sql
-				_, err := d.rows(sql) // excludes the start of the process
-				require.NoError(b, err)
-				runFilter(b, set, want, func() (int, error) {
-					rows, err := d.rows(sql)
-					return len(rows), err
-				})
-			})
-			if c.pipeline != "" {
-				b.Run("jq", func(b *testing.B) { runPipeline(b, set, want, c.pipeline, "jq", RecordsPath(dir)) })
-			}
-		})
+		count := func(name, log string) command {
+			return jlqCommand(name, lineCount, strings.Fields("count "+c.flags+" "+log)...)
+		}
+		d.run(b, task{c.name, []command{duckDB(lineCount, c.columns, "FROM records SELECT "+c.sql), count("jlq", "$partition"), count("jlq-file", "$file")}})
 	}
 }
 

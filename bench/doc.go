@@ -4,7 +4,7 @@
 // time them. The benchmarks are the package's tests; the nested module peers
 // gives the same work to other logs, so that they stay out of go.mod.
 //
-//	go run ./bench/cmd/results          # everything, writes bench/RESULTS.md
+//	go run ./bench/cmd/results          # writes bench/RESULTS.md
 //	go test ./bench -run - -bench Scan  # one workload
 //
 // Every contestant of a workload gets the same bytes in the same order on the

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,25 +14,27 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// duckdb is a process of peers/duckdb/query.mjs.
+// duckdb is a process of the DuckDB CLI that answers many queries.
 type duckdb struct {
 	questions io.WriteCloser
 	answers   *bufio.Reader
 }
 
-// startDuckDB skips where node or what npm installs is missing. It is not one
-// of the peers of bench/peers, which are libraries of Go.
+// duckDBArgs is the command line of a DuckDB that prints tab-separated rows and
+// stops at the first error.
+func duckDBArgs() []string {
+	return []string{"duckdb", "-no-init", "-batch", "-bail", "-list", "-noheader", "-separator", "\t"}
+}
+
+// startDuckDB skips the test if duckdb is not in PATH.
 func startDuckDB(t testing.TB) *duckdb {
 	t.Helper()
-	dir := filepath.Join("peers", "duckdb")
-	node, err := exec.LookPath("node")
+	args := duckDBArgs()
+	path, err := exec.LookPath(args[0])
 	if err != nil {
-		t.Skip("no node")
+		t.Skip("duckdb is not installed: micromamba install -c conda-forge duckdb-cli")
 	}
-	if _, err := os.Stat(filepath.Join(dir, "node_modules")); err != nil {
-		t.Skip("DuckDB is not installed: npm ci --prefix bench/peers/duckdb")
-	}
-	cmd := exec.Command(node, filepath.Join(dir, "query.mjs"))
+	cmd := exec.Command(path, args[1:]...)
 	cmd.Stderr = os.Stderr
 	var d duckdb
 	d.questions, err = cmd.StdinPipe()
@@ -51,7 +52,9 @@ func startDuckDB(t testing.TB) *duckdb {
 
 // rows runs a query and returns each cell as text.
 func (d *duckdb) rows(sql string) (rows [][]string, err error) {
-	if _, err := fmt.Fprintln(d.questions, strings.ReplaceAll(sql, "\n", " ")); err != nil {
+	// The answer is one line of JSON, so its end is known.
+	const asJSON = "SELECT to_json(coalesce(list([*COLUMNS(*)]), [])) FROM (SELECT coalesce(COLUMNS(*)::VARCHAR, 'null') FROM (%s));\n"
+	if _, err := fmt.Fprintf(d.questions, asJSON, sql); err != nil {
 		return nil, err
 	}
 	line, err := d.answers.ReadBytes('\n')
@@ -62,35 +65,16 @@ func (d *duckdb) rows(sql string) (rows [][]string, err error) {
 	return rows, err
 }
 
-func (d *duckdb) count(table, condition string) (int, error) {
-	rows, err := d.rows("SELECT count(*) FROM " + table + " WHERE " + condition)
+// count returns how many records of a file satisfy a condition on the given columns.
+func (d *duckdb) count(path, columns, condition string) (int, error) {
+	rows, err := d.rows("SELECT count(*) FROM read_ndjson(" + sqlString(path) + ", columns = {" + columns + "}) WHERE " + condition)
 	if err != nil {
 		return 0, err
 	}
 	return strconv.Atoi(rows[0][0])
 }
 
-// readJSON returns the table of a fixture. The schema is "given" or "inferred".
-func readJSON(dir, schema string) string {
-	table := "read_json(" + sqlString(RecordsPath(dir)) + ", format = 'newline_delimited'"
-	if schema == "given" {
-		table += `, columns = {ts: 'TIMESTAMP', level: 'VARCHAR', msg: 'VARCHAR',
-			"user": 'STRUCT(id BIGINT, name VARCHAR)', amount: 'DOUBLE', trace: 'VARCHAR'}`
-	}
-	return table + ")"
-}
-
 func sqlString(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
-// runDuckDB measures DuckDB beside the contestants of a filter.
-func runDuckDB(b *testing.B, set *Set, table, condition string, want int) {
-	b.Helper()
-	d := startDuckDB(b)
-	count := func() (int, error) { return d.count(table, condition) }
-	_, err := count() // it has read the file once, as the others have
-	require.NoError(b, err)
-	runFilter(b, set, want, count)
-}
 
 // What DuckDB counts is what jlq is compared with.
 func TestDuckDBAgrees(t *testing.T) {
@@ -101,10 +85,8 @@ func TestDuckDBAgrees(t *testing.T) {
 	for _, f := range filters {
 		want, err := NaiveFilter(dir, f.keep)
 		require.NoError(t, err)
-		for _, schema := range []string{"given", "inferred"} {
-			got, err := d.count(readJSON(dir, schema), f.sql)
-			require.NoError(t, err)
-			require.Equal(t, want, got, "%s, %s", f.sql, schema)
-		}
+		got, err := d.count(RecordsPath(dir), "level: 'VARCHAR', amount: 'DOUBLE'", f.sql)
+		require.NoError(t, err)
+		require.Equal(t, want, got, f.sql)
 	}
 }

@@ -33,7 +33,8 @@ func BenchmarkFilterSource(b *testing.B) {
 		b.Run(s.name+"/rg", func(b *testing.B) { runPipeline(b, set, want, s.read+` | rg -F '"level":"error"'`, "rg", s.file) })
 	}
 	b.Run("gzip/duckdb", func(b *testing.B) {
-		runDuckDB(b, set, "read_ndjson("+sqlString(compressed)+", columns = {level: 'VARCHAR'})", f.sql, want)
+		d := startDuckDB(b)
+		runFilter(b, set, want, func() (int, error) { return d.count(compressed, "level: 'VARCHAR'", f.sql) })
 	})
 }
 

@@ -44,8 +44,6 @@ func BenchmarkFilter(b *testing.B) {
 		b.Run(f.name+"/jlq-bare", func(b *testing.B) {
 			runFilter(b, set, want, func() (int, error) { return countMatches(bare, compiled) })
 		})
-		b.Run(f.name+"/duckdb", func(b *testing.B) { runDuckDB(b, set, readJSON(dir, "given"), f.sql, want) })
-		b.Run(f.name+"/duckdb-inferred", func(b *testing.B) { runDuckDB(b, set, readJSON(dir, "inferred"), f.sql, want) })
 		b.Run(f.name+"/naive", func(b *testing.B) {
 			runFilter(b, set, want, func() (int, error) { return NaiveFilter(dir, f.keep) })
 		})

@@ -6,8 +6,11 @@ import (
 	"testing"
 )
 
-// big adds what takes a minute and gigabytes of disk.
-var big = flag.Bool("big", false, "also measure logs of 10,000,000 records")
+var (
+	big          = flag.Bool("big", false, "also measure logs of 10,000,000 records, which take minutes and gigabytes of disk")
+	queryRecords = flag.Int("records", ManyRecords, "size of the logs that queries run on, in standard records")
+	fixtureDir   = flag.String("fixtures", "", "keep programs and logs in this absolute directory; empty it when the code changes")
+)
 
 func TestMain(m *testing.M) {
 	if job := os.Getenv(childJob); job != "" {

@@ -17,7 +17,7 @@ import (
 // BenchmarkScan reads a log of 256 MB in order.
 func BenchmarkScan(b *testing.B) {
 	set := JSON(ManyRecords)
-	dir := fixture(b, set)
+	dir := newFixtures(b).log(b, set)
 	b.Run("read", func(b *testing.B) { runReads(b, set, dir) })
 	b.Run("jlq", func(b *testing.B) { RunScan(b, set, openReader(b, dir).tally) })
 	b.Run("jlq-next", func(b *testing.B) { RunScan(b, set, openReader(b, dir).tallyNext) })
@@ -49,16 +49,17 @@ func (s scanOnly) Scan(each func([]byte)) error { return s.scan(s.dir, each) }
 // BenchmarkRandom reads single records in random order, all of them warm.
 func BenchmarkRandom(b *testing.B) {
 	for _, n := range []int{FewRecords, ManyRecords} {
-		set := JSON(n)
-		dir := fixture(b, set)
-		offsets := Shuffled(n, RandomReads)
-		b.Run(fmt.Sprintf("n=%d/mapped", n), func(b *testing.B) { runMapped(b, set, dir, offsets) })
-		b.Run(fmt.Sprintf("n=%d/mapped-serial", n), func(b *testing.B) { runSerial(b, set, dir, offsets) })
-		b.Run(fmt.Sprintf("n=%d/jlq", n), func(b *testing.B) { RunRandom(b, set, offsets, openReader(b, dir).GetInto) })
-		b.Run(fmt.Sprintf("n=%d/naive-pread", n), func(b *testing.B) { runPairGetter(b, set, dir, offsets) })
-		if n == FewRecords {
-			b.Run(fmt.Sprintf("n=%d/naive", n), func(b *testing.B) { runNaiveGet(b, set, dir, offsets[:NaiveReads]) })
-		}
+		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) {
+			set, offsets := JSON(n), Shuffled(n, RandomReads)
+			dir := newFixtures(b).log(b, set)
+			b.Run("mapped", func(b *testing.B) { runMapped(b, set, dir, offsets) })
+			b.Run("mapped-serial", func(b *testing.B) { runSerial(b, set, dir, offsets) })
+			b.Run("jlq", func(b *testing.B) { RunRandom(b, set, offsets, openReader(b, dir).GetInto) })
+			b.Run("naive-pread", func(b *testing.B) { runPairGetter(b, set, dir, offsets) })
+			if n == FewRecords {
+				b.Run("naive", func(b *testing.B) { runNaiveGet(b, set, dir, offsets[:NaiveReads]) })
+			}
+		})
 	}
 }
 

@@ -9,8 +9,8 @@
 //
 // Each is used as its documentation tells to use it for a log: consecutive
 // numbers as keys, the batch calls where there are some, and the setting that
-// is the fastest one for the work at hand. What a row cannot be compared in is
-// said in the results, which name the durability and visibility of each.
+// is the fastest one for the work at hand. bench/README.md lists where the work
+// differs.
 package peers
 
 import "example.com/jlq/bench"
