@@ -17,8 +17,7 @@
 // that retention dropped before, which are counted. It also samples memory and
 // descriptors of the processes, and fails where they grow.
 //
-// The figures go to standard output as a section of bench/RESULTS.md
-// (go run ./bench/cmd/results -soak puts it there), what happens meanwhile to
+// The figures go to standard output as Markdown, and progress goes to
 // standard error. The exit code is 1 where anything is wrong.
 package main
 

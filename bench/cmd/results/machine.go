@@ -3,9 +3,11 @@ package main
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 )
@@ -14,14 +16,14 @@ import (
 type machine struct {
 	cpu, kernel, fileSystem, version, commit string
 	cores                                    int
-	load                                     string
+	peers                                    []string // names and versions
 }
 
 func describe(ctx context.Context, root, dir string) machine {
 	return machine{
 		cpu: cpuName(), cores: runtime.NumCPU(), kernel: kernel(), fileSystem: fileSystemOf(dir),
 		version: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
-		commit:  commit(ctx, root), load: loadAverage(),
+		commit:  commit(ctx, root), peers: peerVersions(ctx, root),
 	}
 }
 
@@ -40,20 +42,32 @@ func cpuName() string {
 }
 
 func kernel() string {
-	release := firstFields("/proc/sys/kernel/osrelease", 1)
-	return strings.TrimSpace(runtime.GOOS + " " + release)
+	release, err := os.ReadFile("/proc/sys/kernel/osrelease")
+	if err != nil {
+		return runtime.GOOS
+	}
+	return runtime.GOOS + " " + strings.TrimSpace(string(release))
 }
 
-// loadAverage returns that of the last minute, over all cores.
-func loadAverage() string { return firstFields("/proc/loadavg", 1) }
-
-func firstFields(path string, n int) string {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return ""
+// peerVersions lists the peers of the table. It warns about missing programs, whose rows are then skipped.
+func peerVersions(ctx context.Context, root string) (peers []string) {
+	number := regexp.MustCompile(`\d+(\.\d+)+`)
+	for _, p := range [][2]string{{"DuckDB CLI", "duckdb"}, {"ripgrep", "rg"}} {
+		out, err := exec.CommandContext(ctx, p[1], "--version").Output()
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "results: omitting %s: %v\n", p[0], err)
+			continue
+		}
+		peers = append(peers, p[0]+" "+string(number.Find(out)))
 	}
-	fields := strings.Fields(string(data))
-	return strings.Join(fields[:min(n, len(fields))], " ")
+	mod, err := os.ReadFile(filepath.Join(root, "bench", "peers", "go.mod"))
+	if err != nil {
+		return peers
+	}
+	for _, m := range regexp.MustCompile(`/(tidwall/wal|prometheus/prometheus|raft-wal|bbolt) v(\S+)`).FindAllSubmatch(mod, -1) {
+		peers = append(peers, fmt.Sprintf("%s %s", m[1], m[2]))
+	}
+	return peers
 }
 
 // commit names the state of the project that was measured.

@@ -1,25 +1,21 @@
-// Results runs the benchmarks of jlq and of its peers, compares them round by
-// round, and writes what came out as a page.
+// Results measures jlq against its peers and writes bench/RESULTS.md and its chart.
 //
 //	go run ./bench/cmd/results
-//	go run ./bench/cmd/results -rounds 9 -big -soak
-//	go run ./bench/cmd/results -only Scan -o -
+//	go run ./bench/cmd/results -rounds 1 -records 20000 -o /tmp/trial
 //
-// In each round every workload is run once, all its contestants one after the
-// other, and ratios are taken within the round: what disturbs a machine for
-// seconds disturbs both sides. The page has the medians over the rounds, with
-// the least and the greatest beside them.
+// It runs the benchmarks of bench and bench/peers in rounds and takes ratios within
+// each round, so a temporary slowdown of the machine affects both sides.
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -35,32 +31,28 @@ func main() {
 
 // config is what the command line says.
 type config struct {
-	rounds, iterations int
-	out, dir           string
-	only               *regexp.Regexp
-	big, peers, soak   bool
-	command            string
+	rounds, records int
+	out, dir        string
+	peers           bool
+	command         string
 }
 
 func parseFlags(args []string) (config, error) {
 	c := config{command: strings.Join(append([]string{"go run ./bench/cmd/results"}, args...), " ")}
-	flags := flag.NewFlagSet("results", flag.ContinueOnError)
-	flags.IntVar(&c.rounds, "rounds", 5, "`rounds`, of each of which ratios are taken")
-	flags.IntVar(&c.iterations, "iterations", 3, "`iterations` of each benchmark in a round, of which the median counts")
-	flags.StringVar(&c.out, "o", "", "`file` to write; - is standard output (default bench/RESULTS.md of the module)")
-	flags.StringVar(&c.dir, "dir", os.TempDir(), "`directory` on the file system to measure")
-	flags.BoolVar(&c.big, "big", false, "also measure logs of 10,000,000 records (2.6 GB)")
-	flags.BoolVar(&c.soak, "soak", false, "also let a log of 50,000,000 records live for some minutes, see bench/soak")
-	flags.BoolVar(&c.peers, "peers", true, "also run the peers")
-	only := flags.String("only", ".", "run only the workloads whose name matches this `regexp`")
+	flags := flag.NewFlagSet("results", flag.ExitOnError)
+	flags.IntVar(&c.rounds, "rounds", 5, "`number` of rounds")
+	flags.IntVar(&c.records, "records", 1_000_000, "`number` of standard records that commands read; lower it only for a trial")
+	flags.StringVar(&c.out, "o", "", "`directory` for the page and the chart (default bench)")
+	flags.StringVar(&c.dir, "dir", os.TempDir(), "`directory` on the file system to measure; needs 12 GB")
+	flags.BoolVar(&c.peers, "peers", true, "also run the Go libraries in bench/peers, which need a download")
 	err := flags.Parse(args)
 	if err != nil {
 		return c, err
 	}
-	if c.rounds < 1 || c.iterations < 1 {
-		return c, fmt.Errorf("rounds and iterations must be 1 or more")
+	if c.rounds < 1 || c.records < 1000 || flags.NArg() > 0 {
+		return c, errors.New("need at least 1 round, at least 1000 records, and no arguments; see -h")
 	}
-	c.only, err = regexp.Compile(*only)
+	c.dir, err = filepath.Abs(c.dir)
 	return c, err
 }
 
@@ -73,30 +65,16 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	page := page{config: c, machine: describe(ctx, root, c.dir), start: time.Now()}
-	if page.samples, err = measure(ctx, root, c); err != nil {
+	out := cmp.Or(c.out, filepath.Join(root, "bench"))
+	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	if c.soak {
-		if page.soak, err = soak(ctx, root, c.dir); err != nil {
-			return err
-		}
-	}
-	page.loadEnd = loadAverage()
-	return write(root, c.out, page.render)
-}
-
-// write gives render the place that the page goes to.
-func write(root, out string, render func(io.Writer) error) error {
-	switch out {
-	case "-":
-		return render(os.Stdout)
-	case "":
-		out = filepath.Join(root, "bench", "RESULTS.md")
-	}
-	var b strings.Builder
-	if err := render(&b); err != nil {
+	p := page{config: c, machine: describe(ctx, root, c.dir), start: time.Now()}
+	if p.samples, err = measure(ctx, root, c); err != nil {
 		return err
 	}
-	return os.WriteFile(out, []byte(b.String()), 0o644)
+	return errors.Join(
+		os.WriteFile(filepath.Join(out, "RESULTS.md"), []byte(p.markdown()), 0o644),
+		os.WriteFile(filepath.Join(out, chartFile), []byte(chart(p.samples)), 0o644),
+	)
 }

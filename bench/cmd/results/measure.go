@@ -1,95 +1,71 @@
 package main
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
-// suite is a compiled test binary and where it runs.
-type suite struct {
-	binary, dir string
-	args        []string
-}
-
-// measure builds the suites and runs all rounds.
-func measure(ctx context.Context, root string, c config) (*samples, error) {
-	tmp, err := os.MkdirTemp("", "jlq-results-")
+// measure builds the benchmark binaries and runs all rounds. The binaries keep
+// their programs and logs in one directory, so only the first step that needs a
+// fixture builds it.
+func measure(ctx context.Context, root string, c config) (all *samples, err error) {
+	tmp, err := os.MkdirTemp(c.dir, "jlq-results-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(tmp)
-	own, err := build(ctx, filepath.Join(root, "bench"), filepath.Join(tmp, "jlq.test"))
-	if err != nil {
-		return nil, err
-	}
-	if c.big {
-		own.args = []string{"-big"}
-	}
-	suites := []suite{own}
-	if c.peers {
-		peers, err := build(ctx, filepath.Join(root, "bench", "peers"), filepath.Join(tmp, "peers.test"))
+	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
+	start := time.Now()
+	execute := func(progress, dir, program string, args ...string) (string, error) {
+		fmt.Fprintf(os.Stderr, "%4.0f s  %s\n", time.Since(start).Seconds(), progress)
+		cmd := exec.CommandContext(ctx, program, args...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TMPDIR="+tmp, "TMP="+tmp)
+		out, err := cmd.CombinedOutput()
 		if err != nil {
-			return nil, fmt.Errorf("%w (-peers=false leaves them out)", err)
+			return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
 		}
-		suites = append(suites, peers)
+		return string(out), nil
 	}
-	return rounds(ctx, suites, c)
-}
 
-func build(ctx context.Context, dir, binary string) (suite, error) {
-	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", binary, ".")
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return suite{}, fmt.Errorf("build %s: %w\n%s", dir, err, out)
+	ownDir, ownBinary := filepath.Join(root, "bench"), filepath.Join(tmp, "bench.test")
+	peersDir, peersBinary := filepath.Join(ownDir, "peers"), filepath.Join(tmp, "peers.test")
+	if _, err := execute("build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
+		return nil, err
 	}
-	return suite{binary: binary, dir: dir}, nil
-}
+	if c.peers {
+		if _, err := execute("build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
+			return nil, fmt.Errorf("%w(-peers=false omits them)", err)
+		}
+	}
 
-func rounds(ctx context.Context, suites []suite, c config) (*samples, error) {
-	all := newSamples(c.rounds)
-	for round := range c.rounds {
-		for _, w := range workloads {
-			if !c.only.MatchString(w.bench) {
+	all = newSamples(c.rounds)
+	for n := range c.rounds {
+		steps := roundSteps
+		if n == 0 {
+			steps = append([]step{memoryStep}, roundSteps...)
+		}
+		for _, s := range steps {
+			dir, binary, args := peersDir, peersBinary, []string{"-test.run=^$", "-test.bench=^Benchmark" + s.bench, "-test.benchtime=" + s.benchtime}
+			if !s.peers {
+				dir, binary, args = ownDir, ownBinary, append(args, "-big", "-fixtures="+tmp, fmt.Sprint("-records=", c.records))
+			} else if !c.peers {
 				continue
 			}
-			for i, s := range suites {
-				if i > 0 && !w.peers {
-					continue
-				}
-				fmt.Fprintf(os.Stderr, "results: round %d of %d: %s, %s\n", round+1, c.rounds, w.bench, filepath.Base(s.dir))
-				out, err := s.run(ctx, w.bench, c)
-				if err != nil {
-					return nil, err
-				}
-				if err := all.parse(round, out); err != nil {
-					return nil, err
-				}
+			out, err := execute(fmt.Sprintf("round %d of %d: %s", n+1, c.rounds, s.bench), dir, binary, args...)
+			if err != nil {
+				return nil, err
+			}
+			if err := all.parse(n, out); err != nil {
+				return nil, err
 			}
 		}
 	}
 	return all, nil
-}
-
-// run runs one workload once and returns what it printed.
-func (s suite) run(ctx context.Context, bench string, c config) (string, error) {
-	args := append([]string{
-		"-test.run=^$", "-test.bench=^Benchmark" + bench + "$", "-test.timeout=30m",
-		fmt.Sprintf("-test.benchtime=%dx", c.iterations),
-	}, s.args...)
-	cmd := exec.CommandContext(ctx, s.binary, args...)
-	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "TMPDIR="+c.dir, "TMP="+c.dir)
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", strings.Join(cmd.Args, " "), err, out.String())
-	}
-	return out.String(), nil
 }
 
 // moduleRoot finds the module that this command belongs to, from any directory

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"encoding/xml"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,34 +48,21 @@ func TestSamples(t *testing.T) {
 	jlq, read := key{"Scan/jlq", perRecord}, key{"Scan/read", perRecord}
 	require.Equal(t, series{25, 40}, s.of(jlq))
 	require.Equal(t, series{2.5, 4}, s.ratio(jlq, read))
-	require.Equal(t, series{1.25, 2}, s.ratio(jlq, read, read))
 	require.Empty(t, s.ratio(jlq, key{"Scan/none", perRecord}))
-	require.Equal(t, []string{"read", "jlq"}, s.contestants("Scan", perRecord))
-	require.Empty(t, s.contestants("Sca", perRecord))
 	require.Error(t, s.parse(0, "BenchmarkX 1 many ns/op\n"))
 }
 
 func TestSeries(t *testing.T) {
 	require.Equal(t, 2.5, series{4, 1, 2, 3}.median())
 	require.Equal(t, 3.0, series{9, 3, 1}.median())
-	require.Equal(t, "2.00 (1.00–9.00)", spread(series{9, 2, 1}))
-	require.Equal(t, "", spread(nil))
+	require.Equal(t, "2.00 (1.00–9.00)", withRange(series{9, 2, 1}))
+	require.Equal(t, "", withRange(nil))
 }
 
 func TestNumber(t *testing.T) {
-	for v, want := range map[float64]string{0: "0", 0.00002: "< 0.001", 0.25: "0.250", 1.234: "1.23", 12.34: "12.3", 123.4: "123", 1234567.8: "1,234,568", 1000: "1,000"} {
+	for v, want := range map[float64]string{0.0123: "0.012", 0.25: "0.25", 1.234: "1.23", 12.34: "12.3", 123.4: "123", 1234567.8: "1,234,568", 1000: "1,000"} {
 		require.Equal(t, want, number(v))
 	}
-}
-
-func TestTargets(t *testing.T) {
-	s := parsed(t, adapt(output))
-	half := ratio("scan", "Scan/read", "Scan/jlq", 0.5)
-	require.Equal(t, series{0.4}, half.measured(s))
-	require.True(t, half.met(half.measured(s)))
-	require.False(t, atLeast(half).met(half.measured(s)))
-	require.Equal(t, "≤ 0.5 × Scan/jlq", half.goal())
-	require.Equal(t, "≥ 20 ns/rec", atLeast(absolute("scan", "Scan/jlq", perRecord, 20)).goal())
 }
 
 func TestFileSystemIn(t *testing.T) {
@@ -85,51 +72,66 @@ func TestFileSystemIn(t *testing.T) {
 	}
 }
 
-func TestRender(t *testing.T) {
-	p := page{config: config{rounds: 1, iterations: 3, command: "x"}, samples: parsed(t, adapt(output))}
-	var b strings.Builder
-	require.NoError(t, p.render(&b))
-	require.Contains(t, b.String(), "| jlq | 25.0 (25.0–25.0) | 0 | 2.50 | 0 | Records; every line checked against the index |\n")
-	require.Contains(t, b.String(), "| scan | ≤ 30 ns/rec | 25.0 (25.0–25.0) | met | 10.0 (10.0–10.0) |\n")
-	require.Contains(t, b.String(), "| append in batches of 100, frame check | ≤ 0.8 × AppendBatch/naive | not run | | |\n")
-	require.NotContains(t, b.String(), "## Index")
-	require.NotContains(t, b.String(), "## Soak")
+const queryOutput = `BenchmarkQuery/standard/filter/duckdb-2 1 400 ms/run 500 MiB
+BenchmarkQuery/standard/filter/jlq-2 1 100 ms/run 30 MiB
+BenchmarkQuery/standard/index-2 1 1500 ms/run 20 MiB 2.5 %size
+BenchmarkQuery/long/filter/duckdb-2 1 100 ms/run
+BenchmarkQuery/long/filter/jlq-2 1 150 ms/run
+`
 
-	p.soak = "## Soak\n\nit passed\n"
-	b.Reset()
-	require.NoError(t, p.render(&b))
-	require.True(t, strings.HasSuffix(b.String(), "|\n\n## Soak\n\nit passed\n"), b.String())
+func TestMarkdown(t *testing.T) {
+	slower := strings.Replace(queryOutput, "100 ms/run 30", "120 ms/run 40", 1)
+	text := page{config: config{rounds: 2}, samples: parsed(t, adapt(output+queryOutput), adapt(output+slower))}.markdown()
+	for _, row := range []string{
+		"| Numeric filter | DuckDB | 110 ms | 0.28 (0.25–0.30) | 0.35 | | | 1.50 |",
+		"| Scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
+		"| Single append | Prometheus wlog | | not run | 1 | | | |",
+		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
+	} {
+		require.Contains(t, text, row+"\n")
+	}
 }
 
-// A workload that no benchmark has would be missing from the page in silence.
-func TestWorkloadsAreBenchmarks(t *testing.T) {
-	own, peers := benchmarks(t, "../.."), benchmarks(t, "../../peers")
-	for _, w := range workloads {
-		require.Contains(t, own, w.bench)
-		if w.peers {
-			require.Contains(t, peers, w.bench)
-		}
-		delete(own, w.bench)
-		delete(peers, w.bench)
+func TestChart(t *testing.T) {
+	var svg struct {
+		Text []string `xml:"text"`
+		Path []struct {
+			Class string `xml:"class,attr"`
+			D     string `xml:"d,attr"`
+		} `xml:"path"`
 	}
-	require.Empty(t, own, "not on the page")
-	require.Empty(t, peers, "not on the page")
+	require.NoError(t, xml.Unmarshal([]byte(chart(parsed(t, adapt(output+queryOutput)))), &svg))
+	require.Subset(t, svg.Text, []string{"Numeric filter", "0.25", "read(2)", "2.50"})
+	require.NotContains(t, svg.Text, "Single append")
+	bars := map[string]string{}
+	for _, p := range svg.Path {
+		bars[p.Class] = p.D
+	}
+	// The axis runs from 1/4 to 4, so 1 is in its middle.
+	require.Equal(t, "M580.0 60H370.0v16H580.0z", bars["win"])
+	require.Equal(t, "M580.0 84H718.8v16H580.0z", bars["loss"])
 }
 
-func benchmarks(t *testing.T, dir string) map[string]bool {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	names := make(map[string]bool)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		for _, match := range regexp.MustCompile(`(?m)^func Benchmark(\w+)`).FindAllSubmatch(text, -1) {
-			names[string(match[1])] = true
+// A benchmark that no step selects would show as "not run" only after a full run.
+func TestStepsSelectEveryComparison(t *testing.T) {
+	selected := func(name string) bool {
+		parts := strings.Split(name, "/")
+		return slices.ContainsFunc(roundSteps, func(s step) bool {
+			for i, pattern := range strings.Split("^"+s.bench, "/") {
+				if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
+					return false
+				}
+			}
+			return true
+		})
+	}
+	for _, c := range comparisons {
+		for _, shape := range shapes {
+			for _, side := range []string{c.own, c.peer} {
+				require.True(t, selected(c.key(shape, side).bench), c.key(shape, side).bench)
+			}
 		}
 	}
-	return names
 }
 
 // adapt gives the names in out the suffix that they have on this machine:

@@ -2,12 +2,19 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+)
+
+// Units that the benchmarks report.
+const (
+	perRecord = "ns/rec"
+	perRun    = "ms/run"
+	memory    = "MiB"
+	percent   = "%size"
 )
 
 // key names a figure: that of a benchmark in one of the units it reports.
@@ -73,40 +80,15 @@ func (s *samples) of(k key) series {
 	return out
 }
 
-// ratio returns, for each round that has all of them, a figure divided by the
-// sum of others.
-func (s *samples) ratio(of key, to ...key) series {
+// ratio divides one figure by another, for each round that has both.
+func (s *samples) ratio(of, to key) series {
 	var out series
 	for round := range s.rounds {
-		num, ok := s.values[of][round]
-		den := 0.0
-		for _, k := range to {
-			v, there := s.values[k][round]
-			ok = ok && there
-			den += v
-		}
-		if ok && den > 0 {
+		if num, den := s.values[of][round], s.values[to][round]; num > 0 && den > 0 {
 			out = append(out, num/den)
 		}
 	}
 	return out
-}
-
-// contestants lists those of a workload, the fastest first.
-func (s *samples) contestants(bench, unit string) []string {
-	var names []string
-	for k := range s.values {
-		if name, ok := strings.CutPrefix(k.bench, bench+"/"); ok && k.unit == unit {
-			names = append(names, name)
-		}
-	}
-	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(
-			cmp.Compare(s.of(key{bench + "/" + a, unit}).median(), s.of(key{bench + "/" + b, unit}).median()),
-			cmp.Compare(a, b),
-		)
-	})
-	return names
 }
 
 // series is a figure over the rounds.

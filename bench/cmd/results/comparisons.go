@@ -1,0 +1,82 @@
+package main
+
+import "strings"
+
+// step is one run of a benchmark binary.
+type step struct {
+	peers     bool   // runs in bench/peers
+	bench     string // the value of -test.bench, without "Benchmark"
+	benchtime string
+}
+
+// commandTime repeats the short commands, which vary the most, and runs the long ones once.
+const commandTime = "200ms"
+
+// memoryStep runs once, because peak memory varies little and it takes the longest.
+var memoryStep = step{false, "LargeMemory$/standard", "1x"}
+
+// roundSteps lists the steps of a round. The two sides of a ratio are adjacent.
+var roundSteps = []step{
+	{false, "Query$/standard", commandTime},
+	{false, "Query$/flat", commandTime},
+	{false, "Query$/nested", commandTime},
+	{false, "Query$/long", commandTime},
+	{false, "LargeLookup$", commandTime},
+	{false, "Start$/^(baseline|jlq)$", "25x"},
+	{false, "(AppendBatch|AppendOne)$/^jlq-(frame|strict)$", "3x"},
+	{true, "(AppendBatch|AppendOne)$/^wlog$", "3x"},
+	{false, "(SyncOne|SyncMany)$/^jlq$", "3x"},
+	{true, "(SyncOne|SyncMany)$/^(raft-wal|bbolt)$", "3x"},
+	{false, "Scan$/^(read|jlq)$", "5x"},
+	{false, "Random$/n/^jlq$", "5x"},
+	{true, "Random$/n/^tidwall$", "5x"},
+}
+
+// comparison is a row of the table and a bar of the chart.
+type comparison struct {
+	work, against string
+	bench         string // the parent of both benchmarks; "*" stands for each shape
+	own, peer     string
+	unit          string
+	target        float64 // the highest acceptable ratio, or 0
+}
+
+// shapes are the shapes of record. Targets and the chart refer to the first.
+var shapes = []string{"standard", "flat", "nested", "long"}
+
+var comparisons = []comparison{
+	{"Numeric filter, plain file", "DuckDB", "Query/*/filter", "jlq-file", "duckdb", perRun, 0.6},
+	{"Numeric filter", "DuckDB", "Query/*/filter", "jlq", "duckdb", perRun, 0.35},
+	{"`count --by`", "DuckDB", "Query/*/count", "jlq", "duckdb", perRun, 0.5},
+	{"`cat -F csv`, three fields", "DuckDB CSV", "Query/*/export", "jlq-csv", "duckdb", perRun, 0.7},
+	{"`cat -F log`, all fields", "DuckDB CSV", "Query/*/export", "jlq-log", "duckdb", perRun, 2},
+	{"`grep -c`, topic of 4", "one partition", "Query/*/topic", "jlq", "jlq-partition", perRun, 1.3},
+	{"`grep -Ff`, 300 IDs", "ripgrep", "Query/*/ids300", "jlq", "rg", perRun, 1},
+	{"`grep -Ff`, 10,000 IDs", "ripgrep", "Query/*/ids10000", "jlq", "rg", perRun, 1},
+	{"One ID, search index", "`jlq get`", "Query/*/id", "jlq", "jlq-get", perRun, 1.7},
+	{"One ID in 10 million", "ripgrep", "LargeLookup/id", "jlq", "rg", perRun, 0.1},
+	{"Start-up", "jlq 9dfcf1d", "Start", "jlq", "baseline", perRun, 1.5},
+	{"Scan", "`read(2)`", "Scan", "jlq", "read", perRecord, 1.25},
+	{"Random read, 10,000 records", "tidwall/wal", "Random/n=10000", "jlq", "tidwall", perRecord, 1},
+	{"Random read, 1 million", "tidwall/wal", "Random/n=1000000", "jlq", "tidwall", perRecord, 0},
+	{"Single append", "Prometheus wlog", "AppendOne", "jlq-frame", "wlog", perRecord, 1},
+	{"Batches of 100", "Prometheus wlog", "AppendBatch", "jlq-frame", "wlog", perRecord, 0},
+	{"Batches of 100, validated", "Prometheus wlog", "AppendBatch", "jlq-strict", "wlog", perRecord, 0},
+	{"Fsync append, 1 goroutine", "raft-wal", "SyncOne", "jlq", "raft-wal", perRecord, 0},
+	{"Fsync append, 64 goroutines", "bbolt", "SyncMany", "jlq", "bbolt", perRecord, 0},
+}
+
+// key names one side's figure for a shape.
+func (c comparison) key(shape, side string) key {
+	return key{strings.Replace(c.bench, "*", shape, 1) + "/" + side, c.unit}
+}
+
+// ratio returns jlq's time divided by the peer's, for each round.
+func (c comparison) ratio(s *samples, shape string) series {
+	if shape != shapes[0] && !strings.Contains(c.bench, "*") {
+		return nil
+	}
+	return s.ratio(c.key(shape, c.own), c.key(shape, c.peer))
+}
+
+func (c comparison) missed(ratio series) bool { return c.target > 0 && ratio.median() > c.target }
