@@ -23,6 +23,8 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -32,7 +34,20 @@ import (
 )
 
 func main() {
+	delayFirstCollection()
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+}
+
+// delayFirstCollection lets the heap grow to 6 MiB instead of 4 before the first
+// garbage collection. Package initialization allocates about 3 MiB, so a command as
+// short as get would otherwise spend a tenth of its time on one collection.
+func delayFirstCollection() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	usual := debug.SetGCPercent(150)
+	// The first collection frees this pointer.
+	runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
 }
 
 // run executes a command line and returns the exit code.
@@ -42,7 +57,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp(stdin, stdout, stderr)
 	defer a.ui.FlushReports()
 	a.cluster.args = args
-	root := a.root()
+	root := a.rootFor(args)
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		enableCompletion(root)
 	} else {

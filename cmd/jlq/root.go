@@ -38,8 +38,30 @@ can also be set in the environment, such as JLQ_COLOR for --color (see 'jlq help
 Exit codes: 0 success, 1 not found, 2 usage or I/O error, 3 invalid expression, 4 invalid or
 corrupt records, 5 index mismatch, 6 locked or timed out (see 'jlq help exit-codes').`
 
-// root builds the command tree.
+// root builds the whole command tree.
 func (a *app) root() *cobra.Command {
+	return a.rootWith(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
+		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
+		a.importCmd(), a.mirrorCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
+		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
+}
+
+// rootFor builds enough of the tree to run args. The whole tree takes about a
+// millisecond, which is noticeable in the commands that scripts call in loops.
+func (a *app) rootFor(args []string) *cobra.Command {
+	// None of these commands looks at another.
+	quick := map[string]func() *cobra.Command{
+		"append": a.appendCmd, "get": a.getCmd, "cat": a.catCmd, "filter": a.filterCmd, "grep": a.grepCmd, "head": a.headCmd,
+		"tail": a.tailCmd, "count": a.countCmd, "seek": a.seekCmd, "stat": a.statCmd, "version": a.versionCmd,
+	}
+	if len(args) > 0 && quick[args[0]] != nil {
+		return a.rootWith(quick[args[0]]())
+	}
+	return a.root()
+}
+
+// rootWith builds a tree of the given commands and help.
+func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "jlq",
 		Short:         "store, query and follow JSON-lines logs",
@@ -68,10 +90,7 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpCommand(a.helpCmd())
 	root.Version = versionText()
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.AddCommand(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
-		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
-		a.importCmd(), a.mirrorCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
-		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
+	root.AddCommand(commands...)
 	root.SetHelpFunc(a.showHelp)
 	for _, cmd := range help.Commands(root) {
 		a.withEnvironment(cmd)
