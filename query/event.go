@@ -62,6 +62,7 @@ const (
 	Invalid                    // a line is not valid JSON
 	JQFailed                   // the JQ program failed on a record
 	JQMessage                  // the JQ program called debug or stderr
+	Explained                  // with Query.Explain, Err is one line of the plan, for people to read
 )
 
 var errBlank = errors.New("blank line")

@@ -2,6 +2,7 @@ package query
 
 import (
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/filter"
 )
@@ -31,7 +32,11 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		case takeFraction:
 			complete = complete && r.Take.fraction == 1
 		}
-		watch.Finish(complete)
+		if complete && slices.ContainsFunc(r.inputs, func(in *input) bool { return len(in.skipped) > 0 }) {
+			watch.FinishSkipped()
+		} else {
+			watch.Finish(complete)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -26,6 +27,10 @@ type input struct {
 	// ascending ranges of bytes. At most one of the two is set.
 	spans      []reader.Span
 	byteRanges []reader.Stretch
+
+	index        *skipindex.Index // nil if the query has no use for a search index, or there is none
+	skipped      []reader.Span    // ascending; the search index proves that these need not be read
+	timedByIndex bool             // the search index has applied Query.Times
 
 	window     *window  // set if the input is sequential
 	decoder    *decoder // set once a stream is being read
@@ -130,10 +135,11 @@ func (in *input) scattered() bool { return len(in.spans) > maxSeeks }
 // readSpans returns the spans to read. A merge also reads the records between the
 // spans, so that a time range keeps the order that its records have in the whole topic.
 func (in *input) readSpans() []reader.Span {
-	if n := len(in.spans); n > 1 && in.run.merged || in.scattered() {
-		return []reader.Span{{From: in.spans[0].From, To: in.spans[n-1].To}}
+	spans := in.spans
+	if n := len(spans); n > 1 && in.run.merged || in.scattered() {
+		spans = []reader.Span{{From: spans[0].From, To: spans[n-1].To}}
 	}
-	return in.spans
+	return without(spans, in.skipped)
 }
 
 // betweenSpans reports whether readSpans added an offset.

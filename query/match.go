@@ -1,7 +1,9 @@
 package query
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/filter"
@@ -43,7 +45,17 @@ func CompileFilter(expr string, now time.Time) (*Filter, error) {
 func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(record) }
 
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
-type Grep struct{ matcher *grep.Matcher }
+type Grep struct {
+	matcher *grep.Matcher
+	source  *grepSource // a pointer keeps the type comparable
+}
+
+// grepSource holds the arguments of CompileGrep. Only a query that finds a search index
+// derives words from them.
+type grepSource struct {
+	patterns []string
+	opts     grep.Options
+}
 
 // GrepOptions configures [CompileGrep]. Nil is the same as the zero value.
 type GrepOptions struct {
@@ -62,7 +74,7 @@ func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Grep{matcher}, nil
+	return &Grep{matcher, &grepSource{slices.Clone(patterns), grep.Options(*cmp.Or(opts, &GrepOptions{}))}}, nil
 }
 
 // Find yields the start and end of each non-empty match in a record. It ignores Invert.

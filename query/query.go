@@ -20,6 +20,10 @@
 // block copy, or a block scan on all cores. Unless it follows the log, a query
 // ends at the high watermark that it finds when it starts.
 //
+// If "jlq index --search" has built a search index, a query that does not follow the log
+// skips the blocks that lack the words of Filter and Grep or lie outside Times. It
+// ignores a stale or damaged index, with a [Warning] event.
+//
 // A query takes no lock and never modifies a log. Its memory does not grow with the
 // log or the result, except as described at [Last], [Sample], Query.Times and
 // Query.Shuffle. It stops promptly when its context ends and returns the context's
@@ -127,6 +131,12 @@ type Query struct {
 	// Workers limits the goroutines that match records, and those that run JQ.
 	// 0 means GOMAXPROCS.
 	Workers int
+
+	// NoSearchIndex reads the log as if it had no search index.
+	NoSearchIndex bool
+
+	// Explain reports the plan as [Explained] events before the first result.
+	Explain bool
 
 	// Notify, if not nil, receives progress and problems. Calls do not overlap, but
 	// they can come from any goroutine and run ahead of the results.

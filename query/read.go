@@ -26,8 +26,8 @@ func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], 
 				}
 			}
 		}
-		for _, s := range in.readSpans() {
-			if err := in.checkRetained(s); err != nil {
+		for i, s := range in.readSpans() {
+			if err := in.checkRetained(s); err != nil && i > 0 {
 				yield(*new(T), err)
 				return
 			}

@@ -23,10 +23,11 @@ const (
 // resolve finds the part of each input that Range and Times select.
 func (r *run) resolve(n need) error {
 	for _, in := range r.inputs {
-		var err error
-		switch {
-		case in.source.streamed:
+		if in.source.streamed {
 			continue
+		}
+		var err error
+		switch in.loadIndex(); {
 		case r.Times.Scan && r.canTestEachRecord():
 			err = errSequential
 		case in.source.topic != nil || r.Follow:
@@ -48,6 +49,8 @@ func (r *run) resolve(n need) error {
 			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
 		case err != nil:
 			return err
+		default:
+			in.skipBlocks()
 		}
 	}
 	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.sequential {
@@ -163,7 +166,7 @@ func (in *input) resolve(n need) (err error) {
 	}
 	switch {
 	case r.timed():
-		in.spans, err = in.resolver.log.Between(in.ctx, &r.Times)
+		in.spans, err = in.between()
 	case n == needStart:
 		in.spans = []reader.Span{span}
 	default:

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/jsonl"
 	"example.com/jlq/internal/merge"
+	"example.com/jlq/internal/words"
 )
 
 // A stream calls emit for each of its rows, in order, and returns the first error.
@@ -60,8 +61,9 @@ type run struct {
 	cancel context.CancelCauseFunc
 	source *Source
 	inputs []*input
-	merged bool   // several inputs are merged by time
-	first  uint64 // the argument of First, or unlimited
+	merged bool               // several inputs are merged by time
+	first  uint64             // the argument of First, or unlimited
+	words  func() *words.Need // neededWords, computed once
 
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
@@ -85,6 +87,7 @@ func newRun(q *Query) *run {
 	if r.Take.kind == takeFirst {
 		r.first = r.Take.n
 	}
+	r.words = sync.OnceValue(r.neededWords)
 	if r.Workers <= 0 {
 		r.Workers = runtime.GOMAXPROCS(0)
 	}
@@ -120,7 +123,10 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		return Stats{}, err
 	}
 	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
-	rows, err := r.plan()
+	rows, access, err := r.plan()
+	if err == nil && r.Explain {
+		r.explainPlan(access)
+	}
 	if err != nil || r.first == 0 {
 		return r.stats, err
 	}
@@ -163,8 +169,9 @@ func (r *run) everyRecord() bool { return !r.matches() && r.OnBad != Skip }
 // minStride is the smallest Step for which point reads cost less than a scan.
 const minStride = 16
 
-// plan chooses the access path. It returns the matches and their context.
-func (r *run) plan() (stream, error) {
+// plan chooses the access path. It returns the matches and their context, and a
+// description of the path.
+func (r *run) plan() (rows stream, access string, err error) {
 	if r.merged = len(r.groups()) < len(r.inputs); r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()
 	}
@@ -176,27 +183,28 @@ func (r *run) plan() (stream, error) {
 
 	switch {
 	case r.Follow && single:
-		return r.followLog(r.inputs[0])
+		rows, err = r.followLog(r.inputs[0])
+		return rows, "follow the log", err
 	case r.Follow && r.source.topic != nil:
-		return r.followTopic, r.resolve(needEnd)
+		return r.followTopic, "follow all partitions", r.resolve(needEnd)
 	case r.Follow:
-		return r.followSources, r.resolve(needEnd)
+		return r.followSources, "follow all logs", r.resolve(needEnd)
 	case r.Take.kind == takeLast:
-		return r.last, r.resolve(needEnd)
+		return r.last, "find the last records", r.resolve(needEnd)
 	case r.Take.kind == takeSample && (r.matches() || r.source.streamed):
-		return r.reservoir, r.resolve(needStart)
+		return r.reservoir, "sample in one pass", r.resolve(needStart)
 	case r.samples():
-		return r.selected(r.draw), r.resolve(needOffsets)
+		return r.selected(r.draw), "sample by offset", r.resolve(needOffsets)
 	case r.bulk && r.countOnly && r.everyRecord():
-		return r.countAll, r.resolve(needEnd)
+		return r.countAll, "count the range", r.resolve(needEnd)
 	case r.Step >= minStride && r.everyRecord() && single && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		step := r.Step
 		r.Step = 0
-		return r.selected(r.inputs[0].stride(step)), r.resolve(needOffsets)
+		return r.selected(r.inputs[0].stride(step)), "read single records by offset", r.resolve(needOffsets)
 	case r.Reverse:
-		return r.selected(r.backward), r.resolve(needEnd)
+		return r.selected(r.backward), "scan backward", r.resolve(needEnd)
 	}
-	return r.selected(r.forward), r.resolve(needStart)
+	return r.selected(r.forward), "scan forward", r.resolve(needStart)
 }
 
 // maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
@@ -218,6 +226,7 @@ func (r *run) forward(emit func(*row) error) error {
 		case r.Positions || r.merged || in.scattered():
 		case r.prints && !r.matches() && in.endsInDamage():
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
+			in.spans = in.readSpans()
 			return in.scan(in.parallel())
 		case r.bulk && r.OnBad != Skip:
 			return in.copyBlocks

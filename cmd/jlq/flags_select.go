@@ -66,6 +66,8 @@ type selectFlags struct {
 	field        fieldFlag
 	slack        reader.TimeRange // only Slack, SlackTime and Scan
 	where        whereFlag        // registered by the command, since filter takes it as an argument
+
+	explain, noSearchIndex bool
 }
 
 func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
@@ -78,6 +80,8 @@ func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	flags.Lookup("on-bad").DefValue = ""
 	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
 	flags.Var(&f.until, "until", "select records before TIME")
+	flags.BoolVar(&f.explain, "explain", false, "print the plan, and the blocks that the search index skips, on stderr")
+	flags.BoolVar(&f.noSearchIndex, "no-search-index", false, "read the log as if it had no search index")
 }
 
 func (f *selectFlags) ranged() bool {
@@ -91,7 +95,7 @@ func (f *selectFlags) times() reader.TimeRange {
 }
 
 func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
-	q = &query.Query{Range: f.offsets.Range, Times: f.times()}
+	q = &query.Query{Range: f.offsets.Range, Times: f.times(), Explain: f.explain, NoSearchIndex: f.noSearchIndex}
 	if f.onBad.value == "skip" {
 		q.OnBad = query.Skip
 	} else if cmd.Flags().Changed("on-bad") {

@@ -74,6 +74,8 @@ func (e *Events) Notify(event query.Event) {
 	case query.Trimmed:
 		next := event.ID.Offset + event.Records
 		e.console.Report("%s: offsets %d to %d were trimmed before they were read; continuing at offset %d", event.Path, event.ID.Offset, next-1, next)
+	case query.Explained:
+		e.console.Report("%s: %v", event.Path, event.Err)
 	case query.JQMessage:
 		e.console.Report("%s: %s: %v", event.Path, RecordName(event.ID), event.Err)
 	case query.JQFailed:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/words"
@@ -24,24 +25,28 @@ type Index struct {
 	Ignored []*Problem
 }
 
-// Load reads the search index of a log and sets Block.Lacks by the result of need, which
-// it calls only if there is a sidecar. It returns nil if there is none. For a plain file,
-// it also tells log where the blocks start, so that reads need not count the lines before.
-func Load(ctx context.Context, log *reader.Log, timeField string, need func() *words.Need) *Index {
-	if log.Remote() != nil {
+// Load reads the search index of the files that hold a span of offsets, or returns nil if
+// the log has none. In that span it sets Block.Lacks by the result of need. For a plain
+// file, it also tells log where the blocks start, so that reads need not count lines.
+func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField string, need func() *words.Need) *Index {
+	if !exists(log) {
 		return nil
 	}
 	files, err := filesOf(vfs.OS, log)
-	hasSidecar := func(r recordsFile) bool { _, err := vfs.OS.Stat(r.sidecar()); return err == nil }
-	if err != nil || !slices.ContainsFunc(files, hasSidecar) {
+	if err != nil {
 		return nil // reading the records reports err
 	}
 	x, wanted := new(Index), need()
 	for _, r := range files {
+		if r.next <= within.From || r.Base >= within.To {
+			continue
+		}
 		err := r.read(func(s *opened) (err error) {
 			p := prober{file: s.file}
 			for i := 0; i < len(s.blocks) && err == nil; i++ {
-				s.blocks[i].Lacks, err = p.lacks(&s.blocks[i], wanted)
+				if b := &s.blocks[i]; b.To > within.From && b.From < within.To {
+					b.Lacks, err = p.lacks(b, wanted)
+				}
 			}
 			if err == nil && r.store.Place.Bare {
 				err = log.AssumeLines(s.records.RecInfo, func(yield func(uint64, int64) bool) {
@@ -68,6 +73,19 @@ func Load(ctx context.Context, log *reader.Log, timeField string, need func() *w
 		}
 	}
 	return x
+}
+
+// exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
+func exists(log *reader.Log) bool {
+	if log.Remote() != nil {
+		return false
+	}
+	if log.Place().Bare {
+		_, err := vfs.OS.Stat(log.Path() + Suffix)
+		return err == nil
+	}
+	names, err := vfs.OS.List(log.Path())
+	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, Suffix) })
 }
 
 // Status is the result of [Check].

@@ -54,7 +54,7 @@ func appendTo(t testing.TB, path string, data []byte) {
 }
 
 func lookUp(t testing.TB, path, word string) *Index {
-	return Load(context.Background(), openLog(t, path), "", func() *words.Need { return words.Template(word) })
+	return Load(context.Background(), openLog(t, path), reader.Span{To: noNext}, "", func() *words.Need { return words.Template(word) })
 }
 
 // candidates returns the first offsets of the blocks that may have a word.

@@ -1,0 +1,91 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+	"sort"
+	"strings"
+
+)
+
+// explainPlan reports the access path and, for each input, the part to read.
+func (r *run) explainPlan(access string) {
+	say := func(path, text string) { r.notify(Event{Kind: Explained, Path: path, Err: errors.New(text)}) }
+	if r.merged {
+		access += fmt.Sprintf(", merging %d logs by time", len(r.inputs))
+	}
+	for _, stage := range []struct {
+		used bool
+		name string
+	}{{r.Filter != nil, "filter"}, {r.Grep != nil, "grep"}, {r.Context != nil, "context"}, {r.Step > 1, "step"}, {r.first != unlimited, "limit"}, {r.JQ != nil, "jq"}} {
+		if stage.used {
+			access += ", then " + stage.name
+		}
+	}
+	say(r.source.path, "plan: "+access)
+	if r.Follow {
+		return
+	}
+	for _, in := range r.inputs {
+		say(in.path, "range: "+in.describeRange())
+		if r.matches() || r.timed() {
+			say(in.path, "search index: "+in.describeIndex())
+		}
+	}
+}
+
+func (in *input) describeRange() string {
+	switch n := len(in.spans); {
+	case in.source.streamed:
+		return "a stream, read from its start"
+	case in.sequential():
+		return "each record is tested by its timestamp"
+	case len(in.byteRanges) > 0:
+		return fmt.Sprintf("bytes %d:%d", in.byteRanges[0].From, in.byteRanges[len(in.byteRanges)-1].To)
+	case n == 0:
+		return "no records"
+	case n > 1:
+		return fmt.Sprintf("%d spans in offsets %d:%d", n, in.spans[0].From, in.spans[n-1].To)
+	case in.spans[0].To == unlimited:
+		return fmt.Sprintf("offsets %d:end", in.spans[0].From)
+	}
+	return fmt.Sprintf("offsets %d:%d", in.spans[0].From, in.spans[0].To)
+}
+
+func (in *input) describeIndex() string {
+	switch {
+	case in.run.NoSearchIndex:
+		return "turned off"
+	case in.index == nil:
+		return "none"
+	case len(in.index.Blocks) == 0:
+		return "no usable blocks"
+	}
+	var uses []string
+	if in.timedByIndex {
+		uses = append(uses, "time")
+	}
+	unusable := in.wordsUnusable()
+	if unusable == "" {
+		uses = append(uses, "words ("+in.run.words().String()+")")
+	}
+	if uses == nil {
+		if !in.run.matches() {
+			unusable = "the index lacks the timestamps of too many records"
+		}
+		return "not used, because " + unusable
+	}
+
+	spans := in.readSpans()
+	skipped := 0
+	for _, b := range in.index.Blocks {
+		if i := sort.Search(len(spans), func(i int) bool { return spans[i].To > b.From }); i == len(spans) || spans[i].From >= b.To {
+			skipped++
+		}
+	}
+	text := fmt.Sprintf("skipped %d of %d blocks by %s", skipped, len(in.index.Blocks), strings.Join(uses, " and "))
+	if in.index.Uncovered > 0 {
+		text += fmt.Sprintf("; %d bytes are not indexed", in.index.Uncovered)
+	}
+	return text
+}

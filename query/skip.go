@@ -1,0 +1,217 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+
+	"example.com/jlq/internal/grep"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/words"
+	"example.com/jlq/reader"
+)
+
+// This file uses the search index to skip blocks. A block is skipped only if reading it
+// would affect neither the results, nor their order, nor the reports of bad records.
+
+// loadIndex sets in.index if the log has a search index that the query can use.
+func (in *input) loadIndex() {
+	r := in.run
+	if r.NoSearchIndex || r.Follow || !r.timed() && !r.matches() {
+		return
+	}
+	within := reader.Span{To: unlimited}
+	if from, to := in.bounds(); !r.timed() { // a record can inherit a timestamp from before the range
+		if from.Kind == AtOffset {
+			within.From = from.N
+		}
+		if to.Kind == AtOffset {
+			within.To = to.N
+		}
+	}
+	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words); in.index == nil || len(in.index.Ignored) == 0 {
+		return
+	}
+	first, others := in.index.Ignored[0], ""
+	if n := len(in.index.Ignored) - 1; n > 0 {
+		others = fmt.Sprintf(" and %d more", n)
+	}
+	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; run 'jlq index --search' to rebuild it", first.Path, others, first.Err))
+}
+
+// neededWords returns the words that every result has, apart from its context.
+func (r *run) neededWords() *words.Need {
+	var parts []*words.Need
+	if r.Filter != nil {
+		parts = append(parts, r.Filter.compiled.Words())
+	}
+	if r.Grep != nil {
+		parts = append(parts, grep.Words(r.Grep.source.patterns, r.Grep.source.opts))
+	}
+	return words.All(parts...)
+}
+
+// part is a span of a log: a block of the search index, or records that must be read.
+type part struct {
+	reader.Span
+	block *skipindex.Block // nil if the records must be read
+	skip  bool
+}
+
+// mustRead reports whether b may have a record that the reader rejects.
+func (in *input) mustRead(b skipindex.Block) bool {
+	return b.Flags&skipindex.Opaque != 0 || b.Longest > in.log.RecordLimit()
+}
+
+// parts divides a span into the usable blocks that lie wholly in it, and the rest.
+func (in *input) parts(s reader.Span) (parts []part) {
+	for i := range in.index.Blocks {
+		b := &in.index.Blocks[i]
+		if b.From < s.From || b.To > s.To || in.mustRead(*b) {
+			continue
+		}
+		if s.From < b.From {
+			parts = append(parts, part{Span: reader.Span{From: s.From, To: b.From}})
+		}
+		parts, s.From = append(parts, part{Span: reader.Span{From: b.From, To: b.To}, block: b}), b.To
+	}
+	if s.From < s.To {
+		parts = append(parts, part{Span: s})
+	}
+	return parts
+}
+
+// wordsUnusable returns the reason why the query cannot skip blocks by their words, or "".
+func (in *input) wordsUnusable() string {
+	switch r := in.run; {
+	case !r.matches():
+		return "the query has no filter or pattern"
+	case r.words() == nil:
+		return "the filter or pattern requires no whole word"
+	case r.Take.kind == takeFraction:
+		return "a fraction is chosen by offset"
+	case in.byteRanges != nil:
+		return "too much of the file is not indexed"
+	case r.Context != nil && (r.merged || r.timed() || r.Filter != nil && r.Grep != nil):
+		return "context records can be far from their match"
+	case r.merged && in.index.OtherTimeField, in.sequential() && !in.timesIndexed():
+		return "the index lacks the timestamps that the query uses"
+	}
+	return ""
+}
+
+// skipBlocks sets in.skipped, once the range is resolved.
+func (in *input) skipBlocks() {
+	r := in.run
+	if in.index == nil || len(in.spans) == 0 {
+		return
+	}
+	whole := reader.Span{From: in.spans[0].From, To: in.spans[len(in.spans)-1].To}
+	if in.sequential() && in.loadBounds() != nil {
+		return // the read reports the cause
+	}
+	byTime := in.sequential() && in.timesIndexed()
+	if byTime {
+		whole.From, in.window.sawTime = in.start, true
+	}
+	parts := in.parts(whole)
+	if in.wordsUnusable() == "" {
+		reportsInvalid := r.parses() || r.OnBad == Skip
+		for i, p := range parts {
+			parts[i].skip = p.block != nil && p.block.Lacks && !(reportsInvalid && p.block.Flags&skipindex.Invalid != 0)
+		}
+		in.sampleFields(parts)
+	}
+	if byTime {
+		in.skipByTime(parts)
+	}
+	if r.merged {
+		keepMergeKeys(parts, r.Reverse)
+		if r.Take.kind == takeLast {
+			keepMergeKeys(parts, true)
+		}
+	}
+
+	for _, p := range parts {
+		if p.skip {
+			in.skipped = appendSpan(in.skipped, p.Span)
+		}
+	}
+	if c := r.Context; c != nil && !byTime {
+		// One record beyond the context shows that there is a gap.
+		margin := min(max(c.Before, c.After), unlimited/4) + 1
+		for i, s := range in.skipped {
+			in.skipped[i] = reader.Span{From: s.From + margin, To: s.To - min(margin, s.To)}
+		}
+		in.skipped = slices.DeleteFunc(in.skipped, func(s reader.Span) bool { return s.From >= s.To })
+	}
+}
+
+// sampleFields shows the first records to the filter's warnings if they will be skipped.
+// Otherwise a misspelled field would go unnoticed when every block is skipped.
+func (in *input) sampleFields(parts []part) {
+	const sampleRecords = 128
+	f := in.run.Filter
+	if f == nil || f.watch == nil || in.run.timed() || len(parts) == 0 || !parts[0].skip {
+		return
+	}
+	log := in.log.View(in.ctx, reader.ViewOptions{})
+	for rec, err := range log.Range(parts[0].From, min(parts[0].To, parts[0].From+sampleRecords)) {
+		if err == nil {
+			_, err = f.match(rec.Data, false, nil)
+		}
+		if err != nil {
+			return // the sample affects only warnings
+		}
+	}
+}
+
+// keepMergeKeys keeps the blocks that determine the order of a merge. A record is merged
+// by the latest timestamp up to it in its log, or in reverse by the earliest from it on.
+// Any record can supply that timestamp, whether it matches or not.
+func keepMergeKeys(parts []part, reverse bool) {
+	order := slices.All(parts)
+	if reverse {
+		order = slices.Backward(parts)
+	}
+	var extreme *part
+	for i, p := range order {
+		if !p.skip && extreme != nil {
+			extreme.skip = false
+		}
+		switch b := p.block; {
+		case b == nil || b.Flags&skipindex.Timed == 0:
+		case extreme == nil, !reverse && !b.Max.Before(extreme.block.Max), reverse && !b.Min.After(extreme.block.Min):
+			extreme = &parts[i]
+		}
+	}
+}
+
+// appendSpan appends s to ascending spans, joining it to an adjacent one.
+func appendSpan(spans []reader.Span, s reader.Span) []reader.Span {
+	if last := len(spans) - 1; last >= 0 && spans[last].To == s.From {
+		spans[last].To = s.To
+		return spans
+	}
+	return append(spans, s)
+}
+
+// without returns the parts of spans that lie outside holes. Both are ascending.
+func without(spans, holes []reader.Span) (rest []reader.Span) {
+	if len(holes) == 0 {
+		return spans
+	}
+	for _, s := range spans {
+		i := sort.Search(len(holes), func(i int) bool { return holes[i].To > s.From })
+		for ; i < len(holes) && holes[i].From < s.To; i++ {
+			if s.From < holes[i].From {
+				rest = append(rest, reader.Span{From: s.From, To: holes[i].From})
+			}
+			s.From = holes[i].To
+		}
+		if s.From < s.To {
+			rest = append(rest, s)
+		}
+	}
+	return rest
+}

@@ -1,0 +1,189 @@
+package query
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// spellings are JSON values. Many are equal to others, or contain them.
+var spellings = []string{
+	`100`, `1e2`, `100.0`, `0.1E+3`, `-100`, `"100"`, `" +0100. "`, `"1\u00652"`, `0.5`, `5e-1`, `".50"`, `0`, `-0.0`, `1e400`, `10e399`,
+	`"ok"`, `"OK"`, `"o\u006b"`, `"oK"`, `"ſo"`, `"SO"`, `"a\nok"`, `"nok"`, `"ok-so"`, `"so ok so"`, `"ok_so"`, `"éok"`, `"\u00e9ok"`, `"ÉOK"`,
+	`"a\/b"`, `"a/b"`, `"\ud83d\ude00ok"`, `""`, `true`, `false`, `null`, `["ok",1.00e2]`,
+}
+
+func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
+
+// searchLines returns lines with rare values. Their timestamps ascend if disorder is 0.
+func searchLines(rng *rand.Rand, n, disorder int, invalid bool) (lines [][]byte) {
+	for i := range n {
+		ts, v := strconv.Quote(at(100+i/2).Format(time.RFC3339)), `"-"`
+		if rng.IntN(100) < disorder {
+			ts = pick(rng, `null`, `null`, strconv.Quote(at(100+rng.IntN(n/2)).Format(time.RFC3339)))
+		}
+		if rng.IntN(4) == 0 {
+			v = pick(rng, spellings...)
+		}
+		line := fmt.Sprintf(`{"ts":%s,"v":%s,"other":%d}`, ts, v, noon.Unix()+int64(100+rng.IntN(n/2)))
+		if invalid && rng.IntN(60) == 0 {
+			line = pick(rng, "", " ", "ok", "so\x00ok", "\xffok", line[:len(line)-1], "\ufeff"+line, line+strings.Repeat(" ", 150))
+		}
+		lines = append(lines, []byte(line))
+	}
+	return lines
+}
+
+// indexTiny builds a search index with blocks of a few lines.
+func indexTiny(t *testing.T, path string) {
+	log := must(reader.Open(path, nil))
+	_, err := skipindex.Update(t.Context(), log, &skipindex.Options{BlockBytes: 300})
+	require.NoError(t, err)
+	require.NoError(t, log.Close())
+}
+
+// searchSource returns a "file", "partition" or "topic". The index lacks its last lines.
+func searchSource(t *testing.T, rng *rand.Rand, kind string, disorder int) *Source {
+	const n, indexed = 200, 185
+	path := filepath.Join(t.TempDir(), "log")
+	dirs := []string{path}
+	switch kind {
+	case "file":
+		lines := searchLines(rng, n, disorder, true)
+		for _, end := range []int{indexed, n} {
+			require.NoError(t, os.WriteFile(path, append(bytes.Join(lines[:end], newline), '\n'), 0o600))
+			if end == indexed {
+				indexTiny(t, path)
+			}
+		}
+		s := must(Open(path, &Options{MaxRecordBytes: pick(rng, 0, 150), Framing: Lines}))
+		t.Cleanup(func() { require.NoError(t, s.Close()) })
+		return s
+	case "topic":
+		require.NoError(t, topic.Create(path, 2, nil))
+		dirs = []string{topic.PartitionPath(path, 0), topic.PartitionPath(path, 1)}
+	}
+	for _, dir := range dirs {
+		lines := searchLines(rng, n, disorder, false)
+		appendTo(t, dir, 70, lines[:indexed]...)
+		indexTiny(t, dir)
+		appendTo(t, dir, 70, lines[indexed:]...)
+	}
+	if kind == "partition" {
+		_, err := partition.Compress(t.Context(), path, nil, partition.CompressOptions{})
+		require.NoError(t, err)
+		p := must(partition.Open(path, &partition.Options{Sync: partition.SyncOS}))
+		require.NoError(t, p.Trim(13))
+		require.NoError(t, p.Close())
+	}
+	return open(t, path)
+}
+
+func randomCondition(rng *rand.Rand, depth int) string {
+	value := func() string { return pick(rng, spellings...) }
+	if depth > 0 && rng.IntN(3) == 0 {
+		return fmt.Sprintf(pick(rng, "(%s || %s)", "(%s && %s)", "(%s && !(%s))"), randomCondition(rng, depth-1), randomCondition(rng, depth-1))
+	}
+	text := pick(rng, `"ok"`, `"ok "`, `" ok "`, `"-so"`, `"a/"`, `"\nok"`)
+	return pick(rng, ".v == "+value(), value()+" == .v", ".v != "+value(), ".v[] == "+value(), ".v in ["+value()+","+value()+"]",
+		"number(.v) == "+pick(rng, "100", "1e2", "0.50", "0"), pick(rng, "contains", "startswith", "endswith")+"(.v, "+text+")",
+		".v =~ "+pick(rng, `"^ok$"`, `"(?i)^(ok|so)$"`, `"^a.ok$"`, `"^ok\\b"`))
+}
+
+// randomSearch returns a query and its description.
+func randomSearch(rng *rand.Rand, single bool) (*Query, string) {
+	q := &Query{Order: pick(rng, ByTime, ByTime, ByPartition), OnBad: pick(rng, Report, Report, Skip, Fail), Positions: rng.IntN(6) == 0}
+	text, mode := "", rng.IntN(8)
+	if mode < 4 {
+		text = randomCondition(rng, 2)
+		q.Filter = must(CompileFilter(text, noon))
+	}
+	if mode >= 3 && mode < 7 {
+		pattern := pick(rng, "ok", "so", "éok", "nok", "100", "1e2", "ok-so", `"ok"`, "u006b", "ok|so", "o[kK]", `\bok\b`, " ok ", "n?ok", `"so.ok so"`, "ok\ntrue")
+		opts := GrepOptions{Fixed: rng.IntN(4) == 0, IgnoreCase: rng.IntN(2) == 0, Word: rng.IntN(4) > 0, Line: rng.IntN(20) == 0, Invert: rng.IntN(10) == 0}
+		q.Grep, text = must(CompileGrep([]string{pattern}, &opts)), fmt.Sprintf("%s %q %+v", text, pattern, opts)
+	}
+	if mode == 7 || rng.IntN(4) == 0 {
+		since := 95 + rng.IntN(110)
+		q.Times = reader.TimeRange{Since: pick(rng, at(since), at(since), time.Time{}), Until: pick(rng, at(since+rng.IntN(40)), time.Time{}), Scan: rng.IntN(4) == 0}
+	}
+	if q.Times.Field = pick(rng, "", "", "", "", "other"); single && rng.IntN(5) == 0 {
+		q.Range = must(ParseRange(pick(rng, "30:150", "77:", ":101", "-90"), noon))
+	}
+	n := uint64(1 + rng.IntN(4))
+	q.Take = pick(rng, Take{}, Take{}, Take{}, Take{}, First(n), Last(n), Sample(n, 1), Fraction(0.5, 1))
+	q.Reverse = q.Take.kind <= takeFirst && rng.IntN(4) == 0
+	if q.matches() && !q.samples() && rng.IntN(5) == 0 {
+		q.Context = &Context{Before: uint64(rng.IntN(8)), After: uint64(rng.IntN(8))}
+	}
+	q.JQ = pick(rng, nil, nil, nil, nil, nil, must(CompileJQ(".v", nil)))
+	return q, fmt.Sprintf("%s %+v %+v", text, *q, q.Context)
+}
+
+// outcome returns everything that must not depend on the search index, and the plan with
+// the warnings.
+func outcome(t *testing.T, s *Source, q Query) (all []string, plan string) {
+	var skipped []string
+	q.Explain, q.Notify = true, func(e Event) {
+		if e.Kind == Explained || e.Kind == Warning {
+			plan += e.Err.Error() + "\n"
+		} else if e.Kind == Invalid || e.Kind == Blank || e.Kind == Damaged || e.Kind == TooLarge && q.Take.kind == takeAll && q.OnBad != Fail {
+			skipped = append(skipped, fmt.Sprint(e.Kind, e.ID, e.Records))
+		}
+	}
+	stats, err := s.Run(t.Context(), &q, func(rec *Record) error {
+		if !q.Positions {
+			rec.Position = -1
+		}
+		all = append(all, fmt.Sprint(rec.Source, rec.ID, rec.Position, rec.Context, rec.Gap, string(rec.Data)))
+		return nil
+	})
+	slices.Sort(skipped)
+	all = append(append(all, skipped...), fmt.Sprint(stats.Results, err))
+	q.Explain = false
+	return append(all, fmt.Sprint(s.Count(t.Context(), &q))), plan
+}
+
+func TestSearchIndexChangesNoResult(t *testing.T) {
+	rng := testplan.Rand(t)
+	for _, kind := range []string{"file", "partition", "topic", "file+file"} {
+		for _, disorder := range []int{0, 5, 60} {
+			var members []*Source
+			for kind := range strings.SplitSeq(kind, "+") {
+				members = append(members, searchSource(t, rng, kind, disorder))
+			}
+			s, skipping := Union(members...), 0
+			rounds := testplan.Count(60, 120)
+			for range rounds {
+				q, text := randomSearch(rng, s.single())
+				got, plan := outcome(t, s, *q)
+				q.NoSearchIndex = true
+				want, warnings := outcome(t, s, *q)
+				require.Equal(t, want, got, "%s with disorder %d: %s\n%s", kind, disorder, text, plan)
+				require.NotContains(t, plan, "ignoring")
+				if absent := "no record has"; !strings.Contains(warnings, absent) {
+					require.NotContains(t, plan, absent, text)
+				}
+				if strings.Contains(plan, "skipped") && !strings.Contains(plan, "skipped 0 ") {
+					skipping++
+				}
+			}
+			require.Greater(t, skipping, rounds/20, "%s: too few queries skip blocks", kind)
+		}
+	}
+}
