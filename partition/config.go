@@ -27,6 +27,7 @@ type Config struct {
 	MaxHeldBytes   int64         `json:"max_held_bytes"`
 	MaxHeldAge     time.Duration `json:"max_held_age_ns"`
 	Compress       bool          `json:"compress"`
+	SearchIndex    bool          `json:"search_index"`
 }
 
 // Setting identifies a field of [Config]. Combine settings with | to form a set.
@@ -44,6 +45,7 @@ const (
 	SettingMaxHeldBytes
 	SettingMaxHeldAge
 	SettingCompress
+	SettingSearchIndex
 
 	SegmentLimits   = SettingSegmentBytes | SettingSegmentRecords | SettingSegmentAge
 	RetentionLimits = SettingMaxBytes | SettingMaxRecords | SettingMaxSegments | SettingMaxAge
@@ -63,7 +65,8 @@ func (c Config) apply(o *Options) Setting {
 		fillOption(o, SettingMaxAge, &r.MaxAge, c.MaxAge) |
 		fillOption(o, SettingMaxHeldBytes, &r.MaxHeldBytes, c.MaxHeldBytes) |
 		fillOption(o, SettingMaxHeldAge, &r.MaxHeldAge, c.MaxHeldAge) |
-		fillOption(o, SettingCompress, &o.Compress, c.Compress)
+		fillOption(o, SettingCompress, &o.Compress, c.Compress) |
+		fillOption(o, SettingSearchIndex, &o.SearchIndex, c.SearchIndex)
 }
 
 func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Setting {
@@ -99,7 +102,7 @@ const idleStart = time.Minute
 // [Config]. It returns false if quit was closed and no record has been stored.
 // It polls, so that appends pay nothing for it.
 func (p *Partition) awaitUse(quit <-chan struct{}) bool {
-	if p.configured&^SegmentLimits == 0 {
+	if p.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
 		return true
 	}
 	used := func() bool { return p.write.Stats().Records > 0 }

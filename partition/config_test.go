@@ -16,18 +16,18 @@ import (
 var goldenConfig = Config{
 	SegmentBytes: 64 << 20, SegmentRecords: 1e6, SegmentAge: 90 * time.Minute,
 	MaxBytes: 20 << 30, MaxRecords: 5e9, MaxSegments: 400, MaxAge: 365 * 24 * time.Hour,
-	MaxHeldBytes: 1000, MaxHeldAge: 36 * time.Hour, Compress: true,
+	MaxHeldBytes: 1000, MaxHeldAge: 36 * time.Hour, Compress: true, SearchIndex: true,
 }
 
 func TestConfigApply(t *testing.T) {
-	for s := SettingSegmentBytes; s <= SettingCompress; s <<= 1 {
+	for s := SettingSegmentBytes; s <= SettingSearchIndex; s <<= 1 {
 		var one Config
 		require.NoError(t, (*settings.Values)(&one).Set(s, settings.Values(goldenConfig).Get(s)))
 		require.Zero(t, one.apply(&Options{Override: s}), s)
 		var o Options
 		require.Equal(t, s, one.apply(&o))
 		r := o.Retention
-		require.Equal(t, one, Config{o.SegmentBytes, o.SegmentRecords, o.SegmentAge, r.MaxBytes, r.MaxRecords, r.MaxSegments, r.MaxAge, r.MaxHeldBytes, r.MaxHeldAge, o.Compress})
+		require.Equal(t, one, Config{o.SegmentBytes, o.SegmentRecords, o.SegmentAge, r.MaxBytes, r.MaxRecords, r.MaxSegments, r.MaxAge, r.MaxHeldBytes, r.MaxHeldAge, o.Compress, o.SearchIndex})
 		require.Equal(t, (^s).String(), goldenConfig.apply(&o).String(), "a nonzero option wins")
 	}
 }

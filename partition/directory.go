@@ -133,8 +133,7 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return err
 	}
 	for _, name := range names {
-		_, search := segment.ParseSearchName(name)
-		if _, _, ours := segment.ParseName(name); ours || search || segment.IsChecksumName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
+		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || segment.IsSearchName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,

@@ -122,10 +122,14 @@ func (p *Partition) open(path string) error {
 	if p.opts.Shared {
 		p.leave()
 	}
+	ctx, stop := context.WithCancel(context.Background())
+	p.retention.stop = stop
 	if p.opts.Retention.any() || p.opts.Compress {
-		ctx, stop := context.WithCancel(context.Background())
-		p.retention.stop = stop
 		p.retention.running.Go(func() { p.retentionLoop(ctx) })
+	}
+	if p.opts.SearchIndex {
+		p.search.mark = p.searchMark()
+		p.retention.running.Go(func() { p.searchLoop(ctx) })
 	}
 	return nil
 }

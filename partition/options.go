@@ -83,6 +83,13 @@ type Options struct {
 	// calls to [Partition.Roll], and fails with [ErrNoSegments] for a plain file.
 	Compress bool
 
+	// SearchIndex maintains the log's search index in the background, which lets queries
+	// skip blocks of records. It never blocks or fails an append. The last one or two
+	// MiB stay unindexed until more records follow. Close releases the lock and then
+	// indexes for up to two seconds; later writers continue any remaining work. Logger and
+	// [Partition.Stats] report errors. It also works for a plain file.
+	SearchIndex bool
+
 	// SigningKey signs the records of an audit log: within a second of an append, and
 	// in Sync, Roll and Close. A shared writer signs each batch. Sync must be
 	// [SyncAlways]. Open also signs any unsigned records; see [RecoveryReport].

@@ -87,6 +87,7 @@ type Partition struct {
 
 	trimming  sync.Mutex // serializes trims
 	retention retentionState
+	search    searchState
 	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
 	// a stat of every segment after each roll would dominate the cost of retention.
 	statCache sync.Map
@@ -301,6 +302,7 @@ func (p *Partition) Close() error {
 		errs = append(errs, p.write.Close(), p.signing.close())
 	}
 	errs = append(errs, p.log.Close(), p.locks.Release())
+	p.finishSearch() // first, because plain segments are faster to read
 	p.finishCompression()
 	return errors.Join(errs...)
 }

@@ -37,8 +37,8 @@ func openRemote(url string, o Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.hasSegmentLimit() || o.Retention.any() || o.Compress || o.SigningKey != nil {
-		return nil, remote.Error("open", url, fmt.Errorf("segments, retention, compression and signing are %w", remote.ErrNeedsFiles))
+	if o.hasSegmentLimit() || o.Retention.any() || o.Compress || o.SearchIndex || o.SigningKey != nil {
+		return nil, remote.Error("open", url, fmt.Errorf("segments, retention, compression, search indexes and signing are %w", remote.ErrNeedsFiles))
 	}
 	p := &Partition{opts: o}
 	p.log, err = reader.Open(url, o.reader())

@@ -29,16 +29,17 @@ type RetentionStats struct {
 	Error    string `json:"error,omitempty"` // error of the last round, if any
 }
 
-// retentionState is the state of the retention loop and the statistics of all trims.
+// retentionState controls the background loops, and holds their statistics and those of all trims.
 type retentionState struct {
-	rolled  chan struct{}      // nil if no loop runs
-	stop    context.CancelFunc // ends the loop; nil if none runs
+	rolled  chan struct{}      // nil if the retention loop does not run
+	stop    context.CancelFunc // ends the loops; nil without a local writer
 	running sync.WaitGroup
 	started bool // the loop got past awaitUse; read it after running.Wait
 
 	mu          sync.Mutex
 	stats       RetentionStats
 	compression CompressionStats
+	search      SearchIndexStats
 	// The last values that were logged, so that each is logged once.
 	loggedError, loggedHolders string
 }

@@ -92,11 +92,9 @@ func TestTrimRemovesSearchIndexes(t *testing.T) {
 	base := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: base, SegmentRecords: 2})
 	appendLines(t, p, 0, 7)
-	require.NoError(t, p.Trim(2))
 	require.NoError(t, p.Close())
 	name := func(base uint64) string { return segment.PairAt("p", base).Search() }
-	// The index of segment 0 has outlived its segment.
-	for _, file := range []string{name(0), name(2), name(2) + ".tmp-1", name(4), name(0) + ".mine"} {
+	for _, file := range []string{name(0), name(2), name(4), name(0) + ".mine"} {
 		placeSearch(t, base, file)
 	}
 	trim := func(fsys vfs.FS) error {

@@ -19,7 +19,8 @@ type Stats struct {
 
 	Retention RetentionStats `json:"retention"` // zero for a read-only partition
 
-	Compression CompressionStats `json:"compression,omitzero"` // zero without Options.Compress
+	Compression CompressionStats `json:"compression,omitzero"`  // zero without Options.Compress
+	SearchIndex SearchIndexStats `json:"search_index,omitzero"` // zero without Options.SearchIndex
 }
 
 // Histogram counts values in power-of-two buckets. See [writer.Histogram].
@@ -31,7 +32,7 @@ type Histogram = writer.Histogram
 func (p *Partition) Stats() Stats {
 	s := Stats{Durable: p.Durable(), Read: p.log.Stats()}
 	p.retention.mu.Lock()
-	s.Retention, s.Compression = p.retention.stats, p.retention.compression
+	s.Retention, s.Compression, s.SearchIndex = p.retention.stats, p.retention.compression, p.retention.search
 	p.retention.mu.Unlock()
 	s.Start, s.Next = p.Bounds()
 	if p.write != nil {

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// String formats s for display, one subject per line. It omits write, retention
-// and compression figures that are all zero.
+// String formats s for display, one subject per line. It omits write, retention,
+// compression and search index figures that are all zero.
 func (s Stats) String() string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -37,6 +37,9 @@ func (s Stats) String() string {
 	}
 	if c := s.Compression; c.Segments > 0 || len(c.Skipped) > 0 || c.Error != "" {
 		line("compress", "%d segments, %d bytes to %d, skipped %d%s", c.Segments, c.Bytes, c.CompressedBytes, len(c.Skipped), becauseText(c.Error))
+	}
+	if x := s.SearchIndex; x != (SearchIndexStats{}) {
+		line("search", "%d records indexed%s", x.Records, becauseText(x.Error))
 	}
 	r := s.Read
 	line("read", "%d bytes in %d blocks, %d point reads", r.Bytes, r.Blocks, r.Gets)

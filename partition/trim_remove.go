@@ -80,11 +80,8 @@ func (p *Partition) removeDropped() (removed int, err error) {
 			removed++
 		}
 	}
-	if below := len(segment.FilesBelow(found, meta.Start)); below < len(found) {
-		errs = append(errs, p.store().RemoveSearchBelow(found[below].Base))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return removed, err
+	if len(errs) > 0 {
+		return removed, errors.Join(errs...)
 	}
 	if err := p.withTree(func(t *merkle.Tree) error { return t.RemoveEdges(meta.Start) }); err != nil {
 		return removed, err

@@ -164,9 +164,6 @@ func buildIndex(fsys vfs.FS, pair Pair, unproven int64, opts BareOptions, report
 	}
 	if existed && built.Rebuilt {
 		report.IndexRebuilt, report.IndexReason = true, built.Reason
-		if err := DiscardSearch(fsys, pair); err != nil { // another program changed the file
-			return built, err
-		}
 	}
 	if built.Extended && !report.NewlineAdded {
 		report.Adopted, report.AdoptedFrom = built.Added, built.Records-built.Added

@@ -186,9 +186,11 @@ func (h *Handle) OpenChecker(fsys vfs.FS, step func(position int64) error) (*che
 
 // removeChecksums removes the checksum file of a segment, if there is one. Before a
 // segment is created, it discards the checksums of a lost one with the same base.
-func removeChecksums(fsys vfs.FS, pair Pair) error {
-	if found, err := exists(fsys, pair.Checksums()); !found {
+func removeChecksums(fsys vfs.FS, pair Pair) error { return removeIfExists(fsys, pair.Checksums()) }
+
+func removeIfExists(fsys vfs.FS, name string) error {
+	if found, err := exists(fsys, name); !found {
 		return err
 	}
-	return ignoreMissing(fsys.Remove(pair.Checksums()))
+	return ignoreMissing(fsys.Remove(name))
 }

@@ -86,8 +86,7 @@ func BarePair(records string) Pair {
 func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	_, search := ParseSearchName(name)
-	return own || shared || search || IsChecksumName(name) || isAuditName(name) || name == MetaName
+	return own || shared || IsSearchName(name) || IsChecksumName(name) || isAuditName(name) || name == MetaName
 }
 
 // OwnedByPartition reports whether the file at path belongs to a partition. A plain log

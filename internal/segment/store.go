@@ -217,8 +217,8 @@ func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 }
 
 // Remove removes the files of a segment, in an order that is safe to interrupt: no
-// listing would find a checksum or hash file alone, and readers ignore an index without
-// records. Missing files are not an error.
+// listing would find a checksum, search or hash file alone, and readers ignore an index
+// without records. Missing files are not an error.
 func (s Store) Remove(f Files) error {
 	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
 		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
@@ -226,7 +226,7 @@ func (s Store) Remove(f Files) error {
 		}
 		f.HasCompressed = true // it may have just done so
 	}
-	if err := removeChecksums(s.FS, f.Pair); err != nil {
+	if err := errors.Join(removeChecksums(s.FS, f.Pair), removeIfExists(s.FS, f.Search())); err != nil {
 		return err
 	}
 	if f.HasHashes {

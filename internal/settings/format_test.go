@@ -63,7 +63,7 @@ func TestConfigRoundTrip(t *testing.T) {
 	for range testplan.Count(300, 5000) {
 		want := Values{
 			multiple(1), r.Uint64(), age(1), multiple(1 << r.IntN(50)), r.Uint64N(3), r.Int(),
-			age(24 * time.Hour), multiple(1024), age(time.Minute), r.IntN(2) == 0,
+			age(24 * time.Hour), multiple(1024), age(time.Minute), r.IntN(2) == 0, r.IntN(2) == 0,
 		}
 		got, err := Parse(Encode(want))
 		require.NoError(t, err)

@@ -24,6 +24,7 @@ type Values struct {
 	MaxHeldBytes   int64
 	MaxHeldAge     time.Duration
 	Compress       bool
+	SearchIndex    bool
 }
 
 // Mask is a set of settings. Bit i stands for field i of [Values].
@@ -44,6 +45,7 @@ func (c *Values) fields(set Mask) iter.Seq2[Mask, field] {
 			{"segment-bytes", &c.SegmentBytes}, {"segment-records", &c.SegmentRecords}, {"segment-age", &c.SegmentAge},
 			{"keep-bytes", &c.MaxBytes}, {"keep-records", &c.MaxRecords}, {"keep-segments", &c.MaxSegments}, {"max-age", &c.MaxAge},
 			{"max-held-bytes", &c.MaxHeldBytes}, {"max-held-age", &c.MaxHeldAge}, {"compress", &c.Compress},
+			{"search-index", &c.SearchIndex},
 		} {
 			if s := Mask(1) << i; set&s != 0 && !yield(s, f) {
 				return
