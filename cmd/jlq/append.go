@@ -67,9 +67,9 @@ A partition keeps appending to one segment unless --segment-bytes, --segment-rec
 --segment-age is set. If a new segment cannot be created, append prints a warning and
 continues in the old one. --compress compresses the sealed segments.
 
-append applies the segment, retention and compression settings that 'jlq config' stored.
-A flag replaces that one setting for this run and stores nothing. A limit of 0, or
---compress=false, turns the setting off.
+append applies the settings that 'jlq config' stored. A flag replaces that one setting for
+this run and stores nothing. A limit of 0, --compress=false or --search-index=false turns
+the setting off.
 
 --keep-bytes, --keep-records, --keep-segments and --max-age drop the oldest segments
 while append runs; see 'jlq help trim'. The strictest limit applies. The active segment

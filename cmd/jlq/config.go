@@ -21,10 +21,10 @@ import (
 	"example.com/jlq/topic"
 )
 
-const configLong = `config shows the segment, retention and compression settings that are stored with a
-partition or topic. With flags, it stores those settings and keeps the others. --unset
-or a value of 0 removes a setting. JLQ_ variables are never stored. If LOG does not
-exist, storing a setting creates an empty partition. A plain file has no settings.
+const configLong = `config shows the segment, retention, compression and search index settings that are
+stored with a partition or topic. With flags, it stores those settings and keeps the
+others. --unset or a value of 0 removes a setting. JLQ_ variables are never stored. If LOG
+does not exist, storing a setting creates an empty partition. A plain file has no settings.
 
 Every writer applies the stored settings: append, import and Go programs. A writer's own
 flag replaces that one setting for that run. For example, --max-age 0 or
@@ -56,7 +56,7 @@ func (a *app) configCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "config LOG",
 		SuggestFor: []string{"settings", "configure", "retention"},
-		Short:      "show or store segment, retention and compression settings",
+		Short:      "show or store segment, retention, compression and index settings",
 		Long:       configLong,
 		Example: `  jlq config orders
   jlq config --segment-bytes 64M --max-age 365d --compress orders
@@ -154,6 +154,9 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 		c.report("%s: created an empty partition with these settings", path)
 	} else {
 		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
+	}
+	if c.settings.values.SearchIndex && !isNew {
+		c.hint("run 'jlq index --search " + shellword.Quote(path) + "' to index the existing records now")
 	}
 	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) {
 		c.report("%s: retention and compression apply only to sealed segments, and no segment limit is stored", path)

@@ -29,6 +29,7 @@ var settingUsage = []struct {
 	{partition.SettingMaxHeldBytes, "BYTES", "stop keeping a segment for consumer groups once `BYTES` of newer records exist"},
 	{partition.SettingMaxHeldAge, "DURATION", "stop keeping a segment for consumer groups once its last append is older than `AGE`"},
 	{partition.SettingCompress, "bool", "compress sealed segments (see 'jlq help compress')"},
+	{partition.SettingSearchIndex, "bool", "maintain the search index in the background (see 'jlq help index')"},
 }
 
 // settingNames returns the flag names in the order of settingUsage.
@@ -39,7 +40,7 @@ func settingNames() (names []string) {
 	return names
 }
 
-// settingFlags are the segment, retention and compression flags.
+// settingFlags are the flags of the settings that can be stored.
 type settingFlags struct {
 	values settings.Values
 	given  partition.Setting // includes the flags that are 0 or false
@@ -75,7 +76,7 @@ func (f *settingFlags) overlay(c *partition.Config) (err error) {
 // would have no effect, even together with the stored settings.
 func (f *settingFlags) configure(command, path string, o *partition.Options) error {
 	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = f.values.SegmentBytes, f.values.SegmentRecords, f.values.SegmentAge
-	o.Retention, o.Compress, o.Override = retentionOf(f.values), f.values.Compress, f.given
+	o.Retention, o.Compress, o.SearchIndex, o.Override = retentionOf(f.values), f.values.Compress, f.values.SearchIndex, f.given
 	if !f.values.Has(partition.RetentionLimits | holdLimits) {
 		return nil
 	}

@@ -35,7 +35,7 @@ line without a newline is skipped.
 Records keep their offsets, so LOG must be new or start with the same records. To resume
 an interrupted import, run it again. Exit code 0 means that all records are durable.
 FROM is never modified. Stored settings apply as in 'jlq append'; see 'jlq help config'.
-JLQ_ variables do not set the segment, retention and compression flags of import.
+JLQ_ variables do not set the flags of import that replace those settings.
 
 Offsets are imported for the topic with the same name as LOG. If LOG is not a topic,
 select one entry with --topic, such as topic1-3. EQueue stores the last consumed offset,

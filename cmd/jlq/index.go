@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,40 +18,62 @@ import (
 
 type indexCommand struct {
 	*app
-	check, drop bool
+	check, drop, search, verify bool
+	timeField                   fieldFlag
 }
 
 func (a *app) indexCmd() *cobra.Command {
 	c := &indexCommand{app: a}
 	cmd := &cobra.Command{
-		Use:   "index FILE",
-		Short: "index a JSON-lines file for access by offset",
+		Use:   "index [--search] LOG",
+		Short: "index a file for access by offset, or a log for faster searches",
 		Long: `index builds FILE.index for a JSON-lines file, or adds the new lines to it. It rebuilds
 an index that does not match the file, and never changes the file itself. A last line is
 indexed only once it has a newline. Partitions are indexed by their writer instead.
 A file of another format, such as gzip, UTF-16 or indented JSON, is refused with exit code 2.
 
---check compares the index with the file and changes nothing. The exit code is 0 if the
+--search builds or extends the search index of a file, partition or topic instead. Queries
+use it to skip the blocks that cannot contain a value, a word or a time. It is stored in
+FILE.search, or beside each segment, and it can be built while a writer is running. To
+have writers maintain it, run 'jlq config --search-index LOG' or pass --search-index to
+append. Their index omits the last one or two MiB, which queries read in full.
+
+--check compares the index with the records and changes nothing. The exit code is 0 if the
 index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is wrong.`,
 		Example: `  jlq index app.jsonl
-  jlq index --check app.jsonl && jlq get app.jsonl 900000000`,
-		Args: wantArgs(1, 1, "one FILE"),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args[0]) },
+  jlq index --check app.jsonl && jlq get app.jsonl 900000000
+  jlq index --search orders`,
+		Args: wantArgs(1, 1, "one LOG"),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0]) },
 	}
-	cmd.Flags().BoolVar(&c.check, "check", false, "compare the index with the file without changing it")
-	cmd.Flags().BoolVar(&c.drop, "drop", false, "remove the index; the file is then read sequentially")
+	cmd.Flags().BoolVar(&c.check, "check", false, "compare the index with the records without changing it")
+	cmd.Flags().BoolVar(&c.drop, "drop", false, "remove the index; the records are then read sequentially")
+	cmd.Flags().BoolVar(&c.search, "search", false, "act on the search index instead of the offset index")
+	cmd.Flags().BoolVar(&c.verify, "verify", false, "with --search, also reread the indexed records, and rebuild the index if they have changed")
+	c.timeField.add(cmd, "time-field", "with --search, index the timestamp in `FIELD` (default: that of the existing index, or detected)")
 	return cmd
 }
 
-func (c *indexCommand) run(ctx context.Context, path string) error {
+func (c *indexCommand) run(cmd *cobra.Command, path string) error {
+	ctx := cmd.Context()
 	if c.check && c.drop {
 		return usagef("index: --check and --drop cannot be used together")
+	}
+	for _, flag := range []string{"time-field", "verify"} {
+		// A variable such as JLQ_TIME_FIELD is meant for every command that can use it.
+		fromEnv := slices.ContainsFunc(variableNames(cmd, flag), func(name string) bool { return slices.Contains(c.fromEnv, name) })
+		if cmd.Flags().Changed(flag) && !fromEnv && (!c.search || c.check || c.drop) {
+			return usagef("index: --%s requires --search, and cannot be used with --check or --drop", flag)
+		}
+	}
+	if c.search {
+		return c.runSearch(ctx, path)
 	}
 	if dir, err := check.PartitionOf(path); err != nil {
 		return err
 	} else if dir != "" {
 		return &usageError{
-			err:  fmt.Errorf("index %s: not a plain file; a partition is indexed by its writer", path),
+			err:  fmt.Errorf("index %s: not a plain file; a partition is indexed by its writer (for a search index, add --search)", path),
 			hint: "run 'jlq verify " + dir + "' to check the index, or 'jlq repair " + dir + "' to rebuild it",
 		}
 	}

@@ -47,7 +47,7 @@ var (
 		{"Network and access", "listen write token-file read-token-file tls-cert tls-key allow-http allow-host"},
 		{"Limits", "max-body max-queries max-waiting client-timeout"},
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
-		{"Segments and retention", "compress segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
+		{"Segments and retention", "compress search-index segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},
 		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst replicas cluster-timeout lease"},
 		{"Input and bad records", "input on-bad max-record"},
