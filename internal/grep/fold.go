@@ -43,17 +43,11 @@ func newFolder(texts []string) folder {
 // fold returns text in folded form, reusing buf. The result has as many characters
 // as text, but their sizes may differ: U+212A folds to k.
 func (f folder) fold(buf, text []byte) []byte {
-	const ones, high = 0x0101010101010101, 0x8080808080808080
-	buf = slices.Grow(buf[:0], len(text))
+	buf = buf[:0]
 	for len(text) > 0 {
-		for len(text) >= 8 {
-			w := binary.LittleEndian.Uint64(text)
-			if w&high != 0 {
-				break
-			}
-			upper := (w + (0x80-'A')*ones) &^ (w + (0x80-'Z'-1)*ones) & high
-			buf, text = binary.LittleEndian.AppendUint64(buf, w|upper>>2), text[8:]
-		}
+		buf = slices.Grow(buf, len(text))
+		n := lowerWords(buf[len(buf):len(buf)+len(text)], text)
+		buf, text = buf[:len(buf)+n], text[n:]
 		for stop := max(0, len(text)-8); len(text) > stop; {
 			r, size := utf8.DecodeRune(text)
 			if int(r) < len(f) && f[r] != 0 {
@@ -65,4 +59,20 @@ func (f folder) fold(buf, text []byte) []byte {
 		}
 	}
 	return buf
+}
+
+// lowerWords copies src to dst in lower case, 8 bytes at a time, and stops before a
+// word that is incomplete or not ASCII. It returns the number of bytes copied.
+func lowerWords(dst, src []byte) (n int) {
+	const ones, high = 0x0101010101010101, 0x8080808080808080
+	dst = dst[:len(src)]
+	for ; n < len(src)-7; n += 8 {
+		w := binary.LittleEndian.Uint64(src[n : n+8 : n+8])
+		if w&high != 0 {
+			break
+		}
+		upper := (w + (0x80-'A')*ones) &^ (w + (0x80-'Z'-1)*ones) & high
+		binary.LittleEndian.PutUint64(dst[n:n+8:n+8], w|upper>>2)
+	}
+	return n
 }

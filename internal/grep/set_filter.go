@@ -21,7 +21,7 @@ import (
 //     that only share a prefix with the members.
 type gramFilter struct {
 	stride  int
-	mask    uint64 // selects the bytes of a gram from a little-endian word
+	factor  uint64 // hashes a little-endian word; bytes beyond the gram overflow
 	grams   hashBits
 	hints   []hint
 	keys    hashBits
@@ -73,7 +73,7 @@ func newGramFilter(texts []string, lengths []int) *gramFilter {
 	stride := min(shortest-gram+1, maxStride)
 	f := &gramFilter{
 		stride:  stride,
-		mask:    lowBytes(gram),
+		factor:  uint64(gramFactor) << (64 - 8*gram),
 		grams:   newHashBits(stride * len(texts)),
 		hints:   make([]hint, 2*stride*len(texts)),
 		keys:    newHashBits(len(texts)),
@@ -88,9 +88,9 @@ func newGramFilter(texts []string, lengths []int) *gramFilter {
 		f.keys.add(key)
 		f.keys.add(key * gramFactor)
 		for offset := range stride {
-			gram := load(text[offset:]) & f.mask
-			f.grams.add(gram * gramFactor)
-			*f.hintFor(gram) |= 1<<offset | 1<<(maxStride+class)
+			hash := load(text[offset:]) * f.factor
+			f.grams.add(hash)
+			*f.hintFor(hash) |= 1<<offset | 1<<(maxStride+class)
 		}
 	}
 	return f
@@ -102,11 +102,7 @@ func (f *gramFilter) next(text []byte, from int) int {
 		if at = f.skip(text, at); at >= len(text) {
 			return len(text)
 		}
-		gram := load(text[at:]) & f.mask
-		if !f.grams.has(gram * gramFactor) {
-			continue
-		}
-		h := uint32(*f.hintFor(gram))
+		h := uint32(*f.hintFor(load(text[at:]) * f.factor))
 		for offsets := uint8(h); offsets != 0; {
 			offset := bits.Len8(offsets) - 1 // the leftmost start comes first
 			offsets &^= 1 << offset
@@ -126,9 +122,13 @@ func (f *gramFilter) next(text []byte, from int) int {
 //
 //go:noinline
 func (f *gramFilter) skip(text []byte, at int) int {
-	grams, mask, stride := f.grams, f.mask, f.stride
-	for ; at >= 0 && at < len(text)-7; at += stride {
-		if grams.has(binary.LittleEndian.Uint64(text[at:at+8:at+8]) & mask * gramFactor) {
+	grams, factor, stride := f.grams, f.factor, f.stride
+	// The tests that are always true let the compiler drop its bounds checks.
+	if len(grams) == 0 {
+		return at
+	}
+	for end := len(text) - 7; at >= 0 && at < end; at += stride {
+		if grams.has(binary.LittleEndian.Uint64(text[at:at+8:at+8]) * factor) {
 			break
 		}
 	}
@@ -145,8 +145,10 @@ func (f *gramFilter) hasKey(text []byte, n int) bool {
 	return f.keys.has(key) && f.keys.has(key*gramFactor)
 }
 
-func (f *gramFilter) hintFor(gram uint64) *hint {
-	return &f.hints[scale(gram*hintFactor, len(f.hints))]
+// hintFor hashes again, so that a false positive in grams is not one in hints.
+func (f *gramFilter) hintFor(hash uint64) *hint {
+	hash = (hash ^ hash>>32) * hintFactor
+	return &f.hints[hash>>32*uint64(len(f.hints))>>32]
 }
 
 // The factors of two multiplicative hashes. Any odd numbers with well-mixed bits do.
@@ -158,7 +160,7 @@ const (
 // keyHash hashes text[:n] in constant time, by its first and last 8 bytes.
 func keyHash(text []byte, n int) uint64 {
 	if n < 8 {
-		return load(text) & lowBytes(n) * hintFactor
+		return load(text) & (1<<(8*n) - 1) * hintFactor
 	}
 	return (bits.RotateLeft64(load(text)*gramFactor, 32) ^ load(text[n-8:])) * hintFactor
 }
@@ -173,19 +175,14 @@ func load(text []byte) uint64 {
 	return binary.LittleEndian.Uint64(padded[:])
 }
 
-// lowBytes returns a mask for the low n bytes of a word.
-func lowBytes(n int) uint64 { return 1<<(8*uint(n)) - 1 }
-
-// scale maps a hash to [0, n) by its high bits, which are the best mixed.
-func scale(hash uint64, n int) uint64 { return hash >> 32 * uint64(n) >> 32 }
-
-// hashBits is a Bloom filter with one hash function.
+// hashBits is a Bloom filter with one hash function. It uses the top 23 bits of a
+// hash, which are the best mixed. Its length is a power of two.
 type hashBits []uint64
 
-// newHashBits returns a filter for n entries. It has 64 bits per entry, but at
+// newHashBits returns a filter for n entries. It has 32 to 64 bits per entry, but at
 // least 16 KiB, which fits the first cache level, and at most 1 MiB.
-func newHashBits(n int) hashBits { return make(hashBits, min(max(n, 2<<10), 128<<10)) }
+func newHashBits(n int) hashBits { return make(hashBits, 1<<min(max(bits.Len(uint(n))-1, 11), 17)) }
 
-func (b hashBits) add(hash uint64) { b[scale(hash, len(b))] |= 1 << (hash >> 32 & 63) }
+func (b hashBits) add(hash uint64) { b[hash>>41&uint64(len(b)-1)] |= 1 << (hash >> 58) }
 
-func (b hashBits) has(hash uint64) bool { return b[scale(hash, len(b))]&(1<<(hash>>32&63)) != 0 }
+func (b hashBits) has(hash uint64) bool { return b[hash>>41&uint64(len(b)-1)]&(1<<(hash>>58)) != 0 }
