@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sort"
 	"strings"
-
 )
 
 // explainPlan reports the access path and, for each input, the part to read.
@@ -54,12 +53,12 @@ func (in *input) describeRange() string {
 
 func (in *input) describeIndex() string {
 	switch {
-	case in.run.NoSearchIndex:
-		return "turned off"
-	case in.index == nil:
-		return "none"
-	case len(in.index.Blocks) == 0:
-		return "no usable blocks"
+	case in.source.streamed:
+		return "not used, because the input is a stream"
+	case in.noIndex != "":
+		return "not used, because " + in.noIndex
+	case in.index == nil || len(in.index.Blocks) == 0:
+		return "not used, because it has no valid blocks"
 	}
 	var uses []string
 	if in.timedByIndex {
@@ -71,7 +70,7 @@ func (in *input) describeIndex() string {
 	}
 	if uses == nil {
 		if !in.run.matches() {
-			unusable = "the index lacks the timestamps of too many records"
+			unusable = "it lacks the timestamps of too many records"
 		}
 		return "not used, because " + unusable
 	}

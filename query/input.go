@@ -28,7 +28,8 @@ type input struct {
 	spans      []reader.Span
 	byteRanges []reader.Stretch
 
-	index        *skipindex.Index // nil if the query has no use for a search index, or there is none
+	index        *skipindex.Index // the search index, if the query uses one
+	noIndex      string           // the reason why index is nil, for Query.Explain
 	skipped      []reader.Span    // ascending; the search index proves that these need not be read
 	timedByIndex bool             // the search index has applied Query.Times
 

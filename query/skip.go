@@ -14,10 +14,28 @@ import (
 // This file uses the search index to skip blocks. A block is skipped only if reading it
 // would affect neither the results, nor their order, nor the reports of bad records.
 
+// trialRecords is the number of records that endsEarly reads at most.
+var trialRecords uint64 = 1000
+
+const noWords = "the query requires no whole word"
+
 // loadIndex sets in.index if the log has a search index that the query can use.
 func (in *input) loadIndex() {
 	r := in.run
-	if r.NoSearchIndex || r.Follow || !r.timed() && !r.matches() {
+	switch {
+	case r.Follow || !r.timed() && !r.matches():
+		return
+	case r.NoSearchIndex:
+		in.noIndex = "it is turned off"
+	case !skipindex.Exists(in.log):
+		in.noIndex = "the log has none"
+	case r.timed():
+	case r.words() == nil:
+		in.noIndex = noWords
+	case in.endsEarly():
+		in.noIndex = "the first records to be read have enough matches"
+	}
+	if in.noIndex != "" {
 		return
 	}
 	within := reader.Span{To: unlimited}
@@ -29,7 +47,7 @@ func (in *input) loadIndex() {
 			within.To = to.N
 		}
 	}
-	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words); in.index == nil || len(in.index.Ignored) == 0 {
+	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words()); in.index == nil || len(in.index.Ignored) == 0 {
 		return
 	}
 	first, others := in.index.Ignored[0], ""
@@ -37,6 +55,34 @@ func (in *input) loadIndex() {
 		others = fmt.Sprintf(" and %d more", n)
 	}
 	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; run 'jlq index --search' to rebuild it", first.Path, others, first.Err))
+}
+
+// endsEarly reports whether a query with First or Last finds its matches at once. The cost
+// of loading the index grows with the log, so it would dominate such a query.
+func (in *input) endsEarly() bool {
+	r := in.run
+	if r.Take.kind != takeFirst && r.Take.kind != takeLast || r.Take.n > trialRecords || !r.wholeRange() || r.JQ != nil {
+		return false
+	}
+	log := in.log.View(in.ctx, reader.ViewOptions{})
+	trial := log.Records(reader.Earliest)
+	if r.Reverse || r.Take.kind == takeLast {
+		trial = log.Tail(trialRecords).Records()
+	}
+	var tried, matches uint64
+	for rec, err := range trial {
+		if tried++; err != nil || tried > trialRecords || matches >= r.Take.n {
+			break // the query itself reports err
+		}
+		ok := r.Grep == nil || r.Grep.matcher.Selects(rec.Data)
+		if ok && r.Filter != nil {
+			ok, err = r.Filter.Match(rec.Data)
+		}
+		if ok && err == nil {
+			matches++
+		}
+	}
+	return matches >= r.Take.n
 }
 
 // neededWords returns the words that every result has, apart from its context.
@@ -84,10 +130,8 @@ func (in *input) parts(s reader.Span) (parts []part) {
 // wordsUnusable returns the reason why the query cannot skip blocks by their words, or "".
 func (in *input) wordsUnusable() string {
 	switch r := in.run; {
-	case !r.matches():
-		return "the query has no filter or pattern"
 	case r.words() == nil:
-		return "the filter or pattern requires no whole word"
+		return noWords
 	case r.Take.kind == takeFraction:
 		return "a fraction is chosen by offset"
 	case in.byteRanges != nil:
@@ -95,7 +139,7 @@ func (in *input) wordsUnusable() string {
 	case r.Context != nil && (r.merged || r.timed() || r.Filter != nil && r.Grep != nil):
 		return "context records can be far from their match"
 	case r.merged && in.index.OtherTimeField, in.sequential() && !in.timesIndexed():
-		return "the index lacks the timestamps that the query uses"
+		return "it lacks the timestamps that the query uses"
 	}
 	return ""
 }

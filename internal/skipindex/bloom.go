@@ -17,7 +17,7 @@ const (
 
 	// minRatio is the least number of bytes of lines for each byte of their filter. It keeps
 	// the index under 5% of a log with very many distinct words, at the cost of precision.
-	minRatio   = 21
+	minRatio   = 22
 	maxBuckets = maxBlockBytes / minRatio / bucketBytes
 )
 

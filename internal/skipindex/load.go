@@ -25,18 +25,15 @@ type Index struct {
 	Ignored []*Problem
 }
 
-// Load reads the search index of the files that hold a span of offsets, or returns nil if
-// the log has none. In that span it sets Block.Lacks by the result of need. For a plain
-// file, it also tells log where the blocks start, so that reads need not count lines.
-func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField string, need func() *words.Need) *Index {
-	if !exists(log) {
-		return nil
-	}
+// Load reads the search index of the files that hold a span of offsets. In that span it
+// sets Block.Lacks by need. For a plain file, it also tells log where the blocks start, so
+// that reads need not count lines. It returns nil if ctx ends or log cannot be listed.
+func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField string, need *words.Need) *Index {
 	files, err := filesOf(vfs.OS, log)
 	if err != nil {
 		return nil // reading the records reports err
 	}
-	x, wanted := new(Index), need()
+	x := new(Index)
 	for _, r := range files {
 		if r.next <= within.From || r.Base >= within.To {
 			continue
@@ -45,7 +42,7 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 			p := prober{file: s.file}
 			for i := 0; i < len(s.blocks) && err == nil; i++ {
 				if b := &s.blocks[i]; b.To > within.From && b.From < within.To {
-					b.Lacks, err = p.lacks(b, wanted)
+					b.Lacks, err = p.lacks(b, need)
 				}
 			}
 			if err == nil && r.store.Place.Bare {
@@ -75,8 +72,8 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 	return x
 }
 
-// exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
-func exists(log *reader.Log) bool {
+// Exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
+func Exists(log *reader.Log) bool {
 	if log.Remote() != nil {
 		return false
 	}

@@ -54,7 +54,7 @@ func appendTo(t testing.TB, path string, data []byte) {
 }
 
 func lookUp(t testing.TB, path, word string) *Index {
-	return Load(context.Background(), openLog(t, path), reader.Span{To: noNext}, "", func() *words.Need { return words.Template(word) })
+	return Load(context.Background(), openLog(t, path), reader.Span{To: noNext}, "", words.Template(word))
 }
 
 // candidates returns the first offsets of the blocks that may have a word.
@@ -81,5 +81,5 @@ func TestUpdateExtends(t *testing.T) {
 	require.Equal(t, []uint64{35}, candidates(lookUp(t, path, "r0038")))
 
 	require.NoError(t, Remove(openLog(t, path)))
-	require.Nil(t, lookUp(t, path, "r0038"))
+	require.False(t, Exists(openLog(t, path)))
 }
