@@ -306,7 +306,11 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
 	bulk := r.bulk && kind == match
 	if (!bulk || r.format != nil) && t.rec.ID.Offset != reader.UnknownOffset {
-		t.rec.ID.Offset += uint64(bytes.Count(t.block[t.counted:start], newline))
+		if between := t.block[t.counted:start]; len(between) == 1 {
+			t.rec.ID.Offset++ // the usual case: the newline of the previous line
+		} else {
+			t.rec.ID.Offset += uint64(bytes.Count(between, newline))
+		}
 		t.counted = end
 	}
 	t.rec.Data = t.block[start:end:end]

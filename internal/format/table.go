@@ -215,7 +215,12 @@ func (t *table) appendValue(dst, raw []byte) []byte {
 		raw = raw[1 : len(raw)-1]
 		if bytes.IndexByte(raw, '\\') >= 0 {
 			t.cell = jsonl.AppendUnescaped(t.cell[:0], raw)
-			raw = t.cell
+			return t.appendText(dst, t.cell)
+		}
+		// A string without escapes has no quotes or control characters. If it starts with a
+		// letter or digit, only a separator or a trailing space can need more than a copy.
+		if len(raw) > 0 && (raw[0] >= 'A' || raw[0]-'0' < 10) && raw[len(raw)-1] != ' ' && bytes.IndexByte(raw, t.comma) < 0 {
+			return append(dst, raw...)
 		}
 		return t.appendText(dst, raw)
 	case raw[0] == '{' || raw[0] == '[':
