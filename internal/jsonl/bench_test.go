@@ -34,6 +34,7 @@ func BenchmarkCheck(b *testing.B) {
 			check func([]byte) bool
 		}{
 			{"strict", func(d []byte) bool { return CheckStrict(d, 0) == nil }},
+			{"portable", func(d []byte) bool { _, reason := scan(d, false); return reason == "" }},
 			{"frame", func(d []byte) bool { return CheckFrame(d, 0) == nil }},
 			{"encoding-json", json.Valid},
 			{"sonic", sonicValid},

@@ -22,11 +22,20 @@ func CheckStrict(rec []byte, maxBytes int) error {
 	if err := checkSize(rec, maxBytes); err != nil {
 		return err
 	}
+	var unused [1]memberBounds
+	if vectorScan(rec, unused[:]).valid(rec) {
+		return nil
+	}
+	return checkPortable(rec)
+}
+
+// checkPortable is CheckStrict without the size limit and the vector scanner.
+func checkPortable(rec []byte) error {
 	pos, reason := scan(rec, false)
 	if reason == "" {
 		return nil
 	}
-	// A broken frame is the more useful answer, even behind bad syntax.
+	// A framing error is more useful than a syntax error, even an earlier one.
 	if err := checkFrame(rec); err != nil {
 		return err
 	}

@@ -24,17 +24,21 @@
 //
 // # Scanning
 //
-// The validating scanner reports the first invalid byte. The skipping scanner
-// ([SkipValue], [Members], [Elements]) only finds where values end, and is safe
-// on invalid input. [Field] and [Time] use it to find one value without decoding
+// The vector scanner validates a record and lists its members in the same scan;
+// see [Structure]. It needs AVX2, and the build tag purego disables it. The
+// portable scanner is its fallback and test oracle, and reports the first invalid
+// byte. The skipping scanner ([SkipValue], [Members], [Elements]) only finds where
+// values end, and is safe on invalid input.
+// [Field] and [Time] use it to find one value without decoding
 // the rest. [Compact] and [Indent] change only white space.
 //
 // [Time] and [Detect] know the fields of common loggers. To support another logger,
 // extend the tables in detect_fields.go.
 //
-// The scanners do not recurse, and validation allocates only when it fails. All
-// functions are safe for concurrent use, and none retains its arguments.
+// The scanners do not recurse, and validation normally allocates only when it
+// fails. All functions are safe for concurrent use, and none retains its arguments.
 //
 // This is the only package that imports sonic. It uses sonic to encode and
-// decode, but not to validate, because sonic accepts some invalid input.
+// decode, but not to validate, because sonic accepts some invalid input and takes
+// longer than the vector scanner.
 package jsonl

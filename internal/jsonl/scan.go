@@ -70,12 +70,10 @@ const tooDeep = "nested too deep"
 // newlines says so. The reason is empty for a good text; otherwise pos is the
 // first byte with which no good text can go on, or len(d).
 //
-// It is written by hand because nothing at hand answers the question. sonic's
-// Valid lets control bytes, bad escapes and invalid UTF-8 through and does not
-// say where a text goes wrong; with the passes that make up for it, it takes
-// 1.4 times as long for a record of 255 bytes. encoding/json takes 4 times as
-// long and knows neither this depth nor UTF-8. That it is one loop over locals,
-// not a call for each token, is worth a third of the time.
+// This is the portable scanner. No library can replace it: sonic.Valid accepts
+// control bytes, bad escapes and invalid UTF-8 and reports no position, and
+// encoding/json takes 4 times as long and does not check UTF-8. One loop over
+// local variables takes a third less time than a call for each token.
 func scan(d []byte, newlines bool) (pos int, reason string) {
 	var in nesting
 	may := wantValue

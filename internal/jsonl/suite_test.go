@@ -85,6 +85,7 @@ func checkCase(t *testing.T, name string, rec []byte) {
 		require.ErrorIs(t, err, want, name)
 	}
 	checkAgainstOracle(t, rec)
+	checkAtBoundaries(t, rec[:min(len(rec), 2000)])
 }
 
 func TestJSONTestSuite(t *testing.T) {

@@ -24,6 +24,19 @@ func Rank(c byte) int { return int(rank[c]) }
 // It scans for the byte text[at].
 func Index(data []byte, text string, at, i int) int {
 	rarest := text[at]
+	if hasVector {
+		// Testing a second byte costs little, and the farthest one is the most independent.
+		far := 0
+		if at < len(text)/2 {
+			far = len(text) - 1
+		}
+		for last := len(data) - len(text); last-i >= 64; i++ {
+			i += indexPairAVX2(&data[i+at], &data[i+far], last-i, rarest, text[far])
+			if string(data[i:i+len(text)]) == text {
+				return i
+			}
+		}
+	}
 	for i += at; i < len(data); i++ {
 		n := bytes.IndexByte(data[i:], rarest)
 		if n < 0 {

@@ -1,0 +1,7 @@
+//go:build !amd64 || purego
+
+package rare
+
+const hasVector = false
+
+func indexPairAVX2(_, _ *byte, _ int, _, _ byte) int { return 0 }
