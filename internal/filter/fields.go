@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"strings"
 	"time"
 
@@ -19,6 +18,8 @@ type Fields struct {
 	texts []string
 	met   []bool // for each field, whether any record had it
 	unmet int    // the number of fields that no record had
+
+	structure jsonl.Structure
 }
 
 // take holds the slots of a field read as a key and as a path, or -1. The key wins.
@@ -64,8 +65,8 @@ func (f *Fields) slot(path []step) int {
 // validates rec unless checked is set. The values are valid until the next call.
 func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 	rec = jsonl.SkipBOM(rec)
-	if !checked {
-		if err := jsonl.CheckStrict(rec, -1); err != nil {
+	if f.structure.Reset(); !checked {
+		if err := f.structure.Check(rec); err != nil {
 			return nil, err
 		}
 	}
@@ -73,8 +74,7 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 		return nil, nil
 	}
 	clear(f.doc.slots)
-	f.doc.plain = bytes.IndexByte(rec, '\\') < 0
-	if !f.doc.read(&f.tree, rec) {
+	if !f.doc.read(&f.tree, rec, &f.structure) {
 		return nil, broken(rec)
 	}
 	for i, t := range f.takes {

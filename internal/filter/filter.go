@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"errors"
 	"time"
 
@@ -44,21 +43,24 @@ func (f *Filter) String() string { return f.text }
 // Match reports whether line matches the filter. line has no newline and is not
 // modified. If it is not one JSON value, Match returns an error, usually a
 // [*jsonl.SyntaxError].
-func (f *Filter) Match(line []byte) (bool, error) {
-	line = jsonl.SkipBOM(line)
-	if err := jsonl.CheckStrict(line, -1); err != nil {
-		return false, err
-	}
-	return f.MatchChecked(line)
-}
+func (f *Filter) Match(line []byte) (bool, error) { return f.match(line, false, nil) }
 
 // MatchChecked is Match for a line that is known to be valid JSON. It reports
 // invalid JSON only in the part of the line that it reads.
-func (f *Filter) MatchChecked(line []byte) (bool, error) {
+func (f *Filter) MatchChecked(line []byte) (bool, error) { return f.match(line, true, nil) }
+
+func (f *Filter) match(line []byte, checked bool, notes *Notes) (bool, error) {
+	line = jsonl.SkipBOM(line)
+	var structure jsonl.Structure
+	if !checked {
+		if err := structure.Check(line); err != nil {
+			return false, err
+		}
+	}
 	if !f.May(line) {
 		return false, nil
 	}
-	return f.decide(jsonl.SkipBOM(line), bytes.IndexByte(line, '\\') < 0, nil)
+	return f.decide(line, &structure, notes)
 }
 
 // errBroken means that the skipping scanner rejected a valid line, which is a
@@ -68,17 +70,17 @@ var errBroken = errors.New("record cannot be read")
 // inlineSlots is how many paths a filter may have before matching allocates.
 const inlineSlots = 8
 
-// decide evaluates the filter on line. plain means that line has no backslash. If
-// notes is not nil, it receives the doubts that decided the result.
-func (f *Filter) decide(line []byte, plain bool, notes *Notes) (bool, error) {
+// decide evaluates the filter on line. If notes is not nil, it receives the doubts that
+// decided the result.
+func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bool, error) {
 	var inline [inlineSlots + 1][]byte
 	slots := inline[:]
 	if f.slots > inlineSlots {
 		slots = make([][]byte, f.slots+1)
 	}
 	slots[len(slots)-1] = line
-	d := doc{slots: slots, plain: plain}
-	if f.slots > 0 && !d.read(&f.tree, line) {
+	d := doc{slots: slots}
+	if f.slots > 0 && !d.read(&f.tree, line, scanned) {
 		return false, broken(line)
 	}
 	ok := f.root.eval(&d)

@@ -24,34 +24,38 @@ var powers = func() (p [20]uint64) {
 	return p
 }()
 
-// parseNumber reads a JSON number without exponent and of at most 19 digits.
-func parseNumber(raw []byte) (n number, ok bool) {
-	i := 0
-	if len(raw) > 0 && raw[0] == '-' {
-		n.negative, i = true, 1
+// parseNumber reads a JSON number without an exponent and of at most 19 digits.
+func parseNumber(raw []byte) (_ number, ok bool) {
+	n, length := leadingNumber(raw)
+	return n, length > 0 && length == len(raw)
+}
+
+// leadingNumber is parseNumber for the start of text. The length is 0 if it fails.
+func leadingNumber(text []byte) (n number, length int) {
+	first := 0
+	if len(text) > 0 && text[0] == '-' {
+		first = 1
 	}
-	if len(raw)-i > 19 || len(raw)-i > 1 && raw[i] == '0' && raw[i+1] != '.' {
-		return n, false
+	i, point := first, -1
+	for ; i < len(text); i++ {
+		if c := text[i]; c-'0' <= 9 {
+			n.mantissa = n.mantissa*10 + uint64(c-'0')
+		} else if c == '.' && point < 0 {
+			point = i
+		} else if c|0x20 == 'e' {
+			return n, 0
+		} else {
+			break
+		}
 	}
-	point := -1
-	for j := i; j < len(raw); j++ {
-		c := raw[j]
-		if c == '.' && point < 0 {
-			point = j
-			continue
-		}
-		if c < '0' || c > '9' {
-			return n, false
-		}
-		n.mantissa = n.mantissa*10 + uint64(c-'0')
+	if i == first || i-first > 19 || i-first > 1 && text[first] == '0' && point != first+1 {
+		return n, 0
 	}
 	if point >= 0 {
-		n.scale = len(raw) - point - 1
+		n.scale = i - point - 1
 	}
-	if n.mantissa == 0 {
-		n.negative = false // -0 is 0
-	}
-	return n, len(raw) > i
+	n.negative = first == 1 && n.mantissa != 0 // -0 is 0
+	return n, i
 }
 
 func (n number) compare(m number) int {

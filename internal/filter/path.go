@@ -129,20 +129,11 @@ func quotedKey(key string) string {
 	return ""
 }
 
-// named returns the child for an unescaped key, or nil.
-func (n *node) named(key []byte) *node {
+// occursIn reports whether text may contain a key of n. plain reports that text has no escapes.
+func (n *node) occursIn(text []byte, plain bool) bool {
 	for i := range n.keys {
-		if c := &n.keys[i]; string(key) == c.key {
-			return c.node
-		}
-	}
-	return nil
-}
-
-// occursIn reports whether text, which has no escapes, may contain a key of n.
-func (n *node) occursIn(text []byte) bool {
-	for i := range n.keys {
-		if key := &n.keys[i].quoted; key.text != "" && key.index(text, 0) < len(text) {
+		key := &n.keys[i].quoted
+		if key.text != "" && key.index(text, 0) < len(text) || !plain && (key.text == "" || key.indexEscape(text, 0) < len(text)) {
 			return true
 		}
 	}

@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"slices"
 
 	"example.com/jlq/internal/jsonl"
@@ -9,7 +8,8 @@ import (
 
 // The prefilter rejects lines without parsing them. A line that matches .level ==
 // "error" contains the required literal "error", with its quotes, unless it uses
-// escapes. So a line with neither that literal nor a backslash cannot match.
+// escapes for its letters. So a line with neither that literal nor such an escape
+// cannot match.
 //
 // For .amount > 990 the required literal is the key "amount", and one occurrence
 // must be followed by a value that satisfies the condition. Nesting and duplicate
@@ -21,9 +21,8 @@ const maxLiterals = 4
 // literal is a required literal. If leaf is set, text is a quoted key, and the value
 // after it must satisfy leaf.
 type literal struct {
-	text string
+	anchored
 	leaf *expr
-	key  anchored // text, if leaf is set
 }
 
 // May reports whether line passes the prefilter. If it does not, it cannot match.
@@ -33,21 +32,21 @@ func (f *Filter) May(line []byte) bool {
 	}
 	for i := range f.required {
 		// Checking a key's values would cost as much as parsing the line.
-		if n := &f.required[i]; n.leaf != nil || bytes.Contains(line, []byte(n.text)) {
+		if n := &f.required[i]; n.leaf != nil || n.occursIn(line) {
 			return true
 		}
 	}
-	return bytes.IndexByte(line, '\\') >= 0
+	return false
 }
 
-// next returns the first occurrence at or after at, or len(block). It may be
-// wrong about lines with a backslash, which are always parsed.
+// next returns the first occurrence at or after at, or len(block). It does not find
+// an occurrence that is spelled with escapes.
 func (n *literal) next(block []byte, at int) int {
 	if n.leaf == nil {
-		return orEnd(bytes.Index(block[at:], []byte(n.text)), at, block)
+		return n.index(block, at)
 	}
 	for {
-		at = n.key.index(block, at)
+		at = n.index(block, at)
 		if at == len(block) || n.valueMayMatch(block, at+len(n.text)) {
 			return at
 		}
@@ -66,14 +65,19 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 	if i == len(block) || block[i] == '{' || block[i] == '[' || !jsonl.BeginsValue(block[i]) {
 		return true
 	}
-	d := doc{plain: true}
+	if e := n.leaf; e.op.orders() && e.right.small && e.left.convert == asIs {
+		if value, length := leadingNumber(block[i:]); length > 0 {
+			return e.op.holds(value.compare(e.right.number))
+		}
+	}
+	var d doc
 	end := jsonl.SkipValue(block, i)
 	// A Watch must see "500" where the filter expects 500.
 	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts[stringAsNumber] != 0
 }
 
-// requiredLiterals returns literals of which every matching line without a
-// backslash contains at least one. It returns nil if there is no such set.
+// requiredLiterals returns literals of which every matching line contains
+// at least one, possibly with escapes. It returns nil if there is no such set.
 func (e *expr) requiredLiterals() (set []literal) {
 	switch e.op {
 	case opAnd:
@@ -118,7 +122,7 @@ func (e *expr) requiredKey() []literal {
 	if key == "" || e.test(new(doc), nil, e.right.raw) {
 		return nil
 	}
-	return []literal{{text: key, leaf: e, key: anchor(key)}}
+	return []literal{{anchor(key), e}}
 }
 
 // requiredLiterals returns what a line must contain for a field to equal o.
@@ -129,9 +133,9 @@ func (o *operand) requiredLiterals() []literal {
 	case o.kind == kindString:
 		return unescapedLiteral(`"`, o.text, `"`)
 	case o.kind == kindTrue:
-		return []literal{{text: "true"}}
+		return []literal{{anchored: anchor("true")}}
 	case o.kind == kindFalse:
-		return []literal{{text: "false"}}
+		return []literal{{anchored: anchor("false")}}
 	}
 	return nil // a number has many encodings, and a missing field equals null
 }
@@ -147,7 +151,7 @@ func unescapedLiteral(before, text, after string) []literal {
 	}
 	// A lone surrogate also decodes to U+FFFD, but it is written as an escape.
 	if all := before + text + after; len(all) > 1 {
-		return []literal{{text: all}}
+		return []literal{{anchored: anchor(all)}}
 	}
 	return nil
 }

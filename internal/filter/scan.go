@@ -17,11 +17,12 @@ func (f *Filter) Scan(block []byte, checked bool, yield func(start, end int, err
 }
 
 func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
-	next := prefilter{required: f.required, block: block, escape: -1}
+	next := prefilter{required: f.required, block: block}
 	for i := range next.at {
-		next.at[i] = -1
+		next.at[i], next.escape[i] = -1, -1
 	}
 	var tally rare.Tally
+	var structure jsonl.Structure
 	usePrefilter := f.required != nil
 	for at := 0; at < len(block); {
 		start, hit := at, at
@@ -39,7 +40,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 		var ok bool
 		var err error
 		if !checked {
-			err = jsonl.CheckStrict(line, -1)
+			err = structure.Check(line)
 		}
 		if hit > end {
 			tally.Add(end+1-at, 0)
@@ -48,7 +49,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 				notes.position = start
 			}
 			if ok = f.root.op == opTrue; !ok {
-				ok, err = f.decide(line, next.backslash(start) >= end, notes)
+				ok, err = f.decide(line, &structure, notes)
 			}
 		}
 		if (ok || err != nil) && !yield(start, end, err) {
@@ -58,34 +59,29 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 	}
 }
 
-// prefilter finds the next required literal or backslash in a block. It caches
-// the next occurrence of each, so that it scans the block once per literal.
+// prefilter finds the next required literal in a block. It caches the next occurrence
+// of each, so that it scans the block once per literal.
 type prefilter struct {
 	required []literal
 	block    []byte
-	at       [maxLiterals]int // next occurrence of each literal
-	escape   int              // the next backslash
+	at       [maxLiterals]int // the next occurrence of each literal
+	escape   [maxLiterals]int // the next escape that may be part of one
 }
 
 // from returns the first occurrence at or after at, or the length of the block.
 // at must not decrease between calls.
 func (f *prefilter) from(at int) int {
-	nearest := f.backslash(at)
+	nearest := len(f.block)
 	for i := range f.required {
 		if f.at[i] < at {
 			f.at[i] = f.required[i].next(f.block, at)
 		}
-		nearest = min(nearest, f.at[i])
+		if f.escape[i] < at {
+			f.escape[i] = f.required[i].indexEscape(f.block, at)
+		}
+		nearest = min(nearest, f.at[i], f.escape[i])
 	}
 	return nearest
-}
-
-// backslash is like from, but finds only backslashes.
-func (f *prefilter) backslash(at int) int {
-	if f.escape < at {
-		f.escape = orEnd(bytes.IndexByte(f.block[at:], '\\'), at, f.block)
-	}
-	return f.escape
 }
 
 // orEnd converts the result i of a search in block[at:] to a position in block.

@@ -30,7 +30,7 @@ func TestScanNumbers(t *testing.T) {
 	for _, c := range []struct {
 		checked bool
 		bad     []int
-	}{{true, []int{3, 5}}, {false, []int{2, 3, 5}}} {
+	}{{true, []int{3}}, {false, []int{2, 3, 5}}} {
 		out, matched, bad := f.Select([]byte("x"), nil, []byte(block), c.checked)
 		require.Equal(t, "x{\"s\":\"wanted\"}\n{\"s\":\"wan\\u0074ed\"}\n", string(out))
 		require.Equal(t, 2, matched)
@@ -54,6 +54,30 @@ func TestScanAllocatesNothing(t *testing.T) {
 					t.Error(expr, matched, bad)
 				}
 			}), expr)
+		}
+	}
+}
+
+// The prefilter passes over most escapes, but not one that spells part of a literal or a key.
+func TestScanFindsEverySpelling(t *testing.T) {
+	const other = `{"pad":"\u003c\u00e8\n\"k\":\\u006b and enough text for vector instructions to be used"}` + "\n"
+	for expr, lines := range map[string][]string{
+		`.k == "a/b"`:        {`{"k":"a\/b"}`, `{"k":"a\u002Fb"}`, `{"\u006b":"a/b"}`},
+		`.k == "<z>"`:        {`{"k":"\u003Cz>"}`, `{"k":"<\u007a>"}`},
+		`contains(.k, "é😀")`: {`{"k":"\u00E9😀"}`, `{"k":"é\ud83d\ude00"}`},
+		`.k == "\ufffd"`:     {`{"k":"\ud800"}`},
+		`.k > 5`:             {`{"\u006B":6}`, `{"k":1,"a":"\n","\u006b":6}`, `{"k":0.6e1}`, `{"k":"\n"}`},
+		`."\n" > 5`:          {`{"\n":1,"a":0,"\u000a":6}`},
+	} {
+		for _, line := range lines {
+			for _, checked := range []bool{false, true} {
+				out, _, bad := compile(t, expr).Select(nil, nil, []byte(other+line+"\n"+other), checked)
+				require.Empty(t, bad)
+				require.Equal(t, line+"\n", string(out), expr)
+				ok, err := compile(t, expr).MatchChecked([]byte(line))
+				require.NoError(t, err)
+				require.True(t, ok, "%s on %s", expr, line)
+			}
 		}
 	}
 }

@@ -23,13 +23,27 @@ func (d *doc) line() []byte { return d.slots[len(d.slots)-1] }
 
 // read extracts the values of all paths from line. It returns false if the part
 // that it scanned is malformed.
-func (d *doc) read(root *node, line []byte) bool {
+func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
+	if d.plain = scanned.Plain(line); scanned.Len() > 0 && !root.wanted {
+		for i := range scanned.Len() {
+			c := d.child(root, scanned.Key(line, i))
+			if c == nil {
+				continue
+			}
+			if start, end := scanned.Value(line, i); len(c.keys)+len(c.indexes) == 0 {
+				d.slots[c.slot] = line[start:end:end]
+			} else if d.forget(c); d.value(c, line, start) < 0 {
+				return false
+			}
+		}
+		return true
+	}
 	i := jsonl.SkipSpace(line, 0)
 	if i == len(line) || !jsonl.BeginsValue(line[i]) {
 		return false
 	}
 	if len(root.keys) > 0 && !root.wanted && line[i] == '{' {
-		i = d.object(root, line, i, d.plain)
+		i = d.object(root, line, i, true)
 	} else {
 		i = d.value(root, line, i)
 	}
@@ -51,6 +65,19 @@ func (d *doc) value(n *node, line []byte, i int) (end int) {
 		d.slots[n.slot] = line[i:end:end]
 	}
 	return end
+}
+
+// child returns the child of n for a key that may have escapes, or nil.
+func (d *doc) child(n *node, key []byte) *node {
+	if !d.plain && slices.Contains(key, '\\') {
+		key = jsonl.AppendUnescaped(make([]byte, 0, 64), key)
+	}
+	for i := range n.keys {
+		if c := &n.keys[i]; string(key) == c.key {
+			return c.node
+		}
+	}
+	return nil
 }
 
 // forget clears the values under n, which a duplicate key replaces.
@@ -82,11 +109,7 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 		if start >= len(line) || line[colon] != ':' || !jsonl.BeginsValue(line[start]) {
 			return -1
 		}
-		key := line[i+1 : end-1]
-		if !d.plain && slices.Contains(key, '\\') {
-			key = jsonl.AppendUnescaped(make([]byte, 0, 64), key)
-		}
-		c := n.named(key)
+		c := d.child(n, line[i+1:end-1])
 		switch {
 		case c != nil:
 			found++
@@ -105,7 +128,7 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 		case line[i] == '}':
 			return i + 1
 		case c != nil && mayStop && found >= n.expected && len(line)-i > searchBytes*(len(n.keys)-1):
-			if !n.occursIn(line[i:]) {
+			if !n.occursIn(line[i:], d.plain) {
 				return len(line)
 			}
 			mayStop = len(n.keys) == 1 // repeating the search for an absent key could take quadratic time

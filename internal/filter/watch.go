@@ -91,11 +91,6 @@ func (w *Watch) Scan(block []byte, checked bool, notes *Notes, yield func(start,
 // Match is [Filter.Match] or, if checked is set, [Filter.MatchChecked]. It adds its
 // findings to notes. If notes is nil, it observes them at once.
 func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
-	if line = jsonl.SkipBOM(line); !checked {
-		if err := jsonl.CheckStrict(line, -1); err != nil {
-			return false, err
-		}
-	}
 	if notes == nil {
 		notes = &Notes{known: *w.known.Load()}
 		defer w.Observe(notes)
@@ -103,12 +98,9 @@ func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
 		notes.known.add(w.known.Load())
 	}
 	if notes.known[present] != w.all {
-		w.findFields(line, notes)
+		w.findFields(jsonl.SkipBOM(line), notes)
 	}
-	if !w.filter.May(line) {
-		return false, nil
-	}
-	return w.filter.decide(line, bytes.IndexByte(line, '\\') < 0, notes)
+	return w.filter.match(line, checked, notes)
 }
 
 // findFields searches block for the fields that no record had so far. The filter's own
@@ -121,7 +113,7 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 			continue
 		}
 		found := len(block)
-		if field.mayOccur(block) {
+		if field.word.text == "" || field.word.occursIn(block) {
 			probe.Scan(block, true, func(start, end int, err error) bool {
 				line := jsonl.SkipBOM(block[start:end])
 				if err != nil || jsonl.CheckStrict(line, -1) != nil {
@@ -141,24 +133,6 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 			notes.add(note{position: start, sample: bytes.Clone(line)})
 		}
 		start = end + 1
-	}
-}
-
-// mayOccur reports whether block may contain the field. Unlike the prefilter, it is not
-// defeated by escapes such as \n, \" and \u00e9, which cannot be part of an ASCII word.
-func (f *field) mayOccur(block []byte) bool {
-	if f.word.text == "" || f.word.index(block, 0) < len(block) {
-		return true
-	}
-	for {
-		_, rest, ok := bytes.Cut(block, []byte(`\u00`))
-		if !ok || len(rest) < 2 {
-			return false
-		}
-		if rest[0] == '3' && rest[1] <= '9' || '4' <= rest[0] && rest[0] <= '7' {
-			return true
-		}
-		block = rest
 	}
 }
 
