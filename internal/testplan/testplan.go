@@ -1,5 +1,5 @@
 // Package testplan decides how much of an expensive test runs, and with which
-// seed. A plain go test runs a sample; .ci/run runs everything.
+// seed. A plain go test runs a sample; .ci/run runs nearly everything.
 //
 // Two environment variables control it:
 //
