@@ -3,6 +3,7 @@ package grep
 import (
 	"bytes"
 	"iter"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/rare"
 )
@@ -141,8 +142,11 @@ func (s *search) walk(block []byte, at int) (start, end int) {
 }
 
 func (s *search) matches(line []byte) bool {
-	if s.m.set != nil {
-		scan := setScan{set: s.m.set, text: s.fold(line)}
+	if set := s.m.set; set != nil {
+		if set.line && len(line) > utf8.UTFMax*set.longest {
+			return false // too long even if folding shortens every character
+		}
+		scan := setScan{set: set, text: s.fold(line)}
 		start, _ := scan.next(0)
 		return start >= 0
 	}

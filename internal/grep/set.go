@@ -12,11 +12,12 @@ import (
 // literalSet matches patterns that are all literal strings. It gives the results
 // of their alternation without compiling one. A gramFilter proposes positions, and
 // a binary search verifies each, so the cost barely depends on the number of
-// patterns.
+// patterns. At worst, in repetitive text, every position costs a binary search.
 type literalSet struct {
 	members []member      // sorted by text, without duplicates
 	filters []*gramFilter // by length of member; nil if every position is a candidate
 	folder  folder        // nil unless case is ignored
+	longest int           // bytes in the longest member
 	word    bool
 	line    bool
 }
@@ -83,6 +84,7 @@ func newLiteralSet(texts []string, fold bool, opts *Options) *literalSet {
 			parent = members[parent].parent
 		}
 		members[i].parent = parent
+		set.longest = max(set.longest, len(members[i].text))
 	}
 	set.members = members
 	// The empty string has no grams, and a whole line has only one position.
