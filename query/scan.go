@@ -314,6 +314,10 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.counted = end
 	}
 	t.rec.Data = t.block[start:end:end]
+	if r.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
+		// Growing step by step would leave garbage of several times the final size.
+		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
+	}
 	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
 	if t.rec.Position = -1; first {
 		t.rec.Position = 0 // a format drops the byte order mark there
