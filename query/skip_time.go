@@ -54,8 +54,8 @@ func (in *input) between() ([]reader.Span, error) {
 			}
 		}
 	}
-	// A single pass would fail at an unreadable record even if it is outside the range.
-	if mixed > maxMixed && r.canTestEachRecord() && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
+	// A single pass meets bad records that lie outside the range or before the Last ones.
+	if mixed > maxMixed && r.canTestEachRecord() && r.Take.kind != takeLast && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
 		return nil, errSequential
 	}
 

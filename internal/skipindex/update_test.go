@@ -3,13 +3,21 @@ package skipindex
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/internal/words"
 	"example.com/jlq/reader"
 )
@@ -82,4 +90,138 @@ func TestUpdateExtends(t *testing.T) {
 
 	require.NoError(t, Remove(openLog(t, path)))
 	require.False(t, Exists(openLog(t, path)))
+}
+
+// TestCrash covers the crash table in docs/format.md.
+func TestCrash(t *testing.T) {
+	const path = "/app.jsonl"
+	ctx := context.Background()
+	write := func(fsys vfs.FS, truncate bool, data []byte) {
+		f, err := fsys.Open(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+		require.NoError(t, err)
+		if truncate {
+			require.NoError(t, f.Truncate(0))
+		}
+		_, err = f.Write(data)
+		require.NoError(t, errors.Join(err, f.Sync(), f.Close(), fsys.SyncDir("/")))
+	}
+	run := func(logFS, fsys vfs.FS) (Report, error) {
+		log, err := reader.Open(path, &reader.Options{FS: logFS})
+		require.NoError(t, err)
+		defer log.Close()
+		return Update(ctx, log, &Options{FS: fsys, BlockBytes: testBlockBytes, Workers: 1})
+	}
+	for _, name := range []string{"create", "extend", "rebuild"} {
+		t.Run(name, func(t *testing.T) {
+			for step, done := 1, false; !done; step++ {
+				mem := vfstest.NewMem()
+				if name != "create" {
+					write(mem, false, lines(100, 125))
+					_, err := run(mem, mem)
+					require.NoError(t, errors.Join(err, mem.SyncDir("/")))
+				}
+				write(mem, name == "rebuild", lines(0, 30))
+				_, err := run(mem, vfstest.NewFault(mem, vfstest.CrashAt(step)))
+				done = err == nil
+				for loss := vfstest.DataLost; loss <= vfstest.DataSubset; loss++ {
+					after := mem.Crash(vfstest.CrashConfig{Data: loss, Names: vfstest.NamesSubset, Seed: uint64(step)})
+					r := recordsFile{segment.BarePair(path), segment.Place{Path: path, Bare: true}.Store(after), noNext}
+					_ = r.read(func(s *opened) error { // the sidecar may be missing or rejected, but not wrong
+						require.NoError(t, s.verify(ctx, true), "step %d, loss %d", step, loss)
+						return nil
+					})
+					report, err := run(after, after)
+					if err != nil && loss == vfstest.DataGarbage {
+						require.ErrorContains(t, err, "not a search index")
+						continue
+					}
+					require.NoError(t, err, "step %d, loss %d", step, loss)
+					info, err := after.Stat(path)
+					require.NoError(t, err)
+					require.Equal(t, info.Size, report.Covered)
+					require.NoError(t, r.read(func(s *opened) error { return s.verify(ctx, true) }))
+				}
+			}
+		})
+	}
+}
+
+func TestConcurrentUpdates(t *testing.T) {
+	path := indexedFile(t, 5)
+	require.NoError(t, os.WriteFile(path, lines(1000, 1500), 0o644))
+	var added atomic.Uint64
+	var all sync.WaitGroup
+	errs := make([]error, 4)
+	for i := range errs {
+		log := openLog(t, path)
+		all.Go(func() {
+			var report Report
+			report, errs[i] = Update(t.Context(), log, &Options{BlockBytes: testBlockBytes})
+			added.Add(report.Added)
+		})
+	}
+	all.Wait()
+	require.NoError(t, errors.Join(errs...))
+	require.EqualValues(t, 500, added.Load())
+	require.Empty(t, check(t, path).Wrong)
+}
+
+func TestShortBlocksAreMerged(t *testing.T) {
+	path := indexedFile(t, 1)
+	var report Report
+	for n := 1; report.Rebuilt == ""; n++ {
+		require.Less(t, n, 200)
+		appendTo(t, path, lines(n, n+1))
+		report = update(t, path, Options{})
+	}
+	require.EqualValues(t, (report.Records+9)/10, report.Blocks)
+}
+
+func TestLongLines(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	long := func(n int) string { return `"` + strings.Repeat("x", n-2) + "\"\n" }
+	require.NoError(t, os.WriteFile(path, []byte("1\n"+long(2<<20)+long(maxBlockBytes+5)+"2\n"), 0o644))
+	_, err := Update(t.Context(), openLog(t, path), nil)
+	require.NoError(t, err)
+	var got []string
+	for _, b := range lookUp(t, path, "y").Blocks {
+		got = append(got, fmt.Sprint(b.From, b.To, b.Longest, b.Flags&Opaque != 0))
+	}
+	require.Equal(t, []string{"0 1 1 false", "1 2 2097152 false", "2 3 4194309 true", "3 4 1 false"}, got)
+	require.Empty(t, check(t, path).Wrong)
+}
+
+func TestSizeIsBounded(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	var data []byte
+	for i := range 50_000 {
+		data = fmt.Appendf(data, "[%d]\n", i)
+	}
+	require.NoError(t, os.WriteFile(path, data, 0o644))
+	report, err := Update(t.Context(), openLog(t, path), nil)
+	require.NoError(t, err)
+	require.Less(t, report.Bytes, report.Covered/20)
+}
+
+func TestPermissionsFollowTheRecords(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("no permission bits")
+	}
+	path := indexedFile(t, 5)
+	require.NoError(t, os.Chmod(path, 0o400))
+	require.Contains(t, update(t, path, Options{}).Rebuilt, "permissions")
+	info, err := os.Stat(path + Suffix)
+	require.NoError(t, err)
+	require.EqualValues(t, 0o600, info.Mode().Perm())
+}
+
+func TestOtherFileIsKept(t *testing.T) {
+	path := indexedFile(t, 5)
+	require.NoError(t, os.WriteFile(path+Suffix, []byte("my notes\n"), 0o644))
+	_, err := Update(t.Context(), openLog(t, path), nil)
+	require.ErrorContains(t, err, "not a search index")
+	require.ErrorContains(t, Remove(openLog(t, path)), "not a search index")
+	data, err := os.ReadFile(path + Suffix)
+	require.NoError(t, err)
+	require.Equal(t, "my notes\n", string(data))
 }

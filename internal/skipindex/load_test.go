@@ -1,0 +1,121 @@
+package skipindex
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/words"
+)
+
+func check(t testing.TB, path string) Status {
+	status, err := Check(t.Context(), openLog(t, path))
+	require.NoError(t, err)
+	return status
+}
+
+func TestStale(t *testing.T) {
+	edited := bytes.Replace(lines(0, 30), []byte("r0003"), []byte("x0003"), 1)
+	for name, c := range map[string]struct {
+		data   []byte
+		rename bool
+		want   error // nil if only Check notices
+	}{
+		"truncated":                 {lines(0, 20), false, errShorter},
+		"truncated and refilled":    {lines(100, 140), false, errModified},
+		"tail lost and rewritten":   {append(lines(0, 25), lines(100, 110)...), false, errModified},
+		"line inserted":             {append(lines(99, 100), lines(0, 30)...), false, errModified},
+		"edited":                    {edited, false, errModified},
+		"saved by an editor":        {edited, true, errModified},
+		"saved and then appended":   {append(bytes.Clone(edited), lines(30, 31)...), true, errReplaced},
+		"patched and then appended": {append(bytes.Clone(edited), lines(30, 31)...), false, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := indexedFile(t, 30)
+			if c.rename {
+				require.NoError(t, os.WriteFile(path+".new", c.data, 0o644))
+				require.NoError(t, os.Rename(path+".new", path))
+			} else {
+				require.NoError(t, os.WriteFile(path, c.data, 0o644))
+			}
+			require.NoError(t, os.Chtimes(path, time.Time{}, time.Now().Add(time.Hour))) // the clock of files is coarse
+			if x := lookUp(t, path, "x0003"); c.want != nil {
+				require.Equal(t, &Index{Uncovered: int64(len(c.data)), Ignored: []*Problem{{path + Suffix, c.want}}}, x)
+			}
+			require.Len(t, check(t, path).Wrong, 1)
+			require.NotEmpty(t, update(t, path, Options{Verify: c.want == nil}).Rebuilt)
+			status := check(t, path)
+			require.Equal(t, Status{Report: status.Report}, status)
+		})
+	}
+}
+
+func TestDamageNeverHidesAWord(t *testing.T) {
+	path := indexedFile(t, 20)
+	sound, err := os.ReadFile(path + Suffix)
+	require.NoError(t, err)
+	for i := len(magic); i < len(sound); i += 7 {
+		flipped := bytes.Clone(sound)
+		flipped[i] ^= 0xff
+		for _, damaged := range [][]byte{flipped, sound[:i]} {
+			require.NoError(t, os.WriteFile(path+Suffix, damaged, 0o644))
+			x := lookUp(t, path, "r0013")
+			require.Empty(t, x.Blocks, "byte %d", i)
+			require.ErrorIs(t, x.Ignored[0], errDamaged)
+		}
+	}
+	require.Equal(t, errDamaged.Error(), update(t, path, Options{}).Rebuilt)
+}
+
+var updateGolden = flag.Bool("update", false, "rewrite the golden sidecar")
+
+// TestGolden fails if the same records give another sidecar. Such a change needs a new
+// version, because old sidecars would hide records.
+func TestGolden(t *testing.T) {
+	const golden = "../../testdata/search-v1/app.jsonl"
+	records, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, records, 0o644))
+	update(t, path, Options{})
+	got, err := os.ReadFile(path + Suffix)
+	require.NoError(t, err)
+	clear(got[12:16]) // the version of Unicode
+	clear(got[32:48]) // the time and inode of the copy
+	seal(got[:headerBytes], 0)
+	if *updateGolden {
+		require.NoError(t, os.WriteFile(golden+Suffix, got, 0o644))
+	}
+	want, err := os.ReadFile(golden + Suffix)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+}
+
+func FuzzSidecar(f *testing.F) {
+	data, err := os.ReadFile(indexedFile(f, 25) + Suffix)
+	require.NoError(f, err)
+	f.Add(data)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) >= headerBytes+entryBytes { // lets mutations get past the checksums
+			seal(data[:headerBytes], 0)
+			seal(data[headerBytes:][:entryBytes], 0)
+		}
+		file := bytes.NewReader(data)
+		head, err := readHeader(file)
+		if err != nil {
+			return
+		}
+		blocks, _ := readBlocks(file, head, 0)
+		for i := range blocks {
+			p := prober{file: file}
+			lacks, err := p.lacks(&blocks[i], words.Template("a b c d e f g h"))
+			require.False(t, lacks && err != nil)
+			require.Less(t, blocks[i].From, blocks[i].To)
+		}
+	})
+}
