@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +61,12 @@ func TestLiteralTexts(t *testing.T) {
 		require.Nil(t, literalTexts([]string{"a", pattern}, false, false), pattern)
 	}
 	require.Nil(t, literalTexts([]string{`(?-i)a`}, false, true))
+}
+
+func TestWordsOfTooManyPatterns(t *testing.T) {
+	ids, opts := slices.Repeat([]string{"id1"}, maxWordPatterns+1), Options{Fixed: true, Word: true}
+	require.NotNil(t, Words(ids[1:], opts))
+	require.Nil(t, Words(ids, opts))
 }
 
 // idFormats format a number as an ID.

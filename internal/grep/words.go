@@ -6,6 +6,10 @@ import (
 	"example.com/jlq/internal/words"
 )
 
+// maxWordPatterns bounds the memory of the result of Words. With more patterns, nearly
+// every block of a search index would match one.
+const maxWordPatterns = 10_000
+
 // Words returns the words that a line has if [Compile] with the same arguments selects it.
 func Words(patterns []string, opts Options) *words.Need {
 	if opts.Invert {
@@ -24,7 +28,7 @@ func Words(patterns []string, opts Options) *words.Need {
 			default:
 				need = words.Template(words.Wildcard + pattern + words.Wildcard)
 			}
-			if need == nil {
+			if need == nil || len(choices) == maxWordPatterns {
 				return nil
 			}
 			choices = append(choices, need)
