@@ -13,6 +13,7 @@ const (
 	perLine       = 3000     // of running the DFA on one candidate line
 	perDFAByte    = 25       // of one DFA transition
 	perByteIndex  = 10       // of scanning one byte with Index
+	pairGain      = 10       // occurrences of a byte for each one that a second byte confirms
 	perGram       = 16       // of reading one gram in a gramFilter
 	perFoldByte   = 6        // of folding one byte
 )
@@ -72,6 +73,9 @@ func (t *literal) anchor(seen *[256]int, size int) (cost int) {
 		if t.anchors(i) && (best < 0 || n < best) {
 			best, t.at = n, i
 		}
+	}
+	if !t.fold && len(t.text) > 1 && rare.Paired() {
+		best /= pairGain
 	}
 	cost = perByte*size + perHit*best/16
 	if !t.fold && cost > perByteIndex*size {

@@ -20,6 +20,10 @@ var rank = func() (rank [256]uint8) {
 // Rank estimates how rare c is in logs. Higher is rarer.
 func Rank(c byte) int { return int(rank[c]) }
 
+// Paired reports whether [Index] tests a second byte with vector instructions, which
+// makes a frequent byte several times cheaper.
+func Paired() bool { return hasVector }
+
 // Index returns the first position of text in data at or after i, or len(data).
 // It scans for the byte text[at].
 func Index(data []byte, text string, at, i int) int {
