@@ -25,7 +25,7 @@ type indexCommand struct {
 func (a *app) indexCmd() *cobra.Command {
 	c := &indexCommand{app: a}
 	cmd := &cobra.Command{
-		Use:   "index [--search] LOG",
+		Use:   "index LOG",
 		Short: "index a file for access by offset, or a log for faster searches",
 		Long: `index builds FILE.index for a JSON-lines file, or adds the new lines to it. It rebuilds
 an index that does not match the file, and never changes the file itself. A last line is

@@ -27,6 +27,7 @@ sampled above 16 million records. A file without an index is scanned. A segment 
 lines are not indexed) or damaged. Its last append is the modification time of its file.
 Sizes count uncompressed bytes. If segments are compressed, "stored" is the size of the
 records on disk. For an audit log, stat shows the offsets that the checkpoint covers.
+"search" is the size of the search index, if there is one; see 'jlq help index'.
 
 For a log on a cluster, stat shows its stream, the leader, and how many of the configured
 replicas are current. Its size is what one replica stores, including the server's overhead

@@ -34,6 +34,9 @@ func statusText(s *inspect.Status, abridge bool) string {
 		if s.CompressedSegments > 0 {
 			line("stored", "%d (%s), %s", s.StoredBytes, ui.Bytes(s.StoredBytes), ui.Count(s.CompressedSegments, "compressed segment"))
 		}
+		if s.SearchBytes > 0 {
+			line("search", "index of %d bytes (%s)", s.SearchBytes, ui.Bytes(s.SearchBytes))
+		}
 	}
 	if s.Kind == inspect.KindTopic {
 		line("topic", "%s (%s)", s.Name, s.Path)

@@ -130,13 +130,21 @@ func (r *repairer) execute() error {
 			}
 		}
 		r.done, r.total, r.begun = 0, p.info.Size, true
-		// A wrong index or checksum may be the trace of an edit that the repair accepts.
-		if p.changesRecords() || p.indexReason != "" || len(p.changed) > 0 {
-			if err := segment.DiscardSearch(r.FS, p.Pair); err != nil {
-				return err
+		discardSearch := func() error {
+			// A wrong index or checksum may be the trace of an edit that the repair accepts.
+			if p.changesRecords() || p.indexReason != "" || len(p.changed) > 0 {
+				return segment.DiscardSearch(r.FS, p.Pair)
 			}
+			return nil
+		}
+		if err := discardSearch(); err != nil {
+			return err
 		}
 		if err := r.apply(p); err != nil {
+			return err
+		}
+		// The writer's lock does not stop another process from indexing the old records.
+		if err := discardSearch(); err != nil {
 			return err
 		}
 	}

@@ -37,6 +37,8 @@ type Status struct {
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
 	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
+
+	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
 }
 
@@ -96,6 +98,8 @@ type Log struct {
 	Problems   []Problem     `json:"problems,omitempty"`
 	Audit      *Audit        `json:"audit,omitempty"`  // nil unless this is an audit log
 	Stream     *Stream       `json:"stream,omitempty"` // nil unless the log is on a cluster
+
+	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
@@ -203,6 +207,7 @@ func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 		s.Records += p.Records
 		s.Bytes += p.Bytes
 		s.IndexBytes += p.IndexBytes
+		s.SearchBytes += p.SearchBytes
 	}
 	s.Compression = compressionOf(s.Partitions...)
 	return s, nil
@@ -286,6 +291,12 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 			LastAppend: appendTime(s.ModTime), State: s.State, Index: s.IndexState, File: s.Records,
 			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
 		})
+	}
+	for _, pair := range log.Files() {
+		// Queries report a search index that cannot be read, and work without it.
+		if file, err := vfs.OS.Stat(pair.Search()); err == nil {
+			l.SearchBytes += file.Size
+		}
 	}
 	l.Bytes, l.IndexBytes, l.LastAppend = totalOf(info.Segments)
 	l.Compression = compressionOf(Partition{Log: l})
