@@ -17,6 +17,7 @@ import (
 type logView struct {
 	opts    *Options
 	chosen  bool // by the records, or by the user
+	walker  walker
 	entry   jsonl.Entry
 	rawTime []byte // nil if the record has no time
 	at      time.Time
@@ -57,29 +58,27 @@ func (v *logView) look(rec *Record) {
 	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
 }
 
-// appendPairs appends the remaining fields of obj. Nested fields get names with dots.
-func (v *logView) appendPairs(obj []byte) {
-	begin := len(v.name)
-	jsonl.Members(obj, func(key, value []byte) {
-		if v.placed(value) {
-			return
-		}
-		v.name = v.name[:begin]
-		if begin > 0 {
-			v.name = append(v.name, '.')
-		}
-		v.name = jsonl.AppendUnescaped(v.name, key)
-		if value[0] == '{' && len(value) > 2 {
-			v.appendPairs(value)
-		} else {
-			v.appendPair(value)
-		}
-	})
-	v.name = v.name[:begin]
+// appendMember appends a member that has no place of its own, as name=value. v.name holds
+// the path of the enclosing object.
+func (v *logView) appendMember(key, value []byte) {
+	if v.placed(value) {
+		return
+	}
+	parent := len(v.name)
+	if parent > 0 {
+		v.name = append(v.name, '.')
+	}
+	v.name = jsonl.AppendUnescaped(v.name, key)
+	if value[0] == '{' && len(value) > 2 {
+		jsonl.Members(value, v.appendMember)
+	} else {
+		v.appendPair(value)
+	}
+	v.name = v.name[:parent]
 }
 
 func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
-	if rec.check() != nil {
+	if v.walker.load(rec) != nil {
 		return v.opts.appendShown(dst, bytes.TrimSuffix(rec.json(), []byte("\r"))), nil
 	}
 	v.look(rec)
@@ -90,8 +89,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	v.out, v.begin, v.lines = dst, len(dst), v.lines[:0]
 	v.appendHead()
 	v.appendMessage()
-	raw, _ := jsonl.Field(rec.json())
-	v.appendPairs(raw)
+	v.walker.members(v.appendMember)
 	if caller := v.entry.Caller; caller != nil {
 		v.gap()
 		v.buf = append(append(v.buf[:0], '@'), v.text(caller)...)

@@ -19,6 +19,7 @@ type table struct {
 	given   bool // the columns were asked for
 	fields  filter.Fields
 
+	walker  walker
 	visitor func(key, value []byte) // of the members of a record
 	places  map[string]int          // of the columns that are members
 	next    int                     // the column that the next member probably has
@@ -88,12 +89,12 @@ var (
 
 // learn makes columns of the members of rec.
 func (t *table) learn(rec *Record) error {
-	if err := rec.check(); err != nil {
+	if err := t.walker.load(rec); err != nil {
 		return err
 	}
 	var columns []column
 	clear(t.places)
-	whole := members(rec, func(key, _ []byte) {
+	whole := t.walker.members(func(key, _ []byte) {
 		name := string(jsonl.AppendUnescaped(nil, key))
 		if _, there := t.places[name]; !there {
 			t.places[name] = len(columns)
@@ -108,11 +109,6 @@ func (t *table) learn(rec *Record) error {
 	}
 	t.columns, t.values = columns, make([][]byte, len(columns))
 	return nil
-}
-
-func members(rec *Record, visit func(key, value []byte)) bool {
-	raw, _ := jsonl.Field(rec.json())
-	return jsonl.Members(raw, visit)
 }
 
 func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
@@ -141,12 +137,12 @@ func (t *table) find(rec *Record) ([][]byte, error) {
 	if t.given {
 		return t.fields.Find(rec.json(), rec.Checked)
 	}
-	if err := rec.check(); err != nil {
+	if err := t.walker.load(rec); err != nil {
 		return nil, err
 	}
 	clear(t.values)
 	t.next = 0
-	if !members(rec, t.visitor) {
+	if !t.walker.members(t.visitor) {
 		return nil, cmp.Or(jsonl.CheckStrict(rec.json(), -1), errNoObject)
 	}
 	if len(t.others) > 0 && !t.told {
