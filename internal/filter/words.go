@@ -115,10 +115,11 @@ func appendPlainNumber(dst, raw []byte) []byte {
 }
 
 // FinishSkipped is [Watch.Finish] for a query that skipped records by their words. It
-// reports an absent field only if the records that were read have an obvious replacement.
+// reports an absent field only if the records that were read suggest a replacement.
 func (w *Watch) FinishSkipped() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	known := w.known.Load()
-	w.report(*known, w.absences(known, false), " that was read")
+	absent := slices.DeleteFunc(w.absences(known, true), func(a absence) bool { return a.meant == nil })
+	w.report(*known, absent, " that was read")
 }
