@@ -72,9 +72,13 @@ type dataset struct {
 	records int
 }
 
-// newDataset returns records of a shape that take about as much space as n standard records.
+// newDataset returns n standard records, or half as many bytes of another shape.
+// At full size, five rounds of all shapes would take too long.
 func newDataset(f fixtures, s shape, n int) dataset {
-	return dataset{f, s, max(1, int(int64(n)*(MeanRecord+1)/int64(s.bytes)))}
+	if s.name != shapes[0].name {
+		n = max(1, int(int64(n)*int64(shapes[0].bytes)/2/int64(s.bytes)))
+	}
+	return dataset{f, s, n}
 }
 
 func (d dataset) name(form string) string {

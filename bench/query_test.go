@@ -91,7 +91,7 @@ var tasks = []task{
 	lookup,
 }
 
-// BenchmarkQuery runs whole commands on about 256 MB of each shape.
+// BenchmarkQuery runs whole commands on 256 MB of standard records and 128 MB of each other shape.
 func BenchmarkQuery(b *testing.B) {
 	f := newFixtures(b)
 	for _, s := range shapes {

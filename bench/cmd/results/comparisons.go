@@ -25,8 +25,9 @@ var roundSteps = []step{
 	{false, "Start$/^(baseline|jlq)$", "25x"},
 	{false, "(AppendBatch|AppendOne)$/^jlq-(frame|strict)$", "3x"},
 	{true, "(AppendBatch|AppendOne)$/^wlog$", "3x"},
+	{true, "SyncOne$/^raft-wal$", "3x"},
 	{false, "(SyncOne|SyncMany)$/^jlq$", "3x"},
-	{true, "(SyncOne|SyncMany)$/^(raft-wal|bbolt)$", "3x"},
+	{true, "SyncMany$/^bbolt$", "3x"},
 	{false, "Scan$/^(read|jlq)$", "5x"},
 	{false, "Random$/n/^jlq$", "5x"},
 	{true, "Random$/n/^tidwall$", "5x"},
@@ -46,7 +47,7 @@ var shapes = []string{"standard", "flat", "nested", "long"}
 
 var comparisons = []comparison{
 	{"Numeric filter, plain file", "DuckDB", "Query/*/filter", "jlq-file", "duckdb", perRun, 0.6},
-	{"Numeric filter", "DuckDB", "Query/*/filter", "jlq", "duckdb", perRun, 0.35},
+	{"Numeric filter, partition", "DuckDB", "Query/*/filter", "jlq", "duckdb", perRun, 0.35},
 	{"`count --by`", "DuckDB", "Query/*/count", "jlq", "duckdb", perRun, 0.5},
 	{"`cat -F csv`, three fields", "DuckDB CSV", "Query/*/export", "jlq-csv", "duckdb", perRun, 0.7},
 	{"`cat -F log`, all fields", "DuckDB CSV", "Query/*/export", "jlq-log", "duckdb", perRun, 2},
@@ -60,8 +61,8 @@ var comparisons = []comparison{
 	{"Random read, 10,000 records", "tidwall/wal", "Random/n=10000", "jlq", "tidwall", perRecord, 1},
 	{"Random read, 1 million", "tidwall/wal", "Random/n=1000000", "jlq", "tidwall", perRecord, 0},
 	{"Single append", "Prometheus wlog", "AppendOne", "jlq-frame", "wlog", perRecord, 1},
-	{"Batches of 100", "Prometheus wlog", "AppendBatch", "jlq-frame", "wlog", perRecord, 0},
-	{"Batches of 100, validated", "Prometheus wlog", "AppendBatch", "jlq-strict", "wlog", perRecord, 0},
+	{"Batch append", "Prometheus wlog", "AppendBatch", "jlq-frame", "wlog", perRecord, 0},
+	{"Batch append, validated", "Prometheus wlog", "AppendBatch", "jlq-strict", "wlog", perRecord, 0},
 	{"Fsync append, 1 goroutine", "raft-wal", "SyncOne", "jlq", "raft-wal", perRecord, 0},
 	{"Fsync append, 64 goroutines", "bbolt", "SyncMany", "jlq", "bbolt", perRecord, 0},
 }

@@ -28,7 +28,7 @@ Each ratio is jlq's time divided by the peer's, so **below 1 is faster**.
 
 ![The ratios of the table below, on a logarithmic scale](%s)
 
-The range covers %d rounds. The last three columns give the ratio for other shapes of record.
+Ranges cover all rounds (%d). The last three columns give the ratio for other shapes of record.
 Times in milliseconds are whole commands; the others are library calls, per record.
 
 | Work | Against | jlq | Ratio (range) | Target | Flat | Nested | Long |
@@ -58,14 +58,15 @@ Times in milliseconds are whole commands; the others are library calls, per reco
 
 	m := p.machine
 	fmt.Fprintf(&b, `
-Peak memory is the highest of all the queries and the index build. Its target is 100 MB.
+Peak memory is the highest of all the queries and the index build. Its target is 100 MB. The last row is a single run.
 
 ## Method
 
-* Commands read %s standard records of 255 bytes from the page cache, or as many bytes of flat (110 bytes), nested (480) or long (2,000) records.
+* Commands read %s standard records of 255 bytes from the page cache, or half as many bytes of flat (110 bytes), nested (480) or long (2,000) records.
 * jlq reads a partition, which was validated on append. The plain-file filter validates every line. `+"`grep -Ff`"+` also reads the plain file.
 * DuckDB and ripgrep read the plain file. DuckDB is given only the columns that it needs. Answers are compared before timing.
-* Ratios are taken within a round; the table shows their median. Appends without fsync check only the framing unless marked as validated.
+* Ratios are taken within a round; the table shows their median.
+* A batch has 100 records. Appends without fsync check only the framing unless marked as validated.
 
 The [full method](README.md) explains where the peers' work differs.
 

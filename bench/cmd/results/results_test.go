@@ -83,7 +83,7 @@ func TestMarkdown(t *testing.T) {
 	slower := strings.Replace(queryOutput, "100 ms/run 30", "120 ms/run 40", 1)
 	text := page{config: config{rounds: 2}, samples: parsed(t, adapt(output+queryOutput), adapt(output+slower))}.markdown()
 	for _, row := range []string{
-		"| Numeric filter | DuckDB | 110 ms | 0.28 (0.25–0.30) | 0.35 | | | 1.50 |",
+		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | 0.35 | | | 1.50 |",
 		"| Scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
 		"| Single append | Prometheus wlog | | not run | 1 | | | |",
 		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
@@ -101,7 +101,7 @@ func TestChart(t *testing.T) {
 		} `xml:"path"`
 	}
 	require.NoError(t, xml.Unmarshal([]byte(chart(parsed(t, adapt(output+queryOutput)))), &svg))
-	require.Subset(t, svg.Text, []string{"Numeric filter", "0.25", "read(2)", "2.50"})
+	require.Subset(t, svg.Text, []string{"Numeric filter, partition", "0.25", "read(2)", "2.50"})
 	require.NotContains(t, svg.Text, "Single append")
 	bars := map[string]string{}
 	for _, p := range svg.Path {
