@@ -231,3 +231,9 @@ func TestFork(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, l.Settled(), "only a JSON record chooses the format")
 }
+
+// TestLogEscapes checks that only an escaped newline moves a value below its line.
+func TestLogEscapes(t *testing.T) {
+	got := layOut(t, Options{Format: "log"}, `{"msg":"m","\u0061":"x\\n","b":{"c":"\"\ny\tz"},"d":"1\u000A2"}`)
+	require.Equal(t, `m a="x\\n"`+"\n    b.c:\n        \"\n        y    z\n    d:\n        1\n        2\n", got)
+}

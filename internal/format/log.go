@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/jsonl"
@@ -68,7 +69,11 @@ func (v *logView) appendMember(key, value []byte) {
 	if parent > 0 {
 		v.name = append(v.name, '.')
 	}
-	v.name = jsonl.AppendUnescaped(v.name, key)
+	if slices.Contains(key, '\\') { // keys are too short to repay a call of IndexByte
+		v.name = jsonl.AppendUnescaped(v.name, key)
+	} else {
+		v.name = append(v.name, key...)
+	}
 	if value[0] == '{' && len(value) > 2 {
 		jsonl.Members(value, v.appendMember)
 	} else {
@@ -164,7 +169,7 @@ func (v *logView) placed(value []byte) bool {
 
 // appendPair appends name=value, and a value of several lines below.
 func (v *logView) appendPair(raw []byte) {
-	if raw[0] == '"' && bytes.IndexByte(raw, '\\') >= 0 {
+	if raw[0] == '"' && mayHaveNewline(raw) {
 		if text := v.text(raw); bytes.IndexByte(text, '\n') >= 0 {
 			v.lines = append(v.lines, "\n    "...)
 			v.lines = append(v.colored(v.lines, keyText, v.name), ':')
@@ -182,6 +187,17 @@ func (v *logView) appendPair(raw []byte) {
 		raw = v.buf
 	}
 	v.out = v.cut(v.out, raw)
+}
+
+// mayHaveNewline reports whether a raw string has an escape that can stand for a newline.
+func mayHaveNewline(raw []byte) bool {
+	for i := bytes.IndexByte(raw, '\\'); i >= 0 && i+1 < len(raw); i = bytes.IndexByte(raw, '\\') {
+		if raw[i+1] == 'n' || bytes.HasPrefix(raw[i+1:], []byte("u000")) {
+			return true
+		}
+		raw = raw[i+2:]
+	}
+	return false
 }
 
 // maxShown is how much of one value is shown on a terminal.
