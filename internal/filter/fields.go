@@ -65,10 +65,15 @@ func (f *Fields) slot(path []step) int {
 // validates rec unless checked is set. The values are valid until the next call.
 func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 	rec = jsonl.SkipBOM(rec)
-	if f.structure.Reset(); !checked {
+	switch {
+	case !checked:
 		if err := f.structure.Check(rec); err != nil {
 			return nil, err
 		}
+	case f.tree.expected > 1:
+		f.structure.Scan(rec)
+	default:
+		f.structure.Reset() // the skipping scanner can stop after the one key
 	}
 	if len(f.paths) == 0 {
 		return nil, nil

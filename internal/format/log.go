@@ -45,7 +45,7 @@ func newLogIf(o *Options) *logView {
 // that is JSON has a time, and a level or a message. It reports whether that is
 // known by now.
 func (v *logView) decide(rec *Record) bool {
-	if v.chosen || rec.check() != nil {
+	if v.chosen || v.walker.load(rec) != nil {
 		return v.chosen
 	}
 	v.look(rec)
@@ -53,9 +53,9 @@ func (v *logView) decide(rec *Record) bool {
 	return true
 }
 
-// look finds the fields that are not shown as pairs.
+// look finds the fields that are not shown as pairs. The walker must have loaded rec.
 func (v *logView) look(rec *Record) {
-	v.entry = jsonl.Detect(rec.json())
+	v.entry = v.walker.structure.Detect(rec.json())
 	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
 }
 

@@ -18,6 +18,27 @@ func Detect(rec []byte) Entry {
 	if !d.walk(obj, entryFields()) {
 		return Entry{}
 	}
+	return d.entry()
+}
+
+// Detect is like the function [Detect], but uses the members that the scan has listed.
+func (s *Structure) Detect(rec []byte) Entry {
+	if s.Len() == 0 {
+		return Detect(rec)
+	}
+	var d detector
+	root := entryFields()
+	for i := range s.Len() {
+		if f := root.child(s.Key(rec, i)); f != nil {
+			start, end := s.Value(rec, i)
+			d.collect(f, rec[start:end:end])
+		}
+	}
+	return d.entry()
+}
+
+// entry chooses among the collected fields.
+func (d *detector) entry() Entry {
 	name, message := d.best[levelRole], d.best[messageRole]
 	e := Entry{d.named, name.raw, message.raw, d.best[loggerRole].raw, d.best[callerRole].raw}
 	if d.number.raw != nil {
@@ -73,35 +94,40 @@ type detector struct {
 // walk collects the fields of obj that are children of parent. It reports whether obj is an object.
 func (d *detector) walk(obj []byte, parent *knownField) bool {
 	return Members(obj, func(key, value []byte) {
-		f := parent.child(key)
-		switch {
-		case f == nil:
-		case f.children != nil && value[0] == '{':
-			d.walk(value, f)
-		case f.role == parentRole && value[0] == '[':
-			seen := false
-			for element := range Elements(value) {
-				d.batch = d.batch || seen
-				seen = d.walk(element, f)
-			}
-		case f.role == levelRole:
-			text := unquote(value)
-			if n, ok := atoi(text); ok && len(text) <= 5 {
-				if f.scale != nil && (d.number.losesTo(f) || d.batch && n > d.n) {
-					d.number, d.n = candidate{f, value}, n
-				}
-			} else if l := namedLevel(text); l != 0 && value[0] == '"' && (d.best[levelRole].losesTo(f) || d.batch && l > d.named) {
-				d.best[levelRole], d.named = candidate{f, value}, l
-			}
-		default:
-			if f.scale != nil {
-				d.implied = f.scale
-			}
-			if value[0] == '"' && d.best[f.role].losesTo(f) {
-				d.best[f.role] = candidate{f, value}
-			}
+		if f := parent.child(key); f != nil {
+			d.collect(f, value)
 		}
 	})
+}
+
+// collect considers the value of a known field.
+func (d *detector) collect(f *knownField, value []byte) {
+	switch {
+	case f.children != nil && value[0] == '{':
+		d.walk(value, f)
+	case f.role == parentRole && value[0] == '[':
+		seen := false
+		for element := range Elements(value) {
+			d.batch = d.batch || seen
+			seen = d.walk(element, f)
+		}
+	case f.role == levelRole:
+		text := unquote(value)
+		if n, ok := atoi(text); ok && len(text) <= 5 {
+			if f.scale != nil && (d.number.losesTo(f) || d.batch && n > d.n) {
+				d.number, d.n = candidate{f, value}, n
+			}
+		} else if l := namedLevel(text); l != 0 && value[0] == '"' && (d.best[levelRole].losesTo(f) || d.batch && l > d.named) {
+			d.best[levelRole], d.named = candidate{f, value}, l
+		}
+	default:
+		if f.scale != nil {
+			d.implied = f.scale
+		}
+		if value[0] == '"' && d.best[f.role].losesTo(f) {
+			d.best[f.role] = candidate{f, value}
+		}
+	}
 }
 
 // unquote returns the contents of a raw string, with its escapes, or any other value unchanged.

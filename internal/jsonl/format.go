@@ -45,6 +45,11 @@ func Indent(dst, src []byte, indent string) ([]byte, error) {
 	if err := checkText(src); err != nil {
 		return dst, err
 	}
+	return AppendIndented(dst, src, indent)
+}
+
+// AppendIndented is [Indent] for src that is known to be valid.
+func AppendIndented(dst, src []byte, indent string) ([]byte, error) {
 	return appendIndented(dst, src, indent, max(maxIndented, 8*len(src)))
 }
 

@@ -59,8 +59,7 @@ func vectorScan(rec []byte, members []memberBounds) (v vectorResult) {
 
 // Structure validates a record and keeps what that scan has found, so that the search for a
 // field need not read the record again. The other methods must be given the same record. The
-// zero value knows nothing about it, which suits a record that needs no validation: the
-// skipping scanner then costs less, because it can stop early.
+// zero value knows nothing about it.
 type Structure struct {
 	found   vectorResult
 	members [64]memberBounds
@@ -69,9 +68,12 @@ type Structure struct {
 // Reset forgets the record.
 func (s *Structure) Reset() { s.found.parsed = false }
 
+// Scan is [Structure.Check] for a record that is known to be valid.
+func (s *Structure) Scan(rec []byte) { s.found = vectorScan(rec, s.members[:]) }
+
 // Check is [CheckStrict] without a size limit.
 func (s *Structure) Check(rec []byte) error {
-	if s.found = vectorScan(rec, s.members[:]); s.found.valid(rec) {
+	if s.Scan(rec); s.found.valid(rec) {
 		return nil
 	}
 	return checkPortable(rec)

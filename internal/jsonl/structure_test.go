@@ -24,6 +24,8 @@ func checkVector(t require.TestingT, rec []byte) {
 	withinLimits := len(rec) >= chunkBytes && len(rec) <= maxVectorBytes && depthOf(rec) <= 63
 	require.Equal(t, hasVector && withinLimits && value[0]|0x20 == '{', s.found.parsed, "%q", rec)
 
+	require.Equal(t, Detect(rec), s.Detect(rec), "%q", rec)
+
 	var members, listed []string
 	Members(value, func(key, value []byte) { members = append(members, string(key), string(value)) })
 	for i := range s.Len() {
@@ -68,7 +70,8 @@ func TestVectorCases(t *testing.T) {
 		`{"a" "b":1}`, `["a"  "b"]`, `["a"1]`, `[1"a"]`, `[1 2]`, `[\"a"]`, `[1]]`, `[[1]`, `[1}`, `{"a":1]`, `{"a":{}"b":1}`, `[{}1]`, `[1{}]`,
 		`["a"[]]`, `[,]`, `[1,]`, `{,}`, `{"a":1,}`, `{"a"}`, `{"a":}`, `{:1}`, `["a":1]`, `{"a":1:2}`, `[],`, `{} {}`, `[tru]`, `[fals]`, `[falsy]`,
 		`[nulll]`, `[-]`, `[-0]`, `[01]`, `[1.]`, `[1.e1]`, `[1e]`, `[1e+]`, `[1E-07 ]`, `[0e0]`, "[\x1a]", "[1\x0c2]", "[\"\t\"]", "[\t1\r]",
-		`["\u12"]`, `["\u123g"]`, `["\uAfF0"]`, `["\x"]`, `["\`, `["\u123`, `{ "a" : "b" , "c" : [ ] }`, nested(62), nested(63), nested(64),
+		`["\u12"]`, `["\u123g"]`, `["\uAfF0"]`, `["\x"]`, `["\`, `["\u123`, `{ "a" : "b" , "c" : [ ] }`,
+		`{"level":30,"log":{"level":"warn"},"\u006dsg":"m"}`, nested(62), nested(63), nested(64),
 	}
 	for n := range 6 {
 		cases = append(cases, `["`+strings.Repeat(`\`, n)+`"]`, `["`+strings.Repeat(`\`, 64+n)+`n"]`, `["a"`+strings.Repeat(" ", 60+n)+`]`,
