@@ -212,16 +212,22 @@ func (in *input) sampleFields(parts []part) {
 
 // keepMergeKeys keeps the blocks that determine the order of a merge. A record is merged
 // by the latest timestamp up to it in its log, or in reverse by the earliest from it on.
-// Any record can supply that timestamp, whether it matches or not.
+// Any record can supply that timestamp, whether it matches or not. In reverse, a last
+// record without a timestamp counts as the earliest, so the last block is kept too.
 func keepMergeKeys(parts []part, reverse bool) {
 	order := slices.All(parts)
 	if reverse {
 		order = slices.Backward(parts)
 	}
-	var extreme *part
+	var extreme, last *part
 	for i, p := range order {
 		if !p.skip && extreme != nil {
 			extreme.skip = false
+		}
+		if !p.skip && last != nil {
+			last.skip = false
+		} else if reverse && last == nil && p.block != nil {
+			last = &parts[i]
 		}
 		switch b := p.block; {
 		case b == nil || b.Flags&skipindex.Timed == 0:

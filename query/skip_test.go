@@ -189,3 +189,21 @@ func TestSearchIndexChangesNoResult(t *testing.T) {
 		}
 	}
 }
+
+// The index does not record whether a block ends with a timestamp.
+func TestSearchIndexKeepsReverseMergeOrder(t *testing.T) {
+	var members []*Source
+	for i, last := range []string{`{}`, `{"ts":1767225699}`} {
+		path := filepath.Join(t.TempDir(), "log")
+		text := fmt.Sprintf("{\"ts\":%d,\"v\":\"ok\"}\n", 1767225601-i) + strings.Repeat(`{"ts":1767225650}`+"\n", 20) + strings.Repeat(`{"ts":1767225660}`+"\n", 40)
+		require.NoError(t, os.WriteFile(path, []byte(text+last+"\n"), 0o600))
+		indexTiny(t, path)
+		members = append(members, open(t, path))
+	}
+	q := Query{Filter: must(CompileFilter(`.v == "ok"`, noon)), Reverse: true}
+	got, plan := outcome(t, Union(members...), q)
+	q.NoSearchIndex = true
+	want, _ := outcome(t, Union(members...), q)
+	require.Equal(t, want, got)
+	require.Contains(t, plan, "skipped 1 of 4 blocks")
+}
