@@ -38,7 +38,7 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 func (in *input) between() ([]reader.Span, error) {
 	const (
 		maxUncovered = 32 << 20 // bytes; beyond this, a binary search is much faster
-		maxMixed     = 8        // blocks that are worth reading twice
+		maxMixed     = 8 << 20  // bytes that are worth reading twice
 		maxSpans     = 4 << 20  // as in reader.Log.Between
 	)
 	r := in.run
@@ -46,11 +46,11 @@ func (in *input) between() ([]reader.Span, error) {
 	if in.index == nil || in.index.Uncovered > maxUncovered && !r.Times.Scan || in.loadBounds() != nil || !in.timesIndexed() {
 		return search()
 	}
-	parts, mixed := in.parts(reader.Span{From: in.start, To: in.next}), 0
+	parts, mixed := in.parts(reader.Span{From: in.start, To: in.next}), int64(0)
 	for _, p := range parts {
 		if p.block != nil && p.block.Flags&skipindex.Timed != 0 {
 			if all, none := holds(&r.Times, p.block, r.Times.Holds(p.block.Min)); !all && !none {
-				mixed++
+				mixed += p.block.End - p.block.Position
 			}
 		}
 	}
