@@ -223,6 +223,13 @@ func (t *task) add(lines reader.Lines) {
 	switch {
 	case r.bulk && r.everyRecord():
 		t.addLines(0, len(block), match)
+	case onlyFilter && t.partial != nil && lines.Valid && r.Filter.compiled.OnlyValidates():
+		n := 0
+		for line := range bytes.Lines(block) {
+			t.partial.Add(line[: len(line)-1 : len(line)-1])
+			n++
+		}
+		t.addBulk(n)
 	case onlyGrep && r.bulk && r.countOnly:
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:

@@ -40,6 +40,9 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 // String returns the source text of the expression.
 func (f *Filter) String() string { return f.text }
 
+// OnlyValidates reports whether the expression is true, which every valid record matches.
+func (f *Filter) OnlyValidates() bool { return f.root.op == opTrue }
+
 // Match reports whether line matches the filter. line has no newline and is not
 // modified. If it is not one JSON value, Match returns an error, usually a
 // [*jsonl.SyntaxError].

@@ -96,6 +96,9 @@ func (n *node) add(path []step, slot int) {
 	n.slot, n.wanted = slot, true
 }
 
+// leaf reports whether no path continues below n.
+func (n *node) leaf() bool { return len(n.keys)+len(n.indexes) == 0 }
+
 func (n *node) child(s step) *node {
 	if s.element {
 		for _, c := range n.indexes {

@@ -48,7 +48,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 			if notes != nil {
 				notes.position = start
 			}
-			if ok = f.root.op == opTrue; !ok {
+			if ok = f.OnlyValidates(); !ok {
 				ok, err = f.decide(line, &structure, notes)
 			}
 		}

@@ -21,8 +21,8 @@ type doc struct {
 // own would make the slots escape to the heap.
 func (d *doc) line() []byte { return d.slots[len(d.slots)-1] }
 
-// read extracts the values of all paths from line. It returns false if the part
-// that it scanned is malformed.
+// read extracts the values of all paths from line, using the members that scanned lists if
+// there are any. It returns false if the part that it scanned is malformed.
 func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
 	if d.plain = scanned.Plain(line); scanned.Len() > 0 && !root.wanted {
 		for i := range scanned.Len() {
@@ -30,7 +30,7 @@ func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
 			if c == nil {
 				continue
 			}
-			if start, end := scanned.Value(line, i); len(c.keys)+len(c.indexes) == 0 {
+			if start, end := scanned.Value(line, i); c.leaf() {
 				d.slots[c.slot] = line[start:end:end]
 			} else if d.forget(c); d.value(c, line, start) < 0 {
 				return false
@@ -111,8 +111,7 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 		}
 		c := d.child(n, line[i+1:end-1])
 		switch {
-		case c != nil:
-			found++
+		case c != nil && !c.leaf():
 			d.forget(c)
 			if i = d.value(c, line, start); i < 0 {
 				return -1
@@ -121,6 +120,11 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 			i = jsonl.SkipString(line, start)
 		default:
 			i = jsonl.SkipValue(line, start)
+		}
+		if c != nil {
+			if found++; c.leaf() {
+				d.slots[c.slot] = line[start:i:i]
+			}
 		}
 		switch i = jsonl.SkipSpace(line, i); {
 		case i == len(line) || line[i] != ',' && line[i] != '}':

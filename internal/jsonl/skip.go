@@ -24,7 +24,12 @@ func byteSet(members string) (set [256]bool) {
 }
 
 // SkipBOM returns d without a leading byte order mark.
-func SkipBOM(d []byte) []byte { return bytes.TrimPrefix(d, []byte(BOM)) }
+func SkipBOM(d []byte) []byte {
+	if len(d) >= len(BOM) && string(d[:len(BOM)]) == BOM { // unlike bytes.TrimPrefix, this makes no call
+		return d[len(BOM):]
+	}
+	return d
+}
 
 // IsSpace reports whether c is JSON white space.
 func IsSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }

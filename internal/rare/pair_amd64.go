@@ -6,9 +6,8 @@ import "golang.org/x/sys/cpu"
 
 var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
 
-// indexPairAVX2 returns the first i with p[i] == a and q[i] == b. It tests only the whole
-// chunks of 64 in size, which must be at least one, and returns their length if it finds
-// nothing. internal/tools/avx2 generates it.
+// indexPairAVX2 returns the first i below size with p[i] == a and q[i] == b, or else size,
+// which must be at least 64. internal/tools/avx2 generates it.
 //
 //go:noescape
 func indexPairAVX2(p, q *byte, size int, a, b byte) int

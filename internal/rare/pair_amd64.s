@@ -33,7 +33,14 @@ chunk:
 	ADDQ      $0x40, BX
 	CMPQ      BX, DX
 	JLE       chunk
-	JMP       done
+
+	// The last chunk overlaps the one before it, in which nothing was found.
+	SUBQ DX, BX
+	CMPQ BX, $0x40
+	MOVQ DX, BX
+	JNE  chunk
+	ADDQ $0x40, BX
+	JMP  done
 
 found:
 	XORL      AX, AX

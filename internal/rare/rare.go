@@ -34,8 +34,10 @@ func Index(data []byte, text string, at, i int) int {
 		if at < len(text)/2 {
 			far = len(text) - 1
 		}
-		for last := len(data) - len(text); last-i >= 64; i++ {
-			i += indexPairAVX2(&data[i+at], &data[i+far], last-i, rarest, text[far])
+		for end := len(data) - len(text) + 1; end-i >= 64; i++ {
+			if i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far]); i == end {
+				return len(data)
+			}
 			if string(data[i:i+len(text)]) == text {
 				return i
 			}

@@ -38,6 +38,12 @@ func pair() {
 	build.ADDQ(operand.U8(64), at)
 	build.CMPQ(at, last)
 	build.JLE(operand.LabelRef("chunk"))
+	build.Comment("The last chunk overlaps the one before it, in which nothing was found.")
+	build.SUBQ(last, at)
+	build.CMPQ(at, operand.U8(64))
+	build.MOVQ(last, at)
+	build.JNE(operand.LabelRef("chunk"))
+	build.ADDQ(operand.U8(64), at)
 	build.JMP(operand.LabelRef("done"))
 
 	build.Label("found")
