@@ -84,8 +84,8 @@ type Options struct {
 	Compress bool
 
 	// SearchIndex maintains the log's search index in the background, which lets queries
-	// skip blocks of records. It never blocks or fails an append. The last one or two
-	// MiB stay unindexed until more records follow. Close releases the lock and then
+	// skip blocks of records. It never blocks or fails an append. Up to 2 MiB at
+	// the end stay unindexed until more records follow. Close releases the lock and then
 	// indexes for up to two seconds; later writers continue any remaining work. Logger and
 	// [Partition.Stats] report errors. It also works for a plain file.
 	SearchIndex bool

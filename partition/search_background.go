@@ -23,9 +23,6 @@ const (
 
 	// searchAtClose is the longest time that Close spends on the search index.
 	searchAtClose = 2 * time.Second
-
-	// searchStep is the growth in bytes that makes a round due. It is the size of a block.
-	searchStep = 1 << 20
 )
 
 // indexers bounds the memory and CPU use of a process with many partitions. It is separate
@@ -38,7 +35,7 @@ type searchState struct {
 	unfinished bool       // the last round failed or was interrupted
 }
 
-// searchMark is the end of the log, rounded down to a multiple of searchStep. The rounding
+// searchMark is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The rounding
 // lets small appends of many short-lived writers add up to a round.
 type searchMark struct {
 	base  uint64
@@ -48,7 +45,7 @@ type searchMark struct {
 func (p *Partition) searchMark() searchMark {
 	pair := p.store().Pair(p.live.Base())
 	info, _ := p.store().StatActive(pair) // an error changes the mark, and the round reports it
-	return searchMark{pair.Base, info.Size / searchStep}
+	return searchMark{pair.Base, info.Size / skipindex.BlockBytes}
 }
 
 // searchDue reports whether a round has work to do. A round reads every sidecar, which

@@ -13,13 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/vfs/vfstest"
 )
 
 // appendQuarters appends n records of a quarter of an index block each.
 func appendQuarters(t *testing.T, p *Partition, n int) {
 	t.Helper()
-	record := []byte("1" + strings.Repeat(" ", searchStep/4-2))
+	record := []byte("1" + strings.Repeat(" ", skipindex.BlockBytes/4-2))
 	for range n {
 		_, err := p.Append(record)
 		require.NoError(t, err)

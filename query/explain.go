@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"sort"
 	"strings"
+
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/reader"
 )
 
 // explainPlan reports the access path and, for each input, the part to read.
@@ -70,19 +73,25 @@ func (in *input) describeIndex() string {
 	}
 	if uses == nil {
 		if !in.run.matches() {
-			unusable = "it lacks the timestamps of too many records"
+			unusable = "it does not cover the timestamps of this log"
 		}
 		return "not used, because " + unusable
 	}
 
-	spans := in.readSpans()
-	skipped := 0
-	for _, b := range in.index.Blocks {
-		if i := sort.Search(len(spans), func(i int) bool { return spans[i].To > b.From }); i == len(spans) || spans[i].From >= b.To {
-			skipped++
+	overlaps := func(spans []reader.Span, b *skipindex.Block) bool {
+		i := sort.Search(len(spans), func(i int) bool { return spans[i].To > b.From })
+		return i < len(spans) && spans[i].From < b.To
+	}
+	read, skipped, total := in.readSpans(), 0, 0
+	for i := range in.index.Blocks {
+		// A block outside the range counts only if the index has determined the range.
+		if b := &in.index.Blocks[i]; in.timedByIndex || overlaps(in.spans, b) {
+			if total++; !overlaps(read, b) {
+				skipped++
+			}
 		}
 	}
-	text := fmt.Sprintf("skipped %d of %d blocks by %s", skipped, len(in.index.Blocks), strings.Join(uses, " and "))
+	text := fmt.Sprintf("skipped %d of %d blocks by %s", skipped, total, strings.Join(uses, " and "))
 	if in.index.Uncovered > 0 {
 		text += fmt.Sprintf("; %d bytes are not indexed", in.index.Uncovered)
 	}

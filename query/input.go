@@ -113,10 +113,10 @@ func (in *input) skipDamage(d reader.Damage) error {
 
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
 
-// checkRetained fails if a trim has removed the start of a span other than the first.
+// checkRetained fails if a trim has removed the start of s, which is readSpans()[i] and not the first.
 // The reader would clamp the span and leave a hole in the results.
-func (in *input) checkRetained(s reader.Span) error {
-	if in.source.plain || s.From == in.spans[0].From {
+func (in *input) checkRetained(i int, s reader.Span) error {
+	if in.source.plain || i == 0 {
 		return nil
 	}
 	start, next, err := in.log.Bounds(in.ctx)

@@ -27,7 +27,7 @@ func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], 
 			}
 		}
 		for i, s := range in.readSpans() {
-			if err := in.checkRetained(s); err != nil && i > 0 {
+			if err := in.checkRetained(i, s); err != nil {
 				yield(*new(T), err)
 				return
 			}

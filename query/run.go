@@ -226,7 +226,6 @@ func (r *run) forward(emit func(*row) error) error {
 		case r.Positions || r.merged || in.scattered():
 		case r.prints && !r.matches() && in.endsInDamage():
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
-			in.spans = in.readSpans()
 			return in.scan(in.parallel())
 		case r.bulk && r.OnBad != Skip:
 			return in.copyBlocks

@@ -101,8 +101,8 @@ func (in *input) parallel() iter.Seq[*task] {
 				first = false
 			}
 		}
-		for _, s := range in.spans {
-			if err := in.checkRetained(s); err != nil {
+		for i, s := range in.readSpans() {
+			if err := in.checkRetained(i, s); err != nil {
 				yield(piece{blocks: func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) }})
 				return
 			}
@@ -123,6 +123,7 @@ func (in *input) parallel() iter.Seq[*task] {
 			if t.add(lines); t.full() {
 				return
 			}
+			t.first = false
 		}
 	})
 }

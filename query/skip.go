@@ -33,7 +33,7 @@ func (in *input) loadIndex() {
 	case r.words() == nil:
 		in.noIndex = noWords
 	case in.endsEarly():
-		in.noIndex = "the first records to be read have enough matches"
+		in.noIndex = "the query reaches its limit within the first records"
 	}
 	if in.noIndex != "" {
 		return
@@ -133,11 +133,11 @@ func (in *input) wordsUnusable() string {
 	case r.words() == nil:
 		return noWords
 	case r.Take.kind == takeFraction:
-		return "a fraction is chosen by offset"
+		return "sampling a fraction cannot skip blocks"
 	case in.byteRanges != nil:
 		return "too much of the file is not indexed"
 	case r.Context != nil && (r.merged || r.timed() || r.Filter != nil && r.Grep != nil):
-		return "context records can be far from their match"
+		return "context records may lie in skipped blocks"
 	case r.merged && in.index.OtherTimeField, in.sequential() && !in.timesIndexed():
 		return "it lacks the timestamps that the query uses"
 	}
@@ -191,16 +191,17 @@ func (in *input) skipBlocks() {
 	}
 }
 
-// sampleFields shows the first records to the filter's warnings if they will be skipped.
+// sampleFields shows the first records that will be skipped to the filter's warnings.
 // Otherwise a misspelled field would go unnoticed when every block is skipped.
 func (in *input) sampleFields(parts []part) {
 	const sampleRecords = 128
 	f := in.run.Filter
-	if f == nil || f.watch == nil || in.run.timed() || len(parts) == 0 || !parts[0].skip {
+	i := slices.IndexFunc(parts, func(p part) bool { return p.skip })
+	if f == nil || f.watch == nil || in.run.timed() || i < 0 {
 		return
 	}
 	log := in.log.View(in.ctx, reader.ViewOptions{})
-	for rec, err := range log.Range(parts[0].From, min(parts[0].To, parts[0].From+sampleRecords)) {
+	for rec, err := range log.Range(parts[i].From, min(parts[i].To, parts[i].From+sampleRecords)) {
 		if err == nil {
 			_, err = f.match(rec.Data, false, nil)
 		}

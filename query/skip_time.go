@@ -100,7 +100,7 @@ func (in *input) skipByTime(parts []part) {
 			parts[i].skip = true
 		}
 		if p.block.Flags&skipindex.Timed != 0 {
-			inTime = times.Holds(p.block.Latest)
+			inTime = times.Holds(p.block.Last)
 		}
 	}
 	for i := len(parts) - 1; i > 0; i-- {

@@ -20,7 +20,7 @@ const grepLong = `grep prints the records that match PATTERN, unchanged and in o
 PATTERN is an RE2 regular expression (Perl syntax without look-around and back-references),
 or a literal string with -F. It is matched against the stored line: a trailing carriage
 return is part of the line, and "é" does not match "\u00e9". To test the value of a field,
-add --where. For a long list of IDs, use -F -f FILE: literal strings are fast in any number.
+add --where. For a long list of IDs, use -F -f FILE: their number barely affects its speed.
 
 The flags are those of grep, except -o, which takes a RANGE (use --only-matching), and -r,
 which reads backward. Unlike in other commands, -f reads patterns from a file, -F selects

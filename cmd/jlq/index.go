@@ -36,7 +36,7 @@ A file of another format, such as gzip, UTF-16 or indented JSON, is refused with
 use it to skip the blocks that cannot contain a value, a word or a time. It is stored in
 FILE.search, or beside each segment, and it can be built while a writer is running. To
 have writers maintain it, run 'jlq config --search-index LOG' or pass --search-index to
-append. Their index omits the last one or two MiB, which queries read in full.
+append. Their index omits up to 2 MiB at the end, which queries read in full.
 
 --check compares the index with the records and changes nothing. The exit code is 0 if the
 index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is wrong.`,

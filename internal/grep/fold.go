@@ -46,7 +46,7 @@ func (f folder) fold(buf, text []byte) []byte {
 	buf = buf[:0]
 	for len(text) > 0 {
 		buf = slices.Grow(buf, len(text))
-		n := lowerWords(buf[len(buf):len(buf)+len(text)], text)
+		n := copyLower(buf[len(buf):len(buf)+len(text)], text)
 		buf, text = buf[:len(buf)+n], text[n:]
 		for stop := max(0, len(text)-8); len(text) > stop; {
 			r, size := utf8.DecodeRune(text)
@@ -61,9 +61,9 @@ func (f folder) fold(buf, text []byte) []byte {
 	return buf
 }
 
-// lowerWords copies src to dst in lower case, 8 bytes at a time, and stops before a
+// copyLower copies src to dst in lower case, 8 bytes at a time, and stops before a
 // word that is incomplete or not ASCII. It returns the number of bytes copied.
-func lowerWords(dst, src []byte) (n int) {
+func copyLower(dst, src []byte) (n int) {
 	const ones, high = 0x0101010101010101, 0x8080808080808080
 	dst = dst[:len(src)]
 	for ; n < len(src)-7; n += 8 {

@@ -5,8 +5,9 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/words"
 )
 
 // literalSet matches patterns that are all literal strings. It gives the results
@@ -182,12 +183,7 @@ func (set *literalSet) floor(text []byte) int {
 }
 
 // isWord is the complement of notWord for the results of utf8.DecodeRune.
-func isWord(r rune, _ int) bool {
-	if r < utf8.RuneSelf {
-		return syntax.IsWordChar(r)
-	}
-	return unicode.In(r, unicode.L, unicode.M, unicode.N)
-}
+func isWord(r rune, _ int) bool { return words.Allows(r) }
 
 // afterRune returns the position after the character at text[at]. At the end of
 // text it returns at+1.

@@ -8,8 +8,8 @@ import (
 
 // The vector scanner reads a record in two stages. markAVX2 checks the strings and marks the
 // punctuation outside them, 64 bytes at a time. parseMarks then checks the grammar from mark to
-// mark, and notes where the members of an object are. The scanner only ever accepts a record.
-// The portable scanner reads the others, and says where and why a record is invalid.
+// mark, and notes where the members of an object are. The vector scanner never reports an error.
+// Any record that it does not accept goes to the portable scanner.
 
 const (
 	chunkBytes     = 64      // the unit of the vector scanner, and the shortest record that it reads

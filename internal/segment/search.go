@@ -18,11 +18,33 @@ const (
 // Search returns the path of the segment's search index.
 func (p Pair) Search() string { return p.stem() + SearchExt }
 
+// ParseSearchName returns the base of the segment whose search index has the given name.
+func ParseSearchName(name string) (base uint64, ok bool) {
+	stem, found := strings.CutSuffix(name, SearchExt)
+	base, _, ok = ParseName(stem + recordsExt)
+	return base, found && ok
+}
+
 // IsSearchName reports whether name is that of a segment's search index.
 func IsSearchName(name string) bool {
-	stem, found := strings.CutSuffix(name, SearchExt)
-	_, _, ok := ParseName(stem + recordsExt)
-	return found && ok
+	_, ok := ParseSearchName(name)
+	return ok
+}
+
+// IsSearchFile reports whether a file begins like a search index. Beside a plain file, the
+// name of the index may belong to a file of the user.
+func IsSearchFile(fsys vfs.FS, name string) (bool, error) {
+	if info, err := fsys.Lstat(name); err != nil || !info.Mode.IsRegular() {
+		return false, err
+	}
+	f, _, err := vfs.OpenRegular(fsys, name)
+	if err != nil {
+		return false, err
+	}
+	head, err := io.ReadAll(io.NewSectionReader(f, 0, int64(len(SearchMagic))))
+	err = errors.Join(err, f.Close())
+	// A crash can leave zeros in place of all or part of the header.
+	return err == nil && strings.HasPrefix(SearchMagic, strings.TrimRight(string(head), "\x00")), err
 }
 
 // DiscardSearch durably removes the search index of a segment, if there is one. It must
@@ -30,22 +52,12 @@ func IsSearchName(name string) bool {
 // queries skip the new ones.
 func DiscardSearch(fsys vfs.FS, p Pair) error {
 	name := p.Search()
-	info, err := fsys.Lstat(name)
-	if err != nil {
+	if _, err := fsys.Lstat(name); err != nil {
 		return ignoreMissing(err)
 	}
-	// Beside a plain file, the name may belong to a file of the user.
 	if !IsSearchName(filepath.Base(name)) {
-		if !info.Mode.IsRegular() {
-			return nil
-		}
-		f, _, err := vfs.OpenRegular(fsys, name)
-		if err != nil {
+		if ours, err := IsSearchFile(fsys, name); !ours {
 			return ignoreMissing(err)
-		}
-		head, err := io.ReadAll(io.NewSectionReader(f, 0, int64(len(SearchMagic))))
-		if err = errors.Join(err, f.Close()); err != nil || string(head) != SearchMagic {
-			return err
 		}
 	}
 	if err := ignoreMissing(fsys.Remove(name)); err != nil {

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	defaultBlockBytes = 1 << 20
+	// BlockBytes is the usual size of a block's lines.
+	BlockBytes = 1 << 20
 
 	// maxBlockBytes bounds the memory for one block. A longer line is an Opaque block.
 	maxBlockBytes = 4 << 20
@@ -113,9 +114,9 @@ func (c *chunk) index(s *scratch, timeField string) {
 			c.Flags |= Inherits
 		case !ok:
 		case c.Flags&Timed == 0:
-			c.Min, c.Max, c.Latest, c.Flags = t, t, t, c.Flags|Timed
+			c.Min, c.Max, c.Last, c.Flags = t, t, t, c.Flags|Timed
 		default:
-			if c.Latest = t; t.Before(c.Min) {
+			if c.Last = t; t.Before(c.Min) {
 				c.Min = t
 			} else if t.After(c.Max) {
 				c.Max = t

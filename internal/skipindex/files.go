@@ -4,21 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/reader"
 )
 
 // openSidecar opens or creates the sidecar for writing, with the owner and mode of the records.
 func (r *recordsFile) openSidecar() (vfs.File, error) {
-	fsys, path := r.store.FS, r.sidecar()
+	fsys, path := r.store.FS, r.Search()
 	records, _, err := r.store.StatStored(r.Pair)
 	if err != nil {
 		return nil, err
@@ -49,8 +46,8 @@ func (r *recordsFile) stored() string {
 // lock waits for the lock of the open sidecar and describes the file. It returns errAgain
 // if the previous holder removed the file.
 func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.Info, error) {
-	lock, err := r.store.FS.Lock(r.sidecar())
-	for ; errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.sidecar()) {
+	lock, err := r.store.FS.Lock(r.Search())
+	for ; errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.Search()) {
 		select {
 		case <-ctx.Done():
 			return nil, vfs.Info{}, context.Cause(ctx)
@@ -63,7 +60,7 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 		return nil, vfs.Info{}, err
 	}
 	info, err := file.Stat()
-	named, namedErr := r.store.FS.Stat(r.sidecar())
+	named, namedErr := r.store.FS.Stat(r.Search())
 	if err == nil && namedErr == nil && info.Same(named) && info.Same(lock.Info()) {
 		return lock, info, nil
 	}
@@ -77,23 +74,13 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 // may belong to a file of the user, which must not be lost.
 func (r *recordsFile) removeSidecar() error {
 	if r.store.Place.Bare {
-		file, _, err := vfs.OpenRegular(r.store.FS, r.sidecar())
-		if err != nil {
+		if ours, err := segment.IsSearchFile(r.store.FS, r.Search()); err != nil {
 			return unlessMissing(err)
-		}
-		head := make([]byte, len(magic))
-		if _, err = file.ReadAt(head, 0); err == io.EOF {
-			err = nil
-		}
-		if err = errors.Join(err, file.Close()); err != nil {
-			return err
-		}
-		// A crash can leave zeros in place of all or part of the header.
-		if !strings.HasPrefix(magic, strings.TrimRight(string(head), "\x00")) {
-			return fmt.Errorf("%s: the file is not a search index; move or remove it", r.sidecar())
+		} else if !ours {
+			return fmt.Errorf("%s: the file is not a search index; move or remove it", r.Search())
 		}
 	}
-	return unlessMissing(r.store.FS.Remove(r.sidecar()))
+	return unlessMissing(r.store.FS.Remove(r.Search()))
 }
 
 func unlessMissing(err error) error {
@@ -122,13 +109,12 @@ func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
 	store := log.Place().Store(fsys)
 	names, err := fsys.List(log.Path())
 	for _, name := range names {
-		digits, isSidecar := strings.CutSuffix(name, Suffix)
-		base, notNumber := strconv.ParseUint(digits, 10, 64)
-		if !isSidecar || notNumber != nil {
+		base, isSidecar := segment.ParseSearchName(name)
+		if !isSidecar {
 			continue
 		}
 		r := recordsFile{Pair: store.Pair(base), store: store}
-		if _, statErr := store.Lstat(r.Pair); filepath.Base(r.sidecar()) == name && (!onlyOrphans || errors.Is(statErr, fs.ErrNotExist)) {
+		if _, statErr := store.Lstat(r.Pair); !onlyOrphans || errors.Is(statErr, fs.ErrNotExist) {
 			err = errors.Join(err, r.removeSidecar())
 		}
 	}

@@ -14,15 +14,11 @@ import (
 	"io"
 	"time"
 	"unicode"
+
+	"example.com/jlq/internal/segment"
 )
 
-// Suffix ends the name of a sidecar: FILE.search for a plain file, and BASE.search for the
-// segment BASE.jsonl or BASE.jsonl.zst.
-const Suffix = ".search"
-
 const (
-	magic = "JLQSRCH\n"
-
 	// version must change with the layout, the words of a line, or the detection of timestamps.
 	version = 1
 
@@ -76,7 +72,7 @@ type stamp struct {
 var unicodeVersion = crc32.Checksum([]byte(unicode.Version), castagnoli)
 
 func (h *header) encode() []byte {
-	p := append(make([]byte, 0, headerBytes), magic...)
+	p := append(make([]byte, 0, headerBytes), segment.SearchMagic...)
 	p = be.AppendUint32(be.AppendUint32(p, version), unicodeVersion)
 	for _, n := range []uint64{uint64(h.end), uint64(h.stamp.size), uint64(h.stamp.modTime), h.stamp.inode} {
 		p = be.AppendUint64(p, n)
@@ -95,7 +91,7 @@ func readHeader(f io.ReaderAt) (header, error) {
 	switch {
 	case err != nil:
 		return header{}, err
-	case string(p[:len(magic)]) != magic || !sealed(p, 0) || p[48] > maxFieldBytes:
+	case string(p[:len(segment.SearchMagic)]) != segment.SearchMagic || !sealed(p, 0) || p[48] > maxFieldBytes:
 		return header{}, errDamaged
 	case be.Uint32(p[8:]) != version || be.Uint32(p[12:]) != unicodeVersion:
 		return header{}, errVersion
@@ -120,11 +116,11 @@ const (
 
 // Block describes consecutive lines of one records file.
 type Block struct {
-	From, To         uint64 // offsets
-	Position, End    int64  // bytes of the records file
-	Longest          int64  // length of the longest line, without its newline
-	Flags            Flags
-	Min, Max, Latest time.Time // if Timed: the bounds, and the timestamp that the next block can inherit
+	From, To       uint64 // offsets
+	Position, End  int64  // bytes of the records file
+	Longest        int64  // length of the longest line, without its newline
+	Flags          Flags
+	Min, Max, Last time.Time // if Timed: the bounds, and the timestamp that the next block can inherit
 
 	// Lacks is set by [Load]. It reports that no line has the words that were asked for.
 	Lacks bool
@@ -142,7 +138,7 @@ func (b *Block) encode(base uint64) []byte {
 	p = be.AppendUint64(be.AppendUint64(p, b.To-base), uint64(b.End))
 	p = be.AppendUint64(p, uint64(b.Longest))
 	p = be.AppendUint32(be.AppendUint32(p, b.sum), uint32(b.buckets))
-	for _, t := range []time.Time{b.Min, b.Max, b.Latest} {
+	for _, t := range []time.Time{b.Min, b.Max, b.Last} {
 		p = be.AppendUint32(be.AppendUint64(p, uint64(t.Unix())), uint32(t.Nanosecond()))
 	}
 	p = append(p, byte(b.Flags), byte(b.probes))[:entryBytes]
@@ -162,7 +158,7 @@ func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error
 		}
 		b = Block{
 			From: b.To, To: base + be.Uint64(p), Position: b.End, End: int64(be.Uint64(p[8:])), Longest: int64(be.Uint64(p[16:])),
-			sum: be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), Min: timeAt(32), Max: timeAt(44), Latest: timeAt(56),
+			sum: be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), Min: timeAt(32), Max: timeAt(44), Last: timeAt(56),
 			Flags: Flags(p[68]), probes: int(p[69]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
 		}
 		at = b.filter + int64(b.buckets)*bucketBytes

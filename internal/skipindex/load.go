@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/words"
 	"example.com/jlq/reader"
@@ -78,19 +79,27 @@ func Exists(log *reader.Log) bool {
 		return false
 	}
 	if log.Place().Bare {
-		_, err := vfs.OS.Stat(log.Path() + Suffix)
+		_, err := vfs.OS.Stat(log.Place().Store(vfs.OS).Pair(0).Search())
 		return err == nil
 	}
 	names, err := vfs.OS.List(log.Path())
-	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, Suffix) })
+	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, segment.SearchExt) })
+}
+
+// IsSidecar reports whether path has the name and the first bytes of a search index.
+func IsSidecar(path string) bool {
+	if !strings.HasSuffix(path, segment.SearchExt) {
+		return false
+	}
+	ours, _ := segment.IsSearchFile(vfs.OS, path) // whoever reads the file reports the error
+	return ours
 }
 
 // Status is the result of [Check].
 type Status struct {
-	Report             // what the usable sidecars cover; Added and Rebuilt are zero
-	Missing int        // records files that are not empty and have no sidecar
-	Behind  int64      // bytes of whole lines that no usable sidecar covers
-	Wrong   []*Problem // sidecars that are stale or damaged
+	Report            // what the usable sidecars cover; Added and Rebuilt are zero
+	Behind int64      // bytes of whole lines that no usable sidecar covers
+	Wrong  []*Problem // sidecars that are stale or damaged
 }
 
 // Check compares the whole search index with the records, so it also finds the edits
@@ -118,8 +127,6 @@ func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
 		}
 		if status.Behind += behind; wrong {
 			status.Wrong = append(status.Wrong, problem)
-		} else if err != nil && behind > 0 {
-			status.Missing++
 		}
 	}
 	return status, err

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/remote"
@@ -42,13 +41,6 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 		}
 	}
 	return files, nil
-}
-
-func (r *recordsFile) sidecar() string {
-	if r.store.Place.Bare {
-		return r.Records + Suffix
-	}
-	return strings.TrimSuffix(r.Records, ".jsonl") + Suffix
 }
 
 // published returns the position up to which h may be indexed. A writer can still roll

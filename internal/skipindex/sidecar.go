@@ -31,14 +31,14 @@ func (s *opened) covered() int64 {
 // read opens the sidecar of r and calls use. The error is a [*Problem] if the sidecar or
 // use is at fault, and matches fs.ErrNotExist if either file is missing.
 func (r *recordsFile) read(use func(*opened) error) (err error) {
-	file, info, err := vfs.OpenRegular(r.store.FS, r.sidecar())
+	file, info, err := vfs.OpenRegular(r.store.FS, r.Search())
 	if errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err != nil {
 		if e, ok := errors.AsType[*fs.PathError](err); ok {
 			err = e.Err
 		}
-		return &Problem{r.sidecar(), err}
+		return &Problem{r.Search(), err}
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	if info.Size == 0 {
@@ -53,7 +53,7 @@ func (r *recordsFile) read(use func(*opened) error) (err error) {
 		err = use(s)
 	}
 	if err != nil {
-		return &Problem{r.sidecar(), err}
+		return &Problem{r.Search(), err}
 	}
 	return nil
 }

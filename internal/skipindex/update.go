@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"runtime"
+	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/inorder"
@@ -60,12 +61,15 @@ func (r *Report) add(s *opened) {
 // does not stop the others. If ctx ends, Update keeps the blocks that are done.
 func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
 	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx}
-	u.FS, u.BlockBytes = cmp.Or(u.FS, vfs.OS), cmp.Or(u.BlockBytes, defaultBlockBytes)
+	u.FS, u.BlockBytes = cmp.Or(u.FS, vfs.OS), cmp.Or(u.BlockBytes, BlockBytes)
 	if u.Workers <= 0 {
 		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
 	}
 	if len(u.TimeField) > maxFieldBytes {
 		return Report{}, fmt.Errorf("%s: the name of the time field is longer than %d bytes", log.Path(), maxFieldBytes)
+	}
+	if strings.HasSuffix(u.TimeField, "@Local") {
+		return Report{}, fmt.Errorf("%s: a search index cannot use the zone Local, which differs between readers; name a zone such as Europe/Berlin", log.Path())
 	}
 	files, err := filesOf(u.FS, log)
 	if err != nil {

@@ -31,10 +31,18 @@ var foldedASCII = func() (table [256]byte) {
 	return table
 }()
 
+// Allows reports whether r can be part of a word.
+func Allows(r rune) bool {
+	if r < utf8.RuneSelf {
+		return foldedASCII[r] != 0
+	}
+	return unicode.In(r, unicode.L, unicode.M, unicode.N)
+}
+
 // fold returns the lowest code point that equals r if case is ignored, or 0 if r
 // cannot be part of a word.
 func fold(r rune) rune {
-	if !unicode.IsLetter(r) && !unicode.IsMark(r) && !unicode.IsNumber(r) && r != '_' {
+	if !Allows(r) {
 		return 0
 	}
 	lowest := r

@@ -9,7 +9,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// chunk is 64 bytes of input, or a test's result for each of them.
+// chunk is 64 bytes of input, or a comparison result for each of them.
 type chunk [2]reg.VecVirtual
 
 // each applies an instruction to both halves of a chunk.

@@ -27,7 +27,7 @@ func parse() {
 	word, base := zero(), clone(operand.I32(-64)) // the marks that remain in a chunk; its position
 	at, mark := clone(operand.I32(-1)), build.GP32()
 	text, first := build.GP64(), build.GP32() // what precedes the mark, without white space
-	open := clone(operand.U32(1))             // a 1, and then 1 for each open object and 0 for each array
+	open := clone(operand.U32(1))             // a stack of bits above a sentinel 1: 1 for an object, 0 for an array
 	const inRoot = 0b11
 
 	labels := 0
