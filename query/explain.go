@@ -82,16 +82,21 @@ func (in *input) describeIndex() string {
 		i := sort.Search(len(spans), func(i int) bool { return spans[i].To > b.From })
 		return i < len(spans) && spans[i].From < b.To
 	}
-	read, skipped, total := in.readSpans(), 0, 0
+	read, skipped, invalid, total := in.readSpans(), 0, 0, 0
 	for i := range in.index.Blocks {
 		// A block outside the range counts only if the index has determined the range.
 		if b := &in.index.Blocks[i]; in.timedByIndex || overlaps(in.spans, b) {
 			if total++; !overlaps(read, b) {
 				skipped++
+			} else if b.Lacks && b.Flags&skipindex.Invalid != 0 && in.run.reportsInvalid() {
+				invalid++
 			}
 		}
 	}
 	text := fmt.Sprintf("skipped %d of %d blocks by %s", skipped, total, strings.Join(uses, " and "))
+	if invalid > 0 {
+		text += fmt.Sprintf("; reading %d to report their invalid lines, which grep -w would skip", invalid)
+	}
 	if in.index.Uncovered > 0 {
 		text += fmt.Sprintf("; %d bytes are not indexed", in.index.Uncovered)
 	}

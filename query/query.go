@@ -268,6 +268,8 @@ func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind
 // countsResults reports whether First and Last ignore records without a JQ result.
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
 
+func (q *Query) reportsInvalid() bool { return q.parses() || q.OnBad == Skip }
+
 func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() || q.timed() }
 
 func (q *Query) wholeRange() bool {

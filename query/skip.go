@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"example.com/jlq/internal/grep"
+	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/words"
 	"example.com/jlq/reader"
@@ -17,7 +18,7 @@ import (
 // trialRecords is the number of records that endsEarly reads at most.
 var trialRecords uint64 = 1000
 
-const noWords = "the query requires no whole word"
+const noWords = "the query requires no whole word, as == and grep -w do"
 
 // loadIndex sets in.index if the log has a search index that the query can use.
 func (in *input) loadIndex() {
@@ -47,14 +48,24 @@ func (in *input) loadIndex() {
 			within.To = to.N
 		}
 	}
-	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words()); in.index == nil || len(in.index.Ignored) == 0 {
+	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words()); in.index == nil {
+		return
+	}
+	if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
+		built := "without --time-field"
+		if field := in.index.TimeField; field != "" {
+			built = "with --time-field " + shellword.Quote(field)
+		}
+		in.warn(fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
+	}
+	if len(in.index.Ignored) == 0 {
 		return
 	}
 	first, others := in.index.Ignored[0], ""
 	if n := len(in.index.Ignored) - 1; n > 0 {
 		others = fmt.Sprintf(" and %d more", n)
 	}
-	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; run 'jlq index --search' to rebuild it", first.Path, others, first.Err))
+	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; run 'jlq index --search %s' to rebuild it", first.Path, others, first.Err, in.path))
 }
 
 // endsEarly reports whether a query with First or Last finds its matches at once. The cost
@@ -160,9 +171,8 @@ func (in *input) skipBlocks() {
 	}
 	parts := in.parts(whole)
 	if in.wordsUnusable() == "" {
-		reportsInvalid := r.parses() || r.OnBad == Skip
 		for i, p := range parts {
-			parts[i].skip = p.block != nil && p.block.Lacks && !(reportsInvalid && p.block.Flags&skipindex.Invalid != 0)
+			parts[i].skip = p.block != nil && p.block.Lacks && !(r.reportsInvalid() && p.block.Flags&skipindex.Invalid != 0)
 		}
 		in.sampleFields(parts)
 	}

@@ -65,7 +65,7 @@ type header struct {
 // stamp describes a records file as it was before its latest blocks were read.
 type stamp struct {
 	size, modTime int64
-	inode         uint64
+	identity      uint64 // the inode number, which can be reused, XOR a plain file's creation time
 }
 
 // unicodeVersion identifies the tables that define words.
@@ -74,7 +74,7 @@ var unicodeVersion = crc32.Checksum([]byte(unicode.Version), castagnoli)
 func (h *header) encode() []byte {
 	p := append(make([]byte, 0, headerBytes), segment.SearchMagic...)
 	p = be.AppendUint32(be.AppendUint32(p, version), unicodeVersion)
-	for _, n := range []uint64{uint64(h.end), uint64(h.stamp.size), uint64(h.stamp.modTime), h.stamp.inode} {
+	for _, n := range []uint64{uint64(h.end), uint64(h.stamp.size), uint64(h.stamp.modTime), h.stamp.identity} {
 		p = be.AppendUint64(p, n)
 	}
 	p = append(append(p, byte(len(h.timeField))), h.timeField...)[:headerBytes]

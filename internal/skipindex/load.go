@@ -20,8 +20,9 @@ type Index struct {
 	Blocks []Block
 	// Uncovered is the size of those records, in bytes.
 	Uncovered int64
-	// OtherTimeField reports that some time bounds are not those of the requested field.
+	// OtherTimeField reports that some time bounds are those of TimeField, not of the requested field.
 	OtherTimeField bool
+	TimeField      string
 	// Ignored lists the sidecars that are stale, damaged or unreadable.
 	Ignored []*Problem
 }
@@ -55,7 +56,9 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 			if err == nil {
 				x.Blocks = append(x.Blocks, s.blocks...)
 				x.Uncovered += max(0, s.records.RecInfo.Size-s.covered())
-				x.OtherTimeField = x.OtherTimeField || s.timeField != timeField
+				if s.timeField != timeField {
+					x.OtherTimeField, x.TimeField = true, s.timeField
+				}
 			}
 			return err
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/words"
 )
 
@@ -119,4 +120,32 @@ func FuzzSidecar(f *testing.F) {
 			require.Less(t, blocks[i].From, blocks[i].To)
 		}
 	})
+}
+
+// Two runs of sed -i often give a file its first inode number again.
+func TestStaleAfterInodeIsReused(t *testing.T) {
+	path := indexedFile(t, 30)
+	first, err := vfs.OS.Stat(path)
+	require.NoError(t, err)
+	born := vfs.BirthTime(path, first.Ino)
+	if born == 0 {
+		t.Skip("the file system has no creation times")
+	}
+	second := first
+	for vfs.BirthTime(path, second.Ino) == born { // the clock of files is coarse
+		require.NoError(t, os.WriteFile(path+".new", bytes.Replace(lines(0, 31), []byte("r0003"), []byte("x0003"), 1), 0o644))
+		require.NoError(t, os.Rename(path+".new", path))
+		second, err = vfs.OS.Stat(path)
+		require.NoError(t, err)
+	}
+
+	// A test cannot choose an inode number, so it changes the one in the header.
+	sidecar, err := os.ReadFile(path + segment.SearchExt)
+	require.NoError(t, err)
+	head, err := readHeader(bytes.NewReader(sidecar))
+	require.NoError(t, err)
+	head.stamp.identity ^= first.Ino ^ second.Ino
+	copy(sidecar, head.encode())
+	require.NoError(t, os.WriteFile(path+segment.SearchExt, sidecar, 0o644))
+	require.Equal(t, []*Problem{{path + segment.SearchExt, errReplaced}}, lookUp(t, path, "x0003").Ignored)
 }

@@ -72,7 +72,13 @@ func (s *opened) verify(ctx context.Context, lines bool) (err error) {
 	return err
 }
 
-func stampOf(info vfs.Info) stamp { return stamp{info.Size, info.ModTime.UnixNano(), info.Ino} }
+func (r *recordsFile) stamp(info vfs.Info) stamp {
+	s := stamp{info.Size, info.ModTime.UnixNano(), info.Ino}
+	if r.store.Place.Bare { // compression can remove the name of an open segment at any time
+		s.identity ^= uint64(vfs.BirthTime(r.Records, info.Ino))
+	}
+	return s
+}
 
 // The reasons why a sidecar is stale.
 var (
@@ -96,8 +102,10 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 	if err != nil {
 		return head, nil, err
 	}
-	then, now, last := head.stamp, stampOf(info), &blocks[len(blocks)-1]
+	then, now, last := head.stamp, r.stamp(info), &blocks[len(blocks)-1]
 	switch {
+	case now.size != then.size && now.identity != then.identity && !h.IsCompressed:
+		err = errReplaced
 	case now.size < then.size || now.size < last.End || last.To > r.next:
 		err = errShorter
 	case now.size == then.size && now.modTime != then.modTime:
@@ -107,8 +115,6 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 		} else if err == nil {
 			return r.readSidecar(f, h)
 		}
-	case now.size > then.size && now.inode != then.inode && !h.IsCompressed:
-		err = errReplaced
 	case now.size > then.size || r.next == noNext:
 		// Any edit that changes a length moves the last block, and recovery rewrites it.
 		err = last.compare(h.Rec)

@@ -194,7 +194,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 		if len(pending) == 0 {
 			return nil
 		}
-		head := header{end, stampOf(s.records.RecInfo), s.timeField}
+		head := header{end, r.stamp(s.records.RecInfo), s.timeField}
 		if err := s.file.Sync(); err != nil {
 			return err
 		}
