@@ -100,7 +100,16 @@ func (s *store) Create(name string, first uint64) error {
 	if err != nil {
 		return err
 	}
-	return s.retry(context.Background(), func(ctx context.Context) error { return s.createStream(ctx, l.config(first)) })
+	return s.retry(context.Background(), func(ctx context.Context) error {
+		err := s.createStream(ctx, l.config(first))
+		if err == nil {
+			_, err = s.info(ctx, l.stream, "")
+		}
+		if err == fs.ErrNotExist { // another client is creating it, and not every server knows it yet
+			return transient{errors.New("the new stream is not ready")}
+		}
+		return err
+	})
 }
 
 // createStream tries once to create a stream, unless it exists.
