@@ -122,9 +122,13 @@ func (p *Partition) open(path string) error {
 	if p.opts.Shared {
 		p.leave()
 	}
+	retains := p.opts.Retention.any() || p.opts.Compress
+	if !retains && !p.opts.SearchIndex {
+		return nil
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	p.retention.stop = stop
-	if p.opts.Retention.any() || p.opts.Compress {
+	if retains {
 		p.retention.running.Go(func() { p.retentionLoop(ctx) })
 	}
 	if p.opts.SearchIndex {

@@ -32,7 +32,7 @@ type RetentionStats struct {
 // retentionState controls the background loops, and holds their statistics and those of all trims.
 type retentionState struct {
 	rolled  chan struct{}      // nil if the retention loop does not run
-	stop    context.CancelFunc // ends the loops; nil without a local writer
+	stop    context.CancelFunc // ends the loops; nil if none runs
 	running sync.WaitGroup
 	started bool // the loop got past awaitUse; read it after running.Wait
 
