@@ -149,7 +149,8 @@ var indexEdits = []handEdit{
 		return string(b)
 	})},
 	{"index of another file", onIndex(func(_ *rapid.T, idx string) string {
-		return string(newlineIndex(strings.Repeat("12345\n", len(idx)/8)))
+		// With more entries than before, recovery would rightly report lost records.
+		return string(newlineIndex(strings.Repeat("12345\n", max(len(idx)/8-1, 0))))
 	})},
 }
 
