@@ -87,7 +87,9 @@ func TestTailReportsLossAndErrors(t *testing.T) {
 func TestTailOfReplacedLog(t *testing.T) {
 	f := start(t)
 	f.write("plain.jsonl", "1\n2\n")
-	tail := f.follow("plain.jsonl/records")
+	tail := f.follow("plain.jsonl/records?offset=1")
+	tail.next()
+	// Only a record proves that the tail has opened the first file.
 	id := regexp.MustCompile(`id: (.*)`).FindStringSubmatch(tail.next())[1]
 	require.NotContains(t, f.follow("plain.jsonl/records", "Last-Event-ID", id).next(), "0:0")
 	f.write("next", "3\n4\n5\n")
