@@ -80,6 +80,9 @@ var idFormats = map[string]func(n uint64) string{
 // TestLargeLiteralSet searches for every other ID, and checks that the filter
 // spares most of the other IDs a binary search.
 func TestLargeLiteralSet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a minute under the race detector, and uses one goroutine")
+	}
 	const n = 5000
 	for name, format := range idFormats {
 		var ids, want []string
