@@ -39,7 +39,7 @@ var (
 
 const (
 	root   = "../.."
-	latest = "7f43f54" // the newest release
+	latest = "9e84d87" // the newest release
 )
 
 // difference is one incompatibility. Release files refer to it by name.
