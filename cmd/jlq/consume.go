@@ -3,7 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
-	"time"
+	"math"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/jq"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/shell"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -43,8 +44,13 @@ last line of the command's stderr.
 
 Commands run one at a time, in offset order within each partition. --parallel N runs up
 to N at once, in any order. To limit a command's run time, use "timeout 10 CMD". During a
-rebalance, a partition is handed over when its command ends, or after 30 seconds.
---timeout and --idle-timeout count only the time during which no command runs.
+rebalance, a partition is handed over when its commands end. --timeout and --idle-timeout
+count only the time during which no command runs.
+
+consume does not pass a signal on to a command. A command that fails after the signal costs
+no attempt, and its record is delivered again after a restart. If consume is killed or gets a
+second signal, the running commands and their children are killed too. Processes that a
+finished command left in the background keep running. A command cannot read the terminal.
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is
@@ -56,9 +62,6 @@ output it produced. halt_error ends consume without consuming the record.
 Dead letters are reported on stderr. The exit code is 4 if --jq, --where or -F failed on
 a record; dead letters from --exec leave it 0. If retention removed records before the
 group consumed them, consume reports them, continues, and exits with code 2.`
-
-// execDrainTimeout is how long a running command may delay a rebalance.
-const execDrainTimeout = 30 * time.Second
 
 type consumeCommand struct {
 	*app
@@ -76,6 +79,7 @@ type consumeCommand struct {
 	exec                 string
 	parallel             int
 
+	command *shell.Runner   // nil without --exec
 	printer *render.Printer // nil with --exec
 	events  *render.Events  // shows the progress of --where; nil with -f
 	runner  *jq.Runner      // nil without --jq
@@ -174,6 +178,9 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	if err != nil {
 		return badUsage(cmd, "%w", err)
 	}
+	if c.command, err = c.groupRunner(cmd, c.exec, c.path, c.group); err != nil {
+		return err
+	}
 	if c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format); err == nil && c.exec == "" {
 		c.printer, err = c.newPrinter(c.path, &c.format, format.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
 	}
@@ -228,7 +235,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		}
 	}
 	if c.exec != "" {
-		c.opts.DrainTimeout = execDrainTimeout
+		c.opts.DrainTimeout = math.MaxInt64 // the next consumer must not start on a record that is still being handled
 	}
 	c.follow = c.follow && !c.exitAtEnd
 	c.opts.MaxRecordBytes = int(c.read.max)

@@ -59,7 +59,15 @@ func (c *consumeCommand) run(parent context.Context) error {
 
 	var dead uint64
 	if c.exec != "" {
-		pool := shell.Pool{Runner: c.groupRunner(c.exec, c.path, c.group), Parallel: c.parallel, Limit: int64(c.limit), Idle: c.idle}
+		defer c.command.Close()
+		pool := shell.Pool{Runner: c.command, Parallel: c.parallel, Limit: int64(c.limit), Idle: c.idle}
+		if ui.IsTerminal(c.ui.Stderr) {
+			pool.Stopping = func(running int) {
+				if hasType[signalError](context.Cause(ctx)) {
+					c.report("waiting for %s to finish; press Ctrl-C again to stop at once", ui.Count(running, "command"))
+				}
+			}
+		}
 		dead, err = pool.Consume(ctx, c.member, c.messages)
 	} else if c.limit != 0 {
 		err = c.print(ctx)

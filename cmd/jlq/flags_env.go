@@ -25,7 +25,7 @@ var commandLineOnly = []string{
 }
 
 // execVariables are passed to the command of --exec and set no flag.
-var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTEMPTS", "JLQ_STATE", "JLQ_LAG", "JLQ_AGE"}
+var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTEMPTS", "JLQ_STATE", "JLQ_LAG", "JLQ_AGE", "JLQ_RUN"}
 
 // withEnvironment makes cmd call fromEnvironment before it validates its arguments.
 func (a *app) withEnvironment(cmd *cobra.Command) {

@@ -54,7 +54,14 @@ func (a *app) groupWatchCmd() *cobra.Command {
 				return err
 			}
 			alarm.MaxLag = uint64(max(maxLag, 0))
-			return a.watchGroup(cmd.Context(), args[0], args[1], alarm, watch, command)
+			runner, err := a.groupRunner(cmd, command, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			if runner != nil {
+				defer runner.Close()
+			}
+			return a.watchGroup(cmd.Context(), args[0], args[1], alarm, watch, runner)
 		},
 	}
 	f := cmd.Flags()
@@ -67,7 +74,7 @@ func (a *app) groupWatchCmd() *cobra.Command {
 	return cmd
 }
 
-func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.Alarm, watch watchFlags, command string) error {
+func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.Alarm, watch watchFlags, runner *shell.Runner) error {
 	started, failing := false, false
 	err := watch.repeat(ctx, a.out, true, func(ctx context.Context) error {
 		rows, err := a.lag(ctx, path, name)
@@ -92,10 +99,10 @@ func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.A
 			state = "over"
 		}
 		line := fmt.Sprintf("%s %s %s: %s: lag %d, oldest %s\n", time.Now().Format(time.RFC3339), path, name, state, g.Lag, durationText(g.Age))
-		if err := cmp.Or(a.out.WriteText(line), a.out.Flush()); err != nil || command == "" {
+		if err := cmp.Or(a.out.WriteText(line), a.out.Flush()); err != nil || runner == nil {
 			return err
 		}
-		err = a.groupRunner(command, path, name).Run(nil, "JLQ_STATE="+state, "JLQ_LAG="+ui.Int(g.Lag), "JLQ_AGE="+ui.Int(int64(g.Age/time.Second)))
+		err = runner.Run(context.WithoutCancel(ctx), nil, "JLQ_STATE="+state, "JLQ_LAG="+ui.Int(g.Lag), "JLQ_AGE="+ui.Int(int64(g.Age/time.Second)))
 		if err != nil {
 			a.report("--exec: %v", err)
 		}
@@ -107,7 +114,14 @@ func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.A
 	return err
 }
 
-// groupRunner returns the runner for an --exec command.
-func (a *app) groupRunner(command, path, name string) *shell.Runner {
-	return &shell.Runner{Command: command, Env: []string{"JLQ_LOG=" + path, "JLQ_GROUP=" + name}, Stdout: a.out.Raw, Stderr: a.ui.Stderr}
+// groupRunner returns the runner for the command of --exec, or nil without that flag.
+func (a *app) groupRunner(cmd *cobra.Command, command, path, name string) (*shell.Runner, error) {
+	if !cmd.Flags().Changed("exec") {
+		return nil, nil
+	}
+	r := &shell.Runner{Command: command, Env: []string{"JLQ_LOG=" + path, "JLQ_GROUP=" + name}, Stdout: a.out.Raw, Stderr: a.ui.Stderr}
+	if err := r.Check(); err != nil {
+		return nil, badUsage(cmd, "--exec: %w", err)
+	}
+	return r, nil
 }

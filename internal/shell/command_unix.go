@@ -3,14 +3,140 @@
 package shell
 
 import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
 	"os/exec"
 	"syscall"
+	"time"
 )
 
-// command returns a command that runs text with sh -c. It has its own process
-// group, so Ctrl-C in a terminal reaches only jlq.
-func command(text string) *exec.Cmd {
-	cmd := exec.Command("sh", "-c", text)
+// detached returns a command with its own process group, so that Ctrl-C in a
+// terminal does not reach it.
+func detached(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return cmd
+}
+
+func checkSyntax(text string) error {
+	out, err := detached("sh", "-n", "-c", text).CombinedOutput()
+	if err != nil && len(out) > 0 {
+		return errors.New(string(bytes.TrimSpace(out)))
+	}
+	return err
+}
+
+// run runs the command with sh -c.
+func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.Writer) error {
+	pipe, writeEnd, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer pipe.Close()
+	j := job{id: rand.Text()}
+	cmd := detached("sh", "-c", r.Command)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(env, j.marker()), r.Stdout, writeEnd
+
+	// The supervisor learns the ID first, so that it can find a command that started
+	// just before this process died.
+	var stdin io.WriteCloser
+	defer r.supervisor.forget(j.id)
+	if err = r.supervisor.watch(j); err == nil {
+		if stdin, err = cmd.StdinPipe(); err == nil {
+			err = cmd.Start()
+		}
+	}
+	writeEnd.Close()
+	if err != nil {
+		return err
+	}
+	j.group = cmd.Process.Pid
+	unsupervised := r.supervisor.watch(j)
+
+	go func() {
+		// A command need not read its input. Wait closes the pipe, which ends this write.
+		_, _ = stdin.Write(input)
+		stdin.Close()
+	}()
+	copied := make(chan struct{})
+	go func() {
+		defer close(copied)
+		_, _ = io.Copy(stderr, pipe) // until EOF or the deadline below
+	}()
+	terminated := make(chan struct{})
+	finished := context.AfterFunc(ctx, func() {
+		defer close(terminated)
+		j.signal(syscall.SIGTERM)
+		j.wait()
+	})
+
+	err = cmd.Wait()
+	if !finished() {
+		<-terminated
+	} else if exit, ok := errors.AsType[*exec.ExitError](err); ok && !exit.Exited() {
+		// A signal ended the shell, but its children may still be working on the input.
+		j.wait()
+	}
+	_ = pipe.SetReadDeadline(time.Now()) // pipes support deadlines
+	<-copied
+	if open := copyBuffered(stderr, pipe); open {
+		r.forward(pipe)
+	}
+	if err == nil {
+		return unsupervised
+	}
+	return err
+}
+
+// copyBuffered copies what a pipe holds, without waiting for more. It reports whether
+// a process may still write to the pipe.
+func copyBuffered(w io.Writer, pipe *os.File) (open bool) {
+	const largestPipe = 1 << 20
+	conn, err := pipe.SyscallConn()
+	if err != nil {
+		return true
+	}
+	buf := make([]byte, 4096)
+	for range largestPipe / len(buf) {
+		var n int
+		if conn.Control(func(fd uintptr) { n, err = syscall.Read(int(fd), buf) }) != nil || err != nil {
+			return true
+		}
+		if n == 0 {
+			return false
+		}
+		_, _ = w.Write(buf[:n]) // w is a stderrTail, which cannot fail
+	}
+	return true
+}
+
+// forward passes the stderr of a command's background processes to cat, which can
+// outlive this process. Closing the pipe would kill them at their next write.
+func (r *Runner) forward(pipe *os.File) {
+	cat := detached("cat")
+	cat.Stdin, cat.Stdout = pipe, r.Stderr
+	if err := cat.Start(); err != nil {
+		fmt.Fprintln(&stderrTail{runner: r}, "jlq: --exec: background processes lose their stderr:", err)
+		return
+	}
+	go func() { _ = cat.Wait() }() // it fails only if stderr does
+}
+
+// stoppedBySignal reports whether err is the exit of a command that got a signal
+// which this process may be about to get too.
+func stoppedBySignal(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
+		return false
+	}
+	sig := syscall.Signal(exit.ExitCode() - 128) // as a shell reports the death of its child
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		sig = status.Signal()
+	}
+	return sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == syscall.SIGHUP || sig == syscall.SIGPIPE
 }

@@ -18,13 +18,20 @@ import (
 // a partition backs off after an error.
 const retryPause = 100 * time.Millisecond
 
+// signalSkew is how much later than a command this process may get the same signal.
+var signalSkew = time.Second
+
 // Pool runs a command for each message of a group member. Exit status 0 acks the
-// message and any other nacks it. A Pool is for one call of Consume.
+// message and any other nacks it. A command is terminated only if the member loses
+// its partition. A Pool is for one call of Consume.
 type Pool struct {
 	Runner   *Runner
 	Parallel int         // maximum number of concurrent commands, at least 1
 	Limit    int64       // records to finish; negative means no limit
 	Idle     *idle.Timer // optional; stopped while any command runs
+
+	// Stopping is optional. It is called if the context is done while commands run.
+	Stopping func(running int)
 
 	mu         sync.Mutex
 	exited     sync.Cond // signaled when a command exits
@@ -43,9 +50,16 @@ type recordID struct {
 // Consume processes the messages of m and returns the number of dead letters.
 // messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
 // the end of the messages, at Limit, when ctx is done, or at the first error. It
-// always waits for the running commands. After [ErrCannotRun], the record remains
-// unconsumed.
+// always waits for the running commands. A record costs no attempt if its command
+// fails with [ErrCannotRun], or while Consume is stopping.
 func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (dead uint64, err error) {
+	defer context.AfterFunc(ctx, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.Stopping != nil && p.running > 0 {
+			p.Stopping(p.running)
+		}
+	})()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	p.exited.L, p.unfinished = &p.mu, map[recordID]bool{}
@@ -64,10 +78,10 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
 			p.mu.Unlock()
 			if p.Parallel == 1 {
-				p.process(msg, stop)
+				p.process(ctx, stop, msg)
 			} else {
 				msg.Keep()
-				commands.Go(func() { p.process(msg, stop) })
+				commands.Go(func() { p.process(ctx, stop, msg) })
 			}
 			// A message fetched before it can start would be withheld from other members.
 			if !p.waitForSlot() {
@@ -98,16 +112,29 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 }
 
 // process runs the command for msg and acks or nacks it.
-func (p *Pool) process(msg *group.Message, stop context.CancelCauseFunc) {
+func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *group.Message) {
 	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
-	err := p.Runner.Run(append(msg.Data, '\n'),
+	err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
 		fmt.Sprint("JLQ_PARTITION=", id.partition), fmt.Sprint("JLQ_OFFSET=", id.offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
+	if stoppedBySignal(err) {
+		// A service manager signals every process, in no fixed order.
+		select {
+		case <-ctx.Done():
+		case <-msg.Context().Done():
+		case <-time.After(signalSkew):
+		}
+	}
 	dead := false
-	switch {
+	switch cause := context.Cause(ctx); {
 	case err == nil:
 		msg.Ack()
+	case msg.Context().Err() != nil: // another member has the record now
+		msg.Release()
 	case errors.Is(err, ErrCannotRun):
 		stop(err)
+		msg.Release()
+	case cause != nil && !errors.Is(cause, idle.ErrTimeout):
+		// Whatever stops the consumer, such as a signal or a closed stdout, may be why the command failed.
 		msg.Release()
 	default:
 		msg.Nack(err)

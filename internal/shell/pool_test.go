@@ -116,3 +116,66 @@ func TestIdleTimerRunsOnlyBetweenCommands(t *testing.T) {
 	require.EqualValues(t, 3, finished)
 	require.NoError(t, m.Close())
 }
+
+func TestFailureDuringShutdownCostsNoAttempt(t *testing.T) {
+	defer func(d time.Duration) { signalSkew = d }(signalSkew)
+	signalSkew = time.Hour
+	const wait = `echo ready >state; until [ -e go ]; do sleep .01; done; `
+	for name, command := range map[string]string{
+		"signaled before the consumer": `echo ready >state; kill -TERM $$`,
+		"its child was signaled":       `echo ready >state; exit 143`,
+		"signaled after the consumer":  wait + `kill -TERM $$`,
+		"handles the signal":           wait + `exit 1`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, m := join(t, 1, group.Options{MaxAttempts: 1})
+			r, dir := inDir(t, command)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			result := make(chan error)
+			go func() {
+				_, err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(ctx, m, m.Messages)
+				result <- err
+			}()
+			await(t, filepath.Join(dir, "state"), "ready")
+			cancel()
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+			require.ErrorIs(t, <-result, context.Canceled)
+			require.NoError(t, m.Close())
+
+			m, err := g.Join(t.Context())
+			require.NoError(t, err)
+			r, dir = inDir(t, `echo $JLQ_ATTEMPTS >attempts`)
+			_, err = (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
+			require.NoError(t, err)
+			require.NoError(t, m.Close())
+			attempts, err := os.ReadFile(filepath.Join(dir, "attempts"))
+			require.NoError(t, err)
+			require.Equal(t, "1\n", string(attempts))
+		})
+	}
+}
+
+func TestSignalWithoutShutdownCostsAnAttempt(t *testing.T) {
+	defer func(d time.Duration) { signalSkew = d }(signalSkew)
+	signalSkew = time.Millisecond
+	_, m := join(t, 1, group.Options{MaxAttempts: 1})
+	r, _ := inDir(t, `kill -TERM $$`)
+	dead, err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, dead)
+	require.NoError(t, m.Close())
+}
+
+func TestCommandEndsWhenItsPartitionIsLost(t *testing.T) {
+	_, m := join(t, 1, group.Options{MaxAttempts: 1, DrainTimeout: time.Nanosecond})
+	r, dir := inDir(t, `echo ready >state; exec sleep 600`)
+	dead := make(chan uint64)
+	go func() {
+		n, _ := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.Messages) // the member is closed
+		dead <- n
+	}()
+	await(t, filepath.Join(dir, "state"), "ready")
+	require.NoError(t, m.Close())
+	require.Zero(t, <-dead)
+}

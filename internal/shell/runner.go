@@ -1,9 +1,12 @@
 // Package shell runs user-supplied shell commands, either once or for each message
 // of a consumer group.
+//
+// A running command does not outlive this process, even if the process is killed.
+// Background processes that a finished command left behind keep running.
 package shell
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,40 +15,45 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
-const (
-	// waitDelay is how long a command's background processes may keep its streams open.
-	waitDelay = time.Second
-	// maxStderrTail limits the bytes of stderr that are kept for an error message.
-	maxStderrTail = 512
-)
+// maxStderrTail limits the bytes of stderr that are kept for an error message.
+const maxStderrTail = 512
 
-// ErrCannotRun reports that a command was not found or could not be started.
-// Retrying it with other input would not help.
+// ErrCannotRun reports that a command has a syntax error, was not found or could
+// not be started. Retrying it with other input would not help.
 var ErrCannotRun = errors.New("cannot run")
 
 // Runner runs one shell command repeatedly. It is safe for concurrent use if Stdout is.
+// Call Close after the last run.
 type Runner struct {
 	Command        string
 	Env            []string // added to the environment of every run
 	Stdout, Stderr io.Writer
 
-	mu sync.Mutex // serializes writes to Stderr
+	mu         sync.Mutex // serializes writes to Stderr
+	supervisor supervisor
 }
 
-// Run runs the command with input on stdin and env added to its environment. It
-// cannot be canceled, so work that has started always finishes. If the command
-// fails, the error includes its exit status and the last line of its stderr.
-func (r *Runner) Run(input []byte, env ...string) error {
+// Check returns [ErrCannotRun] if the command is blank or has a syntax error. The
+// shell's exit status for a syntax error looks like an ordinary failure.
+func (r *Runner) Check() error {
+	if strings.TrimSpace(r.Command) == "" {
+		return fmt.Errorf("%w an empty command", ErrCannotRun)
+	}
+	if err := checkSyntax(r.Command); err != nil {
+		return fmt.Errorf("%w %s: %w", ErrCannotRun, r.Command, err)
+	}
+	return nil
+}
+
+// Run runs the command with input on stdin and env added to its environment. If ctx
+// is done first, Run terminates the command and its children and waits for them. If
+// the command fails, the error includes its exit status and the last line of its stderr.
+func (r *Runner) Run(ctx context.Context, input []byte, env ...string) error {
 	stderr := &stderrTail{runner: r}
-	cmd := command(r.Command)
-	cmd.WaitDelay = waitDelay
-	cmd.Env = slices.Concat(os.Environ(), r.Env, env)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), r.Stdout, stderr
-	err := cmd.Run()
-	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+	err := r.run(ctx, input, slices.Concat(os.Environ(), r.Env, env), stderr)
+	if err == nil {
 		return nil
 	}
 	if text := strings.TrimRight(string(stderr.tail), "\r\n"); text != "" {
@@ -59,6 +67,9 @@ func (r *Runner) Run(input []byte, env ...string) error {
 	return err
 }
 
+// Close releases the runner's resources. No command may be running.
+func (r *Runner) Close() { r.supervisor.close() }
+
 // stderrTail forwards the stderr of one run and keeps its last bytes.
 type stderrTail struct {
 	runner *Runner
@@ -70,5 +81,7 @@ func (s *stderrTail) Write(p []byte) (int, error) {
 	s.tail = slices.Delete(s.tail, 0, max(0, len(s.tail)-maxStderrTail))
 	s.runner.mu.Lock()
 	defer s.runner.mu.Unlock()
-	return s.runner.Stderr.Write(p)
+	// A failure of stderr cannot be reported, and must not fail a command that succeeds.
+	_, _ = s.runner.Stderr.Write(p)
+	return len(p), nil
 }

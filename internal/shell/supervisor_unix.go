@@ -1,0 +1,85 @@
+//go:build unix
+
+package shell
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+)
+
+// supervisorScript reads lists of running jobs, each job as ID:GROUP. When its input
+// ends, it kills the jobs of the last list: first their process groups, which takes no
+// new process, and then the processes with their markers. It ignores the signals that
+// a service manager sends to every process.
+const supervisorScript = `trap '' HUP INT TERM
+while read -r line; do running=$line; done
+for job in $running; do [ "${job#*:}" = 0 ] || kill -s KILL -- "-${job#*:}"; done
+for job in $running $running; do
+	kill -s KILL $(grep -ls "` + markerName + `=${job%:*}" /proc/[0-9]*/environ | cut -d / -f 3)
+done`
+
+// supervisor is a process that kills the running commands if this process dies. The
+// parent-death signal of Linux would reach only the shell, and not its children.
+type supervisor struct {
+	mu      sync.Mutex
+	running map[string]int // the process group of each job
+	cmd     *exec.Cmd      // nil until the first job
+	input   io.WriteCloser
+}
+
+// watch adds or updates a job. It starts the supervisor, also if the last one was killed.
+func (s *supervisor) watch(j job) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running == nil {
+		s.running = map[string]int{}
+	}
+	s.running[j.id] = j.group
+	if s.cmd != nil && s.send() == nil {
+		return nil
+	}
+	s.close()
+	cmd := detached("sh", "-c", supervisorScript)
+	// With the marker of an enclosing consumer, it would be killed together with this process.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("start the supervisor: %w", err)
+	}
+	s.cmd, s.input = cmd, input
+	return s.send()
+}
+
+// forget removes a job, so that its background processes are left alone.
+func (s *supervisor) forget(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.running, id)
+	if s.cmd != nil {
+		_ = s.send() // a dead supervisor kills nothing, and watch replaces it
+	}
+}
+
+func (s *supervisor) send() error {
+	var line strings.Builder
+	for id, group := range s.running {
+		fmt.Fprintf(&line, "%s:%d ", id, group)
+	}
+	_, err := io.WriteString(s.input, line.String()+"\n")
+	return err
+}
+
+func (s *supervisor) close() {
+	if s.cmd != nil {
+		s.input.Close()
+		_ = s.cmd.Wait() // it has nothing to kill, or is dead already
+		s.cmd = nil
+	}
+}
