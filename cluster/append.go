@@ -19,6 +19,11 @@ const (
 	// writeHeader holds the random ID by which a client recognizes its own write.
 	writeHeader = "Jlq-Write"
 
+	// The headers of an atomic batch. The server stores them with each message.
+	batchIDHeader       = "Nats-Batch-Id"
+	batchSequenceHeader = "Nats-Batch-Sequence"
+	batchCommitHeader   = "Nats-Batch-Commit"
+
 	// lanes is the number of subjects that appends are spread over. A subject for each
 	// producer would never conflict, but the server keeps every subject in memory.
 	lanes = 256
@@ -39,18 +44,21 @@ type lane struct {
 type batch struct {
 	*log
 	lane
-	exact   bool // lane.last refers to the whole stream
-	id      string
-	records [][]byte
-	unknown bool // an attempt with this condition got no reply
+	exact    bool // lane.last refers to the whole stream
+	id       string
+	records  [][]byte
+	stored   int            // the leading records that are known to be stored; they end at lane.last
+	attempts map[string]int // the index of the first record that was sent under each batch ID
+	unknown  bool           // the server may have stored more records, or may still store them
 }
 
-func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error) {
-	free, timeout, err := take(context.Background(), l.store, l.appends, l.opts.Timeout)
+func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int, err error) {
+	ctx := context.Background()
+	free, timeout, err := take(ctx, l.store, l.appends, l.opts.Timeout)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	b := &batch{log: l, lane: free, id: rand.Text(), records: records}
+	b := &batch{log: l, lane: free, id: rand.Text(), records: records, attempts: map[string]int{}}
 	defer func() { l.appends <- free }()
 	if expect != nil {
 		b.lane, b.exact = lane{l.subject + ".at", *expect}, true
@@ -59,22 +67,30 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, err error)
 	for _, record := range records {
 		limit += time.Duration(len(record)) * time.Microsecond // allows for 1 MB/s
 	}
-	if err = l.retryFor(context.Background(), timeout, limit, b.attempt); err != nil {
+	err = l.retryFor(ctx, timeout, limit, b.attempt)
+
+	// The server also refuses a batch after it has stored all but the last record.
+	if _, refused := errors.AsType[refusal](err); refused && len(records) > 1 && b.lane.subject != "" || err != nil && b.unknown {
+		if failed := l.retry(ctx, b.findStored); failed != nil && failed != errNoMessage {
+			b.unknown = true
+		}
+	}
+	if b.stored < len(records) {
 		if free = (lane{}); b.unknown {
 			err = fmt.Errorf("%w; %w", err, remote.ErrUnknown)
 		}
-		return 0, err
-	}
-	if !b.exact {
+	} else if err = nil; expect == nil {
 		free = b.lane
+	}
+	if b.stored == 0 {
+		return 0, 0, err
 	}
 	remote.Raise(&l.seen, b.last)
 	_ = l.conn.Publish(l.subject, nil) // followers also poll
-	return b.last - uint64(len(records)), nil
+	return b.last - uint64(b.stored), b.stored, err
 }
 
-// attempt tries once to store the batch. On success, b.last is the sequence number of its
-// last record.
+// attempt tries once to store the rest of the batch.
 func (b *batch) attempt(ctx context.Context) error {
 	if b.lane.subject == "" {
 		subject := b.log.subject + "." + strconv.Itoa(mathrand.N(lanes))
@@ -94,22 +110,16 @@ func (b *batch) attempt(ctx context.Context) error {
 		return err
 	}
 	if b.unknown {
-		// Exactly one write satisfied the condition. It is the next message in the lane.
-		next := query{Sequence: b.last + 1}
-		if !b.exact {
-			next.NextOn = b.lane.subject
-		}
-		m, err := b.get(ctx, b.stream, next)
-		switch {
+		switch err := b.findStored(ctx); {
 		case err == errNoMessage:
 			return transient{err} // it is not committed yet
 		case err != nil:
 			return err
-		case m.header(writeHeader) == b.id:
-			b.last = m.Sequence + uint64(len(b.records)) - 1
+		case b.stored == len(b.records):
 			return nil
+		case b.unknown:
+			return transient{errors.New("the server stored only part of a batch, as it does at a storage limit")}
 		}
-		b.unknown = false
 	}
 	if !b.exact {
 		b.lane = lane{}
@@ -126,7 +136,52 @@ func (b *batch) attempt(ctx context.Context) error {
 	return remote.ErrConflict
 }
 
-// send publishes the records as one atomic batch. Only the last message has a reply.
+// findStored reads the write that satisfied the condition, or returns errNoMessage if there is
+// none. If it is another writer's, b.unknown becomes false. Otherwise findStored counts its
+// records, and the condition for the rest becomes that they directly follow those.
+func (b *batch) findStored(ctx context.Context) error {
+	next := query{Sequence: b.last + 1}
+	if !b.exact {
+		next.NextOn = b.lane.subject
+	}
+	m, err := b.get(ctx, b.stream, next)
+	if err != nil {
+		return err
+	}
+	index, ours := b.indexOf(&m)
+	if b.unknown = ours; !ours {
+		return nil
+	}
+	// Search for the number of stored records in [low, high]. Usually all are stored.
+	before := m.Sequence - uint64(index) - 1
+	low, high := index+1, len(b.records)
+	for n := high; low < high; n = (low + high + 1) / 2 {
+		m, err := b.get(ctx, b.stream, query{Sequence: before + uint64(n)})
+		if err != nil && err != errNoMessage {
+			return err
+		}
+		if _, ours := b.indexOf(&m); ours {
+			low = n
+		} else {
+			high = n - 1
+		}
+	}
+	b.stored, b.last, b.exact = low, before+uint64(low), true
+	return nil
+}
+
+// indexOf returns the index in b.records of a stored message, if any attempt of b sent it.
+func (b *batch) indexOf(m *message) (index int, ours bool) {
+	if first, ok := b.attempts[m.header(batchIDHeader)]; ok {
+		n, err := strconv.Atoi(m.header(batchSequenceHeader))
+		return first + n - 1, err == nil
+	}
+	// Only the last record is ever sent without a batch ID.
+	return len(b.records) - 1, m.header(writeHeader) == b.id
+}
+
+// send publishes the records that are not stored yet as one atomic batch. Only the last
+// message has a reply.
 func (b *batch) send(ctx context.Context) error {
 	condition := jetstream.ExpectedLastSubjSeqHeader
 	if b.exact {
@@ -134,12 +189,14 @@ func (b *batch) send(ctx context.Context) error {
 	}
 	msg := &nats.Msg{Subject: b.lane.subject, Header: nats.Header{writeHeader: {b.id}, condition: {strconv.FormatUint(b.last, 10)}}}
 	last := len(b.records) - 1
-	if last > 0 {
+	if last > b.stored {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
-		msg.Header.Set("Nats-Batch-Id", rand.Text()[:13])
+		id := rand.Text()[:13]
+		b.attempts[id] = b.stored
+		msg.Header.Set(batchIDHeader, id)
 		sequence := []string{"1"}
-		msg.Header["Nats-Batch-Sequence"] = sequence
-		for i, record := range b.records[:last] {
+		msg.Header[batchSequenceHeader] = sequence
+		for i, record := range b.records[b.stored:last] {
 			msg.Data = record
 			if err := b.conn.PublishMsg(msg); err != nil {
 				return b.sendError(msg.Subject, err)
@@ -149,13 +206,13 @@ func (b *batch) send(ctx context.Context) error {
 				msg.Header.Del(condition)
 			}
 		}
-		msg.Header.Set("Nats-Batch-Commit", "1")
+		msg.Header.Set(batchCommitHeader, "1")
 	}
 	msg.Data = b.records[last]
 	var ack jetstream.PubAck
 	err := b.request(ctx, msg, &ack)
 	if err == nil {
-		b.last = ack.Sequence
+		b.stored, b.last = len(b.records), ack.Sequence
 	}
 	b.unknown = b.unknown || mayBeStored(err)
 	return err

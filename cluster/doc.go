@@ -15,7 +15,7 @@
 //   - Any number of processes may append at once. An acknowledged record is stored exactly
 //     once, on a majority of the replicas. Options.Sync has no effect; the servers decide
 //     when to call fsync.
-//   - A batch is stored in atomic parts of up to 1,000 records. If another writer appends
+//   - A batch is stored in parts of up to 1,000 records. If another writer appends
 //     between two parts, AppendBatch and AppendAt stop with a *partition.BatchError.
 //   - A record cannot exceed the server's max_payload.
 //   - Records have no byte position, so Record.Position is negative.
@@ -31,9 +31,16 @@
 //	failure                             the retry finds              result
 //	the batch was lost or incomplete    the condition is true        the retry is stored
 //	the reply was lost                  a batch with the same ID     its offset is returned
+//	a storage limit split the batch     the first records            the rest are sent
 //	another writer was first            a batch with another ID      a new condition is used
 //	no reply until the timeout          nothing                      BatchError.Unknown is set
 //	the process was killed              nothing                      all or none of the part is stored
+//
+// A part is atomic, except on a stream with one replica. There the server stores the records
+// one by one, and stops at a storage limit, usually without a reply. The client counts the
+// stored records by their batch ID, and sends the rest on the condition that they directly
+// follow. If that fails too, BatchError.Stored has the count. Unknown is then set, because a
+// server that restarts stores the rest of the batch if no other message has followed it.
 //
 // docs/format.md describes the streams.
 package cluster

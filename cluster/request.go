@@ -42,6 +42,13 @@ var transientCodes = []jetstream.ErrorCode{
 // errNoMessage reports that a stream exists, but lacks the requested message.
 var errNoMessage = errors.New("no such message")
 
+// refusal is an error reply after which a request is not repeated.
+type refusal struct{ reply *jetstream.APIError }
+
+func (e refusal) Error() string {
+	return fmt.Sprintf("the server refused the request: %s (error %d)", e.reply.Description, e.reply.ErrorCode)
+}
+
 // request sends msg once and decodes the JSON reply into result.
 func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 	reply, err := s.conn.RequestMsgWithContext(ctx, msg)
@@ -66,7 +73,7 @@ func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 	case slices.Contains(transientCodes, e.ErrorCode):
 		return transient{e}
 	default:
-		return fmt.Errorf("the server refused the request: %s (error %d)", e.Description, e.ErrorCode)
+		return refusal{e}
 	}
 }
 

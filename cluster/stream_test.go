@@ -311,7 +311,7 @@ func TestTopicRefusesLeftoverRecords(t *testing.T) {
 	require.NoError(t, topic.Create(path, 1, nil))
 	leftover, err := remote.OpenOrCreate(path+"/2", 0)
 	require.NoError(t, err)
-	_, err = leftover.Append(nil, [][]byte{record(0)})
+	_, _, err = leftover.Append(nil, [][]byte{record(0)})
 	require.NoError(t, err)
 
 	_, err = topic.AddPartitions(path, 2, nil)

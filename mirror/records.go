@@ -118,7 +118,12 @@ func (l *link) store(ctx context.Context, b *batch, end uint64) (err error) {
 	}
 	if l.cluster != nil {
 		expect := l.next
-		_, err = l.cluster.Append(&expect, b.records)
+		var stored int
+		if _, stored, err = l.cluster.Append(&expect, b.records); err != nil && stored > 0 {
+			sum := sha256.Sum256(b.records[stored-1])
+			l.next, l.last = l.next+uint64(stored), sum[:]
+			l.advance(l.number, position{l.next, end}, stored, b.ends[stored-1]+stored)
+		}
 	} else {
 		// partition.json stores the limit, and a higher one slows recovery. So it is
 		// raised only for a record that needs it.

@@ -86,7 +86,7 @@ func (w *remoteWriter) appendOne(data []byte) (offset uint64, err error) {
 	return offset, err
 }
 
-// append validates all records, and then stores them in atomic parts.
+// append validates all records, and then stores them in parts.
 func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, stored func(first uint64, n int)) error {
 	p := w.p
 	switch {
@@ -105,26 +105,32 @@ func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, s
 		for ; n < min(len(data), remote.MaxBatch) && size+len(data[n]) <= remoteBatchBytes; n++ {
 			size += len(data[n])
 		}
-		first, err := p.log.Remote().Append(expect, data[:n])
-		if errors.Is(err, remote.ErrConflict) {
+		first, n, err := p.log.Remote().Append(expect, data[:n])
+		if n > 0 {
+			size = 0
+			for _, record := range data[:n] {
+				size += len(record) + 1
+			}
+			w.records.Add(uint64(n))
+			w.bytes.Add(uint64(size))
+			remote.Raise(&w.next, first+uint64(n))
+			if stored(first, n); result.Stored == 0 {
+				result.First = first
+			}
+			result.Stored, data = result.Stored+n, data[n:]
+			if expect = nil; consecutive {
+				expect = new(first + uint64(n))
+			}
+		}
+		// Without a condition, the rest of a part may follow another writer's records.
+		if conflict := errors.Is(err, remote.ErrConflict); conflict && expect != nil {
 			if result.Err = w.conflict(*expect); result.Stored == 0 {
 				return result.Err
 			}
 			return &result
-		}
-		if err != nil {
+		} else if err != nil && !conflict {
 			result.Err, result.Unknown = remote.Error("append", p.Path(), err), errors.Is(err, remote.ErrUnknown)
 			return &result
-		}
-		w.records.Add(uint64(n))
-		w.bytes.Add(uint64(size + n))
-		remote.Raise(&w.next, first+uint64(n))
-		if stored(first, n); result.Stored == 0 {
-			result.First = first
-		}
-		result.Stored, data = result.Stored+n, data[n:]
-		if expect = nil; consecutive {
-			expect = new(first + uint64(n))
 		}
 	}
 	if expect != nil && result.Stored == 0 { // an empty AppendAt only tests its condition

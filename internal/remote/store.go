@@ -27,7 +27,7 @@ var (
 	ErrUnavailable = errors.New("the cluster is unavailable")
 	// ErrUnknown accompanies the error of a write that may have been stored.
 	ErrUnknown = errors.New("the write may have been stored")
-	// ErrConflict reports that the condition of a write was false. Nothing was stored.
+	// ErrConflict reports that the condition of a write was false.
 	ErrConflict = errors.New("another writer was first")
 	// ErrTooLarge reports a file or record that exceeds [Store.MaxBytes].
 	ErrTooLarge = errors.New("too large for the server's max_payload")
@@ -100,10 +100,12 @@ type Log interface {
 	// the log. It reads at least one record, and stops before offset to or after about
 	// maxBytes. If the record at from was trimmed or deleted, the error matches ErrMissing.
 	Read(ctx context.Context, from, to uint64, maxBytes int) ([][]byte, error)
-	// Append stores 1 to MaxBatch records atomically and at most once, and returns the
-	// first offset. If expect is not nil and is not the end of the log, the error matches
-	// ErrConflict. Unless the error matches ErrUnknown, nothing was stored.
-	Append(expect *uint64, records [][]byte) (first uint64, err error)
+	// Append stores 1 to MaxBatch records at consecutive offsets and at most once. It returns
+	// the first offset and the number of leading records that are stored, also with an error.
+	// Unless the error matches ErrUnknown, the others are not stored. The error matches
+	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
+	// appended after some of the records.
+	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
