@@ -89,7 +89,7 @@ func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	perm = cmp.Or(perm, 0o600)
 	f, err := openHandle(name, flag, o.own.initial(perm))
 	if err != nil {
-		return nil, err
+		return nil, explainCreate(name, err)
 	}
 	if err := o.own.apply(f, perm); err != nil {
 		f.Close()

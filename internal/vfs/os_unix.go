@@ -28,7 +28,7 @@ func openDir(dir string) (*os.File, error) {
 
 func (o osFS) Mkdir(name string, perm fs.FileMode) error {
 	if err := os.Mkdir(name, perm.Perm()); err != nil {
-		return err
+		return explainCreate(name, err)
 	}
 	// O_NOFOLLOW keeps root from changing the target of a link that took the name.
 	const flag = os.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW

@@ -82,7 +82,9 @@ func (ownership) apply(*osFile, fs.FileMode) error     { return nil }
 // CheckGroup returns nil: new files inherit access from their directory.
 func CheckGroup(FS, string) error { return nil }
 
-func (osFS) Mkdir(name string, perm fs.FileMode) error { return os.Mkdir(name, perm) }
+func (osFS) Mkdir(name string, perm fs.FileMode) error {
+	return explainCreate(name, os.Mkdir(name, perm))
+}
 
 // Rename goes through an [os.Root] where both names are in one directory,
 // because that asks for POSIX semantics: it replaces a file that others have
