@@ -74,7 +74,7 @@ type Query struct {
 	// Order is the order in which partitions and logs are combined.
 	Order Order
 
-	// Reverse reads the last record first. Of the Take values it allows only [First].
+	// Reverse reads the last record first. Of the Take values it allows only [First] and [FirstOfEach].
 	Reverse bool
 
 	// Follow waits for new records until the context ends. By default it starts at the
@@ -180,6 +180,7 @@ type Take struct {
 	kind     takeKind
 	n, seed  uint64
 	fraction float64
+	each     bool // n applies to each member of a union
 }
 
 type takeKind uint8
@@ -195,6 +196,11 @@ const (
 // First takes the first n matches. A record for which JQ has no result does not
 // count, unless the query has Grep or Context.
 func First(n uint64) Take { return Take{kind: takeFirst, n: n} }
+
+// FirstOfEach takes the first n matches of each member of a [Union], and is [First] for
+// any other source. In a union it counts the matches before Step and JQ. It cannot be
+// combined with Follow.
+func FirstOfEach(n uint64) Take { return Take{kind: takeFirst, n: n, each: true} }
 
 // Last takes the last n matches, counted as for [First], and returns them in
 // forward order. In a topic with out-of-order timestamps,
@@ -248,6 +254,8 @@ func (q *Query) validate() error {
 		return errors.New("query: Reverse cannot be combined with Follow, Last, Sample or Fraction")
 	case q.samples() && (q.Follow || q.Context != nil):
 		return errors.New("query: Sample and Fraction cannot be combined with Follow or Context")
+	case q.Follow && q.Take.each:
+		return errors.New("query: FirstOfEach cannot be combined with Follow")
 	case q.Shuffle && !q.samples():
 		return errors.New("query: Shuffle requires Sample or Fraction")
 	case !(q.Take.fraction >= 0 && q.Take.fraction <= 1):

@@ -175,6 +175,10 @@ func (r *run) plan() (rows stream, access string, err error) {
 	if r.merged = len(r.groups()) < len(r.inputs); r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()
 	}
+	if r.Take.each = r.Take.each && r.source.members != nil; r.Take.each {
+		members := uint64(max(len(r.source.sources()), 1))
+		r.merged, r.first = true, min(r.Take.n, unlimited/members)*members // the merge limits each member
+	}
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
 	single := r.source.single() && !r.source.streamed
 	simpleTail := r.Take.kind == takeLast && single && !r.matches()
@@ -305,7 +309,11 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		defer stop()
 		cursors[i].next = next
 	}
+	quotas := r.quotas()
 	advance := func(i int, at *time.Time) error {
+		if quotas != nil && quotas[inputs[i].member].spent() {
+			return io.EOF
+		}
 		c := &cursors[i]
 		var ok bool
 		switch c.row, ok = c.next(); {
@@ -324,6 +332,9 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
 		if inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
 			return nil
+		}
+		if quotas != nil {
+			return quotas[inputs[i].member].pass(cursors[i].row, emit)
 		}
 		return emit(cursors[i].row)
 	})

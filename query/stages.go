@@ -1,6 +1,9 @@
 package query
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // selected reduces rows to the matches and their context.
 func (r *run) selected(rows stream) stream {
@@ -65,6 +68,41 @@ func limit(rows stream, n uint64) stream {
 			return err
 		}))
 	}
+}
+
+// quota is what one member of a union may still deliver under [FirstOfEach].
+type quota struct {
+	matches uint64
+	after   uint64 // records that can be context after the last match
+}
+
+// quotas returns a quota for each member, or nil without FirstOfEach.
+func (r *run) quotas() []quota {
+	if !r.Take.each {
+		return nil
+	}
+	each := quota{matches: r.Take.n}
+	if r.Context != nil {
+		each.after = r.Context.After
+	}
+	return slices.Repeat([]quota{each}, len(r.source.sources()))
+}
+
+func (q *quota) spent() bool { return *q == quota{} }
+
+// pass emits next if the quota allows it. A match beyond the quota can only be context.
+func (q *quota) pass(next *row, emit func(*row) error) error {
+	switch {
+	case q.spent():
+		return nil
+	case q.matches > 0 && next.kind == match:
+		q.matches--
+	case q.matches == 0 && (next.kind == match || next.kind == candidate):
+		q.after--
+		context := *next
+		context.kind, next = candidate, &context
+	}
+	return emit(next)
 }
 
 func ignoreDone(err error) error {

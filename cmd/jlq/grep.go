@@ -134,6 +134,9 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			return 0, err
 		}
 	}
+	if c.limit >= 0 {
+		q.Take = query.FirstOfEach(uint64(c.limit))
+	}
 	style := &render.Grep{
 		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, ShowPath: c.names, Column: c.vimgrep,
 		Color: c.useColor(c.format.color.value), Escape: c.out.Terminal || c.format.color.value == "always",
