@@ -18,6 +18,9 @@ import (
 	"example.com/jlq/internal/units"
 )
 
+// An empty value is often an unset variable, which must not select everything.
+var errEmptyValue = errors.New("the value is empty")
+
 // params parses query parameters. It keeps the first error, so that a handler can read all
 // its parameters and then call checkParams once.
 type params struct {
@@ -40,8 +43,8 @@ func (p *params) param(name string, parse func(text string) error) {
 	switch values := p.values[name]; {
 	case len(values) > 1:
 		p.reject(name, errors.New("the parameter is given more than once"))
-	case len(values) == 1 && values[0] == "": // often an unset variable, which must not select everything
-		p.reject(name, errors.New("the value is empty"))
+	case len(values) == 1 && values[0] == "":
+		p.reject(name, errEmptyValue)
 	case len(values) == 1:
 		p.reject(name, parse(values[0]))
 	}
@@ -91,6 +94,15 @@ func parsed[T any](p *params, name string, fallback T, parse func(string) (T, er
 
 func (p *params) text(name string) string {
 	return parsed(p, name, "", func(text string) (string, error) { return text, nil })
+}
+
+// texts returns the values of a parameter that can be repeated.
+func (p *params) texts(name string) []string {
+	p.accepted = append(p.accepted, name)
+	if slices.Contains(p.values[name], "") {
+		p.reject(name, errEmptyValue)
+	}
+	return p.values[name]
 }
 
 // field returns the name of a field. A leading dot, as in filters, is optional.

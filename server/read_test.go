@@ -59,7 +59,7 @@ func TestSelectRecords(t *testing.T) {
 func TestBadParameters(t *testing.T) {
 	f := start(t)
 	for request, parameter := range map[string]string{
-		"records?offset=x": "offset", "records?where=": "where", "records?where=.a&where=.b": "where", "records?grep=(": "grep",
+		"records?offset=x": "offset", "records?where=": "where", "records?where=.a&where=": "where", "records?level=warn&level=info": "level", "records?grep=(": "grep",
 		"records?limit=-1": "limit", "records?reverse=yes": "reverse", "records?since=soon": "since", "records?since=1h&until=2h": "until",
 		"records?cursor=0:1": "cursor", "records?follow=1&offset=1:2": "offset", "records?follow=1&reverse=1": "reverse",
 		"page?cursor=5": "cursor", "page?cursor=0:1,0:2": "cursor", "page?cursor=@x": "cursor", "page?limit=10001": "limit", "page?zone=Mars": "zone",
@@ -240,4 +240,9 @@ func FuzzCursor(f *testing.F) {
 			require.Equal(t, c, again)
 		}
 	})
+}
+
+func TestEveryWhereMustMatch(t *testing.T) {
+	f := start(t)
+	require.Equal(t, records(3, 5), f.get("app/records?where=.n>2&where=.n<5"))
 }

@@ -71,7 +71,7 @@ func (p *params) selection() *selection {
 	}
 
 	var err error
-	if where := (grammar.Where{Expr: p.text("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}); where != (grammar.Where{}) {
+	if where := (grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}); where.Given() {
 		q.Filter, err = where.Compile(q.now)
 		p.reject("where", err)
 	}

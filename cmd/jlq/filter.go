@@ -56,6 +56,7 @@ The exit code is 1 if no record matches and 3 if EXPR is invalid.`
 func (a *app) filterCmd() *cobra.Command {
 	f := &printFlags{limit: -1}
 	var logs []string
+	var expr string
 	cmd := &cobra.Command{
 		Use:        "filter LOG… EXPR",
 		SuggestFor: []string{"where", "select"},
@@ -69,7 +70,7 @@ func (a *app) filterCmd() *cobra.Command {
 				last := args[len(args)-1]
 				isLog := last == stdinArg || last != "." && exists(last)
 				if !isLog || len(args) > 1 && f.where.Level == 0 {
-					logs, f.where.Expr = args[:len(args)-1], last
+					logs, expr = args[:len(args)-1], last
 				}
 			}
 			if len(a.orStdin(logs)) == 0 || len(logs) == len(args) && f.where.Level == 0 {
@@ -78,8 +79,11 @@ func (a *app) filterCmd() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := f.where.compile(cmd); err != nil && exists(f.where.Expr) && !exists(args[0]) {
-				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(f.where.Expr) + " EXPR"}
+			if expr != "" {
+				f.where.Exprs = []string{expr}
+			}
+			if _, err := f.where.compile(cmd); err != nil && exists(expr) && !exists(args[0]) {
+				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(expr) + " EXPR"}
 			} else if err != nil {
 				return err
 			}

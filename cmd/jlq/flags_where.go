@@ -14,16 +14,16 @@ import (
 // whereFlag holds --where and --level, which compile to one filter.
 type whereFlag struct{ grammar.Where }
 
-func (f whereFlag) given() bool { return f.Expr != "" || f.Level != 0 }
+func (f whereFlag) given() bool { return f.Given() }
 
 func (f *whereFlag) add(cmd *cobra.Command) {
 	f.addLevel(cmd)
 	cmd.Flags().Var(parsed("EXPR", func(text string) error {
-		if f.Expr = text; text == "" {
+		if f.Exprs = append(f.Exprs, text); text == "" {
 			return errors.New("expected an expression")
 		}
 		return nil
-	}), "where", `select records that match EXPR, such as '.level == "error" && .user.id > 100' (see 'jlq help filter')`)
+	}), "where", `select records that match EXPR, such as '.level == "error" && .user.id > 100' (see 'jlq help filter'); if repeated, all must match`)
 }
 
 func (f *whereFlag) addLevel(cmd *cobra.Command) {

@@ -32,7 +32,9 @@ func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
 // showFields implements stat --fields.
 func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
 	filtered := c.where.given()
-	c.where.Expr = cmp.Or(c.where.Expr, "true") // a filter validates the records, which a profile requires
+	if len(c.where.Exprs) == 0 {
+		c.where.Exprs = []string{"true"} // a filter validates the records, which a profile requires
+	}
 	q, err := c.query(cmd)
 	if err != nil {
 		return err

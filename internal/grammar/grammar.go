@@ -3,7 +3,6 @@
 package grammar
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -38,31 +37,40 @@ func Zone(text string) (*time.Location, error) {
 	return nil, fmt.Errorf("%q is not a time zone; use UTC, local, a name such as Europe/Berlin or an offset such as +02:00", text)
 }
 
-// Where is a filter expression and a least level. Either can be zero.
+// Where is the conditions that a record must all meet: filter expressions and a least
+// level. Either can be zero.
 type Where struct {
-	Expr  string
+	Exprs []string
 	Level jsonl.Level
 }
 
-// Text returns one expression for both conditions.
+// Given reports whether there is a condition.
+func (w Where) Given() bool { return len(w.Exprs) > 0 || w.Level != 0 }
+
+// Text returns one expression for all conditions.
 func (w Where) Text() string {
-	level := fmt.Sprintf("level() >= %q", w.Level)
-	switch {
-	case w.Level == 0:
-		return w.Expr
-	case w.Expr == "":
-		return level
+	if len(w.Exprs) == 1 && w.Level == 0 {
+		return w.Exprs[0]
 	}
-	return "(" + w.Expr + ") && " + level
+	var terms []string
+	for _, expr := range w.Exprs {
+		terms = append(terms, "("+expr+")")
+	}
+	if w.Level != 0 {
+		terms = append(terms, fmt.Sprintf("level() >= %q", w.Level))
+	}
+	return strings.Join(terms, " && ")
 }
 
-// Compile compiles both conditions. The position of a syntax error refers to Expr.
+// Compile compiles all conditions. The position of a syntax error refers to one of Exprs.
 func (w Where) Compile(now time.Time) (*query.Filter, error) {
-	compiled, err := query.CompileFilter(cmp.Or(w.Expr, w.Text()), now)
-	if err == nil && w.Level != 0 {
-		return query.CompileFilter(w.Text(), now)
+	text := w.Text()
+	for _, expr := range w.Exprs {
+		if compiled, err := query.CompileFilter(expr, now); err != nil || expr == text {
+			return compiled, err
+		}
 	}
-	return compiled, err
+	return query.CompileFilter(text, now)
 }
 
 // GroupOffset converts a position that was parsed from text for package group. times
