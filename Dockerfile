@@ -2,7 +2,7 @@
 #
 #   docker build -t jlq .
 #   docker run --rm --user "$(id -u):$(id -g)" -v "$PWD:/logs" jlq tail -n 5 app.jsonl
-#   app | docker run --rm -i -v jlq:/logs jlq append orders
+#   app | docker run --rm -i -v jlq:/logs jlq append --wrap-text orders
 #
 # Logs have mode 0600 by default, so a bind mount needs --user with their owner.
 # On Docker Desktop, write to named volumes only: flock does not exclude a second

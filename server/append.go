@@ -33,7 +33,8 @@ type stored struct {
 	Count      uint64   `json:"count"`
 	Keyless    uint64   `json:"keyless,omitempty"`
 	Partitions []stored `json:"partitions,omitempty"`
-	Runs       []run    `json:"runs,omitempty"` // nil if the offsets are consecutive
+	Runs       []run    `json:"runs,omitempty"`          // nil if the offsets are consecutive
+	Missing    []int    `json:"missing_lines,omitempty"` // of the body, from 1, if only some partitions of a topic failed
 }
 
 // run is a range of consecutive offsets.
@@ -135,7 +136,11 @@ func (s *Server) appendRecords(c *call) (err error) {
 	}
 
 	a.Ack = func(ids []topic.ID) error {
-		for _, id := range ids {
+		for i, id := range ids {
+			if id == ingest.NotStored {
+				result.Missing = append(result.Missing, i+1)
+				continue
+			}
 			if c.has("partition") {
 				id.Partition = number
 			}

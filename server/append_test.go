@@ -3,10 +3,12 @@ package server
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +17,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 func gzipped(t *testing.T, text string) string {
@@ -79,6 +82,24 @@ func TestAppendToTopic(t *testing.T) {
 	require.Len(t, keyed.Partitions, 1)
 	require.Contains(t, f.post("orders/records?key=typo", "{}\n{}"), `"keyless":2`)
 	f.expect(http.StatusNotFound, "POST orders/records?partition=2", "1")
+}
+
+func TestFailedAppendToTopicListsMissingLines(t *testing.T) {
+	f := start(t, func(o *Options) { o.lockWait = time.Millisecond })
+	f.post("orders/records", "0\n0")
+	locked, err := partition.Open(topic.PartitionPath(f.path("orders"), 1), nil)
+	require.NoError(t, err)
+	defer locked.Close()
+	response := f.send("POST orders/records", strings.NewReader("1\n2\n3\n4"))
+	defer response.Body.Close()
+	var failure struct{ Stored stored }
+	require.NoError(t, json.NewDecoder(response.Body).Decode(&failure))
+	kept := strings.Fields(f.get("orders/records?offset=orders-0@6:"))
+	require.Len(t, failure.Stored.Missing, 2)
+	for _, line := range failure.Stored.Missing {
+		kept = append(kept, strconv.Itoa(line))
+	}
+	require.ElementsMatch(t, []string{"1", "2", "3", "4"}, kept)
 }
 
 func TestAppendCreatesLogs(t *testing.T) {

@@ -508,7 +508,7 @@ components:
     group: {name: group, in: path, required: true, schema: {type: string}}
     partition: {name: partition, in: path, required: true, schema: {type: integer, minimum: 0}}
     offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`.", schema: {type: string}}
-    where: {name: where, in: query, description: "A filter, such as `.status >= 500`.", schema: {type: string}}
+    where: {name: where, in: query, description: "A filter, such as `.status >= 500`. If it is repeated, all must match.", schema: {type: array, items: {type: string}}}
     level: {name: level, in: query, description: "The least severe level, such as `warn`.", schema: {type: string}}
     grep: {name: grep, in: query, description: A regular expression for the stored line., schema: {type: string}}
     fixed: {name: fixed, in: query, description: Treat `grep` as literal text., schema: {type: boolean}}
@@ -576,6 +576,10 @@ components:
         count: {type: integer}
         keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
         runs: {$ref: "#/components/schemas/Runs"}
+        missing_lines:
+          type: array
+          items: {type: integer}
+          description: Only in an error, if some partitions of a topic failed. The lines of the body, from 1, that are not known to be stored. Without it, the first `count` lines are stored.
         partitions:
           type: array
           description: Only for a topic. The records of a partition are consecutive unless it has `runs`.

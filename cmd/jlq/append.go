@@ -28,7 +28,8 @@ const appendLong = `append reads JSON lines from files or stdin, validates them 
 record. The last line does not need a newline, and blank lines at the end are ignored.
 
 Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With --compact,
---validate frame or an --on-bad other than fail, the framing is not detected: pass --input.
+--wrap-text, --validate frame or an --on-bad other than fail, the framing is not detected:
+pass --input.
 An array on one line is one record unless you pass --input array. Where records are not
 lines, messages count records from 1, and an --on-bad FILE receives the converted record.
 
@@ -40,6 +41,24 @@ leaves it unchanged and exits with code 2.
 Records are stored as soon as the input pauses. By default an invalid line stops the
 command after the preceding lines are stored; see --on-bad. append reports the number
 of stored records even if it fails. Exit code 0 means that all of them are durable.
+
+--wrap-text stores a line that is not JSON as {"time":…,"msg":…}, with the time at which it
+was read. Use it for a program's output, so that a warning or stack trace does not end the
+pipe. msg omits a final carriage return, and has \xNN for each byte that is not UTF-8. A line
+that does not fit in --max-record is stored as text in several records, all but the last
+with "partial":true. If --on-bad is set, it receives the lines longer than that limit instead.
+
+After a signal, append reads a pipe until it closes, for at most --drain, so the last records
+of a program that received the same signal are stored. A second signal stops it at once. The
+exit code is 128 plus the signal's number. If the interrupted input ends without a newline,
+its last line is stored only if it is a whole object or array, or with --wrap-text. Otherwise
+it is reported, and written to an --on-bad FILE.
+
+--ack prints one line for each input record, in input order: its offset, or - if it was
+skipped or not confirmed as stored. For JSON lines, output line N therefore belongs to input
+line N, counted across all FILEs without the blank lines at the end of each. After a failure
+the output ends early, and the remaining records are not acknowledged. A line that
+--wrap-text splits gets the offset of its last record.
 
 --sync selects which failures a record survives once --ack has acknowledged it:
   always    A process crash or a power loss. This is the default.
@@ -118,6 +137,7 @@ func (a *app) appendCmd() *cobra.Command {
 		Short: "append JSON lines to a log",
 		Long:  appendLong,
 		Example: `  app | jlq append --ack orders
+  app 2>&1 | jlq append --wrap-text orders
   jlq append --on-bad bad.lines orders old.jsonl.gz more.jsonl
   jlq append --compact app.jsonl pretty.json
   app | jlq append --segment-bytes 64M --segment-age 24h orders
@@ -132,12 +152,13 @@ func (a *app) appendCmd() *cobra.Command {
 	f.Var(&c.validate, "validate", validateUsage)
 	f.Var(&c.input, "input", "how the input delimits records (see 'jlq help input')")
 	f.BoolVar(&c.Compact, "compact", false, "read JSON values that may span lines, and store each on one line without whitespace")
+	f.BoolVar(&c.WrapText, "wrap-text", false, `store a line that is not JSON as {"time":…,"msg":…}`)
 	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")
 	f.Var(&c.max, "max-record", maxRecordUsage)
 	f.StringVar(&c.expect, "expect-offset", "", "store nothing and exit with code 1 unless the first record gets offset `N`")
 	f.BoolVar(&c.Options.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
 	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
-	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires")
+	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires, or - if it is not stored")
 	c.settings.add(cmd, partition.AllSettings)
 	f.StringVar(&c.mode, "mode", "", modeUsage)
 	c.signingKey.add(cmd)
@@ -152,6 +173,13 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	if err := cmp.Or(c.settings.configure("append", path, &c.Options), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
+	pipes := make([]*pipeInput, len(files))
+	for i, name := range files {
+		if pipes[i] = c.openPipe(name); pipes[i] != nil {
+			pipes[i].failAtEnd = true
+			defer pipes[i].Close() // read-only
+		}
+	}
 	// The log is opened first, so that no input is consumed if it cannot be stored.
 	log, err := c.openDestination(path)
 	if errors.Is(err, partition.ErrLocked) && !c.Options.Shared {
@@ -162,7 +190,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	}
 	rejects, err := c.openOutputs()
 	for i := 0; i < len(files) && err == nil; i++ {
-		err = c.appendFile(ctx, files[i])
+		err = c.appendFile(ctx, files[i], pipes[i])
 	}
 	for _, closeErr := range []error{log.Close(), closeRejects(rejects)} {
 		// A failure to make data durable outranks the error that ended the input.
@@ -189,6 +217,9 @@ func (c *appendCommand) configure() (err error) {
 	o.Logger, o.MaxRecordBytes = slog.New(&c.poisoned), int(c.max)
 	if c.input.value != "auto" {
 		c.Input = frame.Kind(c.input.value)
+	}
+	if c.WrapText && c.Compact {
+		return &usageError{errors.New("append: --wrap-text cannot be combined with --compact"), "use --input values to read both text and JSON that spans lines"}
 	}
 	c.Key = string(c.key)
 	if c.ack {
@@ -322,9 +353,12 @@ func closeRejects(f *os.File) error {
 	return errors.Join(err, f.Close())
 }
 
-func (c *appendCommand) appendFile(ctx context.Context, name string) error {
+// appendFile stores the file name, which is read through pipe unless that is nil.
+func (c *appendCommand) appendFile(ctx context.Context, name string, pipe *pipeInput) error {
 	r := c.stdin
-	if name == "-" {
+	if pipe != nil {
+		name, r = pipe.name, pipe
+	} else if name == "-" {
 		name = "stdin"
 	} else {
 		f, err := os.Open(name)

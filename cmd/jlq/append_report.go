@@ -26,10 +26,18 @@ const (
 )
 
 // printAcks flushes after every batch, because a producer may be waiting for it.
-func (c *appendCommand) printAcks(ids []topic.ID) error {
+func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
+	defer func() {
+		// The signal that started a drain may have killed the reader of stdout.
+		if brokenPipe(err) && c.shutdown.interrupted() != nil {
+			err = nil
+		}
+	}()
 	var line []byte
 	for _, id := range ids {
-		if c.Topic != nil {
+		if id == ingest.NotStored {
+			line = append(line[:0], '-')
+		} else if c.Topic != nil {
 			line = id.Append(line[:0])
 		} else {
 			line = strconv.AppendUint(line[:0], id.Offset, 10)
@@ -73,7 +81,8 @@ func (c *appendCommand) reportFailure(err error) {
 		return
 	}
 	c.report("%s", invalidLineText(invalid))
-	switch syntax, ok := errors.AsType[*partition.SyntaxError](err); {
+	syntax, ok := errors.AsType[*partition.SyntaxError](err)
+	switch {
 	case !ok && len(invalid.Raw) <= int(c.max) && c.onCluster:
 		c.hint("raise max_payload in the configuration of every server, or use --on-bad to skip such records")
 	case !ok && !invalid.Reframed && bytes.HasPrefix(invalid.Raw, []byte("[")):
@@ -86,8 +95,9 @@ func (c *appendCommand) reportFailure(err error) {
 		c.hint("use --compact for JSON values that span several lines")
 	case c.inputHint(err) != "":
 		c.hint(c.inputHint(err))
-	case bytes.IndexAny(bytes.TrimLeft(invalid.Raw, " \t"), `{["`) != 0:
-		c.hint("each line must be one JSON value; use 'jq -R .' to convert lines of text to JSON strings")
+	}
+	if ok && !c.Compact {
+		c.hint(`use --wrap-text to store lines that are not JSON as {"time":…,"msg":…}, or --on-bad to skip them`)
 	}
 }
 
@@ -120,6 +130,12 @@ func (c *appendCommand) reportResult(path string) {
 		c.report("%s written to %s", ui.Count(r.Skipped, "invalid line"), c.onBad)
 	} else if r.Skipped > 0 {
 		c.report("%s skipped", ui.Count(r.Skipped, "invalid line"))
+	}
+	if r.Wrapped > 0 {
+		c.report("%s stored as text", ui.Count(r.Wrapped, "line"))
+	}
+	if r.Split > 0 {
+		c.report("%s split into several records to fit the size limit", ui.Count(r.Split, "line"))
 	}
 	var where string
 	switch {

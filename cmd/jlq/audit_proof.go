@@ -120,8 +120,9 @@ The exit code is 4 if the record, the proof or the key does not match.`,
 			if err != nil {
 				return err
 			}
-			record, err := readOneRecord(cmd.Context(), a.stdin)
-			if err != nil {
+			stdin := a.drainedStdin()
+			record, err := readOneRecord(cmd.Context(), stdin)
+			if err = errors.Join(err, stdin.Close()); err != nil {
 				return err
 			}
 			in, err := audit.Check(proof, record, keys...)
@@ -140,6 +141,7 @@ The exit code is 4 if the record, the proof or the key does not match.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&keyFiles, "public-key", nil, "trust the public key in `FILE`; can be repeated")
+	a.shutdown.drain.add(cmd)
 	return cmd
 }
 

@@ -96,7 +96,9 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		return usagef("get: the log and the offsets cannot both come from stdin")
 	} else if fromStdin {
 		c.out.Follow(cancel)
-		go readRequests(ctx, c.stdin, zone, requests)
+		stdin := c.drainedStdin()
+		defer stdin.Close() // leaves stdin open, so it cannot fail
+		go readRequests(ctx, stdin, zone, requests)
 	} else {
 		for _, text := range args {
 			r, err := query.ParseRange(text, zone.now())

@@ -16,17 +16,14 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -52,9 +49,9 @@ func delayFirstCollection() {
 
 // run executes a command line and returns the exit code.
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	ctx, stop := untilSignal(context.Background())
-	defer stop()
 	a := newApp(stdin, stdout, stderr)
+	ctx, stop := a.handleSignals()
+	defer stop()
 	defer a.ui.FlushReports()
 	a.cluster.args = args
 	root := a.rootFor(args)
@@ -76,6 +73,10 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	a.complain(err)
 	code := exitCode(err)
+	// A drain is still an interruption. Only a failure of the storage takes precedence.
+	if received := a.shutdown.interrupted(); received != nil && code != exitUsage && code != exitIndex && code != exitLocked {
+		return exitCode(received)
+	}
 	if len(a.fromEnv) > 0 && (code == exitUsage || code == exitFilter) && !quiet(err) {
 		a.hint("flags came from the environment: " + strings.Join(a.fromEnv, ", "))
 	}
@@ -89,8 +90,9 @@ type app struct {
 	ui    *ui.Console // stderr: messages and progress bars
 	told  error       // the last error reported
 
-	cluster clusterFlags
-	fromEnv []string // the environment variables that set flags
+	shutdown shutdown
+	cluster  clusterFlags
+	fromEnv  []string // the environment variables that set flags
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
@@ -112,33 +114,3 @@ func (a *app) logger() *slog.Logger { return a.ui.Logger(slog.LevelInfo) }
 // warner reports only warnings, each once. Consumers use it because they claim
 // partitions and reread files repeatedly.
 func (a *app) warner() *slog.Logger { return a.ui.Logger(slog.LevelWarn) }
-
-// untilSignal returns a context that is canceled by the first SIGINT, SIGTERM or
-// SIGHUP, so that a command can finish its current record and store the input it
-// has read. A second signal kills the process.
-func untilSignal(parent context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	ch := make(chan os.Signal, 1)
-	signal.Notify(ch, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
-		signal.Notify(ch, syscall.SIGHUP)
-	}
-	// Without this, writing to a closed stdout kills the process; with it,
-	// the write fails, and files and locks are closed in order.
-	pipe := make(chan os.Signal, 1)
-	signal.Notify(pipe, syscall.SIGPIPE)
-	go func() {
-		select {
-		case sig := <-ch:
-			signal.Stop(ch)
-			number, _ := sig.(syscall.Signal)
-			cancel(signalError{number})
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, func() {
-		signal.Stop(ch)
-		signal.Stop(pipe)
-		cancel(nil)
-	}
-}

@@ -21,6 +21,7 @@ type source struct {
 	path       string          // names the source in messages
 	names      []string        // of each LOG
 	opened     []*query.Source // each LOG, and then any temporary copy
+	pipes      []*pipeInput
 	inputs     []query.Input
 	canSkip    bool // the command has --on-bad, and it is not set to skip
 	incomplete int  // the result of checkIndexEnd
@@ -51,11 +52,15 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		opts := f.options()
 		opts.Counting, opts.Logger = counting.Set, a.logger()
 		var log *query.Source
-		switch {
+		if a.isStdin(path) && slices.Contains(paths[:i], stdinArg) {
+			return nil, usagef("stdin can be read only once; give - once")
+		}
+		switch pipe := a.openPipe(path); {
+		case pipe != nil:
+			path, s.pipes = pipe.name, append(s.pipes, pipe)
+			log, err = query.FromReader(path, pipe, opts)
 		case !a.isStdin(path):
 			log, err = query.Open(path, opts)
-		case slices.Contains(paths[:i], stdinArg):
-			return nil, usagef("stdin can be read only once; give - once")
 		default:
 			path = stdinName
 			log, err = query.FromReader(path, a.stdin, opts)
@@ -117,12 +122,15 @@ func (a *app) spool(ctx context.Context, s *source) error {
 		s.Source, s.opened = spooled, append(s.opened, spooled)
 		s.inputs, err = spooled.Inputs()
 	}
-	return err
+	return cmp.Or(err, a.shutdown.interrupted())
 }
 
 func (s *source) close() (err error) {
 	for _, log := range s.opened {
 		err = cmp.Or(err, log.Close())
+	}
+	for _, pipe := range s.pipes {
+		err = cmp.Or(err, pipe.Close())
 	}
 	return err
 }

@@ -93,6 +93,9 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 	root.AddCommand(commands...)
 	root.SetHelpFunc(a.showHelp)
 	for _, cmd := range help.Commands(root) {
+		if cmd.Flags().Lookup("input") != nil { // the command can read a pipe
+			a.shutdown.drain.add(cmd)
+		}
 		a.withEnvironment(cmd)
 	}
 	return root

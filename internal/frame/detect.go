@@ -18,7 +18,7 @@ const (
 // 4 KiB. It returns only the errors of r.
 func Detect(r io.ReaderAt, size int64) (Format, error) {
 	p := pump{src: io.NewSectionReader(r, 0, size)}
-	encoding := p.decodeText()
+	encoding := p.decodeText(false)
 	var d detector
 	for !d.scan(p.peek()) {
 		switch {

@@ -25,13 +25,13 @@ var encodings = []encoding{
 }
 
 // decodeText makes p, which must be unread, supply UTF-8. It returns the name of the
-// original encoding, or "" for UTF-8.
-func (p *pump) decodeText() string {
+// original encoding, or "" for UTF-8. anyText is Options.Text.
+func (p *pump) decodeText(anyText bool) string {
 	for i := range encodings {
-		ok, more := encodings[i].begins(p.in)
+		ok, more := encodings[i].begins(p.in, anyText)
 		for more && p.err == nil {
 			p.fill(nil)
-			ok, more = encodings[i].begins(p.in)
+			ok, more = encodings[i].begins(p.in, anyText)
 		}
 		if ok {
 			raw, e := *p, encodings[i]
@@ -43,9 +43,9 @@ func (p *pump) decodeText() string {
 	return ""
 }
 
-// begins reports whether head starts with a byte order mark or two ASCII characters
+// begins reports whether head starts with a byte order mark or a few ASCII characters
 // in e. If more is true, further bytes could change the answer.
-func (e *encoding) begins(head []byte) (ok, more bool) {
+func (e *encoding) begins(head []byte, anyText bool) (ok, more bool) {
 	if len(head) >= 2 && head[0] != 0 && head[1] != 0 && head[0] < 0xfe {
 		return false, false
 	}
@@ -53,12 +53,19 @@ func (e *encoding) begins(head []byte) (ok, more bool) {
 		// Damage can resemble a mark, but is followed by UTF-8 lines instead of NUL bytes.
 		const enough = 512
 		text, _, nul := bytes.Cut(head[:min(len(head), enough)], []byte{0})
+		if end := bytes.IndexByte(text, '\n'); anyText && end >= 0 {
+			return nul && end == len(text)-1, false // in e, a NUL is part of the newline
+		}
 		ok = !bytes.Contains(text, []byte("}\n")) && !bytes.Contains(text, []byte("\n{"))
-		return ok, ok && !nul && len(head) < enough
+		return ok && (nul || !anyText), ok && !nul && len(head) < enough
 	}
-	for range 2 {
+	whole, characters := head, 2
+	if anyText {
+		characters = 6
+	}
+	for range characters {
 		if len(head) < e.width {
-			return false, true
+			return false, !anyText || !bytes.HasSuffix(whole, newline)
 		}
 		if c := e.unit(head); c < '\t' || c >= utf8.RuneSelf {
 			return false, false

@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"time"
@@ -44,6 +45,11 @@ func (p *pump) Read(b []byte) (int, error) {
 			return p.src.Read(b)
 		}
 		if p.drain(); len(p.out) > 0 {
+			break
+		}
+		if p.err != nil && p.err != io.EOF && len(p.in) > 0 && bytes.IndexByte(p.in, '\n') < 0 {
+			// The caller must be able to report an incomplete line.
+			p.out, p.in = append(p.out, p.in...), nil
 			break
 		}
 		if p.err != nil {

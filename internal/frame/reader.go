@@ -21,6 +21,7 @@ type Options struct {
 	KeepPrefixes bool // Auto reads Prefixed and CRI input as Lines
 	Detected     bool // Kind comes from Detect, so Prefixed strips only the prefixes that Auto would
 	Stored       bool // the input never pauses, so a slow read must not cut detection short
+	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
 }
 
 // Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
@@ -62,7 +63,7 @@ func (r *Reader) Format() Format {
 func (r *Reader) Read(b []byte) (int, error) {
 	p := &r.pump
 	if !r.started {
-		r.started, r.encoding = true, p.decodeText()
+		r.started, r.encoding = true, p.decodeText(r.opts.Text)
 		for p.err == nil && len(p.in) < len(jsonl.BOM) && string(p.in) == jsonl.BOM[:len(p.in)] {
 			p.fill(nil)
 		}

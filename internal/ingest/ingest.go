@@ -35,10 +35,15 @@ type Appender struct {
 	Options partition.Options
 
 	// Input is how records are delimited. Auto detects that only if an invalid line would
-	// stop Append. With Compact, Skip or frame validation it means Lines.
+	// stop Append. With Compact, WrapText, Skip or frame validation it means Lines.
 	Input frame.Kind
 	// Compact reads JSON values instead of lines, and removes their whitespace.
 	Compact bool
+	// WrapText stores a line that is not JSON as {"time":…,"msg":…}, whatever the validation
+	// mode. It cannot be combined with Compact. A line that does not fit in a record is stored
+	// as text in several, all but the last with "partial":true. If Skip is set, a line that is
+	// itself longer than the limit is skipped instead.
+	WrapText bool
 	// Key is the field that selects a partition of Topic. Records without it are
 	// distributed round-robin.
 	Key string
@@ -51,24 +56,34 @@ type Appender struct {
 	Skip func(*InvalidError)
 	// Rejects, if set, receives each skipped record unchanged, ending in a newline.
 	Rejects io.Writer
-	// Ack, if set, receives the IDs of each stored batch in input order. The slice is
-	// valid during the call. For a Partition only Offset is set. An error stops Append.
+	// Ack, if set, receives one ID for each input record, in input order. The ID is [NotStored]
+	// for a record that was skipped, or is not known to be stored. After a failure, the last
+	// records may get no ID. A line that WrapText splits gets the ID of its last record.
+	// The slice is valid during the call. For a Partition only Offset is set. An error stops Append.
 	Ack func([]topic.ID) error
 
 	// Result accumulates over all calls of Append, including those that fail.
 	Result Result
 
-	reframed bool // see InvalidError
-	records  [][]byte
-	keyed    []topic.Keyed
-	ids      []topic.ID
+	reframed  bool // see InvalidError
+	wrapped   []item
+	suggested []string // the values of Input that wrapText has suggested
+	splitRune []byte   // the start of a character that continues in the next fragment
+	records   [][]byte
+	keyed     []topic.Keyed
+	ids       []topic.ID
 }
+
+// NotStored stands for a record without an ID in [Appender.Ack].
+var NotStored = topic.ID{Partition: -1}
 
 // Result counts the records that an [Appender] has handled.
 type Result struct {
 	Stored  uint64
 	Skipped uint64
-	Unknown bool // a failed append may have stored more; reopening the log decides
+	Wrapped uint64 // lines that were stored as text
+	Split   uint64 // those of them that needed several records
+	Unknown bool   // a failed append may have stored more; reopening the log decides
 
 	// Uncertain names the input of a failed batch that may be stored in part, such as
 	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
@@ -114,13 +129,17 @@ func (e *InvalidError) Unwrap() error { return e.Err }
 // identifies r in messages. progress, if not nil, is called after each batch with
 // the bytes read and the size of r, or -1 if r is not a regular file.
 //
-// A final line without a newline is a record, unless r failed or ctx was canceled.
+// A final line without a newline is a record. If r failed or ctx was canceled, it may be
+// incomplete, so it is stored only if it is a whole object or array, or with WrapText.
 // Blank lines at the end of r are not an error.
 // Append does not wait for a blocked Read: after an error, one may still be in
 // progress until the caller closes r.
 func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
 	if a.Topic != nil && a.Expect != nil || a.Topic == nil && a.Key != "" {
 		return fmt.Errorf("%w: a key requires a topic, and an expected offset requires a partition", fs.ErrInvalid)
+	}
+	if a.WrapText && a.Compact {
+		return fmt.Errorf("%w: WrapText cannot be combined with Compact", fs.ErrInvalid)
 	}
 	size := int64(-1)
 	if f, ok := r.(fs.File); ok {
@@ -132,6 +151,9 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	defer cancel()
 	counted := &countingReader{r: r}
 	in, blanks := a.newDecoder(counted, size >= 0), blankLines{validate: a.Options.Validate}
+	if a.WrapText {
+		blanks.validate = partition.Strict
+	}
 	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
 	s.fullBatches = size >= 0
 	for first := true; ; first = false {
@@ -150,11 +172,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			return nil
 		}
 		if err != nil {
-			where := location(name, s.line, a.reframed)
-			if n := len(s.buf) - s.pos; n > 0 {
-				notice(&a.Options, "%s: the incomplete last record (%s) was not stored", where, segment.Plural(uint64(n), "byte"))
-			}
-			return fmt.Errorf("%s: %w", where, err)
+			err = fmt.Errorf("%s: %w", location(name, s.line, a.reframed), err)
+			return cmp.Or(a.storeUnterminated(name, s, &blanks), err)
 		}
 		if err := a.store(name, blanks.filter(items)); err != nil {
 			return err
@@ -165,8 +184,30 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 }
 
+// storeUnterminated handles the input after the last newline, when the input has failed.
+func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines) error {
+	rest := s.buf[s.pos:]
+	if len(rest) == 0 && !s.oversized {
+		return nil
+	}
+	if a.WrapText || s.oversized || jsonl.Complete(rest) {
+		s.add(rest, false)
+		return a.store(name, blanks.filter(s.items))
+	}
+	notice(&a.Options, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
+	if a.Rejects == nil {
+		return nil
+	}
+	a.Result.Skipped++
+	_, err := a.Rejects.Write(append(rest, '\n'))
+	return err
+}
+
 // store appends the valid items and rejects the others, in input order.
 func (a *Appender) store(name string, items []item) error {
+	if a.WrapText {
+		items = a.wrapText(name, items)
+	}
 	for len(items) > 0 {
 		n := 0
 		for n < len(items) && items[n].err == nil {
@@ -191,7 +232,7 @@ func (a *Appender) store(name string, items []item) error {
 			}
 			a.Result.Uncertain = fmt.Sprintf("%s to %d", location(name, items[min(first, n-1)].line, a.reframed), items[n-1].line)
 		}
-		if err := a.acknowledge(stored, err); err != nil {
+		if err := a.acknowledge(items[:n], stored, err); err != nil {
 			return err
 		}
 		items = items[n:]
@@ -199,7 +240,7 @@ func (a *Appender) store(name string, items []item) error {
 	return nil
 }
 
-// write appends items as one batch and leaves their IDs in a.ids.
+// write appends items as one batch. It leaves their IDs in a.ids, up to the last stored one or further.
 func (a *Appender) write(items []item) (stored int, err error) {
 	if a.ids = a.ids[:0]; a.Topic != nil {
 		stored, err = a.writeTopic(items)
@@ -210,12 +251,19 @@ func (a *Appender) write(items []item) (stored int, err error) {
 	return stored, err
 }
 
-// acknowledge passes the records that write stored to Ack, even if write failed with err.
-func (a *Appender) acknowledge(stored int, err error) error {
-	if a.Ack == nil || stored == 0 {
+// acknowledge passes the IDs that write found for items to Ack, even if write failed with err.
+func (a *Appender) acknowledge(items []item, stored int, err error) error {
+	if stored == 0 {
 		return err
 	}
-	return cmp.Or(err, a.Ack(a.ids))
+	ids := a.ids
+	if a.WrapText {
+		ids = a.idsOfLines(items)
+	}
+	if a.Ack == nil || len(ids) == 0 {
+		return err
+	}
+	return cmp.Or(err, a.Ack(ids))
 }
 
 // markInvalid validates items and reports whether any is invalid.
@@ -229,13 +277,18 @@ func (a *Appender) markInvalid(items []item) (found bool) {
 
 // check validates a record. Without a destination, it cannot apply the limit of a cluster.
 func (a *Appender) check(record []byte) error {
-	path := ""
-	if a.Topic != nil {
-		path = a.Topic.Path()
-	} else if a.Partition != nil {
-		path = a.Partition.Path()
+	return a.Options.Check(a.path(), record)
+}
+
+// path returns the path of the destination, or "" if there is none.
+func (a *Appender) path() string {
+	switch {
+	case a.Topic != nil:
+		return a.Topic.Path()
+	case a.Partition != nil:
+		return a.Partition.Path()
 	}
-	return a.Options.Check(path, record)
+	return ""
 }
 
 func (a *Appender) reject(name string, it *item) error {
@@ -255,10 +308,13 @@ func (a *Appender) reject(name string, it *item) error {
 			return err
 		}
 	}
-	if !it.more {
-		a.Result.Skipped++
+	if it.more {
+		return nil
 	}
-	return nil
+	if a.Result.Skipped++; a.Ack == nil {
+		return nil
+	}
+	return a.Ack([]topic.ID{NotStored})
 }
 
 func (a *Appender) writePartition(items []item) (stored int, err error) {
@@ -275,7 +331,7 @@ func (a *Appender) writePartition(items []item) (stored int, err error) {
 			a.Result.First = first
 		}
 		stored, a.Result.Next = stored+n, first+uint64(n)
-		for k := 0; a.Ack != nil && k < n; k++ {
+		for k := 0; (a.Ack != nil || a.WrapText) && k < n; k++ {
 			a.ids = append(a.ids, topic.ID{Offset: first + uint64(k)})
 		}
 	})
@@ -290,7 +346,9 @@ func (a *Appender) writeTopic(items []item) (stored int, err error) {
 	a.keyed = a.keyed[:0]
 	for i := range items {
 		record := topic.Keyed{Data: items[i].data}
-		if a.Key != "" {
+		if items[i].more || items[i].continued {
+			record.Key = splitKey
+		} else if a.Key != "" {
 			record.Key, _ = topic.FieldKey(record.Data, a.Key) // nil if the field is missing
 		}
 		a.keyed = append(a.keyed, record)
@@ -305,15 +363,16 @@ func (a *Appender) writeTopic(items []item) (stored int, err error) {
 	}
 	for i, id := range ids {
 		if id == (topic.ID{}) {
+			a.ids = append(a.ids, NotStored)
 			continue
 		}
-		a.ids = append(a.ids, id)
+		a.ids, stored = append(a.ids, id), stored+1
 		a.Result.PerPartition[id.Partition]++
 		if a.Key != "" && a.keyed[i].Key == nil {
 			a.Result.Keyless++
 		}
 	}
-	return len(a.ids), err
+	return stored, err
 }
 
 func notice(opts *partition.Options, format string, args ...any) {

@@ -39,11 +39,15 @@ func appendText(t *testing.T, a *Appender, text string) error {
 	return a.Append(t.Context(), "in", strings.NewReader(text), nil)
 }
 
-// readBack collects the records at the IDs that a acknowledges.
+// readBack collects the records at the IDs that a acknowledges, and "-" for NotStored.
 func readBack(a *Appender) *[]string {
 	var records []string
 	a.Ack = func(ids []topic.ID) (err error) {
 		for _, id := range ids {
+			if id == NotStored {
+				records = append(records, "-")
+				continue
+			}
 			p := a.Partition
 			if p == nil {
 				if p, err = a.Topic.Partition(id.Partition); err != nil {
@@ -81,7 +85,7 @@ func TestInvalidRecords(t *testing.T) {
 			var rejects strings.Builder
 			a.Skip, a.Rejects = func(e *InvalidError) { lines = append(lines, e.Line) }, &rejects
 			require.NoError(t, appendText(t, a, input))
-			require.Equal(t, []string{"1", "2", "3", "4"}, *got)
+			require.Equal(t, []string{"1", "2", "-", "3", "-", "4", "-"}, *got)
 			require.Equal(t, []int{3, 5, 7}, lines)
 			require.True(t, rejects.String() == "x\n"+huge+"\n{\n")
 			require.EqualValues(t, 4, a.Result.Stored)
@@ -164,7 +168,9 @@ func TestFailedTopicBatchIsNamed(t *testing.T) {
 	require.NoError(t, failing.Close())
 
 	a := Appender{Topic: top}
+	got := readBack(&a)
 	require.ErrorIs(t, a.Append(t.Context(), "input", strings.NewReader("1\n2\n3\n4\n"), nil), fs.ErrClosed)
 	require.EqualValues(t, 2, a.Result.Stored)
 	require.Equal(t, "input:1 to 4", a.Result.Uncertain)
+	require.Contains(t, [][]string{{"1", "-", "3", "-"}, {"-", "2", "-", "4"}}, *got)
 }

@@ -19,10 +19,10 @@ type decoder struct {
 func (a *Appender) newDecoder(r io.Reader, stored bool) *decoder {
 	kind := a.Input
 	// These modes define a result for every line, which a guess must not change.
-	if kind == frame.Auto && (a.Compact || a.Skip != nil || a.Options.Validate == partition.Frame) {
+	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || a.Options.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
-	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored})}
+	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored, Text: a.WrapText})}
 	d.format.Store(new(frame.Format))
 	return d
 }

@@ -19,14 +19,15 @@ const (
 
 var newline = []byte{'\n'}
 
-// item is one record of the input, or one fragment of a record that is too large to buffer.
+// item is one record of the input, or one fragment of a record that is too large.
 type item struct {
 	data      []byte // the record to store
 	raw       []byte // the input bytes, including a newline
 	line      int    // where raw begins, from 1
-	err       error  // why the record is invalid, if that is known; set in every fragment
+	err       error  // why the record is invalid, if that is known; set in every fragment that is not wrapped
 	continued bool   // a fragment other than the first
 	more      bool   // a fragment other than the last
+	wrapped   bool   // data holds the text of raw, or of a part of it; see wrapText
 }
 
 // block is the result of one Read.

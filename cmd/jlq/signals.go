@@ -1,0 +1,291 @@
+package main
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/units"
+)
+
+const (
+	defaultDrain = 5 * time.Second
+	// drainNotice is how long a drain runs before the user is told about it.
+	drainNotice = 500 * time.Millisecond
+	// lateSignal is how long after its end a pipe still counts as being read. Its writer
+	// can handle a signal and exit before this process gets the same signal.
+	lateSignal = time.Second
+	// echoWindow is how soon a signal must repeat to count as the same one. timeout(1) signals
+	// its command and then its process group, and systemd signals a service again when the
+	// main process exits.
+	echoWindow = 50 * time.Millisecond
+	// forcedExit is how long a command has to close its files after a second signal.
+	forcedExit = 2 * time.Second
+)
+
+// drainFlag is --drain.
+type drainFlag time.Duration
+
+func (f *drainFlag) add(cmd *cobra.Command) {
+	*f = drainFlag(defaultDrain)
+	cmd.Flags().Var(f, "drain", "after a signal, keep reading a pipe for up to this long, until it closes; 0 stops at once")
+}
+
+func (f *drainFlag) Type() string   { return "DURATION" }
+func (f *drainFlag) String() string { return units.Age(time.Duration(*f)) }
+
+func (f *drainFlag) Set(text string) error {
+	d, err := units.ParseAge(text)
+	*f = drainFlag(d)
+	return err
+}
+
+// shutdown is the state of the handling of SIGINT, SIGTERM and SIGHUP.
+type shutdown struct {
+	drain   drainFlag
+	stopped <-chan struct{} // closed when the command must stop
+	first   chan os.Signal  // holds the first signal until poll takes it
+
+	mu       sync.Mutex
+	pipes    []*pipeInput // those that are open
+	received error        // the first signal, or nil
+	draining bool         // it arrived while a pipe was being read
+}
+
+// handleSignals returns a context that is canceled by the first signal, so that a command
+// can finish its current record and store the input it has read. A second signal kills
+// the process.
+//
+// A terminal or service manager signals every process of a pipeline, and the writer of a
+// pipe often logs its own shutdown. While a pipe is being read, the cancellation therefore
+// waits for --drain or for a second signal. The command normally ends earlier, with the pipe.
+func (a *app) handleSignals() (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	s, signals := &a.shutdown, make(chan os.Signal, 2)
+	s.stopped, s.first = ctx.Done(), make(chan os.Signal, 1)
+	kinds := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
+		kinds = append(kinds, syscall.SIGHUP)
+	}
+	signal.Notify(s.first, kinds...)
+	signal.Notify(signals, kinds...)
+	restore := func() {
+		signal.Stop(signals)
+		signal.Stop(s.first)
+	}
+	// Without this, writing to a closed stdout kills the process; with it,
+	// the write fails, and files and locks are closed in order.
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
+	go func() {
+		var first os.Signal
+		select {
+		case first = <-signals:
+		case <-ctx.Done():
+			return
+		}
+		cause, draining := s.poll()
+		if draining {
+			notice := time.AfterFunc(drainNotice, func() {
+				a.report("reading the input to its end, for at most %v; send the signal again to stop now", &s.drain)
+			})
+			if awaitSecondSignal(ctx, signals, first, time.Duration(s.drain)) {
+				time.AfterFunc(forcedExit, func() { os.Exit(exitCode(cause)) }) // a write may be blocked
+			}
+			notice.Stop()
+		}
+		restore()
+		cancel(cause)
+	}()
+	return ctx, func() {
+		restore()
+		signal.Stop(broken)
+		cancel(nil)
+	}
+}
+
+// awaitSecondSignal waits for at most limit, or until ctx is done. It reports whether a
+// signal arrived that is not an echo of first.
+func awaitSecondSignal(ctx context.Context, signals <-chan os.Signal, first os.Signal, limit time.Duration) bool {
+	start, expired := time.Now(), time.After(limit)
+	for {
+		select {
+		case next := <-signals:
+			if next != first || time.Since(start) > echoWindow {
+				return true
+			}
+		case <-expired:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// poll returns the first signal, or nil, and whether it started a drain.
+func (s *shutdown) poll() (received error, draining bool) {
+	// Stop waits until the runtime has delivered the signals that it has caught. Otherwise
+	// the exit of another process in the pipeline could be seen before the signal that caused it.
+	barrier := make(chan os.Signal, 1)
+	signal.Notify(barrier, syscall.SIGPIPE)
+	signal.Stop(barrier)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.received == nil && len(s.first) > 0 {
+		number, _ := (<-s.first).(syscall.Signal)
+		s.received = signalError{number}
+		s.draining = slices.ContainsFunc(s.pipes, func(p *pipeInput) bool {
+			end := p.ended.Load()
+			return s.drain > 0 && (end == nil || time.Since(*end) < lateSignal)
+		})
+	}
+	return s.received, s.draining
+}
+
+// interrupted returns the signal that started a drain, or nil.
+func (s *shutdown) interrupted() error {
+	if received, draining := s.poll(); draining {
+		return received
+	}
+	return nil
+}
+
+// pipeInput is stdin or a FIFO that is drained after a signal. Read and Close may be
+// called concurrently.
+type pipeInput struct {
+	*app
+	name string
+	open func() (*os.File, error)
+
+	// failAtEnd makes Read return the signal instead of io.EOF during a drain, because
+	// the writer may have been killed in the middle of a record.
+	failAtEnd bool
+
+	ended   atomic.Pointer[time.Time]
+	midLine atomic.Bool
+	file    *os.File // once it is open; guarded by shutdown.mu
+	closed  bool     // likewise
+}
+
+// openPipe returns a reader for path, or for stdin if path is "-". It returns nil unless
+// that is a pipe or, for stdin, a socket. The first Read opens a FIFO, because that blocks
+// until it has a writer.
+func (a *app) openPipe(path string) *pipeInput {
+	p := &pipeInput{app: a, name: path}
+	if path != stdinArg {
+		if info, err := os.Stat(path); err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
+			return nil
+		}
+		p.open = sync.OnceValues(func() (*os.File, error) {
+			file, err := os.Open(path)
+			if err == nil && !p.register(file) {
+				err = file.Close()
+			}
+			return file, err
+		})
+		return p
+	}
+	file, ok := a.stdin.(*os.File)
+	if !ok {
+		return nil
+	}
+	if info, err := file.Stat(); err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) == 0 {
+		return nil
+	}
+	p.name, p.open = stdinName, func() (*os.File, error) { return file, nil }
+	p.register(file)
+	return p
+}
+
+// drainedStdin returns stdin for a command that reads something other than a log from it.
+func (a *app) drainedStdin() io.ReadCloser {
+	if p := a.openPipe(stdinArg); p != nil {
+		return p
+	}
+	return io.NopCloser(a.stdin)
+}
+
+// register makes a signal start a drain. It returns false if p is already closed.
+func (p *pipeInput) register(file *os.File) bool {
+	s := &p.shutdown
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !p.closed {
+		p.file, s.pipes = file, append(s.pipes, p)
+	}
+	return !p.closed
+}
+
+func (p *pipeInput) Read(b []byte) (int, error) {
+	file, err := p.open()
+	if err != nil {
+		return 0, err
+	}
+	n, err := file.Read(b)
+	if n > 0 {
+		p.midLine.Store(b[n-1] != '\n')
+	}
+	if err != nil {
+		p.ended.Store(new(time.Now()))
+	}
+	if err == io.EOF && p.failAtEnd {
+		if received := p.shutdown.interrupted(); received != nil {
+			return n, received
+		}
+	}
+	return n, err
+}
+
+// Close ends the use of the pipe, and closes it unless it is stdin. If the command ends
+// early during a drain, as when the same signal has killed the reader of stdout, Close first
+// discards the rest of the input, so that the writer does not die of SIGPIPE.
+func (p *pipeInput) Close() error {
+	s := &p.shutdown
+	draining := s.interrupted() != nil
+	s.mu.Lock()
+	file := p.file
+	p.file, p.closed = nil, true
+	s.pipes = slices.DeleteFunc(s.pipes, func(other *pipeInput) bool { return other == p })
+	s.mu.Unlock()
+	if file == nil {
+		return nil
+	}
+	if draining && p.ended.Load() == nil {
+		discarded := make(chan error, 1)
+		select {
+		case <-s.stopped:
+		default:
+			go func() {
+				_, err := io.Copy(io.Discard, file)
+				discarded <- err
+			}()
+		}
+		select {
+		case err := <-discarded:
+			if err != nil {
+				p.complain(err)
+			}
+		case <-s.stopped:
+			where := ""
+			if p.midLine.Load() {
+				where = " in the middle of a line"
+			}
+			p.report("%s: stopped reading%s while the pipe was still open; later input is lost", p.name, where)
+			p.hint("signal the program that writes to the pipe too, or allow it more time with --drain")
+		}
+	}
+	if file == p.stdin {
+		return nil
+	}
+	return file.Close()
+}
