@@ -60,6 +60,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	} else {
 		args = rewriteArgs(root, args)
 	}
+	a.args = args
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	err = cmp.Or(err, a.cluster.close())
@@ -90,6 +91,7 @@ type app struct {
 	ui    *ui.Console // stderr: messages and progress bars
 	told  error       // the last error reported
 
+	args     []string // the command line, as rewriteArgs returns it
 	shutdown shutdown
 	cluster  clusterFlags
 	fromEnv  []string // the environment variables that set flags

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/remote"
+)
+
+// singleSelectors are the flags that take one value, but that a user may repeat to select more.
+// Other flags are repeated only to override an earlier value.
+var singleSelectors = []string{
+	"before", "every", "exec", "group", "jq", "key", "level", "offset", "partition", "since", "tag-field", "topic", "until",
+}
+
+// warnOfRepeats reports each of singleSelectors that args give different values. That is
+// not an error, because a script may override a value on purpose.
+func (a *app) warnOfRepeats(cmd *cobra.Command, args []string) error {
+	again := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	cmd.Flags().Visit(again.AddFlag)
+	if cmd.DisableFlagParsing || !slices.ContainsFunc(singleSelectors, func(name string) bool { return again.Lookup(name) != nil }) {
+		return nil
+	}
+	values := map[string]string{}
+	return again.ParseAll(args, func(f *pflag.Flag, value string) error {
+		if earlier, ok := values[f.Name]; ok && earlier != value && slices.Contains(singleSelectors, f.Name) {
+			a.report("--%s takes one value, so %q replaces %q", f.Name, value, earlier)
+		}
+		values[f.Name] = value
+		return nil
+	})
+}
+
+// An empty value usually comes from an unset shell variable or a missing secret. For these
+// flags, it would turn off a protection.
+var (
+	neverEmpty = []string{"checkpoint", "expect-offset", "public-key", "signing-key"}
+	// These have a safe default, or another check that prevents the worst.
+	warnIfEmpty = []string{"alerts", "tls-cert", "tls-key", "tlsca", "token-file"}
+)
+
+// checkEmpty rejects or reports a protection whose flag or variable is set but empty.
+func (a *app) checkEmpty(cmd *cobra.Command, args []string) error {
+	for _, name := range slices.Concat(neverEmpty, warnIfEmpty) {
+		f := cmd.Flags().Lookup(name)
+		if f == nil || name == "tlsca" && !slices.ContainsFunc(args, remote.IsURL) {
+			continue
+		}
+		var empty string
+		if !f.Changed {
+			for _, variable := range variableNames(cmd, name) {
+				if _, set := os.LookupEnv(variable); set {
+					empty = variable
+				}
+			}
+		} else if f.Value.String() == "" {
+			empty = "--" + name
+		}
+		switch {
+		case empty == "":
+		case slices.Contains(neverEmpty, name):
+			command := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+			return &usageError{fmt.Errorf("%s: %s is set but empty", command, empty), "give it a value, or remove it to run without --" + name}
+		case !f.Changed || name != "token-file": // serve rejects that flag itself
+			a.report("%s is set but empty; running without --%s", empty, name)
+		}
+	}
+	return nil
+}
