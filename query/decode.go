@@ -37,6 +37,7 @@ type decoder struct {
 	limit     int  // of one record, in bytes
 	trimBlank bool // drop blank lines at the end
 	follow    bool // wait at the end of the file
+	warn      func(error)
 	next      chunk
 
 	chunks chan chunk // closed after err and format are set
@@ -47,9 +48,14 @@ type decoder struct {
 // run decodes the stream. It starts again if a followed file is replaced.
 func (d *decoder) run() {
 	defer close(d.chunks)
-	for d.err = d.decode(); d.err == nil && d.follow; d.err = d.decode() {
-		if logger := d.source.opts.Logger; logger != nil {
-			logger.Warn("the file was replaced or truncated; reading it from the start", "path", d.source.path)
+	if !d.follow {
+		d.err = d.decode(d.source.reader)
+	} else if file, err := openGrowing(d); err != nil {
+		d.err = err
+	} else {
+		defer file.close()
+		for d.err == nil {
+			d.err = d.decode(file)
 		}
 	}
 	if _, named := errors.AsType[*os.PathError](d.err); d.err != nil && !named {
@@ -57,24 +63,23 @@ func (d *decoder) run() {
 	}
 }
 
-func (d *decoder) decode() error {
-	s, raw := d.source, d.source.reader
+func (d *decoder) decode(raw io.Reader) error {
+	s := d.source
 	if s.pipe() && s.consumed.Swap(true) {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe()}
-	if raw == nil || d.follow {
+	if d.follow {
+		// Detection could hold back records until the file grows.
+		opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
+	} else if raw == nil {
 		file, err := os.Open(s.path)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
 		defer context.AfterFunc(d.ctx, func() { file.Close() })() // interrupts a read from a FIFO
-		if raw = file; d.follow {
-			// Detection could hold back records until the file grows.
-			opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
-			raw = &growingFile{decoder: d, file: file}
-		}
+		raw = file
 	} else if file, ok := raw.(*os.File); ok {
 		// A regular file ends at its current size, even if the results are appended to it.
 		switch info, err := file.Stat(); {
@@ -173,7 +178,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	if in.decoder == nil {
 		in.decoder = &decoder{
 			ctx: r.ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
-			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), chunks: make(chan chunk),
+			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, chunks: make(chan chunk),
 		}
 		if in.decoder.limit < 0 {
 			in.decoder.limit = math.MaxInt

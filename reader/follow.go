@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"iter"
-	"time"
 
 	"example.com/jlq/internal/segment"
 )
@@ -19,10 +17,13 @@ import (
 // and index rebuilds. If the index is removed or truncated, Follow waits for it to
 // be rebuilt.
 //
-// If a plain file is replaced, Follow reads the old file to its last newline and
-// then starts the new one at offset 0. It also restarts at offset 0 if the file is
-// truncated or rewritten, and waits if the file is removed. These events are
-// reported to Options.Logger.
+// If a plain file is rotated, Follow reads the old file to its last newline, then any
+// files that were rotated after it, and then the new one. Each starts at offset 0. After
+// a copy and truncation, it finishes the copy. The last four old files stay open, and a
+// line that is appended to one is yielded with its offset in that file. A deleted file
+// is closed once it has not grown for 30 seconds. Follow also restarts at offset 0 if the
+// file is rewritten, and waits if it is removed. Options.Logger receives these events,
+// and a warning whenever records may have been missed.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
 	return l.follow(ctx, func(r *Reader) error { r.startAt(from); return nil })
 }
@@ -55,20 +56,24 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 		if l.isView {
 			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
 		}
-		f := &follower{log: l, r: l.borrow()}
+		f := &follower{log: l, r: l.borrowFollowing(ctx)}
+		read, release := f.read, f.r.giveBack
+		if !l.indexed() {
+			file := &fileFollower{log: l, current: &generation{r: f.r}}
+			read, release = file.read, file.close
+		}
 		defer func() {
 			if err := f.waiter.Close(); err != nil {
 				l.log.Debug("cannot close the file watcher", "error", err)
 			}
-			f.r.giveBack()
+			release()
 		}()
-		f.r.whole, f.r.following, f.r.ctx, f.r.retries = true, true, ctx, saveRetries
 		if err := start(f.r); err != nil {
 			yield(Record{}, err)
 			return
 		}
 		for ctx.Err() == nil {
-			rec, err := f.read()
+			rec, err := read()
 			if err == nil && !yield(rec, nil) {
 				return
 			}
@@ -84,25 +89,26 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 	}
 }
 
-// follower is the state of one iteration of Follow.
+// borrowFollowing returns a pooled Reader for a follower.
+func (l *Log) borrowFollowing(ctx context.Context) *Reader {
+	r := l.borrow()
+	r.whole, r.following, r.ctx, r.retries = true, true, ctx, saveRetries
+	return r
+}
+
+// follower is the state of one iteration of Follow. A [fileFollower] takes over r if
+// another program writes the log as a plain file.
 type follower struct {
 	log    *Log
 	r      *Reader
 	waiter Waiter
 
-	again   bool      // restart at offset 0 as soon as the file can be opened
-	leaving time.Time // when to switch to the file that replaced the open one
-	missed  bool      // the missing file or index has been logged
-	begun   bool      // the current offset has been valid before
+	missed bool // the missing index has been logged
+	begun  bool // the current offset has been valid before
 }
 
-// read returns the next available record, or io.EOF.
+// read returns the next available record, io.EOF or errAgain.
 func (f *follower) read() (Record, error) {
-	if f.again {
-		if err := f.restart(); err != nil {
-			return Record{}, err
-		}
-	}
 	rec, err := f.r.Next()
 	if err == nil || err == io.EOF {
 		f.begun = true
@@ -112,19 +118,10 @@ func (f *follower) read() (Record, error) {
 	if f.withdrawn(err) {
 		return Record{}, io.EOF
 	}
-	if !f.rewritten(err) {
-		if err = f.r.passOver(err); err == nil {
-			err = errAgain
-		}
-		return Record{}, err
+	if err = f.r.passOver(err); err == nil {
+		err = errAgain
 	}
-	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
-		err = e.Err // the message has the path already
-	}
-	f.log.log.Warn("file was truncated or rewritten; following it from the beginning",
-		"path", f.log.place.Path, "reason", err)
-	f.again = true
-	return Record{}, errAgain
+	return Record{}, err
 }
 
 // withdrawn reports whether err arose because the index was removed or truncated
@@ -158,98 +155,12 @@ func (f *follower) withdrawn(err error) bool {
 // errAgain asks the caller to call read again unless the context is done.
 var errAgain = errors.New("again")
 
-// rewritten reports whether err arose because another program rewrote a plain file.
-func (f *follower) rewritten(err error) bool {
-	if f.log.indexed() || f.r.lease.src == nil {
-		return false
-	}
-	if errors.Is(err, ErrChanged) {
-		return true
-	}
-	if !errors.Is(err, segment.ErrIndexMismatch) {
-		return false
-	}
-	src, err := f.log.openSource(f.r.lease.src.slot)
-	if err != nil {
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	defer src.Close()
-	return !src.believed || !src.RecInfo.Same(f.r.lease.src.RecInfo)
-}
-
-// restart reopens the path and starts at offset 0. It returns io.EOF if the file is
-// missing. Even the same file is reopened, because its index must be validated again.
-func (f *follower) restart() error {
-	s := f.log.layout.Load().last()
-	src, err := f.log.openSource(s)
-	if errors.Is(err, fs.ErrNotExist) {
-		return io.EOF
-	}
-	if err != nil {
-		return err
-	}
-	if err := openFiles.add(f.log.shared, src); err != nil {
-		return err
-	}
-	f.log.stats.restarts.Add(1)
-	if err := f.r.Seek(0); err != nil {
-		src.release()
-		return err
-	}
-	f.r.hold(src, UnknownOffset)
-	f.again, f.leaving = false, time.Time{}
-	return nil
-}
-
 // wait returns when there may be more to read.
 func (f *follower) wait(ctx context.Context) error {
 	l := f.log
 	if l.live != nil {
 		return l.live.Wait(ctx, f.r.next)
 	}
-	if l.place.Bare && !f.again {
-		if err := f.compareName(); err != nil || f.again {
-			return err
-		}
-	}
 	f.waiter.watch(Place{Log: l})
 	return f.waiter.sleep(ctx, nil, l.opts.Poll)
-}
-
-// compareName checks whether a plain file was replaced. A program may still be
-// writing to the old file, so it is read until one poll interval after the new file
-// has data.
-func (f *follower) compareName() error {
-	src := f.r.lease.src
-	info, err := f.log.store.Stat(f.log.store.Pair(0))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if !f.missed {
-			f.log.log.Info("file was removed; waiting for it to reappear", "path", f.log.place.Path)
-		}
-		f.missed = true
-		return nil
-	case err != nil || src == nil:
-		return err
-	}
-	f.missed = false
-	if info.Same(src.RecInfo) || info.Size == 0 {
-		f.leaving = time.Time{}
-		return nil
-	}
-	now := time.Now()
-	if f.leaving.IsZero() {
-		f.leaving = now.Add(f.log.opts.Poll)
-		return nil
-	}
-	if now.Before(f.leaving) {
-		return nil
-	}
-	attrs := []any{"path", f.log.place.Path}
-	if size, err := src.size(); err == nil && f.r.byLine && size > f.r.line.pos {
-		attrs = append(attrs, "unfinished", size-f.r.line.pos) // bytes after the last newline of the old file
-	}
-	f.log.log.Info("file was replaced; following the new file from the beginning", attrs...)
-	f.again = true
-	return nil
 }

@@ -24,6 +24,7 @@ type Log struct {
 	isView bool
 
 	unordered func(reason error) error // ViewOptions.Unordered
+	onMissed  func(reason error)       // ViewOptions.Missed
 }
 
 // shared is the state that a Log shares with its views.

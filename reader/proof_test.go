@@ -3,7 +3,6 @@ package reader
 import (
 	"bytes"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -119,23 +118,4 @@ func TestFirstEntry(t *testing.T) {
 	log := d.open(t, "", Options{})
 	_, err := log.Get(0)
 	require.ErrorIs(t, err, segment.ErrIndexMismatch)
-}
-
-// TestFollowStaysAWhile: who has a replaced file open may still be writing to
-// it, so it is read for one more interval.
-func TestFollowStaysAWhile(t *testing.T) {
-	d := osDisk(t)
-	d.write(t, "app.jsonl", text("a0"))
-	log := d.open(t, "app.jsonl", Options{Poll: time.Hour})
-	f := newFollower(t, log)
-	_, err := f.read()
-	require.NoError(t, err)
-	d.rename(t, "app.jsonl", text("b0"))
-	for range 3 {
-		require.NoError(t, f.compareName())
-		require.False(t, f.again)
-	}
-	f.leaving = time.Now().Add(-time.Second)
-	require.NoError(t, f.compareName())
-	require.True(t, f.again)
 }

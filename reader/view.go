@@ -15,6 +15,11 @@ type ViewOptions struct {
 	// starts with the log's path. If Unordered returns an error, the search stops and
 	// returns it. If Unordered is nil, the reason goes to Options.Logger as a warning.
 	Unordered func(reason error) error
+
+	// Missed is called when a follower of a plain file may have missed records, because
+	// the file was rewritten or a rotated file is gone. The reason is like that of
+	// Unordered. If Missed is nil, it goes to Options.Logger as a warning.
+	Missed func(reason error)
 }
 
 // View returns a Log that shares the open files, caches and statistics of l but has
@@ -24,7 +29,7 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered}
+	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
 	return v

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/rotation"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -118,7 +119,7 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 
 // subscribe watches the target of l. It returns nil if l has to be polled.
 func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
-	if l.opts.FS != vfs.OS {
+	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
 		return nil
 	}
 	var err error

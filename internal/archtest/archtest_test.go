@@ -44,7 +44,7 @@ var groups = [][]string{
 	{ // Operators on bytes and files. They open no log.
 		"internal/filter", "internal/grep", "internal/jq", "internal/format", "internal/profile", "internal/sample",
 		"internal/merge", "internal/compress", "internal/checksum", "internal/offsets", "internal/frame", "internal/foreign", "internal/tally",
-		"internal/seekable",
+		"internal/seekable", "internal/rotation",
 	},
 	{"internal/jsonl", "internal/vfs", "internal/remote", "internal/idle", "internal/inorder", "internal/rare", "internal/shellword", "internal/spell", "internal/units", "internal/words"},
 }

@@ -1,0 +1,213 @@
+package rotation
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/compress"
+	"example.com/jlq/internal/vfs"
+)
+
+// Sibling is one file of a rotated set, as it was when the set was listed.
+type Sibling struct {
+	Path       string
+	Info       vfs.Info
+	Compressed bool
+
+	tag   string // the number or date in its name
+	infix bool   // the tag precedes the extension, as in app.1.log
+	born  int64  // 0 if unknown
+}
+
+var (
+	tagPattern   = regexp.MustCompile(`^[._-](\d[\d._:TZ-]*)$`)
+	compressions = []string{".gz", ".zst", ".bz2", ".xz"}
+)
+
+// parseName reports whether name is that of a rotated file of the log called base.
+func parseName(base, name string) (s Sibling, ok bool) {
+	if ext := filepath.Ext(name); slices.Contains(compressions, ext) {
+		s.Compressed, name = true, strings.TrimSuffix(name, ext)
+	}
+	tag, ok := strings.CutPrefix(name, base)
+	if ext := filepath.Ext(base); !ok && strings.HasSuffix(name, ext) {
+		s.infix = true
+		tag, ok = strings.CutPrefix(strings.TrimSuffix(name, ext), strings.TrimSuffix(base, ext))
+	}
+	if !ok || !tagPattern.MatchString(tag) {
+		return s, false
+	}
+	s.tag = tag[1:]
+	// worker-2.log is more likely another log than a predecessor of worker.log.
+	return s, !s.infix || s.number() < 0 || tag[0] == '.'
+}
+
+// number returns the rotation count in the name, or -1 if the name has a date or no tag.
+func (s Sibling) number() int {
+	if n, err := strconv.Atoi(s.tag); err == nil && len(s.tag) < len("060102") {
+		return n
+	}
+	return -1
+}
+
+// byAge orders files from oldest to newest. Names decide, because a late writer changes
+// the modification time of an old file. Some programs count upward, however, so the file's
+// times decide where both contradict the names.
+func byAge(a, b Sibling) int {
+	byName := cmp.Or(cmp.Compare(b.number(), a.number()), cmp.Compare(a.tag, b.tag))
+	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
+	if byTime == 0 || a.born != 0 && b.born != 0 && cmp.Compare(a.born, b.born) == -byTime {
+		return byName
+	}
+	return byTime
+}
+
+// Siblings returns the rotated files of the log at path, oldest first. If path is a
+// symbolic link, they include those of its target.
+func Siblings(fsys vfs.FS, path string) ([]Sibling, error) {
+	// A listing during a rotation can miss a file, so two listings must agree.
+	const tries = 20
+	last, err := list(fsys, path)
+	for i := 0; err == nil && i < tries; i++ {
+		var now []Sibling
+		now, err = list(fsys, path)
+		if err == nil && slices.EqualFunc(last, now, func(a, b Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
+			slices.SortStableFunc(now, byAge)
+			return now, nil
+		}
+		last = now
+	}
+	return nil, cmp.Or(err, moved(path))
+}
+
+func list(fsys vfs.FS, path string) (all []Sibling, err error) {
+	paths := []string{path}
+	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
+		if target, err := filepath.EvalSymlinks(path); err == nil {
+			paths = append(paths, target)
+		}
+	}
+	for _, path := range paths {
+		dir := filepath.Dir(path)
+		names, err := fsys.List(dir)
+		if errors.Is(err, fs.ErrPermission) {
+			continue // callers report a file that they cannot find
+		} else if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			s, ok := parseName(filepath.Base(path), name)
+			if !ok {
+				continue
+			}
+			if _, both := slices.BinarySearch(names, strings.TrimSuffix(name, filepath.Ext(name))); both && s.Compressed {
+				continue // it is still being written
+			}
+			s.Path = filepath.Join(dir, name)
+			if s.Info, err = fsys.Stat(s.Path); errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			if fsys == vfs.OS && !s.Compressed {
+				s.born = vfs.BirthTime(s.Path, s.Info.Ino)
+			}
+			if s.Info.Mode.IsRegular() && !slices.ContainsFunc(all, func(o Sibling) bool { return o.Info.Same(s.Info) }) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all, nil
+}
+
+// ErrMoved reports that files were renamed while they were being examined. The caller
+// can try again.
+var ErrMoved = errors.New("the file is being rotated")
+
+func moved(path string) error { return fmt.Errorf("%s: %w", path, ErrMoved) }
+
+// open opens the file that was listed, without decompressing it.
+func (s Sibling) open(fsys vfs.FS) (vfs.File, error) {
+	file, info, err := vfs.OpenRegular(fsys, s.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, moved(s.Path)
+	case err == nil && (!info.Same(s.Info) || info.Size < s.Info.Size):
+		return nil, errors.Join(moved(s.Path), file.Close())
+	}
+	return file, err
+}
+
+// head returns the first bytes of the file's text.
+func (s Sibling) head(fsys vfs.FS) ([]byte, error) {
+	file, err := s.open(fsys)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() // read-only
+	var text io.Reader = io.NewSectionReader(file, 0, s.Info.Size)
+	if s.Compressed {
+		text = compress.NewReader(text)
+	}
+	head, err := io.ReadAll(io.LimitReader(text, MaxHeadBytes))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Path, err)
+	}
+	return head, nil
+}
+
+// text opens the file for reading from position from on. It decompresses a compressed
+// file into a temporary one.
+func (s Sibling) text(fsys vfs.FS, from int64) (Blob, error) {
+	file, err := s.open(fsys)
+	if err != nil || !s.Compressed {
+		return file, err
+	}
+	defer file.Close() // read-only
+	temp, err := os.CreateTemp("", "jlq-rotated-")
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot decompress: %w", s.Path, err)
+	}
+	// Where an open file can be removed, a kill leaves nothing behind.
+	out := &spool{File: temp, info: s.Info, named: os.Remove(temp.Name()) != nil}
+	text := compress.NewReader(io.NewSectionReader(file, 0, s.Info.Size))
+	skipped, err := io.CopyN(io.Discard, text, from)
+	var n int64
+	if err == nil {
+		n, err = io.Copy(io.NewOffsetWriter(temp, from), text)
+	}
+	if err != nil && err != io.EOF {
+		return nil, errors.Join(fmt.Errorf("%s: cannot decompress: %w", s.Path, err), out.Close())
+	}
+	out.info.Size = skipped + n
+	if err := temp.Truncate(out.info.Size); err != nil {
+		return nil, errors.Join(err, out.Close())
+	}
+	return out, nil
+}
+
+// spool is the text of a compressed file.
+type spool struct {
+	*os.File
+	info  vfs.Info
+	named bool
+}
+
+func (s *spool) Stat() (vfs.Info, error) { return s.info, nil }
+
+func (s *spool) Close() error {
+	err := s.File.Close()
+	if s.named {
+		err = errors.Join(err, os.Remove(s.Name()))
+	}
+	return err
+}

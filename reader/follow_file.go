@@ -1,0 +1,271 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/rotation"
+	"example.com/jlq/internal/segment"
+)
+
+const (
+	// maxRotated is how many old files a follower keeps open for late writers.
+	maxRotated = 4
+
+	// deletedFor is how long a deleted file stays open after it last grew. Its disk space
+	// is not freed until it is closed.
+	deletedFor = 30 * time.Second
+)
+
+// fileFollower follows a plain file that another program writes and rotates.
+type fileFollower struct {
+	log     *Log
+	current *generation
+	rotated []*generation // oldest first
+	reading *generation   // has a block with unread records, or is nil
+	removed bool          // the missing file has been logged
+}
+
+// generation is a file that has or had the log's name.
+type generation struct {
+	r     *Reader
+	file  *rotation.File // nil until r has opened the file
+	size  int64          // when r last reached the end
+	grown time.Time      // when that size was first seen
+}
+
+// read returns the next available record, io.EOF or errAgain.
+func (f *fileFollower) read() (Record, error) {
+	if g := f.reading; g != nil && g.r.i < g.r.block.n {
+		return g.r.Next()
+	}
+	// Old files come first, because a writer finishes one before it starts the next.
+	for i, g := range f.rotated {
+		info, err := g.file.Stat()
+		if err != nil {
+			return Record{}, err
+		}
+		state := g.file.State()
+		if info.Size != g.size && !state.Rewritten {
+			rec, err := f.next(g)
+			if err != io.EOF && !errors.Is(err, ErrChanged) {
+				return rec, err
+			}
+			g.size, g.grown = info.Size, time.Now()
+		}
+		if state.Copied || state.Rewritten || info.Links == 0 && time.Since(g.grown) > deletedFor {
+			f.rotated = slices.Delete(f.rotated, i, i+1)
+			g.close()
+			return Record{}, errAgain
+		}
+	}
+	if len(f.rotated) > maxRotated {
+		g := f.rotated[0]
+		if info, err := g.file.Stat(); err == nil && time.Since(info.ModTime) < deletedFor {
+			f.log.missed(fmt.Errorf("%s: closing the oldest of %d rotated files; any further writes to it will be missed", f.log.place.Path, len(f.rotated)))
+		}
+		f.rotated = slices.Delete(f.rotated, 0, 1)
+		g.close()
+	}
+
+	g := f.current
+	rec, err := f.next(g)
+	changed := errors.Is(err, ErrChanged)
+	if err != io.EOF && !changed || g.file == nil {
+		return rec, err
+	}
+	if !changed || g.file.State().Copied || g.file.State().Rewritten {
+		return Record{}, f.advance()
+	}
+	// The file begins as before, but its end has changed.
+	info, statErr := f.log.opts.FS.Stat(f.log.place.Path)
+	if statErr != nil || !info.Same(g.r.lease.src.RecInfo) {
+		return Record{}, f.advance()
+	}
+	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
+		err = e.Err // the message has the path already
+	}
+	return Record{}, f.moveTo(&rotation.Successor{
+		Sibling: rotation.Sibling{Path: f.log.place.Path, Info: info},
+		Missed:  fmt.Errorf("%s: the file was truncated or rewritten (%w); any records that had not been read are lost", f.log.place.Path, err),
+	})
+}
+
+// next loads a block of g and returns its first record.
+func (f *fileFollower) next(g *generation) (Record, error) {
+	r := g.r
+	f.reading = g
+	if g.file != nil && r.lease.src.Rec != g.file {
+		// New content can fit the old index.
+		if _, err := g.file.Stat(); err != nil {
+			return Record{}, err
+		}
+		if state := g.file.State(); state.Copied || state.Rewritten {
+			g.detach()
+		}
+	}
+	rec, err := r.Next()
+	src := r.lease.src
+	if src == nil {
+		return rec, err
+	}
+	if g.file == nil {
+		src.refs.Add(1)
+		file, failed := rotation.Adopt(f.log.opts.FS, f.log.place.Path, borrowed{src.Rec, src}, true)
+		if failed != nil {
+			return Record{}, failed
+		}
+		g.file = file
+	}
+	if src.Rec != g.file {
+		// The log's own source is used for as long as its index is.
+		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(src)
+		if r.byLine || stale {
+			g.detach()
+		}
+		if stale {
+			return Record{}, errAgain
+		}
+	}
+	switch {
+	case g.file.State().Rewritten:
+		r.finish()
+		return Record{}, ErrChanged
+	case err != nil && err != io.EOF && !errors.Is(err, ErrChanged):
+		if err = r.passOver(err); err == nil {
+			err = errAgain
+		}
+	}
+	return rec, err
+}
+
+// borrowed is the records file of a source that others may be reading too.
+type borrowed struct {
+	segment.Blob
+	src *source
+}
+
+func (b borrowed) Close() error {
+	// The log opens its path again when it needs it, so an old file need not stay open.
+	if b.src.slot.src.CompareAndSwap(b.src, nil) {
+		b.src.release()
+	}
+	b.src.release()
+	return nil
+}
+
+// indexOutdated reports whether the index of src no longer describes the file at its path.
+func (l *Log) indexOutdated(src *source) bool {
+	now, err := l.openSource(src.slot)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer now.Close()
+	return !now.believed || !now.RecInfo.Same(src.RecInfo)
+}
+
+// detach makes the reader continue in g.file, line by line.
+func (g *generation) detach() {
+	r, l := g.r, g.r.log
+	slot := l.layout.Load().last()
+	src := &source{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: slot.counted(), bare: true}
+	src.refs.Store(1)
+	src.lines.start(mark{})
+	r.lease.set(src)
+	r.byLine, r.indexed, r.window.src = true, 0, nil
+	if r.line.pos == 0 && r.step == 1 {
+		r.next = 0
+	}
+}
+
+func (g *generation) close() {
+	g.r.giveBack()
+	if g.file != nil {
+		_ = g.file.Close() // it was only read
+	}
+}
+
+// advance moves to the file that follows the current one. It returns io.EOF if there is none.
+func (f *fileFollower) advance() error {
+	l := f.log
+	next, err := f.current.file.Next()
+	if err != nil {
+		return err
+	}
+	if next != nil {
+		return f.moveTo(next)
+	}
+	_, err = l.opts.FS.Stat(l.place.Path)
+	removed := errors.Is(err, fs.ErrNotExist)
+	if removed && !f.removed {
+		l.log.Info("file was removed; waiting for it to reappear", "path", l.place.Path)
+	}
+	f.removed = removed
+	return io.EOF
+}
+
+// moveTo makes next the current file.
+func (f *fileFollower) moveTo(next *rotation.Successor) error {
+	l, old := f.log, f.current
+	state := old.file.State()
+	inPlace := next.Info.Same(old.file.Opened())
+	if i := slices.IndexFunc(f.rotated, func(g *generation) bool { return g.file.Opened().Same(next.Info) }); i >= 0 {
+		f.current = f.rotated[i] // it has its name again
+		f.rotated = slices.Delete(f.rotated, i, i+1)
+	} else {
+		file, err := rotation.Open(l.opts.FS, l.place.Path, next.Sibling, true)
+		if errors.Is(err, rotation.ErrMoved) {
+			return io.EOF
+		} else if err != nil {
+			return err
+		}
+		f.current = &generation{r: l.borrowFollowing(old.r.ctx), file: file}
+		f.current.detach()
+	}
+	l.stats.restarts.Add(1)
+	f.reading, f.removed = nil, false
+
+	attrs := []any{"path", l.place.Path}
+	if next.Path != l.place.Path {
+		attrs = append(attrs, "file", filepath.Base(next.Path))
+	}
+	if info, err := old.file.Stat(); err == nil && (state.Copied || !inPlace) && !state.Rewritten && info.Size > old.r.line.pos {
+		attrs = append(attrs, "unfinished", info.Size-old.r.line.pos) // bytes after the last newline of the old file
+	}
+	switch {
+	case state.Copied && inPlace:
+		l.log.Info("file was copied and truncated, which loses any lines written between the two steps; following it from the beginning", attrs...)
+	case !inPlace && !state.Rewritten:
+		l.log.Info("file was replaced; following the new file from the beginning", attrs...)
+	}
+	if next.Missed != nil {
+		l.missed(fmt.Errorf("%w; following the next file from the beginning", next.Missed))
+	}
+	if inPlace || state.Copied || state.Rewritten {
+		old.close()
+	} else {
+		old.size, old.grown = -1, time.Now()
+		f.rotated = append(f.rotated, old)
+	}
+	return errAgain
+}
+
+func (f *fileFollower) close() {
+	for _, g := range append(f.rotated, f.current) {
+		g.close()
+	}
+}
+
+// missed reports records that a follower could not read. The message starts with the path.
+func (l *Log) missed(reason error) {
+	if l.onMissed != nil {
+		l.onMissed(reason)
+	} else {
+		l.log.Warn(reason.Error())
+	}
+}

@@ -1,0 +1,185 @@
+package reader
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// steps drives the follower of app.jsonl, which reads nothing between the calls.
+type steps struct {
+	t      *testing.T
+	f      *fileFollower
+	missed []string
+}
+
+func followSteps(t *testing.T, d disk) *steps {
+	s := &steps{t: t}
+	log := d.open(t, "app.jsonl", Options{}).View(t.Context(), ViewOptions{Missed: func(err error) { s.missed = append(s.missed, err.Error()) }})
+	s.f = &fileFollower{log: log, current: &generation{r: log.borrowFollowing(t.Context())}}
+	t.Cleanup(s.f.close)
+	return s
+}
+
+// take returns up to n records that are available now.
+func (s *steps) take(n int) (got []string) {
+	for len(got) != n {
+		rec, err := s.f.read()
+		if err == io.EOF {
+			break
+		} else if err != errAgain {
+			require.NoError(s.t, err)
+			got = append(got, string(rec.Data))
+		}
+	}
+	return got
+}
+
+func gzipOf(t *testing.T, data []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write(data)
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	return b.Bytes()
+}
+
+// The reader is blocked in the first file while the log is rotated three times.
+func TestFollowRotations(t *testing.T) {
+	names := map[string]func(int) string{
+		"numbered": func(i int) string { return fmt.Sprint("app.jsonl.", 3-i) },
+		"upward":   func(i int) string { return fmt.Sprint("app.", i+1, ".jsonl") },
+		"dated":    func(i int) string { return fmt.Sprint("app-2026-03-0", i+1, ".jsonl") },
+	}
+	for naming, name := range names {
+		for variant := range 8 {
+			copies, compresses, indexed := variant&1 != 0, variant&2 != 0, variant&4 != 0
+			t.Run(fmt.Sprint(naming, " copy=", copies, " compress=", compresses, " index=", indexed), func(t *testing.T) {
+				simulated(t, func(t *testing.T, d disk) {
+					all := numbered(0, 8000)
+					d.write(t, "app.jsonl", text(all[:2000]...))
+					if indexed {
+						d.write(t, "app.jsonl.index", entries(text(all[:2000]...)))
+					}
+					s := followSteps(t, d)
+					got := s.take(5)
+					for i := range 3 {
+						time.Sleep(time.Hour)
+						old := text(all[2000*i : 2000*(i+1)]...)
+						switch {
+						case compresses:
+							d.write(t, name(i)+".gz", gzipOf(t, old))
+							if !copies {
+								require.NoError(t, d.fs.Remove(d.path("app.jsonl")))
+							}
+						case copies:
+							d.write(t, name(i), old)
+						default:
+							require.NoError(t, d.fs.Rename(d.path("app.jsonl"), d.path(name(i))))
+						}
+						time.Sleep(time.Second)
+						d.write(t, "app.jsonl", text(all[2000*(i+1):2000*(i+2)]...))
+					}
+					require.Equal(t, all, append(got, s.take(-1)...))
+					require.Empty(t, s.missed)
+				})
+			})
+		}
+	}
+}
+
+func TestFollowLateWriters(t *testing.T) {
+	simulated(t, func(t *testing.T, d disk) {
+		d.write(t, "app.jsonl", text("file 0"))
+		s := followSteps(t, d)
+		for i := range 3 * maxRotated {
+			require.Equal(t, []string{fmt.Sprint("file ", i)}, s.take(-1))
+			old := fmt.Sprint("app.jsonl-202603", 10+i)
+			require.NoError(t, d.fs.Rename(d.path("app.jsonl"), d.path(old)))
+			d.write(t, "app.jsonl", text("new"))
+			require.Equal(t, []string{"new"}, s.take(-1))
+			time.Sleep(time.Hour)
+			d.append(t, old, text("late"))
+			require.Equal(t, []string{"late"}, s.take(-1))
+			require.LessOrEqual(t, len(s.f.rotated), maxRotated)
+			d.append(t, "app.jsonl", text(fmt.Sprint("file ", i+1)))
+		}
+		require.Empty(t, s.missed)
+	})
+}
+
+func TestFollowDeletedFile(t *testing.T) {
+	simulated(t, func(t *testing.T, d disk) {
+		d.write(t, "app.jsonl", text("a"))
+		w, err := d.fs.Open(d.path("app.jsonl"), os.O_WRONLY|os.O_APPEND, 0)
+		require.NoError(t, err)
+		s := followSteps(t, d)
+		require.Equal(t, []string{"a"}, s.take(-1))
+		require.NoError(t, d.fs.Remove(d.path("app.jsonl")))
+		d.write(t, "app.jsonl", text("b"))
+		require.Equal(t, []string{"b"}, s.take(-1))
+		time.Sleep(deletedFor / 2)
+		_, err = w.Write(text("late"))
+		require.NoError(t, err)
+		require.NoError(t, w.Close())
+		require.Equal(t, []string{"late"}, s.take(-1))
+		time.Sleep(2 * deletedFor)
+		require.Empty(t, s.take(-1))
+		require.Empty(t, s.f.rotated, "its disk space is freed")
+		require.Empty(t, s.missed)
+	})
+}
+
+func TestFollowReportsMissed(t *testing.T) {
+	for want, rotate := range map[string]func(*testing.T, disk){
+		"no rotated copy": func(t *testing.T, d disk) { d.write(t, "app.jsonl", text("c")) },
+		"rotated more than once": func(t *testing.T, d disk) {
+			d.rename(t, "app.jsonl", text("b"))
+			d.rename(t, "app.jsonl", text("c"))
+		},
+		"missing after app.jsonl.2": func(t *testing.T, d disk) {
+			require.NoError(t, d.fs.Rename(d.path("app.jsonl"), d.path("app.jsonl.2")))
+			d.write(t, "app.jsonl", text("c"))
+		},
+	} {
+		simulated(t, func(t *testing.T, d disk) {
+			d.write(t, "app.jsonl", text("a"))
+			s := followSteps(t, d)
+			require.Equal(t, []string{"a"}, s.take(-1))
+			time.Sleep(time.Hour)
+			rotate(t, d)
+			require.Equal(t, []string{"c"}, s.take(-1))
+			require.Len(t, s.missed, 1)
+			require.Contains(t, s.missed[0], want)
+		})
+	}
+}
+
+func TestFollowSwitchedLink(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("symbolic links need a privilege")
+	}
+	d := osDisk(t)
+	link := func(name string) {
+		require.NoError(t, os.Symlink(name, d.path("link")))
+		require.NoError(t, os.Rename(d.path("link"), d.path("app.jsonl")))
+	}
+	d.write(t, "app-20260301.jsonl", text("a"))
+	link("app-20260301.jsonl")
+	s := followSteps(t, d)
+	require.Equal(t, []string{"a"}, s.take(-1))
+	d.write(t, "app-20260302.jsonl", text("b"))
+	d.write(t, "app-20260303.jsonl", text("c"))
+	link("app-20260303.jsonl")
+	require.Equal(t, []string{"b", "c"}, s.take(-1))
+	d.append(t, "app-20260301.jsonl", text("late"))
+	require.Equal(t, []string{"late"}, s.take(-1))
+	require.Empty(t, s.missed)
+}
