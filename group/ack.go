@@ -128,6 +128,7 @@ func (n crashCountError) Error() string {
 func (s *stream) writeDeadLater(m *Message, reason, err error) {
 	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 	s.failures++
+	s.streak.add(err)
 	again := s.wait(m, time.Now().Add(s.backoff().delay(s.failures)), m.Attempts)
 	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
 }

@@ -41,6 +41,9 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 		c.member = m.Info().ID
 		switch err := c.acquire(); {
 		case errors.Is(err, errBusy):
+			m.mu.Lock()
+			delete(m.failed, n) // another member may have succeeded
+			m.mu.Unlock()
 		case err != nil:
 			m.fail(n, err)
 		default:
@@ -83,8 +86,13 @@ func (m *Member) unknown(err error) {
 // it repeats the previous error.
 func (m *Member) fail(number int, err error) {
 	m.mu.Lock()
-	again := m.failed[number].text == err.Error()
-	m.failed[number] = failure{err.Error(), time.Now().Add(failedFor)}
+	f := m.failed[number]
+	again := f.text == err.Error()
+	f.text, f.until = err.Error(), time.Now().Add(failedFor)
+	if f.add(err); m.g.opts.NoCommit {
+		f.stalled = err // it is not tried again
+	}
+	m.failed[number] = f
 	m.mu.Unlock()
 	if !again {
 		m.report(&PartitionError{Partition: number, Err: err})

@@ -68,12 +68,16 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 		return g.update(func(f *offsets.File) error {
 			for i, c := range claims {
 				e, _ := f.Lookup(g.name, c.key)
+				e, err := g.atCurrent(e)
+				if err != nil {
+					return err
+				}
 				var kept offsets.Progress
 				if forwardOnly {
 					kept = e.Progress.From(moved[i].To)
 				}
 				// The new generation keeps an earlier holder from undoing this.
-				f.Set(g.name, c.key, offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, Progress: kept})
+				f.Set(g.name, c.key, offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, Progress: kept, File: e.File})
 			}
 			return nil
 		})
@@ -119,6 +123,9 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 	moved := make([]Moved, len(claims))
 	for i, c := range claims {
 		e, _ := file.Lookup(g.name, c.key)
+		if e, err = g.atCurrent(e); err != nil {
+			return nil, err
+		}
 		if !known {
 			if e.Next, err = g.opts.Start.resolve(ctx, c.log, 0); err != nil {
 				return nil, &PartitionError{Partition: c.number, Err: err}

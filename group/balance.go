@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -45,6 +46,11 @@ func (m *Member) run() {
 			m.saveSoon()
 		case <-due:
 			m.saveSoon()
+		case <-m.vacant:
+			if m.g.opts.NoCommit {
+				m.reopenNoCommit()
+			}
+			look.Reset(m.look())
 		case <-look.C:
 			look.Reset(m.look())
 		}
@@ -133,6 +139,11 @@ func (m *Member) balance(ctx context.Context) error {
 	}
 	err = m.giveUp(give)
 	own, free, count := s.missing(m.Partitions())
+	m.mu.Lock()
+	maps.DeleteFunc(m.failed, func(n int, _ failure) bool { // it is no longer this member's to claim
+		return !slices.Contains(own, n) && (count == 0 || !slices.Contains(free, n))
+	})
+	m.mu.Unlock()
 	got := m.takeSome(ctx, own, len(own)) + m.takeSome(ctx, free, count)
 	m.lacks = len(own) + count - got
 	return err

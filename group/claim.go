@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/rotation"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -35,6 +36,11 @@ type claim struct {
 	lock   vfs.Lock     // nil with Options.NoCommit, and on a cluster
 	lease  remote.Lease // replaces lock on a cluster
 	gen    uint64
+
+	// For a plain file, log reads only file, even after a rotation.
+	file    *rotation.File
+	rotated bool              // it already had another name when it was claimed
+	place   offsets.PlainFile // from the entry; Member.saving guards changes
 
 	// next is where delivery begins. Attempts of the record there ended with
 	// the death of their consumer; where suspect is set, the last holder died
@@ -112,14 +118,11 @@ func (g *Group) begin(ctx context.Context, claims []*claim) []begun {
 
 // find opens the partition and finds out where to go on.
 func (c *claim) find(ctx context.Context, file offsets.File) (*LostError, error) {
-	if err := c.openLog(); err != nil {
-		return nil, err
-	}
 	e, err := c.registered(file)
 	if err != nil {
 		return nil, err
 	}
-	return c.compare(ctx, e)
+	return c.resume(ctx, e)
 }
 
 // registered is the entry of the claim's partition.
@@ -136,6 +139,10 @@ func (c *claim) compare(ctx context.Context, e offsets.Entry) (*LostError, error
 	start, next, err := c.log.Bounds(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if e.Next > next && c.inCopy() {
+		c.next = next
+		return nil, nil
 	}
 	lost, err := c.compareOffset(e, start, next)
 	if err != nil {
@@ -198,6 +205,7 @@ func (c *claim) raise(f *offsets.File) error {
 	}
 	e.Gen++
 	e.Progress = c.progress // without what restore rejected
+	c.identify(&e)
 	c.suspect = e.Held || e.Attempts > 0
 	if e.Held {
 		e.Held = false
@@ -281,8 +289,15 @@ func (c *claim) close() error {
 	} else if c.lease != nil {
 		err = c.lease.Close()
 	}
+	return errors.Join(err, c.closeLog())
+}
+
+func (c *claim) closeLog() (err error) {
 	if c.log != nil && c.ownLog {
-		err = errors.Join(err, c.log.Close())
+		err = c.log.Close()
+	}
+	if c.file != nil {
+		err = errors.Join(err, c.file.Close())
 	}
 	return err
 }

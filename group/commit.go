@@ -84,6 +84,7 @@ func (c *claim) mark(f *offsets.File) error {
 		return err
 	}
 	e.Held = true
+	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil
 }
@@ -167,10 +168,6 @@ func gatherOne(s *stream) (v saving, ok bool, err error) {
 	if v.advances() {
 		v.check, v.progress.Check, err = s.checksums(v.next, v.progress.End())
 	}
-	if errors.Is(err, errReplaced) && v.next == c.committed {
-		v.revert()
-		err = nil // the stream moves to the new file when it reaches the end
-	}
 	if err != nil || !v.advances() {
 		v.revert()
 	}
@@ -224,6 +221,7 @@ func (v *saving) put(f *offsets.File) error {
 	}
 	e.Progress = v.progress.From(e.Next)
 	e.Held = v.marked
+	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil
 }
@@ -248,13 +246,4 @@ func (m *Member) drop(s *stream) error {
 		return nil
 	}
 	return s.release()
-}
-
-// moveOn gives up the partition of a stream whose file was replaced, with
-// nothing in flight. Sharing out takes it again, and begins in the new file
-// where that holds what was consumed; where it does not, the group can be
-// reset, since nobody has the claim.
-func (m *Member) moveOn(s *stream) error {
-	s.void()
-	return errors.Join(m.save([]*stream{s}), m.drop(s))
 }

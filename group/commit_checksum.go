@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"fmt"
 
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/partition"
@@ -25,11 +26,8 @@ func (s *stream) checksums(next, end uint64) (check, endCheck string, err error)
 	if endCheck, err = c.checkAt(end); err != nil {
 		return "", "", err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	replaced, err := s.r.Replaced()
-	if replaced {
-		err = s.replaced()
+	if c.file != nil && c.file.State().Rewritten {
+		return "", "", fmt.Errorf("%s: %w", c.path, errRewritten)
 	}
 	return check, endCheck, err
 }
@@ -53,7 +51,7 @@ func (c *claim) checkAt(next uint64) (string, error) {
 	if err == nil {
 		return offsets.Check(data), nil
 	}
-	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Offset >= e.Next {
+	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Offset >= e.Next && !c.inCopy() {
 		return "", c.truncated(next, e.Next)
 	}
 	if unreadable(err) {
@@ -69,5 +67,5 @@ func (c *claim) truncated(committed, next uint64) error {
 // otherLog reports whether err says that the log is not the one that is
 // consumed.
 func otherLog(err error) bool {
-	return errors.Is(err, ErrLogTruncated) || errors.Is(err, errReplaced)
+	return errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten)
 }

@@ -29,6 +29,9 @@ type Letter struct {
 	Record    json.RawMessage `json:"record,omitempty"`     // the record, if it can be embedded as JSON
 	RecordB64 []byte          `json:"record_b64,omitempty"` // the record otherwise
 
+	// Rotation tells apart the files of a rotated plain file, whose offsets all start at 0.
+	// It is the number of files that the group had left.
+	Rotation uint64 `json:"rotation,omitempty"`
 	// Lost is the number of unreadable records starting at Offset. If it is not
 	// zero, the dead letter contains no record.
 	Lost uint64 `json:"lost,omitempty"`
@@ -78,10 +81,13 @@ func (s *stream) letterOf(m *Message, reason error) *Letter {
 	}
 	l := &Letter{
 		Time: time.Now().UTC(), Group: s.m.g.name, Partition: s.claim.key,
-		Offset: m.Offset, Attempts: m.Attempts, Error: text,
+		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.place.Rotations,
 	}
 	if m.more != nil {
 		l.Lost = m.more.lost
+	}
+	if _, redriven := m.letter(); redriven {
+		l.Rotation = m.more.rotation
 	}
 	switch {
 	case l.Lost > 0:

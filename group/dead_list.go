@@ -90,7 +90,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err := rec.Decode(&l.Letter); err != nil {
 			return false, fmt.Errorf("%s: dead letter %d: %w", d.dir, rec.Offset, err)
 		}
-		if m.Settled.has(rec.Offset) || last[l.Offset] > rec.Offset {
+		if m.Settled.has(rec.Offset) || last[origin{l.Rotation, l.Offset}] > rec.Offset {
 			continue
 		}
 		l.Redriving, l.Tried = m.Wanted.has(rec.Offset), m.Tried[rec.Offset]
@@ -101,9 +101,12 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	return true, nil
 }
 
-// lastLetters maps each record offset to the number of its last dead letter.
-func lastLetters(ctx context.Context, p *partition.Partition) (map[uint64]uint64, error) {
-	last := map[uint64]uint64{}
+// origin identifies the record of a dead letter within its partition.
+type origin struct{ Rotation, Offset uint64 }
+
+// lastLetters maps each record to the number of its last dead letter.
+func lastLetters(ctx context.Context, p *partition.Partition) (map[origin]uint64, error) {
+	last := map[origin]uint64{}
 	for rec, err := range p.Records(0) {
 		if err == nil {
 			err = context.Cause(ctx)
@@ -111,9 +114,9 @@ func lastLetters(ctx context.Context, p *partition.Partition) (map[uint64]uint64
 		if err != nil {
 			return nil, err
 		}
-		var l struct{ Offset uint64 }
+		var l origin
 		if rec.Decode(&l) == nil { // lettersOf reports the error
-			last[l.Offset] = rec.Offset
+			last[l] = rec.Offset
 		}
 	}
 	return last, nil

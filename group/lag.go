@@ -16,7 +16,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// PartitionLag describes a group's progress in one partition.
+// PartitionLag describes a group's progress in one partition. For a rotated plain file,
+// the offsets refer to the current file, and Lag includes the rotated ones.
 type PartitionLag struct {
 	Partition int    `json:"partition"`
 	Start     uint64 `json:"start"`     // offset of the first retained record
@@ -131,6 +132,17 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 
 // measure fills in the fields that depend on the records in [l.Start, l.Next).
 func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, info func() reader.Info) {
+	older, since, rotated, err := c.g.backlog(ctx, e)
+	if l.Err = err; err != nil {
+		return
+	}
+	if rotated {
+		e, l.Committed = offsets.Entry{}, 0
+	}
+	if older > 0 {
+		l.Lag, l.Oldest, l.Estimated = older+l.Next, since, true
+		return
+	}
 	if _, l.Err = c.compareOffset(e, l.Start, l.Next); l.Err == nil {
 		l.Err = c.restore(e.Progress, l.Next)
 	}

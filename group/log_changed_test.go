@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/internal/vfs/vfstest"
 	"example.com/jlq/partition"
@@ -64,8 +63,13 @@ func TestRewrittenWhileConsuming(t *testing.T) {
 						msg.Ack()
 					}
 					rewrite(t, mem, lines("new", n))
-					require.Error(t, m.CommitSync(), "it is told")
-					require.Equal(t, uint64(5), place(t, g), "nothing was consumed of the new one")
+					if name == "renamed" {
+						require.NoError(t, m.CommitSync(), "the commit refers to the old file")
+						require.Equal(t, uint64(7), place(t, g))
+					} else {
+						require.Error(t, m.CommitSync())
+						require.Equal(t, uint64(5), place(t, g), "nothing was consumed of the new content")
+					}
 					require.NoError(t, m.Close())
 
 					require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("new", 20), 0o600))
@@ -81,7 +85,7 @@ func TestRewrittenWhileConsuming(t *testing.T) {
 
 // The same where nothing of the old one was committed yet, so that there is
 // nothing to compare.
-func TestReplacedBeforeTheFirstCommit(t *testing.T) {
+func TestRewrittenBeforeTheFirstCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 10), 0o600))
@@ -90,10 +94,10 @@ func TestReplacedBeforeTheFirstCommit(t *testing.T) {
 		for _, msg := range take(t, m, 5) {
 			msg.Ack()
 		}
-		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("new", 20), 0o600))
-		require.ErrorIs(t, m.CommitSync(), errReplaced)
+		cut(t, mem, "f.jsonl", lines("new", 20))
+		require.ErrorIs(t, m.CommitSync(), errRewritten)
 		require.Empty(t, m.Partitions())
-		require.Equal(t, offsets.Entry{Gen: 1}, entry(t, g))
+		require.Zero(t, entry(t, g).Next)
 		time.Sleep(rebalanceWithin)
 		require.Equal(t, string(lines("new", 1)), string(take(t, m, 1)[0].Data)+"\n", "it begins with the new one")
 		require.NoError(t, m.Close())

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"example.com/jlq/internal/offsets"
 )
 
 // Member is one consumer in a group. Only one goroutine at a time may iterate
@@ -25,12 +27,14 @@ type Member struct {
 	end     context.CancelCauseFunc
 	done    chan struct{} // closed when the goroutine has ended
 	asked   chan struct{} // a commit is asked for
+	vacant  chan struct{} // a plain file was released and should be claimed again
 	ranging atomic.Bool   // a loop has the messages
 	wake    chan struct{} // streams changed, or there is an error to tell
 	closed  sync.Once
 	result  error // of Close
 
-	saving sync.Mutex // one commit at a time; before mu
+	saving  sync.Mutex    // one commit at a time; before mu
+	unsaved offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by saving
 
 	mu      sync.Mutex
 	streams map[int]*stream // what is held, by number
@@ -54,6 +58,7 @@ type Member struct {
 type failure struct {
 	text  string
 	until time.Time
+	streak
 }
 
 // errMemberClosed is the cause of what ends because of Close.
@@ -67,7 +72,7 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, done: make(chan struct{}), asked: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		streams: map[int]*stream{}, failed: map[int]failure{},
+		vacant: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 	}
 	m.life, m.end = context.WithCancelCause(context.Background())
 	m.publish()

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"example.com/jlq/reader"
@@ -34,7 +36,8 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // MessagesToEnd is like [Member.Messages], but stops at the end offset that each
 // partition had when the iteration first read it. It ends without an error once
 // no retries are pending. If other members hold all partitions, it waits for
-// one.
+// one. It also reads the files that follow a rotated plain file, each once all
+// messages of the previous one are finished.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, pump{toEnd: true})
 }
@@ -131,7 +134,8 @@ func (p *pump) round() (*Message, error) {
 	if err := p.m.nextReport(); err != nil {
 		return nil, err
 	}
-	list := *p.m.list.Load()
+	held := p.m.list.Load()
+	list := *held
 	now := time.Now()
 	p.at, p.due = p.at[:0], now.Add(idleFor)
 	busy, left := false, 0
@@ -158,11 +162,12 @@ func (p *pump) round() (*Message, error) {
 			left++
 		}
 	}
-	if busy {
+	if busy || held != p.m.list.Load() {
 		return nil, errLater
 	}
+	maps.DeleteFunc(p.seen, func(s *stream, _ bool) bool { return len(p.seen) > len(list) && !slices.Contains(list, s) })
 	if p.toEnd && left == 0 && (len(list) > 0 || p.m.nothingComes()) {
-		return nil, errEnd
+		return nil, cmp.Or(p.m.nextReport(), errEnd)
 	}
 	if p.noWait {
 		return nil, ErrNone
@@ -193,7 +198,7 @@ func (p *pump) meet(s *stream) error {
 	if p.seen[s] {
 		return nil
 	}
-	until := ^uint64(0)
+	until := uint64(noEnd)
 	if p.toEnd {
 		_, next, err := s.claim.log.Bounds(p.ctx)
 		switch {

@@ -16,17 +16,30 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 	file, unread := m.g.read()
 	for _, n := range numbers {
 		if unread != nil {
-			m.report(&PartitionError{Partition: n, Err: unread})
+			m.fail(n, unread)
 			continue
 		}
 		c, lost, err := m.g.peek(ctx, file, n)
 		if err != nil {
-			m.report(&PartitionError{Partition: n, Err: err})
+			m.fail(n, err)
 			continue
 		}
 		m.deliverFrom(c, lost)
 	}
 	return nil
+}
+
+// reopenNoCommit continues in a plain file that was rotated or edited.
+func (m *Member) reopenNoCommit() {
+	var file offsets.File
+	m.saving.Lock()
+	file.Set(m.g.name, m.g.src.key(0), m.unsaved)
+	m.saving.Unlock()
+	if c, lost, err := m.g.peek(m.life, file, 0); err != nil {
+		m.fail(0, err)
+	} else {
+		m.deliverFrom(c, lost)
+	}
 }
 
 // peek opens a partition without locking it. An unregistered group begins at
@@ -38,18 +51,16 @@ func (g *Group) peek(ctx context.Context, file offsets.File, number int) (c *cla
 			err = errors.Join(err, c.close())
 		}
 	}()
-	if err = c.openLog(); err != nil {
-		return c, nil, err
-	}
 	e, ok := file.Lookup(g.name, c.key)
 	if !ok {
 		to := g.opts.Start
 		if file.Groups[g.name] != nil {
 			to = ToStart()
 		}
-		c.next, err = to.resolve(ctx, c.log, 0)
-		return c, nil, err
+		if e, err = g.startEntry(ctx, number, to); err != nil {
+			return c, nil, err
+		}
 	}
-	lost, err = c.compare(ctx, e)
+	lost, err = c.resume(ctx, e)
 	return c, lost, err
 }

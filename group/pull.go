@@ -161,7 +161,11 @@ func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 			s.skipAcked()
 		}
 		if s.w.next >= s.until {
-			return nil, nil, errEnd
+			if s.claim.file == nil {
+				return nil, nil, errEnd
+			}
+			work, err := s.end(false)
+			return nil, work, err
 		}
 		rec, err := s.peek()
 		if err != nil {
@@ -243,7 +247,7 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 		}
 	}
 	if s.failures > 0 {
-		s.failures, s.reported, s.resume = 0, "", time.Time{}
+		s.recovered()
 	}
 	if bad == nil && s.opts.Decode == nil && s.claim.held.Load() {
 		s.give(m)
@@ -313,7 +317,10 @@ func (s *stream) peekElse() (reader.Record, error) {
 // has dropped, damage, or something that may be over by and by.
 func (s *stream) unread(err error) (work func() (*Message, error), _ error) {
 	if err == io.EOF {
-		return s.end()
+		return s.end(false)
+	}
+	if e, ok := errors.AsType[*partition.RangeError](err); s.claim.file != nil && (ok && e.Gone() == 0 || errors.Is(err, reader.ErrChanged)) {
+		return s.end(true)
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
 		s.w.pass(e.Start)
@@ -331,22 +338,4 @@ func (s *stream) unread(err error) (work func() (*Message, error), _ error) {
 	}
 	s.target, s.moving = s.r.Offset(), true
 	return nil, s.fail(err)
-}
-
-// end is what the end of the log means: that of a file whose name denotes
-// another one by now is not waited at. What is in hands of the old one is waited
-// for.
-func (s *stream) end() (work func() (*Message, error), _ error) {
-	replaced, err := s.r.Replaced()
-	switch {
-	case err != nil:
-		return nil, s.fail(err)
-	case !replaced:
-		return nil, errEnd
-	case s.opts.NoCommit:
-		return nil, s.fail(s.replaced())
-	case s.unacked > 0:
-		return nil, errBlocked
-	}
-	return func() (*Message, error) { return nil, s.m.moveOn(s) }, nil
 }

@@ -164,12 +164,14 @@ func (s *stream) messageOf(number uint64, now *session) (*Message, error) {
 	if err != nil || limit > 0 && tried > limit {
 		return nil, err
 	}
-	m := &Message{Attempts: letter.Attempts + tried, session: now, more: &more{letter: number + 1}, own: true}
+	m := &Message{Attempts: letter.Attempts + tried, session: now, more: &more{letter: number + 1, rotation: letter.Rotation}, own: true}
 	m.Offset, m.Data = letter.Offset, letter.Data()
 	if limit > 0 {
 		m.more.limit = letter.Attempts + limit
 	}
-	if letter.Left {
+	if letter.Left && letter.Rotation != s.claim.place.Rotations {
+		err = errors.New("the record was too large to store, and its file has been rotated")
+	} else if letter.Left {
 		m.Data, err = s.claim.log.Get(letter.Offset)
 	}
 	if err != nil {

@@ -72,6 +72,8 @@ func (g *Group) startEntry(ctx context.Context, number int, to To) (e offsets.En
 	if e.Next, err = to.resolve(ctx, log, 0); err != nil {
 		return e, err
 	}
-	e.Check, err = checkBefore(log, e.Next)
-	return e, err
+	if e.Check, err = checkBefore(log, e.Next); err != nil {
+		return e, err
+	}
+	return g.atCurrent(e)
 }

@@ -50,7 +50,7 @@ func TestSavedByAnEditorWhileWaiting(t *testing.T) {
 
 // Where the new file is another log, the group can be reset while its members
 // live, and they go on.
-func TestRotatedWhileWaiting(t *testing.T) {
+func TestReplacedWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 5), 0o600))
@@ -86,7 +86,7 @@ func TestReplacedIsNoDeath(t *testing.T) {
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 2), 0o600))
 		time.Sleep(rebalanceWithin)
 		msg := take(t, m, 1)[0]
-		require.Equal(t, []any{uint64(0), 1}, []any{msg.Offset, msg.Attempts})
+		require.Equal(t, []any{uint64(0), 2}, []any{msg.Offset, msg.Attempts}, "only the nack counts")
 		require.NoError(t, m.Close())
 	})
 }

@@ -59,12 +59,10 @@ func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err er
 	if s.shared != nil {
 		return s.shared, false, nil
 	}
-	log, err = reader.Open(s.logPath(number), &reader.Options{
-		WholeLines:     true,
-		MaxRecordBytes: o.MaxRecordBytes,
-		Poll:           o.Poll,
-		Logger:         o.Logger,
-		FS:             s.fs,
-	})
+	log, err = reader.Open(s.logPath(number), o.forReader(s.fs))
 	return log, true, err
+}
+
+func (o *Options) forReader(fsys vfs.FS) *reader.Options {
+	return &reader.Options{WholeLines: true, MaxRecordBytes: o.MaxRecordBytes, Poll: o.Poll, Logger: o.Logger, FS: fsys}
 }

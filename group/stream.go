@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"math"
 	"sync"
 	"time"
 
@@ -54,6 +53,13 @@ type stream struct {
 	stuckAt uint64    // the frontier when InFlight was last called
 	stuck   time.Time // when stuckAt was first observed
 
+	// These belong to the goroutine that pulls from a plain file.
+	rotating    bool      // the file has a successor
+	endSize     int64     // its size before the last read
+	leftName    string    // path of the previous file
+	lateChecked time.Time // when that file was last checked for growth
+
+	streak     streak
 	failures   int       // consecutive failures
 	resume     time.Time // when to retry after a failure
 	reported   string    // the last error reported to the consumer
@@ -67,7 +73,7 @@ func newStream(m *Member, c *claim) *stream {
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
 		changed: make(chan struct{}, 1), r: c.log.Reader(c.next), w: newWindow(c.next),
 		filters:  m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
-		attempts: c.attempts, saved: c.committed, until: math.MaxUint64,
+		attempts: c.attempts, saved: c.committed, until: noEnd, endSize: -1,
 		acked: c.progress.Acked, nacks: map[uint64]int{},
 	}
 	for _, n := range c.progress.Nacks {
@@ -133,7 +139,7 @@ func (s *stream) seek(offset uint64) {
 	s.target, s.moving = offset, true
 	s.w = newWindow(offset)
 	s.single = 0
-	s.failures, s.reported, s.resume = 0, "", time.Time{}
+	s.recovered()
 	s.mu.Unlock()
 	poke(s.m.wake)
 }
@@ -185,6 +191,14 @@ func (s *stream) void() {
 	s.stopped = true
 	s.notice()
 	s.forgetAll(errReleased)
+}
+
+// finish ends delivery after the last record. Unlike void, it leaves the contexts of the
+// messages valid, because their acks are committed.
+func (s *stream) finish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped = true
 }
 
 // over reports whether delivery has stopped, in which case the log may be closed.

@@ -8,9 +8,9 @@ import (
 	"example.com/jlq/internal/segment"
 )
 
-// errReplaced invalidates a claim. The old offsets apply to the new file only if it
-// starts with the same records, which the next claim checks.
-var errReplaced = errors.New("the file was replaced")
+// errRewritten invalidates a claim. The old offsets apply to the new content only if it
+// has the same records, which the next claim checks.
+var errRewritten = errors.New("the file was truncated or rewritten")
 
 // failed is like fail for a caller that does not hold s.mu.
 func (s *stream) failed(err error) error {
@@ -23,6 +23,7 @@ func (s *stream) failed(err error) error {
 // clear the error. A repeated error is reported only once. Other partitions continue.
 func (s *stream) fail(err error) error {
 	s.failures++
+	s.streak.add(err)
 	s.resume = time.Now().Add(s.backoff().delay(s.failures))
 	if s.reported == err.Error() {
 		return errLater
@@ -34,9 +35,9 @@ func (s *stream) fail(err error) error {
 	return &PartitionError{Partition: s.claim.number, Err: err}
 }
 
-// replaced returns the error for a plain file whose path now names another file.
-func (s *stream) replaced() error {
-	return fmt.Errorf("%s: %w", s.claim.path, errReplaced)
+// recovered ends a series of failures.
+func (s *stream) recovered() {
+	s.failures, s.reported, s.resume, s.streak = 0, "", time.Time{}, streak{}
 }
 
 // skipDamage skips a run of unreadable records and prepares one dead letter for it.

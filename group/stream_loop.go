@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// noEnd is the end offset of an iteration that follows the log.
+const noEnd = math.MaxUint64
+
 // begin prepares the stream for an iteration that stops before offset until. If serial
 // is set, it delivers one message at a time.
 func (s *stream) begin(until uint64, serial bool) {
@@ -17,7 +20,7 @@ func (s *stream) begin(until uint64, serial bool) {
 func (s *stream) pauseRange() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.until, s.serial, s.left = math.MaxUint64, false, true
+	s.until, s.serial, s.left = noEnd, false, true
 }
 
 // due returns the time of the stream's next retry, or before if that is earlier. A
@@ -31,6 +34,9 @@ func (s *stream) due(before time.Time) time.Time {
 		return before // an ack, a nack or Resume wakes the loop
 	case at.IsZero():
 		at = s.retries.due()
+	}
+	if soon := time.Now().Add(shortEvery); s.rotating && (at.IsZero() || soon.Before(at)) && s.resume.IsZero() {
+		at = soon
 	}
 	if !at.IsZero() && at.Before(before) {
 		return at
@@ -48,5 +54,5 @@ func (s *stream) ended(finish bool) bool {
 	if s.stopped || s.paused || !s.resume.IsZero() {
 		return true
 	}
-	return s.w.next >= s.until && len(s.retries) == 0 && len(s.redrive.wanted) == 0 && (!finish || s.unacked == 0)
+	return s.w.next >= s.until && !s.rotating && len(s.retries) == 0 && len(s.redrive.wanted) == 0 && (!finish || s.unacked == 0)
 }

@@ -76,6 +76,7 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	reply, err := m.fetch(c.ctx, limit, wait, leaseFor)
+	err = cmp.Or(err, m.member.Stalled()) // otherwise a failed partition would look empty
 	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}

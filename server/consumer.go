@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/inspect"
 )
 
 const (
@@ -24,7 +25,8 @@ type consumers struct {
 }
 
 type consumerKey struct {
-	log   *openLog // not its name, because the member of a replaced log reads the old files
+	path  string
+	log   *openLog // the member of a replaced log reads the old files; nil for a file, whose member follows rotations
 	group string
 }
 
@@ -59,7 +61,10 @@ type lease struct {
 
 // consumer returns the consumer of the request's group, which stays in use until the call returns.
 func (c *call) consumer(l *openLog) *consumer {
-	s, key := c.server, consumerKey{l, c.req.PathValue("group")}
+	s, key := c.server, consumerKey{l.path, l, c.req.PathValue("group")}
+	if l.kind == inspect.KindFile {
+		key.log = nil
+	}
 	all := &s.consumers
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -102,9 +107,9 @@ func (s *Server) watchLeases(key consumerKey, con *consumer) {
 			delete(s.consumers.byKey, key)
 		}
 		s.consumers.mu.Unlock()
-		if m != nil && (idle || key.log.dropped.Err() != nil) {
+		if m != nil && (idle || key.log != nil && key.log.dropped.Err() != nil) {
 			if err := con.leaveIf(m); err != nil {
-				s.opts.Logger.Warn("cannot leave the group", "log", key.log.path, "group", key.group, "error", err)
+				s.opts.Logger.Warn("cannot leave the group", "log", key.path, "group", key.group, "error", err)
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func (t *tail) start(l *openLog) (at cursor, warnings []error, err error) {
 	if offset, err := strconv.ParseUint(number, 10, 63); err == nil && l.kind != inspect.KindTopic && (!checked || l.kind == inspect.KindFile) {
 		if resumeAt(offset + 1); checked && t.firstID(l, t.resume) != lastID {
 			resumeAt(0)
-			warnings = append(warnings, errRotated)
+			warnings = append(warnings, fmt.Errorf("%w; any records that followed the last event in the old file are not sent", errRotated))
 		}
 	} else if lastID != "" {
 		if t.resume, err = parseCursor(lastID); err != nil {

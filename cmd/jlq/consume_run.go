@@ -56,6 +56,9 @@ func (c *consumeCommand) run(parent context.Context) error {
 		c.idle.Start()
 	}
 	c.out.OnHangup(cancel) // after Join, so that a closed pipe still leads to a commit
+	if c.follow {
+		go c.exitIfStalled(ctx, cancel)
+	}
 
 	var dead uint64
 	if c.exec != "" {
@@ -82,6 +85,16 @@ func (c *consumeCommand) run(parent context.Context) error {
 		}
 	}
 	return c.finish(dead+c.invalid, err)
+}
+
+// exitIfStalled ends a following consumer when a partition has failed for good, so that a
+// service manager notices. Without -f, the consumer ends with the other partitions.
+func (c *consumeCommand) exitIfStalled(ctx context.Context, cancel context.CancelCauseFunc) {
+	for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+		if err := c.member.Stalled(); err != nil {
+			cancel(&codeError{exitCode(err), fmt.Errorf("giving up, because the error persists: %v", c.explain(err))})
+		}
+	}
 }
 
 // finish leaves the group after delivery ended with err.

@@ -135,6 +135,8 @@ func (d decoder) entry() (e Entry, err error) {
 			e.Attempts, err = number[int](d, 0, maxAttempts)
 		case "progress":
 			e.Progress, err = d.progress()
+		case "file":
+			e.File, err = d.plainFile()
 		default:
 			err = d.skip()
 		}

@@ -26,7 +26,8 @@ type Entry struct {
 	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
 	Attempts int    `json:"attempts"` // attempts at Next that ended in a crash
 
-	Progress Progress `json:"progress,omitzero"`
+	Progress Progress  `json:"progress,omitzero"`
+	File     PlainFile `json:"file,omitzero"`
 }
 
 // Commit advances e to next for the claim with generation gen. check belongs to

@@ -1,0 +1,67 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/vfs"
+)
+
+// stallAfter is how long an error must last to be considered permanent. An editor's save
+// or a repair is usually shorter.
+const stallAfter = failedFor
+
+// streak tracks the consecutive failures of a partition.
+type streak struct {
+	since   time.Time
+	stalled error // the last error, once it is considered permanent
+}
+
+func (k *streak) add(err error) {
+	passing := []error{
+		remote.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
+		syscall.ENOSPC, syscall.EDQUOT,
+	}
+	switch {
+	case slices.ContainsFunc(passing, func(kind error) bool { return errors.Is(err, kind) }):
+		*k = streak{}
+	case k.since.IsZero():
+		k.since = time.Now()
+	case time.Since(k.since) >= stallAfter:
+		k.stalled = err
+	}
+}
+
+// Stalled returns a [*PartitionError] if a partition has failed for several seconds in a
+// way that needs an operator, such as damage, a missing file or [ErrLogTruncated]. It
+// returns nil otherwise; a full disk and an unavailable cluster do not count.
+//
+// [Member.Messages] yields such an error only once, and the member keeps retrying. A
+// service can poll Stalled and exit, so that the failure is noticed.
+func (m *Member) Stalled() error {
+	var first error
+	note := func(number int, err error) {
+		if _, named := errors.AsType[*PartitionError](err); err != nil && !named {
+			err = &PartitionError{Partition: number, Err: err}
+		}
+		first = cmp.Or(first, err)
+	}
+	m.mu.Lock()
+	for _, n := range slices.Sorted(maps.Keys(m.failed)) {
+		note(n, m.failed[n].stalled)
+	}
+	m.mu.Unlock()
+	for _, s := range *m.list.Load() {
+		s.mu.Lock()
+		note(s.claim.number, s.streak.stalled)
+		s.mu.Unlock()
+	}
+	return first
+}
