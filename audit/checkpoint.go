@@ -3,7 +3,6 @@ package audit
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"syscall"
 
 	"example.com/jlq/internal/merkle"
@@ -44,24 +43,4 @@ func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
 		return nil, err
 	}
 	return c, nil
-}
-
-// splitCheckpoints parses one or more concatenated checkpoints. It does not check
-// their signatures.
-func splitCheckpoints(text []byte) (list []*merkle.Checkpoint, err error) {
-	if err := checkEncoding(text); err != nil {
-		return nil, &merkle.MismatchError{Reason: "saved checkpoint: " + err.Error()}
-	}
-	for rest := normalize(text); rest != ""; {
-		_, after, _ := strings.Cut(rest, "\n\n")
-		for strings.HasPrefix(after, "— ") {
-			_, after, _ = strings.Cut(after, "\n")
-		}
-		c, err := merkle.ParseCheckpoint([]byte(rest[:len(rest)-len(after)]))
-		if err != nil {
-			return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", len(list)+1, err)
-		}
-		list, rest = append(list, c), strings.TrimLeft(after, "\n")
-	}
-	return list, nil
 }

@@ -98,7 +98,7 @@ func loadKey[K any](path string, parse func(string) (*K, error)) (*K, error) {
 	}
 	key, err := parse(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, cmp.Or(checkEncoding(text), err))
+		return nil, fmt.Errorf("%s: %w", path, cmp.Or(merkle.CheckEncoding(text), err))
 	}
 	return key, nil
 }

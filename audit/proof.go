@@ -36,10 +36,10 @@ func (p *inclusionProof) encode() []byte {
 
 // parseProof never quotes text in an error, because it could be a secret key.
 func parseProof(text []byte) (*inclusionProof, error) {
-	if err := checkEncoding(text); err != nil {
+	if err := merkle.CheckEncoding(text); err != nil {
 		return nil, err
 	}
-	head, note, complete := strings.Cut(normalize(text), "\n\n")
+	head, note, complete := strings.Cut(merkle.Normalize(text), "\n\n")
 	line, head, _ := strings.Cut(head, "\n")
 	if line == "" {
 		return nil, errors.New("it is empty")
@@ -115,7 +115,7 @@ func Check(proof, record []byte, keys ...*PublicKey) (Inclusion, error) {
 	offset := c.First + uint64(p.index)
 	record = bytes.TrimSuffix(record, []byte("\n"))
 	why := "the record or the proof was changed, or the proof is for another record"
-	switch encodingErr := checkEncoding(record); {
+	switch encodingErr := merkle.CheckEncoding(record); {
 	case p.proves(record):
 		return Inclusion{
 			Origin: c.Origin, ID: topic.ID{Topic: c.Member.Topic, Partition: c.Member.Partition, Offset: offset}, Time: c.Time,

@@ -106,11 +106,11 @@ func TestConcatenatedCheckpoints(t *testing.T) {
 	c, err := merkle.ReadCheckpoint(mem, "log")
 	require.NoError(t, err)
 	edited := "\ufeff" + strings.ReplaceAll(string(c.Note), "\n", " \r\n")
-	list, err := splitCheckpoints([]byte(edited + edited + "\n\n" + string(c.Note)))
+	list, err := merkle.SplitCheckpoints([]byte(edited + edited + "\n\n" + string(c.Note)))
 	require.NoError(t, err)
 	require.Equal(t, []*merkle.Checkpoint{c, c, c}, list)
 
-	_, err = splitCheckpoints(slices.Concat(bytes.TrimSpace(c.Note), c.Note))
+	_, err = merkle.SplitCheckpoints(slices.Concat(bytes.TrimSpace(c.Note), c.Note))
 	require.ErrorIs(t, err, ErrMismatch)
 	require.ErrorContains(t, err, "start on a new line")
 }
@@ -159,8 +159,8 @@ func FuzzCheck(f *testing.F) {
 		}
 		// Checkpoints that parse alone also parse when they are concatenated.
 		_, note, _ := bytes.Cut(edited, []byte("\n\n"))
-		if list, err := splitCheckpoints(note); err == nil && list[0].Origin == want.Origin {
-			twice, err := splitCheckpoints(bytes.Repeat(list[0].Note, 2))
+		if list, err := merkle.SplitCheckpoints(note); err == nil && list[0].Origin == want.Origin {
+			twice, err := merkle.SplitCheckpoints(bytes.Repeat(list[0].Note, 2))
 			require.NoError(t, err)
 			require.Equal(t, []*merkle.Checkpoint{list[0], list[0]}, twice)
 		}

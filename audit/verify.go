@@ -62,7 +62,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	}
 	var saved []*merkle.Checkpoint
 	if o.Checkpoint != nil {
-		if saved, err = splitCheckpoints(o.Checkpoint); len(saved) == 0 {
+		if saved, err = merkle.SplitCheckpoints(o.Checkpoint); len(saved) == 0 {
 			return r, cmp.Or(err, fmt.Errorf("%w: the saved checkpoint is empty", ErrMismatch))
 		}
 	}

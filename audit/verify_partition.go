@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/shellword"
 )
 
 // maxRestarts bounds how often a concurrent trim can restart a verification.
@@ -28,6 +29,11 @@ type verifier struct {
 	head    *merkle.Checkpoint // nil if it is missing or malformed
 	meta    *segment.Meta      // likewise
 	history bool               // the history matches head
+	intact  bool               // the records lead to the root of head
+}
+
+func (v *verifier) rebuildAdvice() string {
+	return "run 'jlq repair --execute " + shellword.Quote(v.dir) + "' to rebuild the hashes"
 }
 
 func (v *verifier) store() segment.Store { return segment.Place{Path: v.dir}.Store(v.opts.FS) }
@@ -43,7 +49,11 @@ func (v *verifier) damaged(err error) error {
 	if !ok {
 		return err
 	}
-	v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: e.Path, Reason: e.Reason + "; restore the audit files from a copy"})
+	advice := "restore the audit files from a copy"
+	if e.Hashes && v.intact {
+		advice = v.rebuildAdvice()
+	}
+	v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: e.Path, Reason: e.Reason + "; " + advice})
 	return nil
 }
 
@@ -234,7 +244,20 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 			return err
 		}
 	case gap.Len() > 0 && gap.From < suspect.To:
-		v.fail(KindMissing, gap, "signed records are missing or misplaced from record %d on", gap.From)
+		reason := fmt.Sprintf("signed records are missing or misplaced from record %d on", gap.From)
+		if v.EndsEarly = scan.end <= gap.From; v.EndsEarly {
+			found := "no record is present"
+			if v.Verified.Len() > 0 && present.Len() == 0 {
+				found = "all records that are present match"
+			} else if v.Verified.Len() > 0 {
+				found = "the records before offset " + fmt.Sprint(present.From) + " match"
+			} else if present.Len() > 0 {
+				found = "the records that are present cannot be compared"
+			}
+			reason = fmt.Sprintf("the log ends before its checkpoint: signed records are missing from record %d on, and %s; "+
+				"either the files were copied while the log was being written, or the log was truncated", gap.From, found)
+		}
+		v.fail(KindMissing, gap, "%s", reason)
 		if present.Len() > 0 {
 			v.fail(KindUnverified, present, "%s cannot be verified without the hashes of the missing records", check.RecordRange(present.From, present.Len()))
 		}
@@ -256,7 +279,7 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 	}
 	// Stored hashes stood in for missing records, which were therefore not compared.
 	v.Saved = slices.DeleteFunc(v.Saved, func(c Comparison) bool { return c.Matched.To > gap.From })
-	if t.unreadable != nil || !t.matches() {
+	if v.intact = t.matches() && gap.Len() == 0; t.unreadable != nil || !t.matches() {
 		return t.unreadable
 	}
 	for level := range tileLevels {
@@ -265,7 +288,11 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 			if level > 0 {
 				file = fmt.Sprint(segment.TilesPrefix, level)
 			}
-			v.fail(KindAuditFile, t.span(level, leaf), "the records are intact, but the hash for record %d in %s is damaged, so proofs can fail; restore that file from a copy", t.span(level, leaf).From, file)
+			format, advice := "the hash for record %d in %s is damaged, so appends and proofs can fail; %s", "restore that file from a copy"
+			if v.intact {
+				format, advice = "the records are intact, but "+format, v.rebuildAdvice()
+			}
+			v.fail(KindAuditFile, t.span(level, leaf), format, t.span(level, leaf).From, file, advice)
 		}
 	}
 	return nil

@@ -57,6 +57,10 @@ type PartitionReport struct {
 	PreInit  Range   `json:"pre_init"` // written before the log became an audit log, and signed then
 	Adopted  []Range `json:"adopted"`  // found unsigned by a writer, which then signed them
 
+	// EndsEarly means that the log ends before its checkpoint, and that no record is known
+	// to differ. The log was truncated, or copied while it was being written.
+	EndsEarly bool `json:"ends_early,omitzero"`
+
 	// Saved has an entry for each saved checkpoint that the log is consistent with.
 	Saved []Comparison `json:"saved"`
 

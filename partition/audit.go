@@ -294,7 +294,7 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 	}
 	data, err := log.Get(c.Next() - 1)
 	if err == nil && tlog.RecordHash(data) != signed {
-		err = fmt.Errorf("%s: %w: record %d is not the record that was signed", dir, ErrAuditMismatch, c.Next()-1)
+		err = fmt.Errorf("%s: %w: record %d is not the record that was signed, or its stored hash is damaged, which 'jlq repair' corrects", dir, ErrAuditMismatch, c.Next()-1)
 	}
 	return err
 }

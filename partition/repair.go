@@ -27,6 +27,16 @@ type RepairOptions struct {
 	// AddChecksums computes checksums for the records of a partition that have
 	// none, such as those written by an earlier version.
 	AddChecksums bool
+
+	// Rewind is for a copy of an audit log that was made while the log was being written.
+	// If the records end before the log's checkpoint, Repair replaces that checkpoint with
+	// the latest earlier one that they match, and the records after it become unsigned.
+	// The candidates are the log's spare checkpoint and those in Checkpoint. A truncated
+	// log looks the same, so set Rewind only if you know how the copy was made.
+	Rewind bool
+
+	// Checkpoint holds earlier results of [example.com/jlq/audit.Checkpoint], for Rewind.
+	Checkpoint string
 }
 
 // RepairReport is the plan or the result of [Repair].
@@ -52,7 +62,14 @@ type RepairReport struct {
 // accepted and get new checksums. A repaired segment loses its search index.
 //
 // A compressed segment whose records must change is decompressed first, and the original
-// is kept as <base>.zst.bad. One with a damaged seek table is left unchanged.
+// is kept as <base>.zst.bad. One with a damaged seek table is left unchanged. An
+// incomplete plain file beside the intact compressed one is removed.
+//
+// The stored hashes of an audit log are rebuilt if its records lead to the signed root.
+// Otherwise they are kept, and the report's Left says why the log will not verify.
+//
+// If no damage remains in a partition, Repair also rebuilds wrong files of its search
+// index, and moves consumer groups that are past the end of the log back to the end.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	p := &Partition{opts: opts.withDefaults()}
 	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {
@@ -64,11 +81,19 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	if err := p.refuseNetwork(); err != nil {
 		return report, err
 	}
-	r, err := p.checker().Repair(ctx, check.RepairOptions(how))
-	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun, Done: r.Done}
+	var derived RepairReport
+	checker := p.checker()
+	checker.Repaired = func(next uint64, applied bool) error { return p.repairGroups(next, applied, &derived) }
+	r, err := checker.Repair(ctx, check.RepairOptions(how))
+	// The search index has its own locks, and is compared with a readable log.
+	if err == nil && !p.place.Bare && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
+		err = p.repairSearch(ctx, r.Done, &derived)
+	}
+	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}
 	for _, a := range r.Actions {
 		report.Actions = append(report.Actions, RepairAction(a))
 	}
+	report.Actions = append(report.Actions, derived.Actions...)
 	return report, err
 }
 
@@ -95,8 +120,13 @@ const (
 	ActionNewline  = "newline"  // add the missing newline to the last record
 	ActionIndex    = "index"    // rebuild the index from the records
 	ActionPromise  = "promise"  // correct the start offset or synced position in partition.json
-	ActionMeta     = "meta"     // replace a damaged partition.json
+	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
 	ActionChecksum = "checksum" // compute checksums from the current records
+	ActionRemove   = "remove"   // remove a plain file that holds only the beginning of the compressed one
+	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
+	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
+	ActionGroup    = "group"    // move a consumer group back to Offset
+	ActionSearch   = "search"   // rebuild a file of the search index
 )
 
 // String describes the action in one line, in the past tense if it is done.
@@ -135,11 +165,25 @@ func (a RepairAction) String() string {
 	case ActionChecksum:
 		text = fmt.Sprintf("%s: %s: %s the current content", records, a.Reason, tense("accept", "accepted"))
 	case ActionMeta:
-		text = fmt.Sprintf("%s; %s the file to %s and %s a new one", a.Reason, tense("rename", "renamed"), filepath.Base(a.Saved), write)
+		if text = a.Reason + "; "; a.Saved != "" {
+			text += fmt.Sprintf("%s the file to %s and ", tense("rename", "renamed"), filepath.Base(a.Saved))
+		}
+		text += write + " a new one"
+	case ActionRemove:
+		text = fmt.Sprintf("%s; %s the file", a.Reason, tense("remove", "removed"))
+	case ActionHashes, ActionSearch:
+		text = fmt.Sprintf("%s; %s the file", a.Reason, tense("rebuild", "rebuilt"))
+	case ActionRewind:
+		text = fmt.Sprintf("%s; %s the checkpoint in %s and %s to the one that ends at offset %d, which leaves %s unsigned",
+			a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("return", "returned"), a.Offset, segment.Plural(a.Records, "record"))
+	case ActionGroup:
+		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:
 		text = fmt.Sprintf("%s; set the synced position to %d", a.Reason, a.Position)
 		if strings.HasPrefix(a.Reason, check.BadStart) {
 			text += fmt.Sprintf(" and the start offset to %d", a.Offset)
+		} else if strings.HasPrefix(a.Reason, check.LostEnd) {
+			text += " in the last segment that does"
 		}
 	}
 	return a.Path + ": " + text

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +18,7 @@ import (
 
 const repairLong = `repair prints a plan for a damaged log, and applies it with --execute. It takes the
 writer's lock. The exit code is 4 if damage remains. For a topic it repairs each partition.
+It also repairs the dead letters of consumer groups.
 
 A writer recovers from a crash automatically when it opens the log. Use repair for other
 damage, such as a failing disk, a manual edit or an incomplete copy.
@@ -40,8 +43,20 @@ written. repair cannot restore the original: it accepts the current content and
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
 
-repair never changes the hashes or the checkpoint of an audit log. If a signed record was
-changed or lost, verify fails until the original is restored from a copy.
+A copy of a live log mixes files from different moments. repair makes the index, checksums,
+search index and partition.json agree with the records. It removes an incomplete .jsonl
+file beside the complete .jsonl.zst file, and resets groups that are past the end of the log.
+
+repair rebuilds the stored hashes of an audit log if the records lead to the signed root.
+It needs no key. If a signed record was changed or lost, it keeps the hashes as evidence,
+and both repair and verify fail until the original is restored from a copy.
+
+The copy of a live audit log often ends before its checkpoint, exactly as a truncated log
+does. If you know that the log is such a copy, --rewind returns it to the latest earlier
+checkpoint that its records match. The records after that checkpoint become unsigned, and
+the next writer adopts them. A program that copies in name order, such as rsync or restic,
+leaves a suitable checkpoint in the copy unless the log rolls meanwhile. To be certain, save
+the output of 'jlq audit checkpoint' before each copy, and pass it with --checkpoint.
 
 If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
 up to the save. To undo the edit, stop the writer and run this in the log's directory:
@@ -63,6 +78,8 @@ type repairCommand struct {
 	readFlags
 	how  partition.RepairOptions
 	json bool
+
+	checkpoints []string
 }
 
 func (a *app) repairCmd() *cobra.Command {
@@ -72,15 +89,24 @@ func (a *app) repairCmd() *cobra.Command {
 		Short: "repair a damaged log (dry run unless --execute is given)",
 		Long:  repairLong,
 		Example: `  jlq repair orders
-  jlq repair --execute orders && jlq verify orders`,
+  jlq repair --execute orders && jlq verify orders
+  jlq repair --execute --rewind --checkpoint before-backup.checkpoint restored-ledger`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
+			if len(c.checkpoints) > 0 && !c.how.Rewind {
+				return &usageError{errors.New("--checkpoint needs --rewind"), "to compare a log with a checkpoint, use 'jlq verify'"}
+			}
+			saved, err := readCheckpoints(c.checkpoints)
+			if err != nil {
+				return err
+			}
+			c.how.Checkpoint = string(saved)
 			if isAuditLog(args[0]) {
-				c.report("%s is an audit log: repair does not check signatures, and cannot make changed or lost records verify", args[0])
-				c.hint("run 'jlq verify " + shellword.Quote(args[0]) + "' to check them; keep a copy of damaged files as evidence")
+				c.report("%s is an audit log: repair does not check who signed it, and cannot make changed or lost records verify", args[0])
+				c.hint("run 'jlq verify " + shellword.Quote(args[0]) + " --public-key FILE.pub' to check them; keep a copy of damaged files as evidence")
 			}
 			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 		},
@@ -89,16 +115,39 @@ func (a *app) repairCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "apply the repair instead of only printing it")
 	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "allow a repair that may change the offsets of records")
 	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
+	cmd.Flags().BoolVar(&c.how.Rewind, "rewind", false, "return the copy of a live audit log to an earlier checkpoint if it ends before its own")
+	cmd.Flags().StringArrayVar(&c.checkpoints, "checkpoint", nil, "let --rewind use the checkpoints in `FILE` (repeatable)")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	return cmd
 }
 
+// run repairs a partition or a plain file, and then the partition's dead letters.
 func (c *repairCommand) run(ctx context.Context, path string) error {
+	result := c.repair(ctx, path, c.how, false)
+	if result != nil && exitCode(result) != exitInvalid {
+		return result
+	}
+	dirs, err := check.DeadLetters(path)
+	for _, dir := range dirs {
+		if failed := c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true); failed != nil {
+			c.complain(result)
+			result = failed
+		}
+	}
+	return cmp.Or(result, err)
+}
+
+// repair repairs one log. Dead letters are mentioned only if they need a repair.
+func (c *repairCommand) repair(ctx context.Context, path string, how partition.RepairOptions, deadLetters bool) error {
 	bar := c.ui.Progress("repair " + path)
 	report, err := partition.Repair(ctx, path, &partition.Options{
 		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set,
-	}, c.how)
+	}, how)
 	bar.Finish()
+	// A consumer that holds the lock has opened the log, and one that never wrote has none.
+	if deadLetters && (errors.Is(err, partition.ErrLocked) || errors.Is(err, partition.ErrNotLog) || err == nil && len(report.Actions)+len(report.Left) == 0) {
+		return nil
+	}
 	if err != nil && report.Begun {
 		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
 	}
@@ -137,8 +186,19 @@ func (c *repairCommand) show(r partition.RepairReport) (err error) {
 // summarize prints the outcome and the next step to stderr.
 func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	n, lost, editorHint, flags := len(r.Actions), uint64(0), "", "--execute"
+	uncounted := len(r.Shifts) > 0 // the actions count neither deleted lines nor the records of absent segments
+	if c.how.Rewind {
+		flags = "--rewind " + flags
+		for _, file := range c.checkpoints {
+			flags += " --checkpoint " + shellword.Quote(file)
+		}
+	}
 	for _, a := range r.Actions {
-		lost += a.Lost
+		if lost += a.Lost; a.Action == partition.ActionRewind {
+			lost = max(lost-a.Lost, a.Lost) // other actions may have counted the same records
+			uncounted = true
+		}
+		uncounted = uncounted || strings.HasPrefix(a.Reason, check.LostEnd)
 		// An editor's change can be undone only before the repair.
 		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
 			editorHint = check.EditorHint(path, a.Offset)
@@ -146,7 +206,9 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	}
 	for _, text := range r.Shifts {
 		c.report("%s", text)
-		flags = "--renumber --execute"
+	}
+	if len(r.Shifts) > 0 {
+		flags = "--renumber " + flags
 	}
 	for _, text := range r.Left {
 		c.report("cannot be repaired: %s", text)
@@ -161,7 +223,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		}
 	}
 	loss := ", " + ui.Records(lost) + " lost"
-	if len(r.Shifts) > 0 { // the actions do not count deleted lines
+	if uncounted {
 		if loss = ""; lost > 0 {
 			loss = ", at least " + ui.Records(lost) + " lost"
 		}

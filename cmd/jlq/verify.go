@@ -67,7 +67,8 @@ The summary states which records were verified, trimmed, unsigned, adopted, or w
 'jlq audit init'. Unsigned records and the leftovers of a crash do not fail. With --json, each
 partition ends with a note of the kind "audit". Its "audit" object has the keys ok, trusted,
 path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted, saved and
-omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclude M.`,
+omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclude M. The key
+ends_early is present, and true, if the log ends before its checkpoint and no record differs.`,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
   jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint`,

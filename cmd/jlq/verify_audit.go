@@ -51,12 +51,8 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
 		return err
 	}
-	for _, file := range c.checkpoints {
-		saved, err := readSaved(file)
-		if err != nil {
-			return fmt.Errorf("--checkpoint: %w", err)
-		}
-		opts.Checkpoint = append(append(opts.Checkpoint, saved...), '\n')
+	if opts.Checkpoint, err = readCheckpoints(c.checkpoints); err != nil {
+		return err
 	}
 	current, bar := path, c.ui.Progress("verify "+path)
 	opts.Progress = func(dir string, done, total int64) {
@@ -103,6 +99,18 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	}
 	c.report("%s: verification failed", path)
 	return silent(exitInvalid)
+}
+
+// readCheckpoints concatenates the files that --checkpoint names.
+func readCheckpoints(files []string) (text []byte, err error) {
+	for _, file := range files {
+		saved, err := readSaved(file)
+		if err != nil {
+			return nil, fmt.Errorf("--checkpoint: %w", err)
+		}
+		text = append(append(text, saved...), '\n')
+	}
+	return text, nil
 }
 
 // readSaved reads a file or pipe. It rejects an empty one, which would go unnoticed among others.
@@ -176,6 +184,9 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
 	}) {
 		c.hint("keep these files as evidence, and restore the signed records from a copy")
+	}
+	if p.EndsEarly {
+		c.hint("if you copied this log while it was being written, see --rewind in 'jlq help repair'")
 	}
 	return nil
 }

@@ -37,6 +37,11 @@ type Log struct {
 
 	Observer *Observer // for Verify only; may be nil
 
+	// Repaired repairs the files that depend on the records, which end before offset next.
+	// applied is false if the records are as they were, and it must then change nothing.
+	// It may be nil.
+	Repaired func(next uint64, applied bool) error
+
 	block int64 // bytes per scan task; 0 means blockBytes
 }
 

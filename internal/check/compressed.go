@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -72,41 +73,75 @@ func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError)
 }
 
 // compareCopies returns a problem if the plain segment h also has a compressed file with
-// other content. Readers ignore that file, but zstdcat does not.
-func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (*Problem, error) {
+// other content. Readers ignore that file, but zstdcat does not. stale means that the
+// compressed file is intact and continues the plain one, as when a backup kept the plain
+// file from a time when the segment was active.
+func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (_ *Problem, stale bool, _ error) {
 	if i, ok := segment.FindBase(ly.files, h.Base); !ok || !ly.files[i].HasCompressed || h.IsCompressed {
-		return nil, nil
+		return nil, false, nil
 	}
 	z, err := ly.OpenCompressed(h.Pair)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // a conversion has finished
+		return nil, false, nil // a conversion has finished
 	} else if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer z.Close() // it was only read
 	if e := tableError(z); e != nil && seekable.LacksTable(e) {
 		// A user's archive is harmless, unless it could pass for signed records.
 		signed := ly.Observer != nil || ly.meta != nil && ly.meta.Audit
 		return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Note: !signed,
-			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, nil
+			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, false, nil
 	}
-	size := h.RecInfo.Size
-	same := z.RecInfo.Size == size
+	size := z.RecInfo.Size
+	same := z.Frames != nil && h.RecInfo.Size <= size
 	a, b := make([]byte, blockBytes), make([]byte, blockBytes)
 	for at := int64(0); same && at < size; at += blockBytes {
 		n := min(blockBytes, size-at)
-		_, plainErr := h.Rec.ReadAt(a[:n], at)
+		plain := a[:min(n, max(h.RecInfo.Size-at, 0))]
+		_, plainErr := io.ReadFull(io.NewSectionReader(h.Rec, at, n), plain)
 		_, err := z.Rec.ReadAt(b[:n], at)
 		if err = cmp.Or(context.Cause(ctx), plainErr, err); err != nil && segment.Undecodable(err) == nil {
-			return nil, readError(h.Records, err)
+			return nil, false, readError(h.Records, err)
 		}
-		same = err == nil && bytes.Equal(a[:n], b[:n])
+		same = err == nil && bytes.HasPrefix(b[:n], plain)
 	}
-	if same {
-		return nil, nil
+	if same && h.RecInfo.Size == size {
+		return nil, false, nil
+	} else if same {
+		return &Problem{Kind: kindSegment, Path: h.Records, Offset: h.Base, Position: h.RecInfo.Size, Length: size - h.RecInfo.Size,
+			Reason: stalePlainReason(h.Pair) + "; " + ly.repairAdvice()}, true, nil
 	}
 	return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Reason: fmt.Sprintf(
-		"%s differs from %s, which jlq reads; move the wrong one out of the directory", filepath.Base(z.Path()), filepath.Base(h.Records))}, nil
+		"%s differs from %s, which jlq reads; move the wrong one out of the directory", filepath.Base(z.Path()), filepath.Base(h.Records))}, false, nil
+}
+
+func stalePlainReason(p segment.Pair) string {
+	return "the file holds only the beginning of " + filepath.Base(p.Compressed()) + ", and hides it from readers"
+}
+
+// removeStalePlain removes a plain file that the compressed one supersedes.
+func (r *repairer) removeStalePlain(p *plan) error {
+	if err := r.locks.Take(r.FS, p.Records); err != nil {
+		return err
+	}
+	// The program that made the copy may not have synced the compressed file.
+	z, err := r.FS.Open(p.path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(z.Sync(), z.Close(), r.FS.SyncDir(r.Place.Path)); err != nil {
+		return err
+	}
+	if now, err := r.FS.Stat(p.Records); err != nil {
+		return err
+	} else if !now.Same(*p.stalePlain) || now.Size != p.stalePlain.Size {
+		return &fs.PathError{Op: "repair", Path: p.Records, Err: segment.ErrForeignWrite}
+	}
+	if err := r.FS.Remove(p.Records); err != nil {
+		return err
+	}
+	return r.FS.SyncDir(r.Place.Path)
 }
 
 // salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.
@@ -132,10 +167,17 @@ func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
 // decompresses the segment first:
 //
 //	interrupted step             what the next repair finds
+//	sync the compressed file     both files, unchanged
+//	remove a stale plain file    the same, or only the compressed file
 //	write the plain file         the compressed file, unchanged
 //	rename the compressed file   both files; it stops if they differ, and either can be moved away
 //	apply                        a plain segment with holes
 func (r *repairer) applyCompressed(p *plan) error {
+	if p.stalePlain != nil {
+		if err := r.removeStalePlain(p); err != nil {
+			return err
+		}
+	}
 	h, err := r.Open(p.Pair)
 	if err != nil {
 		return err

@@ -52,6 +52,8 @@ type plan struct {
 	path string   // the records file, which may be compressed
 	info vfs.Info // of the records file when the plan was made
 
+	stalePlain *vfs.Info // of an incomplete plain file beside the compressed one, to remove
+
 	damages     []damage
 	tail        *damage // to truncate
 	lostTail    uint64  // indexed records after the new end
@@ -78,7 +80,14 @@ type plan struct {
 
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
 
-func (p *plan) needed() bool { return p.changesRecords() || p.indexReason != "" || p.newChecksums }
+// restoresRecords reports whether the plan gives a record its newline back.
+func (p *plan) restoresRecords() bool {
+	return p.newline || slices.ContainsFunc(p.damages, func(d damage) bool { return d.kept > 0 })
+}
+
+func (p *plan) needed() bool {
+	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil
+}
 
 // planner builds a plan from the output of a classifier, and applies it.
 type planner struct {
@@ -116,8 +125,15 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		blank.unrepairable = e.Err.Error() + "; " + tableAdvice(pair)
 		return blank, nil
 	}
-	if differ, err := r.compareCopies(r.ctx, h); err != nil {
+	if differ, stale, err := r.compareCopies(r.ctx, h); err != nil {
 		return nil, err
+	} else if stale {
+		blank.stalePlain = &h.RecInfo
+		if h, err = r.OpenCompressed(pair); err != nil {
+			return nil, err
+		}
+		defer h.Close() // it was only read
+		blank.path, blank.info, blank.end = h.Path(), h.RecInfo, h.RecInfo.Size
 	} else if differ != nil && !differ.Note {
 		blank.unrepairable = differ.Reason // the other copy may be intact
 		return blank, nil
@@ -140,7 +156,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	if next > 0 {
 		p.finishSealed(next - p.Base)
-	} else if p.finishActive(); r.meta != nil || r.badMeta != nil {
+	} else if p.finishActive(); r.meta != nil || r.replacesMeta() {
 		p.rewriteFrom = p.watermark
 	}
 	p.planIndex()
@@ -361,7 +377,7 @@ func (p *planner) planChecksums(add bool) {
 	if p.Place.Bare {
 		return
 	}
-	if add {
+	if add || p.sums.Damaged {
 		p.unchecksummed = p.sums.Uncovered(p.end)
 	}
 	// Repaired lines always get checksums, or a shared writer would save the old ones.

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 )
 
@@ -17,8 +20,14 @@ const badSuffix = ".bad"
 // BadStart begins the Reason of an action that changes the start offset.
 const BadStart = "no segment begins at the start offset"
 
+// LostEnd begins the Reason of an action that gives up the last segments of a log.
+const LostEnd = "the last synced segment"
+
 // RepairOptions is documented as partition.RepairOptions, to which it converts.
-type RepairOptions struct{ Execute, Renumber, AddChecksums bool }
+type RepairOptions struct {
+	Execute, Renumber, AddChecksums, Rewind bool
+	Checkpoint                              string
+}
 
 // repairer is one run of Repair.
 type repairer struct {
@@ -26,6 +35,10 @@ type repairer struct {
 	ctx   context.Context
 	opts  RepairOptions
 	locks segment.Locks
+
+	audited bool
+	saved   []*merkle.Checkpoint // from opts.Checkpoint
+	audit   auditPlan
 
 	missing     []uint64 // bases of the missing segments
 	plans       []*plan
@@ -35,10 +48,19 @@ type repairer struct {
 }
 
 // Repair takes the writer's locks, plans the repair of the log and, with opts.Execute,
-// applies it. It is safe to interrupt and to run again.
+// applies it. It is safe to interrupt and to run again. If no damage remains in a
+// partition, Repair then calls l.Repaired with the locks still held.
 func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, err error) {
 	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + badSuffix}
 	defer func() { report.Begun, err = r.begun, errors.Join(err, r.locks.Release()) }()
+	if opts.Checkpoint != "" {
+		if !opts.Rewind {
+			return report, fmt.Errorf("%w: saved checkpoints are used only to rewind a log", fs.ErrInvalid)
+		}
+		if r.saved, err = merkle.SplitCheckpoints([]byte(opts.Checkpoint)); err != nil {
+			return report, err
+		}
+	}
 	if err := r.locks.Take(l.FS, l.Place.Path); err != nil {
 		return report, err
 	}
@@ -50,17 +72,35 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	if r.layout, err = l.readLayout(); err != nil {
 		return report, err
 	}
+	if r.audited, err = r.isAudited(); err != nil {
+		return report, err
+	}
+	if opts.Rewind && !r.audited {
+		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)
+	}
 	if err := r.planLog(); err != nil {
 		return report, err
 	}
 	report = r.report(false)
-	if !opts.Execute || len(report.Shifts) > 0 && !opts.Renumber {
-		return report, nil
+	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
+	if apply {
+		if err := r.execute(); err != nil {
+			return report, err
+		}
 	}
-	if err := r.execute(); err != nil {
-		return report, err
+	if r.audited {
+		if r.audit, err = r.planAudit(apply); err == nil && apply {
+			err = r.applyAudit(r.audit)
+		}
+		if err != nil {
+			return report, err
+		}
 	}
-	return r.report(true), nil // the names of the quarantine files are final only now
+	report = r.report(apply) // the names of the quarantine files are final only now
+	if n := len(r.plans); l.Repaired != nil && !l.Place.Bare && n > 0 && len(report.Left) == 0 {
+		err = l.Repaired(r.plans[n-1].Base+r.plans[n-1].records, apply)
+	}
+	return report, err
 }
 
 // planLog finds the missing segments and plans the repair of the others.
@@ -85,8 +125,12 @@ func (r *repairer) planLog() error {
 		if len(r.pairs) > 0 && r.pairs[0].Base > m.Start {
 			r.missing = append(r.missing, m.Start)
 		}
-		if m.Synced.Position > 0 && !r.has(m.Synced.Base) {
-			r.missing = append(r.missing, m.Synced.Base)
+		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
+			if ends, err := r.endsBeforeSynced(); err != nil {
+				return err
+			} else if !ends {
+				r.missing = append(r.missing, m.Synced.Base)
+			}
 		}
 	} else if len(r.pairs) == 0 && len(r.missing) == 0 && r.badMeta == nil {
 		return &fs.PathError{Op: "repair", Path: r.Place.Path, Err: segment.ErrNotLog}
@@ -110,14 +154,37 @@ func (r *repairer) planLog() error {
 		}
 		r.plans, r.done = append(r.plans, p), r.done+p.info.Size
 	}
+	// Only a sealed segment is compressed, so a later one existed.
+	if n := len(r.plans); n > 0 && len(r.unfinished) == 0 {
+		if p := r.plans[n-1]; p.path != p.Records && p.unrepairable == "" && (len(r.missing) == 0 || slices.Max(r.missing) < p.Base) {
+			r.missing = append(r.missing, p.Base+p.records)
+		}
+	}
 	return nil
+}
+
+// endsBeforeSynced reports whether the segment that partition.json names lies after all
+// others and has left no file. That is how a copy looks whose files were listed before a
+// roll, and whose partition.json was read after it. Any file of the segment shows that
+// its records were moved or lost instead.
+func (r *repairer) endsBeforeSynced() (bool, error) {
+	if len(r.pairs) == 0 {
+		return false, nil
+	}
+	last, synced := r.pairs[len(r.pairs)-1], r.Pair(r.meta.Synced.Base)
+	if i, _ := segment.FindBase(r.files, last.Base); last.Base > synced.Base || !r.files[i].HasPlain {
+		return false, nil
+	}
+	names, err := r.FS.List(r.Place.Path)
+	stem := strings.TrimSuffix(filepath.Base(synced.Records), "jsonl")
+	return !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, stem) }), err
 }
 
 // execute applies the plans. It writes partition.json last, because that file may
 // describe only durable records.
 func (r *repairer) execute() error {
 	for i, p := range r.plans {
-		mustSync := r.badMeta != nil && i == len(r.plans)-1
+		mustSync := r.replacesMeta() && i == len(r.plans)-1
 		if p.unrepairable != "" || !p.needed() && !mustSync {
 			continue
 		}
@@ -151,18 +218,23 @@ func (r *repairer) execute() error {
 	return r.writeMeta()
 }
 
+// replacesMeta reports whether partition.json is written from scratch. An ordinary log
+// can do without the file, but an audit log does not verify without it.
+func (r *repairer) replacesMeta() bool { return r.badMeta != nil || r.meta == nil && r.audited }
+
 // writeMeta replaces partition.json if it is damaged or no longer true.
 func (r *repairer) writeMeta() (err error) {
 	var m segment.Meta
 	switch {
-	case r.badMeta != nil:
-		r.begun = true
-		// A crash after this leaves a log without partition.json, which is valid.
-		if r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath); err != nil {
-			return err
+	case r.replacesMeta():
+		if r.begun = true; r.badMeta != nil {
+			// A crash after this leaves a log without partition.json, which is valid.
+			if r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath); err != nil {
+				return err
+			}
 		}
 		// The modes of the last writer are unknown, so the new file claims the weakest.
-		m = segment.Meta{Sync: "os", Validate: "frame", Batch: int64(r.MaxLine) + 1}
+		m = segment.Meta{Sync: "os", Validate: "frame", Batch: int64(r.MaxLine) + 1, Audit: r.audited}
 		for _, p := range r.plans {
 			m.Batch = min(max(m.Batch, p.longest), segment.MaxBatch) // every line must stay readable
 			m.Start, m.Synced.Base = r.plans[0].Base, p.Base
@@ -190,8 +262,8 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	}
 	last, synced := r.plans[len(r.plans)-1], m.Synced
 	switch {
-	case synced.Base > last.Base && synced.Base != last.Base+last.records:
-		reason = fmt.Sprintf("the last synced segment, %d, does not exist", synced.Base)
+	case !r.has(synced.Base) && (synced.Base != last.Base+last.records || !slices.Contains(r.missing, synced.Base)):
+		reason = fmt.Sprintf("%s, %d, does not exist", LostEnd, synced.Base)
 	case synced.Base == last.Base && synced.Position > last.end:
 		reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
 	case synced.Base == last.Base && synced.Position > 0 && !last.watermarkHit && !last.needed():
@@ -199,9 +271,11 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	}
 	if reason != "" || last.needed() {
 		m.Synced = segment.Mark{Base: last.Base, Position: last.end}
-		m.Unchecked = m.Unchecked.UpTo(m.Synced)
+		if m.Unchecked = m.Unchecked.UpTo(m.Synced); m.Unchecked.Base > last.Base {
+			m.Unchecked = m.Synced
+		}
 	}
-	if m.Start > last.Base && m.Start > synced.Base {
+	if m.Start > last.Base && (m.Start > synced.Base || !slices.Contains(r.missing, synced.Base)) {
 		reason = fmt.Sprintf("%s, %d", BadStart, m.Start)
 		m.Start = r.plans[0].Base
 	}

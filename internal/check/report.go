@@ -52,16 +52,33 @@ func (r *repairer) report(done bool) Report {
 	slices.Sort(report.Missing)
 	if r.badMeta != nil {
 		add(Action{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()})
+	} else if r.replacesMeta() {
+		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
 	} else if r.meta != nil {
 		if m, reason := r.newMeta(); reason != "" {
 			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
 				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
 		}
 	}
+	for _, f := range r.audit.damaged {
+		add(Action{Action: "hashes", Path: f.Path, Offset: f.Offset, Records: f.Records, Reason: "hashes are damaged or missing, but the records lead to the signed root"})
+	}
+	if ahead := r.audit.ahead; ahead != nil {
+		last, to := r.plans[len(r.plans)-1], r.audit.rebuild.Head
+		end := last.Base + last.records
+		add(Action{Action: "rewind", Path: r.checkpointPath(), Offset: to.Next(), Records: end - to.Next(), Lost: ahead.Next() - end, Saved: r.aheadPath(ahead),
+			Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
+	}
+	if r.audit.left != "" {
+		report.Left = append(report.Left, r.audit.left)
+	}
 	return report
 }
 
 func (p *plan) actions(add func(Action)) {
+	if p.stalePlain != nil {
+		add(Action{Action: "remove", Path: p.Records, Offset: p.Base, Length: p.stalePlain.Size, Reason: stalePlainReason(p.Pair)})
+	}
 	for _, d := range p.damages {
 		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
 			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})

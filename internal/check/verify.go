@@ -159,7 +159,7 @@ func (v *verifier) segments() error {
 			v.byLines, v.byIndex = next, next
 		default:
 			v.checkBase(pair, i == 0)
-			if p, err := v.compareCopies(v.ctx, h); err != nil {
+			if p, _, err := v.compareCopies(v.ctx, h); err != nil {
 				return errors.Join(err, h.Close())
 			} else if p != nil {
 				v.report(*p)

@@ -16,6 +16,7 @@ import (
 // the edited block and not the rest of the file.
 type Checker struct {
 	Changed Blocks // the blocks that do not match
+	Damaged bool   // the checksum file has an invalid entry among those read so far
 
 	file    *File
 	records io.ReaderAt
@@ -45,11 +46,12 @@ func OpenChecker(fsys vfs.FS, path string, records io.ReaderAt, size int64, loca
 	if err != nil {
 		return nil, err
 	}
+	entries := f.entries
 	last, err := f.Last()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Checker{file: f, records: records, locate: locate, growth: size - last.End}, nil
+	return &Checker{Damaged: f.entries < entries, file: f, records: records, locate: locate, growth: size - last.End}, nil
 }
 
 // Close closes the checksum file.
@@ -65,6 +67,7 @@ func (c *Checker) Advance(position int64) (err error) {
 			if c.queue, err = c.file.read(c.read, pageEntries); err != nil {
 				return err
 			}
+			c.Damaged = c.Damaged || int64(len(c.queue)) < min(pageEntries, c.file.entries-c.read)
 		}
 		if len(c.queue) == 0 || c.queue[0].Start >= position {
 			return nil

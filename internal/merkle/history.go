@@ -2,6 +2,7 @@ package merkle
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"path/filepath"
@@ -28,6 +29,14 @@ type Event struct {
 	From uint64    `json:"from"`          // first offset
 	To   uint64    `json:"to"`            // end offset, exclusive
 	Key  string    `json:"key,omitempty"` // the public key from this event on
+}
+
+// currentKey returns the public key that is in use after events.
+func currentKey(events []Event) (key string) {
+	for _, e := range events {
+		key = cmp.Or(e.Key, key)
+	}
+	return key
 }
 
 // ReadHistory returns the events that c signs, oldest first. c may be an earlier

@@ -9,6 +9,7 @@
 //	audit.edge-OFFSET  the trimmed leaves of the tile in which the log starts
 //	audit.history      adoptions and key changes
 //	audit.checkpoint   the signed size and root, and the hash of the history
+//	0.checkpoint       a spare copy of the checkpoint, for backups
 //
 // Replacing the checkpoint commits a change. Anything in the other files that the
 // checkpoint does not cover is ignored, and later overwritten.
@@ -41,6 +42,7 @@ var (
 type MismatchError struct {
 	Path   string // the file or directory; empty for a proof or a saved checkpoint
 	Reason string
+	Hashes bool // it concerns stored hashes, which a repair may be able to rebuild
 }
 
 // Error implements error.
@@ -48,7 +50,11 @@ func (e *MismatchError) Error() string {
 	if e.Path == "" {
 		return e.Reason
 	}
-	return fmt.Sprintf("%s: %v: %s", e.Path, ErrMismatch, e.Reason)
+	text := fmt.Sprintf("%s: %v: %s", e.Path, ErrMismatch, e.Reason)
+	if e.Hashes {
+		text += "; if the records are intact, 'jlq repair' rebuilds the hashes"
+	}
+	return text
 }
 
 // Unwrap returns [ErrMismatch].
@@ -57,6 +63,14 @@ func (e *MismatchError) Unwrap() error { return ErrMismatch }
 // mismatch returns a [*MismatchError] about path, which may be empty.
 func mismatch(path, format string, args ...any) error {
 	return &MismatchError{Path: path, Reason: fmt.Sprintf(format, args...)}
+}
+
+// ofHashes marks err, if it is a [*MismatchError], as one about stored hashes.
+func ofHashes(err error) error {
+	if e, ok := errors.AsType[*MismatchError](err); ok {
+		e.Hashes = true
+	}
+	return err
 }
 
 // required converts the error from reading a file that an audit log must have.

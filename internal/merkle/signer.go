@@ -64,11 +64,7 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err != nil {
 		return nil, err
 	}
-	current := ""
-	for _, e := range events {
-		current = cmp.Or(e.Key, current)
-	}
-	if current != key.public.text { // both keys sign the checkpoint of a rotation
+	if currentKey(events) != key.public.text { // both keys sign the checkpoint of a rotation
 		return nil, fmt.Errorf("%s: %w: %s was replaced by a key rotation", dir, ErrWrongKey, key)
 	}
 	s, err := loadEdge(fsys, dir, perm, c)
@@ -114,15 +110,19 @@ func (s *Signer) Add(base uint64, lines []byte) {
 	s.base = base
 	for line := range bytes.Lines(lines) {
 		s.head.Size++
-		hash := tlog.RecordHash(line[:len(line)-1])
-		for level := 0; ; level++ {
-			hashes := append(s.levels[level], hash[:]...)
-			s.levels[level] = hashes
-			if len(hashes)%tileBytes != 0 {
-				break
-			}
-			hash = TileRoot(hashes[len(hashes)-tileBytes:])
+		s.push(0, tlog.RecordHash(line[:len(line)-1]))
+	}
+}
+
+// push appends a hash to a level, and the root of each tile that it completes to the next.
+func (s *Signer) push(level int, hash tlog.Hash) {
+	for ; ; level++ {
+		hashes := append(s.levels[level], hash[:]...)
+		s.levels[level] = hashes
+		if len(hashes)%tileBytes != 0 {
+			return
 		}
+		hash = TileRoot(hashes[len(hashes)-tileBytes:])
 	}
 }
 
@@ -180,6 +180,7 @@ func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 //	write and sync the hashes  the same
 //	replace the history        the same; the new hashes are ignored
 //	replace the checkpoint     the same; the new event is ignored
+//	overwrite the spare        the spare is the previous checkpoint, or invalid
 func (s *Signer) Sign() error {
 	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
 		return nil
@@ -228,7 +229,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		return err
 	}
 	s.signed = &c
-	return nil
+	return writeSpare(fsys, s.dir, c.Note, s.perm)
 }
 
 // root returns the root of the first size leaves. All leaves must be flushed, and size
@@ -287,8 +288,12 @@ func (s *Signer) Flush() error {
 		}
 	}
 	s.flushed = s.head.Size
+	s.dropFullTiles()
+	return nil
+}
+
+func (s *Signer) dropFullTiles() {
 	for level, hashes := range s.levels {
 		s.levels[level] = append(hashes[:0], hashes[len(hashes)-len(hashes)%tileBytes:]...)
 	}
-	return nil
 }

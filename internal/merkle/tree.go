@@ -70,9 +70,9 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		path := tilesPath(t.dir, level)
 		n, err := t.readFile(path, uint64(index), dst)
 		if err == nil && n < len(dst) {
-			return mismatch(path, "the file is truncated")
+			return ofHashes(mismatch(path, "the file is truncated"))
 		}
-		return required(path, err)
+		return ofHashes(required(path, err))
 	}
 	for {
 		err := t.readLeaves(t.head.First+uint64(index), dst)
@@ -86,7 +86,7 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		}
 		trimmed := len(t.bases) > 0 && !slices.Contains(now.bases, t.bases[0])
 		if !trimmed && slices.Equal(now.edges, t.edges) {
-			return err
+			return ofHashes(err)
 		}
 		t = now
 	}
@@ -151,7 +151,7 @@ func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 }
 
 func wrongHashes(dir string) error {
-	return mismatch(dir, "the stored hashes do not match the checkpoint")
+	return ofHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
 }
 
 // tileReader implements [tlog.TileReader].
@@ -184,7 +184,7 @@ func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
 	from := t.tileStart(start)
 	leaves := make([]byte, (start-from)*tlog.HashSize)
 	if err := t.readLeaves(from, leaves); err != nil {
-		return err
+		return ofHashes(err)
 	}
 	return vfs.ReplaceFile(inherit(t.fs, t.dir), edgePath(t.dir, from), leaves, perm)
 }

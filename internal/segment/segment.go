@@ -53,6 +53,7 @@ const (
 // Names of the files of an audit log; see package merkle. A number follows each prefix.
 const (
 	CheckpointName = "audit.checkpoint"
+	SpareName      = "0.checkpoint" // sorts before the segments
 	HistoryName    = "audit.history"
 	TilesPrefix    = "audit.tiles"
 	EdgePrefix     = "audit.edge-"
@@ -110,7 +111,7 @@ func isAuditName(name string) bool {
 	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
 		return prefix == TilesPrefix || prefix == EdgePrefix
 	}
-	return name == CheckpointName || name == HistoryName
+	return name == CheckpointName || name == HistoryName || name == SpareName
 }
 
 // Hashes returns the path of the leaf hashes of an audit log's segment.

@@ -1,0 +1,39 @@
+package merkle
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// writeSpare stores the committed checkpoint again, under a name that sorts before the
+// segments. A program that copies a live log in name order reads it before the records,
+// so the copy holds a checkpoint that its records reach.
+//
+// Only the latest checkpoint is kept, because an older one would let an attacker truncate
+// the log unnoticed. The file is not synced: nothing depends on it after a crash.
+func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
+	f, err := fsys.Open(filepath.Join(dir, segment.SpareName), os.O_RDWR|os.O_CREATE, perm)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(note, 0); err == nil {
+		err = f.Truncate(int64(len(note)))
+	}
+	return errors.Join(err, f.Close())
+}
+
+// ReadSpare reads the spare checkpoint of a partition without verifying it. The error
+// matches [ErrMismatch] if the file is missing or invalid.
+func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
+	path := filepath.Join(dir, segment.SpareName)
+	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	if err != nil {
+		return nil, required(path, err)
+	}
+	return ParseCheckpoint(data)
+}

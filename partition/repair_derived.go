@@ -1,0 +1,95 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/vfs"
+	"example.com/jlq/reader"
+)
+
+// repairGroups moves the consumer groups that are past offset next, the end of the
+// repaired log, back to it. They have consumed every record that remains, and would
+// otherwise refuse to run. The caller holds the writer's lock. The offsets file is
+// replaced atomically, so after a crash the next repair finds the same groups or none.
+func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport) error {
+	place, err := offsets.Locate(p.opts.FS, p.place.Path)
+	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == segment.TopicName {
+		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
+		return nil
+	} else if err != nil {
+		return err
+	}
+	file, _, err := offsets.Read(p.opts.FS, place)
+	if errors.Is(err, offsets.ErrDamaged) { // the log itself is usable without its groups
+		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	key := place.Key(place.Partition)
+	var actions []RepairAction
+	change := func(f *offsets.File) error {
+		actions = nil
+		for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
+			e, _ := f.Lookup(group, key)
+			reached := max(e.Next, e.Progress.End())
+			if reached <= next {
+				continue
+			}
+			if e.Next > next {
+				e = offsets.Entry{Next: next, Gen: e.Gen}
+			}
+			e.Progress = offsets.Progress{}
+			e.Gen++ // rejects the commits of a consumer that is still running
+			f.Set(group, key, e)
+			actions = append(actions, RepairAction{Action: ActionGroup, Path: place.File, Offset: e.Next, Done: execute,
+				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, p.place.Path, next)})
+		}
+		return nil
+	}
+	if err = change(&file); len(actions) > 0 && execute {
+		report.Begun = true
+		_, err = offsets.Update(p.opts.FS, place, p.opts.Mode.Perm(), change)
+	}
+	if err == nil {
+		report.Actions = append(report.Actions, actions...)
+	}
+	return err
+}
+
+// repairSearch rebuilds the files of the search index that are stale or damaged.
+func (p *Partition) repairSearch(ctx context.Context, execute bool, report *RepairReport) (err error) {
+	if p.opts.FS != vfs.OS { // queries use a search index only there
+		return nil
+	}
+	if names, err := p.opts.FS.List(p.place.Path); err != nil || !slices.ContainsFunc(names, segment.IsSearchName) {
+		return err
+	}
+	log, err := reader.Open(p.place.Path, p.opts.reader())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	status, err := skipindex.Check(ctx, log)
+	if err == nil && len(status.Wrong) > 0 && execute {
+		report.Begun = true
+		_, err = skipindex.Update(ctx, log, &skipindex.Options{Verify: true, TimeField: skipindex.TimeField(p.opts.FS, log), Progress: p.opts.Progress})
+	}
+	if err != nil {
+		return err
+	}
+	for _, wrong := range status.Wrong {
+		report.Actions = append(report.Actions, RepairAction{Action: ActionSearch, Path: wrong.Path, Reason: wrong.Err.Error(), Done: execute})
+	}
+	return nil
+}
