@@ -147,3 +147,12 @@ func TestClusterIsRefused(t *testing.T) {
 	_, err := Open("nats://user:secret@host/app", nil)
 	require.ErrorContains(t, err, "nats://host/app: a logger must not wait for a cluster")
 }
+
+func TestOpenNamesMissingParent(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	for _, name := range []string{"app", "app.jsonl"} {
+		_, err := Open(filepath.Join(dir, name), nil)
+		require.ErrorContains(t, err, "missing parent directory "+dir+":")
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
+}
