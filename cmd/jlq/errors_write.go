@@ -60,7 +60,7 @@ func conversionHint(e *foreign.Error) string {
 	case f.Binary != "":
 		return "the file is unchanged; extract or convert its content to JSON first"
 	case f.Plain():
-		return "the file is unchanged; to use it as a log anyway, run 'jlq index " + path + "' first"
+		return "the file is unchanged; to append to it anyway, run 'jlq index " + path + "' first"
 	case f.Maybe != frame.Auto:
 		flags = "--input " + string(f.Maybe) + " "
 	case f.Kind == frame.Values:

@@ -193,7 +193,11 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			flags += " --checkpoint " + shellword.Quote(file)
 		}
 	}
+	var cut int64 // bytes that the index does not list
 	for _, a := range r.Actions {
+		if a.Action == partition.ActionCut && a.Lost == 0 {
+			cut, uncounted = cut+a.Length, true
+		}
 		if lost += a.Lost; a.Action == partition.ActionRewind {
 			lost = max(lost-a.Lost, a.Lost) // other actions may have counted the same records
 			uncounted = true
@@ -227,6 +231,9 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		if loss = ""; lost > 0 {
 			loss = ", at least " + ui.Records(lost) + " lost"
 		}
+	}
+	if cut > 0 {
+		loss += ", " + ui.Count(cut, "byte") + " cut from the end"
 	}
 	switch {
 	case n == 0 && len(r.Left) == 0 && len(r.Shifts) == 0:

@@ -259,7 +259,7 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 	case !whole:
 		data := p.read(from, end)
 		complete := p.Place.Bare && jsonl.Complete(data)
-		if p.Place.Bare && !complete && from == start && (data == nil || p.h.Idx == nil) {
+		if p.Place.Bare && !complete && from == start {
 			// A value that is too large to validate, or that another program wrote, need not be torn.
 			var err error
 			complete, err = foreign.Closed(p.ctx, p.h.Rec, from, end)

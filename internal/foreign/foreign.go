@@ -5,6 +5,7 @@
 // NUL byte. A file whose index does not contradict it is therefore accepted, unless it
 // has both the signature of another format and NUL bytes. Earlier versions indexed any file,
 // so validated appends and repairs also refuse indexed JSON that is not one value per line.
+// A repair also refuses indexed text whose last line it would cut.
 //
 // The package only reads, so it adds no state that a crash could leave.
 package foreign
@@ -58,7 +59,7 @@ const (
 	AppendLines            // one array on one line, and other binary data
 	ReadLines              // prefixed JSON
 	AppendJSON             // text without JSON unless it is named like a log; what Verify refuses, even with an index
-	Truncate               // several values after the last newline
+	Truncate               // several values after the last newline; text without JSON or a final newline
 )
 
 // LinesName reports whether the extension of path denotes JSON lines.
@@ -96,6 +97,11 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 	}
 	if use == AppendText {
 		return f.err
+	}
+
+	// An index does not make the last line of a text a torn record: any text can be indexed.
+	if idx != nil && use == Truncate && f.endsInText() {
+		return &Error{path, format}
 	}
 
 	text := false
@@ -218,6 +224,19 @@ func (f *file) resemblesLog() bool {
 	}
 	start := f.lineStart(tail - 1)
 	return start < 0 || opens(f.read(start, 1)) == 0 && f.valueEnd(start) == tail-1
+}
+
+// endsInText reports whether f has no JSON record at either end, and a last line without a
+// newline. NUL bytes are a sign of a crash instead.
+func (f *file) endsInText() bool {
+	if tail := f.lineStart(f.size); tail < 0 || tail == f.size {
+		return false
+	}
+	head := jsonl.SkipBOM(f.sample(0))
+	if bytes.IndexByte(head, 0) >= 0 || beginsJSON(head) || hasRecord(head) {
+		return false
+	}
+	return !hasRecord(f.sample(max(0, f.size-sampleBytes))) && f.err == nil
 }
 
 // severalValues reports whether the line at start, which may be -1, holds several values or
