@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -208,6 +209,9 @@ func (p *pump) meet(s *stream) error {
 			return s.failed(err)
 		}
 		until = next
+		if lost, ok := errors.AsType[*partition.CorruptError](s.claim.log.CheckEnd()); ok {
+			until += max(lost.Records, 1) // read into the loss, so that it is reported
+		}
 	}
 	s.begin(until, p.serial)
 	p.seen[s] = true

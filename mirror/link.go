@@ -177,8 +177,8 @@ func (l *link) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	if c == nil {
-		return nil
+	if err := l.source.CheckEnd(); err != nil || c == nil {
+		return err
 	}
 	return l.copyCheckpoint(ctx, c, history)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/skipindex"
@@ -20,7 +21,6 @@ type input struct {
 	source *Source
 	member int // the index of source in a union
 	path   string
-	log    *reader.Log // for reading; resolver.log is for searching
 	id     topic.ID
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
@@ -36,7 +36,11 @@ type input struct {
 	window     *window  // set if the input is sequential
 	decoder    *decoder // set once a stream is being read
 	disordered bool     // a warning has reported that the log is not in time order
+	changed    bool     // a warning has reported a checksum mismatch
 	noTime     error    // the query selects by time, but no record has a timestamp
+
+	lost    atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
+	stopped bool                          // a forward read has not reached the end of the range
 }
 
 // logKey identifies one log of a source.
@@ -69,11 +73,8 @@ func (in *input) openViews(log *reader.Log) {
 	} else if r.OnBad == Report && r.parses() {
 		opts.SkipLarge = in.skipDamage
 	}
-	in.log = log.View(r.ctx, opts)
-	in.resolver = resolver{ctx: r.ctx, log: in.log, times: r.Times}
-	if in.source.topic != nil {
-		in.resolver.log = log.View(r.ctx, reader.ViewOptions{RejectNUL: true, Skip: searchPastDamage, Unordered: in.unordered})
-	}
+	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
+	in.resolver = resolver{ctx: r.ctx, log: log.View(r.ctx, opts), times: r.Times}
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }
@@ -109,6 +110,24 @@ func (in *input) skipDamage(d reader.Damage) error {
 		d.Offset, d.Records, d.End = d.Offset+before, d.Records-before, 0
 	}
 	return in.run.skipDamage(in.path, in.id, d)
+}
+
+// reportLost applies the policy to the records that are lost at the end of each log, unless
+// the query stopped before them. It runs last, so that all readable results are delivered.
+func (r *run) reportLost() error {
+	for _, in := range r.inputs {
+		d := in.lost.Load()
+		if from, to := in.bounds(); d == nil || in.stopped && from.Kind != BeforeEnd && to.Kind != BeforeEnd {
+			continue
+		}
+		if d.Records == 0 {
+			return d.Err // their number is unknown
+		}
+		if err := r.skipDamage(in.path, in.id, *d); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }

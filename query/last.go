@@ -25,8 +25,8 @@ func (r *run) last(emit func(*row) error) error {
 	if !r.searchesLast() {
 		return r.selected(r.lastRecords)(emit)
 	}
-	if err := r.addDamagedEnd(); err != nil || r.Take.n == 0 {
-		return err
+	if r.Take.n == 0 {
+		return nil
 	}
 
 	// Search backward. Keep the results if they are few. Otherwise note only where
@@ -169,9 +169,6 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		}
 	}
 	total := r.size()
-	if err := r.addDamagedEnd(); err != nil {
-		return err
-	}
 	if total > r.Take.n && r.OnBad == Skip || r.source.members != nil {
 		// Some of these records may be unreadable, or selected by their positions.
 		total = 0
@@ -188,20 +185,6 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		}
 		return emit(row)
 	})
-}
-
-// addDamagedEnd makes a tail report damage at the end of a partition. Index entries
-// without a record lie beyond the bounds of the log, so it adds a span that reads them.
-func (r *run) addDamagedEnd() error {
-	if !r.source.single() || r.source.plain || r.timed() || !r.wholeRange() {
-		return nil
-	}
-	in := r.inputs[0]
-	n, err := in.log.Ahead()
-	if n > 0 {
-		in.spans = append(in.spans, reader.Span{From: in.next, To: in.next + n})
-	}
-	return err
 }
 
 func (rec Record) clone() Record {

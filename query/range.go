@@ -219,7 +219,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 	case AtOffset:
 		return b.N, nil
 	case BeforeEnd:
-		err := r.loadBounds()
+		err := cmp.Or(r.loadBounds(), r.log.CheckEnd())
 		return r.next - min(b.N, r.next-r.start), err
 	case AtTime:
 		times := r.times

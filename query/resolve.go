@@ -154,6 +154,19 @@ func (in *input) resolve(n need) (err error) {
 			return err
 		}
 	}
+	if from.Kind == AtTime && r.OnBad == Skip {
+		// The search ignored damaged records. Those just before its result may be in the range.
+		back := reader.ViewOptions{RejectNUL: true, Skip: func(d reader.Damage) error {
+			if !errors.Is(d.Err, partition.ErrTooLarge) {
+				span.From -= d.Records
+				return nil
+			}
+			return d.Err
+		}}
+		for range in.log.View(in.ctx, back).Backward(span.From) {
+			break
+		}
+	}
 	if to.Kind != AtEnd {
 		if span.To, err = in.offset(to); err != nil {
 			return err
@@ -167,14 +180,30 @@ func (in *input) resolve(n need) (err error) {
 	switch {
 	case r.timed():
 		in.spans, err = in.between()
-	case n == needStart:
+	case n == needStart && (in.source.plain || r.Spans == nil && from.Kind != BeforeEnd && from.Kind != AtTime):
+		// The range is not clamped, so the read reports a loss at the end.
 		in.spans = []reader.Span{span}
 	default:
 		err = in.loadBounds()
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
+		if err == nil && in.reachesEnd(span) {
+			err = in.log.CheckEnd()
+		}
 	}
 	in.clip(span)
 	return err
+}
+
+// reachesEnd reports whether the resolved range would include a record after the last
+// readable one.
+func (in *input) reachesEnd(span reader.Span) bool {
+	r := in.run
+	if _, paged := r.Spans[in.id.Partition]; paged && span.To == in.next {
+		// Source.Spans has clamped the range.
+		to := r.Range.To
+		return to.Kind == AtEnd || to.Kind == AtOffset && to.N > in.next
+	}
+	return span.To > max(span.From, in.next)
 }
 
 // selectAll selects the log up to its current end, by bytes if that saves counting lines.

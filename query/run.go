@@ -153,6 +153,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if errors.Is(err, idle.ErrTimeout) {
 		err = nil
 	}
+	if err == nil && !r.Follow { // a follower reads on into the loss
+		err = r.reportLost()
+	}
 	if err == nil && r.sequential {
 		err = r.reportUntimed()
 	}
@@ -219,7 +222,7 @@ const maxReadAhead = 16
 func (r *run) forward(emit func(*row) error) error {
 	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
 	slots := make(chan struct{}, r.Workers)
-	return r.combine(func(in *input) stream {
+	open := func(in *input) stream {
 		switch {
 		case in.sequential() && r.Positions:
 			return in.rows(in.sequentialRecords)
@@ -228,13 +231,22 @@ func (r *run) forward(emit func(*row) error) error {
 		case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 			return in.scan(in.readAhead(slots))
 		case r.Positions || r.merged || in.scattered():
-		case r.prints && !r.matches() && in.endsInDamage():
 		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
 			return in.scan(in.parallel())
 		case r.bulk && r.OnBad != Skip:
 			return in.copyBlocks
 		}
 		return in.rows(read(in, in.log.Range, in.log.RecordsAt))
+	}
+	for _, in := range r.inputs {
+		in.stopped = true
+	}
+	return r.combine(func(in *input) stream {
+		return func(emit func(*row) error) error {
+			err := open(in)(emit)
+			in.stopped = err != nil
+			return err
+		}
 	}, false, emit)
 }
 

@@ -27,6 +27,8 @@ type task struct {
 	scanned int64 // bytes
 	err     error // follows the entries
 
+	changed reader.Span // the first block that does not match its checksum
+
 	// key is the latest timestamp so far, including those of records that do not
 	// match. Merging matches by it gives the same order as merging all records first.
 	key time.Time
@@ -57,6 +59,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.Filter.observe(&t.notes)
+			in.reportChanged(t.changed)
 			out.partial = t.partial
 			start := 0
 			for i := range t.entries {
@@ -126,13 +129,6 @@ func (in *input) parallel() iter.Seq[*task] {
 			t.first = false
 		}
 	})
-}
-
-// endsInDamage reports whether the index lists records beyond the bounds of the log. A
-// serial read reports them, but parallel stops at the bounds.
-func (in *input) endsInDamage() bool {
-	n, err := in.log.Ahead()
-	return n > 0 || err != nil
 }
 
 // readAhead scans one input of a merge on its own goroutine. A merge holds the tasks
@@ -215,6 +211,9 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid = lines.Valid || r.Filter != nil
 	t.scanned += int64(len(block))
+	if lines.Changed && t.changed.To == 0 {
+		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
+	}
 	if r.bulk && r.format != nil && t.format == nil {
 		t.format = r.format()
 	}

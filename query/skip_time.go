@@ -42,9 +42,13 @@ func (in *input) between() ([]reader.Span, error) {
 		maxSpans     = 4 << 20  // as in reader.Log.Between
 	)
 	r := in.run
-	search := func() ([]reader.Span, error) { return in.resolver.log.Between(in.ctx, &r.Times) }
+	search := func() ([]reader.Span, error) { return in.log.Between(in.ctx, &r.Times) }
 	if in.index == nil || in.index.Uncovered > maxUncovered && !r.Times.Scan || in.loadBounds() != nil || !in.timesIndexed() {
 		return search()
+	}
+	log := in.log.View(in.ctx, reader.ViewOptions{RejectNUL: true})
+	if log.CheckEnd() != nil {
+		return search() // it has the rules for lost records
 	}
 	parts, mixed := in.parts(reader.Span{From: in.start, To: in.next}), int64(0)
 	for _, p := range parts {
@@ -60,7 +64,7 @@ func (in *input) between() ([]reader.Span, error) {
 	}
 
 	var spans []reader.Span
-	log, inTime := in.log.View(in.ctx, reader.ViewOptions{RejectNUL: true}), r.Times.Since.IsZero()
+	inTime := r.Times.Since.IsZero()
 	for _, p := range parts {
 		if b := p.block; b != nil {
 			if all, none := holds(&r.Times, b, inTime); all || none {

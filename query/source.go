@@ -75,7 +75,7 @@ func Open(path string, opts *Options) (*Source, error) {
 		return nil, err
 	}
 	if topic.IsTopic(path, nil) {
-		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Skip: searchPastDamage, Logger: opts.Logger}})
+		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Logger: opts.Logger}})
 		if err != nil {
 			return nil, err
 		}
@@ -98,11 +98,6 @@ func Open(path string, opts *Options) (*Source, error) {
 	}
 	return s, nil
 }
-
-// searchPastDamage is a Skip option that skips nothing when reading. Setting it lets a
-// search by time pass over damage, so that damage outside the range in one partition
-// does not fail a query on the whole topic.
-func searchPastDamage(d reader.Damage) error { return d.Err }
 
 // FromLog returns a source that borrows an open log, such as the one returned by
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.

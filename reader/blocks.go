@@ -18,6 +18,10 @@ type Lines struct {
 	// validated when they were stored and still match their checksum. It is set only
 	// with Options.Checksums. If it is false, the lines may or may not be valid.
 	Valid bool
+
+	// Changed reports that the lines were validated when they were stored, but no longer
+	// match their checksum. It is set only with Options.Checksums.
+	Changed bool
 }
 
 // Blocks is like [Log.Range] but yields many records at a time, which is faster for

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"io"
 	"math"
 )
@@ -55,15 +56,20 @@ func (r *Reader) bound(to uint64) error {
 	}
 	if r.next > next {
 		if next, err = r.log.beyond(r.next); err != nil {
-			return err
+			return cmp.Or(r.log.truncated(), err)
 		}
 	}
-	r.to, r.limit, r.bounded = to, min(to, next), true
+	r.to, r.limit, r.bounded, r.lostEnd = to, min(to, next), true, nil
+	if to > next {
+		r.lostEnd = r.log.truncated()
+	}
 	return nil
 }
 
 // unbound removes the limits that bound set.
-func (r *Reader) unbound() { r.limit, r.end, r.bounded = math.MaxUint64, math.MaxInt64, false }
+func (r *Reader) unbound() {
+	r.limit, r.end, r.bounded, r.lostEnd = math.MaxUint64, math.MaxInt64, false, nil
+}
 
 // begin resolves a start that is relative to either end of the log.
 func (r *Reader) begin() error {

@@ -67,7 +67,15 @@ func (r *Reader) takeChecked() Lines {
 		count = int(b.First - n)
 	}
 	data := r.block.lines(r.i)[:r.block.posts[r.i+count]-r.block.posts[r.i]]
-	lines := Lines{First: r.next, Count: count, Data: data, Valid: b.JSON && b.First == n && b.Matches(data)}
+	lines := Lines{First: r.next, Count: count, Data: data}
+	if b.JSON && b.First == n {
+		if lines.Valid = b.Matches(data); !lines.Valid {
+			// A repair may have replaced the checksum since it was cached.
+			r.lease.src.checksums.Store(nil)
+			now, _ := r.checksumsAhead()
+			lines.Changed = len(now) > 0 && now[0] == b
+		}
+	}
 	r.next, r.i = r.next+uint64(count), r.i+count
 	return lines
 }

@@ -52,7 +52,9 @@
 // For [Log.Bounds] and [Log.Tail], a log ends at its last valid index entry: one
 // that exceeds its predecessor and follows a newline in the file. Zeros and garbage
 // after it are ignored. Entries whose lines are missing cause an error when a read
-// reaches them. [Log.Ahead] counts both kinds.
+// reaches them. [Log.Ahead] counts both kinds. A read that reaches the end also fails
+// if the index ends before the data that the writer synced. [Log.CheckEnd] makes both
+// checks for a caller that relies on Bounds.
 //
 // # Concurrency and crashes
 //

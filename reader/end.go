@@ -13,8 +13,8 @@ import (
 // The index defines the end of a log, but a power loss can leave zeros or garbage
 // after its last entry, or entries whose lines are missing. Trailing entries that do
 // not increase are not records, and no read sees them. Other invalid trailing
-// entries are unreadable records: a scan that reaches them fails, and Bounds
-// excludes them.
+// entries are unreadable records: a scan that reaches them fails, Bounds
+// excludes them, and CheckEnd reports them.
 
 // recount returns the current number of records in the index.
 func (s *source) recount() (uint64, error) {
@@ -24,9 +24,13 @@ func (s *source) recount() (uint64, error) {
 	n, err := s.Published()
 	if err == nil && n > 0 && !s.bare && n != s.judged.Load() {
 		// The size has changed, so check the last entry, once.
-		if _, _, err = index.Span(s.Idx, n-1); err == nil {
+		var end int64
+		if _, end, err = index.Span(s.Idx, n-1); err == nil {
+			s.indexedTo.Store(end)
 			s.judged.Store(n)
 		} else if !isSystem(err) {
+			s.judged.Store(0)
+			s.indexedTo.Store(0)
 			n, err = s.withoutGarbage(n)
 		}
 	}
@@ -69,8 +73,14 @@ func (s *source) lineEnds(position uint64) (bool, error) {
 // sound returns how many of the first n records lie up to the last valid entry. A
 // valid entry is greater than its predecessor and follows a newline in the file.
 func (l *Log) sound(src *source, n uint64) (uint64, error) {
-	if n == 0 || n == src.proven.Load() {
-		return n, nil
+	if n == 0 {
+		return 0, nil
+	}
+	if n == src.proven.Load() {
+		// The records may have been truncated since then.
+		if size, err := src.size(); err != nil || size >= src.indexedTo.Load() {
+			return n, err
+		}
 	}
 	s, err := l.newResync(l.ctx, src, 0, false)
 	if err != nil {

@@ -133,7 +133,7 @@ func (f *follower) withdrawn(err error) bool {
 		return false
 	}
 	_, beyond := errors.AsType[*segment.RangeError](err)
-	if !beyond && !errors.Is(err, segment.ErrIndexMismatch) {
+	if !beyond && !errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, ErrTruncated) {
 		return false
 	}
 	start, next, failed := l.watermark()

@@ -222,6 +222,9 @@ func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 		l.warnMeta.Do(func() { l.log.Warn("partition.json is damaged; reading without it", "error", bad) })
 		return segment.Meta{}, false, nil
 	}
+	if synced := meta.Synced; known {
+		l.synced.Store(&synced)
+	}
 	return meta, known, err
 }
 

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -58,6 +59,9 @@ func (r *Reader) ready() error {
 			return r.log.rangeError(r.next)
 		}
 		r.makeRoom()
+		if r.lostEnd != nil {
+			return cmp.Or(r.log.reportEnd(r.lostEnd), io.EOF)
+		}
 		return io.EOF
 	}
 	if err := r.log.alive(); err != nil {

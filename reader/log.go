@@ -25,6 +25,7 @@ type Log struct {
 
 	unordered func(reason error) error // ViewOptions.Unordered
 	onMissed  func(reason error)       // ViewOptions.Missed
+	lostEnd   func(Damage) error       // ViewOptions.LostEnd
 }
 
 // shared is the state that a Log shares with its views.
@@ -43,8 +44,9 @@ type shared struct {
 	stats     counters
 	sweeper   sweeper
 	warnMeta  sync.Once
-	metaPath  string                   // "" in the writer's process
-	metaSeen  atomic.Pointer[vfs.Info] // the partition.json that mentioned no segment after the last
+	metaPath  string                       // "" in the writer's process
+	metaSeen  atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
+	synced    atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
 
 	ordered    atomic.Pointer[checkedOrder] // saved by the last search by time
 	smallBytes int64                        // smallLogBytes, except in tests

@@ -53,7 +53,7 @@ type Options struct {
 	RejectNUL bool
 
 	// Checksums makes Blocks and Pieces compare the lines of a partition with their
-	// checksums and set [Lines].Valid. A mismatch is not an error.
+	// checksums and set [Lines].Valid and Changed. A mismatch is not an error.
 	Checksums bool
 
 	// Skip is called for each run of damaged or oversized records that a sequence, a

@@ -63,6 +63,9 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 			o.Timeless++
 		}
 	}
+	if err := l.skipEnd(l.opts.skip()); err != nil {
+		return o.Order, err
+	}
 	if o.Records > 0 && o.Timeless == o.Records {
 		return o.Order, l.newTimeSearch(ctx, &TimeRange{Field: field}, nil, start, next).noTime()
 	}

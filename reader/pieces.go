@@ -32,18 +32,21 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	}
 	return func(yield func(Piece) bool) {
 		start, next, err := l.Bounds(ctx)
-		if err != nil {
-			yield(l.Blocks(from, to)) // yield the readable records before the error
+		if err != nil && !isMissingSegment(err) {
+			yield(func(yield func(Lines, error) bool) { yield(Lines{}, err) })
 			return
 		}
-		from, to := max(from, start), min(to, next)
+		from, last := max(from, start), min(to, next)
 		gaps := &gapGuard{firstRead: UnknownOffset}
-		for at := from; at < to; {
-			end := l.pieceEnd(at, to)
+		for at := from; at < last; {
+			end := l.pieceEnd(at, last)
 			if !yield(l.piece(at, end, gaps)) {
 				return
 			}
 			at = end
+		}
+		if to > next && l.checkEnd() != nil {
+			copies(l.Blocks(max(from, next), to))(yield) // a serial read reports the loss
 		}
 	}
 }

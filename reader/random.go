@@ -2,7 +2,9 @@ package reader
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -10,6 +12,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -168,6 +171,9 @@ func (r *Reader) one(offset uint64) error {
 		}
 		if err == io.EOF {
 			err = r.log.rangeError(offset)
+		}
+		if e, ok := errors.AsType[*segment.RangeError](err); ok && offset >= e.Next {
+			return cmp.Or(r.log.truncated(), err)
 		}
 		if _, ok := cameMeanwhile(err); !ok {
 			return err

@@ -41,9 +41,10 @@ type Reader struct {
 	limit   uint64
 	to      uint64 // the limit that the caller asked for
 	end     int64
-	bounded bool // both were taken from the log when the range began
-	clamp   bool // an offset beyond the end is an empty range
-	whole   bool // a last line without newline is no record
+	bounded bool  // both were taken from the log when the range began
+	clamp   bool  // an offset beyond the end is an empty range
+	whole   bool  // a last line without newline is no record
+	lostEnd error // follows the last record, if the log is truncated before to
 
 	floating bool     // nothing was read yet, and a trim moves the start forward
 	tail     *uint64  // Tail was asked for this many and has not begun

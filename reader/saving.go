@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"example.com/jlq/internal/idle"
 	"example.com/jlq/internal/segment"
 )
 
@@ -19,8 +20,14 @@ const (
 // fill reads the next block. It returns io.EOF if there is nothing to read now. A
 // reader that follows a log waits for a save in progress before it reports damage.
 func (r *Reader) fill() error {
+	var damage error // what the reader is waiting out
+	var bad badRange
 	for {
 		err := r.fillOnce()
+		if damage != nil && errors.Is(err, idle.ErrTimeout) {
+			r.bad = bad
+			return damage
+		}
 		if err == nil || err == io.EOF {
 			r.floating = false
 		} else if e, ok := errors.AsType[*segment.RangeError](err); ok && r.floating && e.Gone() > 0 {
@@ -39,10 +46,13 @@ func (r *Reader) fill() error {
 		if err == nil || r.retries == 0 || !r.mayBeSaving(err) {
 			return err
 		}
-		r.retries--
+		r.retries, damage, bad = r.retries-1, err, r.bad
 		select {
 		case <-time.After(saveRetry):
 		case <-r.ctx.Done():
+			if errors.Is(context.Cause(r.ctx), idle.ErrTimeout) {
+				return damage // a follower that is stuck at damage is not idle
+			}
 			r.bad = badRange{}
 			return context.Cause(r.ctx)
 		}

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -146,7 +147,7 @@ func (r *Reader) atEnd() error {
 		return err
 	case r.next == next:
 		r.makeRoom()
-		return io.EOF
+		return cmp.Or(r.log.truncated(), io.EOF)
 	case r.next > next:
 		_, err = r.log.beyond(r.next)
 	}

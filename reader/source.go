@@ -22,6 +22,7 @@ type source struct {
 	bare      bool          // a plain file, whose index is used entirely or not at all
 	count     atomic.Uint64 // records in the index at the last recount
 	judged    atomic.Uint64 // last count whose final entry was found to increase
+	indexedTo atomic.Int64  // the value of that entry
 	proven    atomic.Uint64 // last count whose final entry was found to end a line
 	held      atomic.Int64  // last size at which a plain file still matched its index
 	compared  atomic.Bool   // count was compared with the base of the next segment

@@ -54,7 +54,9 @@ func (r *Reader) placeAtEnd() error {
 func (r *Reader) placeBefore(before uint64) error {
 	if r.log.indexed() {
 		_, next, err := r.log.watermark()
-		r.next = min(before, next)
+		if r.next = min(before, next); err == nil && before > next {
+			err = r.log.reportEnd(r.log.truncated())
+		}
 		return err
 	}
 	src, size, err := r.log.bareEnd()

@@ -56,6 +56,7 @@ type Span struct{ From, To uint64 }
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
 // records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
 // segment is an error only if the result could be in it or within the slack after it.
+// So are damaged records. If every record is older than t, OffsetAt calls [Log.CheckEnd].
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
 }
@@ -75,8 +76,11 @@ func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
 
 func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64, error) {
 	start, next, err := l.Bounds(ctx)
-	if err != nil || start == next {
+	if err != nil {
 		return next, err
+	}
+	if start == next {
+		return next, l.skipEnd(l.opts.quietSkip())
 	}
 	r.Until = time.Time{}
 	s := l.newTimeSearch(ctx, &r, nil, start, next)
@@ -90,6 +94,9 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 			offset = s.found[0].From
 		}
 	}
+	if err == nil && offset == next {
+		err = l.skipEnd(s.skip)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -100,15 +107,34 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 // zero TimeRange. The result is a single span if timestamps ascend.
 //
 // A record without a timestamp, or one that Options.Skip would skip, takes the timestamp
-// of its predecessor. Records before the first timestamp count as older than any time.
+// of its predecessor, but damaged records just before the range are included. Records before the first timestamp count as older than any time.
 // The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more
 // than 4,194,304 spans, and warns Options.Logger of unreadable records that it omits.
+// Between calls [Log.CheckEnd] unless the last record of a sorted log is later than r.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return l.newTimeSearch(ctx, r, nil, start, next).spans()
+	s := l.newTimeSearch(ctx, r, nil, start, next)
+	spans, err := s.spans()
+	if err == nil && l.checkEnd() != nil && !s.endsBeforeLog() {
+		err = l.skipEnd(s.skip)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return spans, nil
+}
+
+// endsBeforeLog reports whether the last readable record is later than the range. Records
+// that are lost after it then count as later too.
+func (s *timeSearch) endsBeforeLog() bool {
+	if s.Until.IsZero() || s.start == s.end {
+		return false
+	}
+	p, err := s.first(s.end-1, s.end, 1, &s.Until)
+	return err == nil && p.timed && !s.Scan
 }
 
 // BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It

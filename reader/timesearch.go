@@ -189,7 +189,7 @@ func (s *timeSearch) bisect(t time.Time) (uint64, error) {
 		p, err := s.first(from, high, 1, nil)
 		gap, missing := s.gap(err)
 		if missing {
-			// Probe after the missing segment. If t is not there, search before it:
+			// Probe after the gap. If t is not there, search before it:
 			// the caller then reads into the gap, and fails, only if it has to.
 			mid = min(mid, gap.From)
 		}
@@ -209,9 +209,12 @@ func (s *timeSearch) bisect(t time.Time) (uint64, error) {
 	return low, nil
 }
 
-// gap reports whether err is about a missing segment, and returns the offsets from
-// there to the next existing segment.
+// gap reports whether err is about damaged records or a missing segment, and returns
+// their offsets.
 func (s *timeSearch) gap(err error) (Span, bool) {
+	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Records > 0 && s.file == nil {
+		return Span{e.Offset, e.Offset + e.Records}, true
+	}
 	e, ok := errors.AsType[*segment.SegmentAwayError](err)
 	if !ok {
 		return Span{}, false
@@ -254,6 +257,7 @@ func (s *timeSearch) search() (err error) {
 		if at, err = s.boundary(s.Since); err != nil {
 			return err
 		}
+		s.add(Span{s.skippedBefore(at), at})
 		if at, err = s.collect(s.Since, at, at); err != nil {
 			return err
 		}
@@ -269,6 +273,25 @@ func (s *timeSearch) search() (err error) {
 	s.add(Span{at, end})
 	_, err = s.collect(s.Until, end, max(at, end))
 	return err
+}
+
+// skippedBefore returns the start of the damaged records that Options.Skip let the search
+// pass over just before the boundary at key, or key if there are none. They may be in the
+// range, so the caller's read must report them.
+func (s *timeSearch) skippedBefore(key uint64) uint64 {
+	if s.file != nil || s.log.opts.Skip == nil {
+		return key
+	}
+	for range s.log.View(s.ctx, ViewOptions{RejectNUL: s.log.opts.RejectNUL, Skip: func(d Damage) error {
+		if errors.Is(d.Err, jsonl.ErrTooLarge) {
+			return d.Err
+		}
+		key -= min(d.Records, key-s.start)
+		return nil
+	}}).Backward(key) {
+		break // at the first readable record, or at an error that the read will report
+	}
+	return key
 }
 
 // collect tests each record from key at, for as long as records older than t can

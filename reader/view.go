@@ -20,6 +20,12 @@ type ViewOptions struct {
 	// the file was rewritten or a rotated file is gone. The reason is like that of
 	// Unordered. If Missed is nil, it goes to Options.Logger as a warning.
 	Missed func(reason error)
+
+	// LostEnd receives the error of [Log.CheckEnd], in place of its caller or of the sequence
+	// or search that found it. If LostEnd returns nil, they treat the last readable record as
+	// the end of the log. It may be called concurrently, and repeatedly for one loss. Index
+	// entries without records are ordinary damage to a sequence, and go to Skip.
+	LostEnd func(Damage) error
 }
 
 // View returns a Log that shares the open files, caches and statistics of l but has
@@ -29,7 +35,7 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed}
+	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
 	return v

@@ -233,6 +233,15 @@ func (t *Topic) spans(ctx context.Context, asked map[int]Span) (map[int]Span, er
 		if err != nil {
 			return nil, t.explain(i, err)
 		}
+		if s.To > next {
+			// Include the records that are lost at the end, so that the read reports them.
+			err := p.Log().CheckEnd()
+			if lost, ok := errors.AsType[*partition.CorruptError](err); ok && lost.Records > 0 {
+				next += lost.Records
+			} else if err != nil {
+				return nil, t.explain(i, err)
+			}
+		}
 		if s.From == reader.Earliest {
 			s.From = start
 		}

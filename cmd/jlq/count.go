@@ -131,7 +131,7 @@ func (c *countCommand) printNext(ctx context.Context, s *source) error {
 	}
 	printEnd := func(prefix string, log *reader.Log) error {
 		_, next, err := log.Bounds(ctx)
-		if err != nil {
+		if err = cmp.Or(err, log.CheckEnd()); err != nil {
 			return err
 		}
 		return c.out.WriteText(prefix + ui.Int(next))

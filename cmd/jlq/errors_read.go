@@ -50,7 +50,7 @@ func (s *source) explain(err error) error {
 	case corrupt && remote.IsURL(path):
 		skippable = true
 	case missing != nil || corrupt && !skippable:
-		skippable = true
+		skippable = !errors.Is(err, reader.ErrTruncated)
 		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", path)}
 	}
 	if skippable && s.canSkip {

@@ -18,14 +18,13 @@ import (
 // source is the logs that a command has opened for reading.
 type source struct {
 	*query.Source
-	path       string          // names the source in messages
-	names      []string        // of each LOG
-	opened     []*query.Source // each LOG, and then any temporary copy
-	pipes      []*pipeInput
-	inputs     []query.Input
-	canSkip    bool // the command has --on-bad, and it is not set to skip
-	incomplete int  // the result of checkIndexEnd
-	counting   []*ui.Counting
+	path     string          // names the source in messages
+	names    []string        // of each LOG
+	opened   []*query.Source // each LOG, and then any temporary copy
+	pipes    []*pipeInput
+	inputs   []query.Input
+	canSkip  bool // the command has --on-bad, and it is not set to skip
+	counting []*ui.Counting
 }
 
 // open opens the log, topic or stream at path, or its partition id if that is not nil.
@@ -84,7 +83,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 	}
 	for _, in := range s.inputs {
 		if !s.opened[in.Source].Streamed() {
-			s.incomplete = max(s.incomplete, a.checkIndexEnd(in.Log))
+			a.warnOfUnindexed(in.Log)
 		}
 	}
 	return s, nil
@@ -147,12 +146,6 @@ func (s *source) finish(err error) error {
 			counting.Hint()
 		}
 	}
-	if s.incomplete != exitOK && exitCode(err) <= exitMissing {
-		if quiet(err) {
-			err = nil
-		}
-		return &codeError{s.incomplete, err}
-	}
 	return err
 }
 
@@ -169,36 +162,19 @@ func (s *source) size() (n int64) {
 	return n
 }
 
-// checkIndexEnd reports a partition whose index and records end at different
-// positions. It returns the exit code for a command that otherwise succeeds, which is
-// not exitOK if the output may lack records.
-func (a *app) checkIndexEnd(log *reader.Log) (code int) {
-	path := log.Path()
+// warnOfUnindexed reports the lines that a crashed writer left after the end of the index.
+// They are not records yet. A read reports any damage or I/O error that affects it.
+func (a *app) warnOfUnindexed(log *reader.Log) {
 	lines, size, err := log.Behind()
-	unindexed := false
-	if err == nil && lines > 0 {
-		unindexed, err = log.Unindexed()
+	if _, system := errors.AsType[*fs.PathError](err); system && !errors.Is(err, fs.ErrNotExist) {
+		a.report("%s: cannot check that the index covers all records: %v", log.Path(), err)
 	}
-	ahead, aheadErr := log.Ahead()
-	// Damage and missing files are reported by the read that reaches them.
-	for _, err := range []error{err, aheadErr} {
-		if _, system := errors.AsType[*fs.PathError](err); system && !errors.Is(err, fs.ErrNotExist) {
-			a.report("%s: cannot check that the index covers all records: %v", path, err)
-			return exitUsage
-		}
+	if err != nil || lines == 0 || log.CheckEnd() != nil {
+		return
 	}
 	extra := fmt.Sprintf("%s (%s)", ui.Count(lines, "line"), ui.Count(size, "byte"))
 	if size >= reader.BehindLimit {
 		extra = "at least " + extra
 	}
-	if unindexed {
-		code = exitIndex
-		a.report("%s: the index is incomplete: not showing %s after its end; the next append or 'jlq repair %s' rebuilds it", path, extra, path)
-	} else if lines > 0 && ahead == 0 {
-		a.report("%s: not showing %s after the end of the index; the next append indexes the valid lines", path, extra)
-	}
-	if ahead > 0 {
-		a.report("%s: not counting %s that the index lists but the file lacks; run 'jlq repair %s' to preview a repair", path, ui.Records(ahead), path)
-	}
-	return code
+	a.report("%s: not showing %s after the end of the index; the next append indexes the valid lines", log.Path(), extra)
 }

@@ -32,7 +32,8 @@ func TestShortIndexWithReadError(t *testing.T) {
 	})})
 	require.NoError(t, err)
 	var stderr bytes.Buffer
-	require.Equal(t, exitUsage, newApp(nil, io.Discard, &stderr).checkIndexEnd(log))
+	newApp(nil, io.Discard, &stderr).warnOfUnindexed(log)
+	require.Equal(t, exitIndex, exitCode(log.CheckEnd()))
 	require.Contains(t, stderr.String(), "cannot check that the index covers all records")
 	require.NoError(t, log.Close())
 }

@@ -130,6 +130,9 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 		s.add(err)
 		s.Ahead, err = log.Ahead()
 		s.add(err)
+		if err := log.CheckEnd(); errors.Is(err, reader.ErrTruncated) {
+			s.add(err)
+		}
 	} else if info.HasIndex {
 		s.Behind = next - min(next, seg.Count)
 	}

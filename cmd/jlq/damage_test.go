@@ -1,0 +1,351 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/server"
+	"example.com/jlq/topic"
+)
+
+// The damaged partition has three segments of 300 records. In a topic it is partition 1,
+// and the timestamps of partition 0 lie between its own.
+const (
+	segmentRecords = 300
+	firstSegment   = 0
+	middleSegment  = segmentRecords
+	activeSegment  = 2 * segmentRecords
+	damageEpoch    = 1767225600
+)
+
+func damageRecord(n int, id string) string {
+	return fmt.Sprintf(`{"ts":%d,"id":"%s%03d","amount":%d}`+"\n", damageEpoch+2*n+strings.Index("qr", id), id, n, 1+n%3)
+}
+
+var damageRecordBytes = len(damageRecord(0, "r"))
+
+// damageCase is one kind of damage to a partition.
+type damageCase struct {
+	name  string
+	apply func(t *testing.T, dir string)
+	codes []int // the exit codes that report it; 4 and 5 if nil
+
+	compressed bool // the sealed segments are compressed first
+	early      bool // the first records are affected, or the log has no bounds
+	topicOnly  bool
+
+	// unseen is damage that keeps every line boundary. Only checksums and parsing reveal it.
+	unseen bool
+}
+
+func segmentFile(dir string, base int, ext string) string {
+	return filepath.Join(dir, fmt.Sprintf("%020d%s", base, ext))
+}
+
+func damageCases() (cases []damageCase) {
+	type change = func(t *testing.T, dir string)
+	truncate := func(base int, ext string, size int) change {
+		return func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segmentFile(dir, base, ext), int64(size))) }
+	}
+	remove := func(base int, exts ...string) change {
+		return func(t *testing.T, dir string) {
+			for _, ext := range exts {
+				require.NoError(t, os.RemoveAll(segmentFile(dir, base, ext)))
+			}
+		}
+	}
+	// A negative position counts from the end of the file.
+	overwrite := func(base int, ext string, position int, text string) change {
+		return func(t *testing.T, dir string) {
+			data, err := os.ReadFile(segmentFile(dir, base, ext))
+			require.NoError(t, err)
+			copy(data[(position+len(data))%len(data):], text)
+			require.NoError(t, os.WriteFile(segmentFile(dir, base, ext), data, 0o600))
+		}
+	}
+	both := func(a, b change) change { return func(t *testing.T, dir string) { a(t, dir); b(t, dir) } }
+
+	half, halfIndex, missing := segmentRecords/2*damageRecordBytes, (segmentRecords/2+1)*8, []int{exitUsage}
+	for name, base := range map[string]int{"sealed": middleSegment, "active": activeSegment} {
+		add := func(what string, apply change) {
+			cases = append(cases, damageCase{name: name + " " + what, apply: apply})
+		}
+		add("records cut in a line", truncate(base, ".jsonl", half+7))
+		add("records cut between lines", truncate(base, ".jsonl", half))
+		add("records emptied", truncate(base, ".jsonl", 0))
+		add("records and index cut", both(truncate(base, ".jsonl", half), truncate(base, ".index", halfIndex)))
+		if base == middleSegment {
+			cases[len(cases)-1].codes = missing // it looks as if the next segment were missing
+		}
+		add("records and index cut unevenly", both(truncate(base, ".jsonl", half/2), truncate(base, ".index", halfIndex)))
+		add("records and index emptied", both(truncate(base, ".jsonl", 0), truncate(base, ".index", 0)))
+		add("index cut", truncate(base, ".index", halfIndex+3))
+		add("index missing", remove(base, ".index"))
+		add("index ends in zeros", overwrite(base, ".index", halfIndex, strings.Repeat("\x00", halfIndex)))
+		add("hole", overwrite(base, ".jsonl", half-512, strings.Repeat("\x00", 1024)))
+		add("ends in a hole", overwrite(base, ".jsonl", half, strings.Repeat("\x00", half)))
+		cases = append(cases,
+			damageCase{name: name + " garbage", apply: overwrite(base, ".jsonl", half+16, "XXXXX"), unseen: true},
+			damageCase{name: name + " changed value", apply: overwrite(base, ".jsonl", half+damageRecordBytes-3, "9"), unseen: true})
+	}
+	all := []string{".jsonl", ".index", ".crc", ".search"}
+	cases = append(cases,
+		damageCase{name: "first segment missing", apply: remove(firstSegment, all...), codes: missing, early: true},
+		damageCase{name: "middle segment missing", apply: remove(middleSegment, all...), codes: missing},
+		damageCase{name: "middle records missing", apply: remove(middleSegment, ".jsonl"), codes: missing},
+		damageCase{name: "last segment missing", apply: remove(activeSegment, all...), codes: missing, early: true},
+		damageCase{name: "last records missing", apply: remove(activeSegment, ".jsonl"), codes: missing, early: true},
+		damageCase{name: "bad frame", apply: overwrite(middleSegment, ".jsonl.zst", 200, "XXXXX"), compressed: true},
+		damageCase{name: "bad seek table", apply: overwrite(middleSegment, ".jsonl.zst", -6, "XXXXX"), compressed: true},
+		damageCase{name: "partition missing", apply: func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(dir)) },
+			codes: []int{exitUsage, http.StatusNotFound}, early: true, topicOnly: true})
+	slices.SortFunc(cases, func(a, b damageCase) int { return strings.Compare(a.name, b.name) })
+	return cases
+}
+
+// damageReads lists commands and HTTP requests. In each, LOG is the log, OUT a new directory, #N
+// the record N of the damaged partition, and TN that record's time. These prefixes mark it:
+//
+//	!  it needs only the first records, so it must succeed if they are intact
+//	=  it parses and checksums the records that it reads
+//	~  its output describes the files, so only the verdict is compared
+var damageReads = []string{
+	"cat LOG", "cat -r LOG", "cat LOG --order partition", "cat LOG --offsets", "cat LOG -F log", "cat LOG -F csv",
+	"cat LOG --step 20", "cat LOG --step 3", "cat LOG --jq .id", "cat LOG --on-bad skip", "cat -r LOG --on-bad skip",
+	"cat LOG -o #700:", "cat LOG -o #800:850", "cat LOG -o #-10", "cat LOG -o #-10 -n 2", "cat LOG -o #5:-5", "!cat LOG -o #10:20",
+	"cat LOG --since T100", "cat LOG --since T455", "cat LOG --since T755", "cat LOG --since T850", "cat LOG --until T455", "cat LOG --until T850",
+	"cat LOG --since T452 --until T458", "cat LOG --since T850 --scan", "cat -r LOG --since T850", "cat LOG -o @T455", "cat LOG -o @T850",
+	"cat LOG --since T455 --on-bad skip", "cat LOG --since T850 --on-bad skip", "cat LOG -o @T455 --on-bad skip", "cat LOG -o @T850 --on-bad skip",
+	"cat LOG INTACT", "cat INTACT LOG --order time", "!cat INTACT LOG -n 5",
+	"!head LOG", "head -n 880 LOG", "!head LOG --where .amount==2",
+	"tail LOG", "tail -n 500 LOG", "tail LOG --where .amount==2", "tail LOG --on-bad skip", "tail LOG INTACT", "tail LOG --since T100",
+	"!get LOG #5", "get LOG #450", "get LOG #750", "get LOG #899", "get LOG #-1", "get LOG #740:760", "get LOG #749 -C 2", "get LOG @T850",
+	"=filter LOG .amount>0", "=filter LOG .amount>0 --on-bad fail", "=filter LOG .amount>0 --on-bad skip", "filter -r LOG .amount>0",
+	`filter LOG .id=="r450"`, `filter LOG .id=="r890"`, "=filter LOG .amount==2 -C 1", "!filter LOG .amount==2 -n 3",
+	"grep -w r450 LOG", "grep -w r890 LOG", "grep -c amount LOG", "grep -q r890 LOG", "grep -l r890 LOG", "grep -L r890 LOG", "grep -n -C 1 r890 LOG",
+	"grep r890 LOG --on-bad skip", "!grep -m 1 r005 LOG",
+	"count LOG", "count LOG --next", "count LOG -o #700:", "count LOG --since T455", "count LOG --since T850", "count LOG --until T455",
+	"=count LOG --where .amount>0", "=count LOG --where .amount>0 --on-bad skip", "=count LOG --by amount", "=count LOG --every 10m",
+	"=count LOG --stats amount", "count LOG INTACT",
+	"sample LOG -n 5 --seed 1", "sample LOG -n 400 --seed 1", "sample LOG -n 5 --seed 1 --shuffle", "sample LOG -p 0.1 --seed 1",
+	"sample LOG -n 5 --seed 1 --where .amount==2",
+	"seek LOG @T455", "seek LOG @T850", "seek LOG @T100:T850", "seek --check LOG",
+	"view --print LOG", "view --print LOG #890", "view --print LOG @T850",
+	"stat LOG --json", "~verify LOG",
+	"consume LOG -g g", "consume LOG -g g --where .amount==2",
+	"mirror LOG OUT",
+
+	"GET /records", "GET /records?reverse=true", "GET /records?since=T850", "GET /records?offset=#800:", "GET /records?on_bad=skip",
+	"=GET /records?where=.amount>0", "GET /records?grep=r890", "!GET /records?limit=5",
+	"GET /page?limit=10000", "GET /page?reverse=true", "GET /page?cursor=@T850", "GET /page?offset=#800:", "!GET /page?limit=5",
+	"GET /count", "GET /count?since=T850", "=GET /count?where=.amount>0", "=GET /count?by=amount", "GET /count?by=amount&sample=0.5", "GET /fields",
+}
+
+// damageResult is the outcome of a read. The code of an HTTP request is 0 or its status.
+type damageResult struct {
+	code           int
+	output, report string
+}
+
+// readDamaged runs one of damageReads on the log in dir.
+func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r damageResult) {
+	log, id := filepath.Join(dir, "log"), ""
+	if topic.IsTopic(log, nil) {
+		id = "log-1@"
+	}
+	replace := []string{"LOG", log, "INTACT", filepath.Join(intact, "log"), "OUT", filepath.Join(dir, "out"), "#", id}
+	for _, n := range []int{100, 452, 455, 458, 755, 850} {
+		replace = append(replace, fmt.Sprint("T", n), time.Unix(int64(damageEpoch+2*n), 0).UTC().Format(time.RFC3339))
+	}
+	args, replacer := strings.Fields(strings.TrimLeft(read, "!=~")), strings.NewReplacer(replace...)
+	for i := range args {
+		args[i] = replacer.Replace(args[i])
+	}
+	var stdout, stderr bytes.Buffer
+	switch args[0] {
+	case "GET":
+		return requestDamaged(t, web, args[1])
+	case "consume":
+		args[3] = fmt.Sprint("g", len(read)) // a new group for each read
+	}
+	r.code = run(args, strings.NewReader(""), &stdout, &stderr)
+	switch {
+	case args[0] == "mirror" && r.code == exitOK:
+		require.Zero(t, run([]string{"cat", args[2]}, strings.NewReader(""), &stdout, io.Discard))
+	case args[0] == "consume":
+		lines := slices.Sorted(strings.Lines(stdout.String())) // partitions take turns
+		stdout = *bytes.NewBufferString(strings.Join(lines, ""))
+	case args[0] == "stat":
+		_, rest, _ := strings.Cut(stdout.String(), `"records":`)
+		count, _, _ := strings.Cut(rest, ",")
+		stdout = *bytes.NewBufferString(count)
+	case read[0] == '~':
+		stdout.Reset()
+	}
+	r.output, r.report = strings.NewReplacer(dir, "", intact, "").Replace(stdout.String()), stderr.String()
+	return r
+}
+
+func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult) {
+	w := httptest.NewRecorder()
+	defer func() {
+		// The server breaks the connection if a reply fails after it has begun.
+		if cause := recover(); cause != nil {
+			require.Equal(t, http.ErrAbortHandler, cause)
+			r.code = http.StatusInternalServerError
+		}
+	}()
+	req := httptest.NewRequestWithContext(context.Background(), http.MethodGet, "http://localhost/v1/logs/log"+path, nil)
+	req.Header.Set("Authorization", "Bearer "+damageToken)
+	web.ServeHTTP(w, req)
+	r.output, r.report = w.Body.String(), w.Header().Get("Jlq-Warning")
+	if _, warnings, found := strings.Cut(r.output, `"warnings":`); found {
+		r.report = warnings
+	}
+	if w.Code != http.StatusOK {
+		r.code, r.report = w.Code, r.output
+	}
+	return r
+}
+
+const damageToken = "damage-token-0123456789"
+
+// buildDamageLog creates dir/log.
+func buildDamageLog(t *testing.T, dir string, isTopic, compressed, searchIndex bool) {
+	log := filepath.Join(dir, "log")
+	parts := map[string]string{log: "r"}
+	if isTopic {
+		require.NoError(t, topic.Create(log, 2, nil))
+		parts = map[string]string{topic.PartitionPath(log, 0): "q", topic.PartitionPath(log, 1): "r"}
+	}
+	for path, id := range parts {
+		p, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS, SegmentBytes: int64(segmentRecords * damageRecordBytes)})
+		require.NoError(t, err)
+		for n := range 3 * segmentRecords {
+			_, err := p.Append([]byte(strings.TrimSpace(damageRecord(n, id))))
+			require.NoError(t, err)
+		}
+		require.NoError(t, p.Close())
+		require.FileExists(t, segmentFile(path, activeSegment, ".jsonl"))
+	}
+	if compressed {
+		require.Zero(t, run([]string{"compress", log}, nil, io.Discard, io.Discard))
+	}
+	if searchIndex {
+		require.Zero(t, run([]string{"index", "--search", log}, nil, io.Discard, io.Discard))
+	}
+}
+
+// readAllDamaged runs reads on the log in dir.
+func readAllDamaged(t *testing.T, reads []string, dir, intact string) map[string]damageResult {
+	web, err := server.New(dir, &server.Options{Token: damageToken})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, web.Close()) }()
+	results := map[string]damageResult{}
+	for _, read := range reads {
+		results[read] = readDamaged(t, read, dir, intact, web)
+	}
+	return results
+}
+
+// TestDamage runs every kind of read against every kind of damage. Each read must give the
+// result of the undamaged log, or report the damage.
+func TestDamage(t *testing.T) {
+	t.Parallel()
+	for _, shape := range []struct {
+		name                 string
+		isTopic, searchIndex bool
+	}{{"partition", false, false}, {"topic", true, false}, {"indexed partition", false, true}, {"indexed topic", true, true}} {
+		t.Run(shape.name, func(t *testing.T) {
+			t.Parallel()
+			reads := damageReads
+			if shape.searchIndex { // other reads do not use it
+				searches := regexp.MustCompile(`filter|grep|where|since|until`)
+				reads = slices.DeleteFunc(slices.Clone(reads), func(read string) bool { return !searches.MatchString(read) })
+			}
+			intact := t.TempDir()
+			buildDamageLog(t, intact, shape.isTopic, false, shape.searchIndex)
+			wants := readAllDamaged(t, reads, intact, intact)
+			for read, want := range wants {
+				ambiguous := shape.isTopic && strings.HasPrefix(read, "get LOG @")
+				if want.code != exitOK && !ambiguous && !strings.Contains(read, "-L") {
+					t.Errorf("%s fails on the intact log: %s", read, want.report)
+				}
+			}
+			for _, c := range testplan.Sample(t, damageCases(), 3) {
+				if c.topicOnly && !shape.isTopic {
+					continue
+				}
+				t.Run(c.name, func(t *testing.T) {
+					dir := t.TempDir()
+					buildDamageLog(t, dir, shape.isTopic, c.compressed, shape.searchIndex)
+					part := filepath.Join(dir, "log")
+					if shape.isTopic {
+						part = topic.PartitionPath(part, 1)
+					}
+					c.apply(t, part)
+					results := readAllDamaged(t, reads, dir, intact)
+					for _, read := range reads {
+						if problem := c.judge(read, results[read], wants[read]); problem != "" {
+							got := results[read]
+							t.Errorf("%s: %s: code %d, %d bytes instead of %d: %.300q", read, problem, got.code, len(got.output), len(wants[read].output), got.report)
+						}
+					}
+				})
+			}
+		})
+	}
+}
+
+// judge returns what is wrong with the result of a read, or "".
+func (c damageCase) judge(read string, got, want damageResult) string {
+	reported := slices.Contains(append([]int{exitInvalid, exitIndex, http.StatusInternalServerError, http.StatusUnprocessableEntity}, c.codes...), got.code)
+	skipped := strings.Contains(read, "skip") && got.code <= exitMissing && strings.Contains(got.report, "skip")
+	switch {
+	case strings.Contains(read, "verify") && !reported:
+		return "verify finds no damage"
+	case c.unseen && read[0] == '=' && !reported && !strings.Contains(got.report, "checksum mismatch"):
+		return "no warning of the checksum mismatch"
+	case c.unseen, got.code == want.code && got.output == want.output:
+		return ""
+	case read[0] == '!' && !c.early:
+		return "the read does not depend on the damage"
+	case !reported && !skipped:
+		return "wrong result"
+	}
+	return ""
+}
+
+// A plain file belongs to another program, which may truncate it, as logrotate does. Its
+// remaining lines are therefore its records, but a read says that the index is stale.
+func TestTruncatedPlainFile(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	kept := damageRecord(0, "r") + damageRecord(1, "r")
+	require.NoError(t, os.WriteFile(path, []byte(kept+damageRecord(2, "r")), 0o600))
+	require.Zero(t, run([]string{"index", path}, nil, io.Discard, io.Discard))
+	require.NoError(t, os.Truncate(path, int64(len(kept))))
+	for read, want := range map[string]string{
+		"cat": kept, "tail": kept, "count": "2\n", "cat --where .amount>0": kept, "cat --since 2026-01-01T00:00:00Z": kept, "grep amount": kept,
+	} {
+		var stdout, stderr bytes.Buffer
+		require.Zero(t, run(append(strings.Fields(read), path), nil, &stdout, &stderr), read)
+		require.Equal(t, want, stdout.String(), read)
+		require.Contains(t, stderr.String(), "index does not match the file", read)
+	}
+}

@@ -1,0 +1,107 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/idle"
+	"example.com/jlq/internal/segment"
+)
+
+// lastError returns the error that ends a sequence, or nil.
+func lastError[T any](seq iter.Seq2[T, error]) error {
+	for _, err := range seq {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestLostEnd(t *testing.T) {
+	var lines []string
+	for n := range 100 {
+		lines = append(lines, fmt.Sprintf(`{"ts":%d}`, 1767225600+n))
+	}
+	at := func(n int64) time.Time { return time.Unix(1767225600+n, 0) }
+	kept := int64(len(text(lines[:60]...)))
+	for _, c := range []struct {
+		name           string
+		records, index bool // the files that are cut after 60 records
+		lost           uint64
+	}{{"records", true, false, 40}, {"index", false, true, 0}, {"both", true, true, 0}} {
+		t.Run(c.name, func(t *testing.T) {
+			d := osDisk(t)
+			d.pair(t, 0, text(lines...))
+			d.write(t, segment.MetaName, fmt.Appendf(nil, `{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":%d}}`, len(text(lines...))))
+			before := d.open(t, "", Options{})
+			require.NoError(t, before.CheckEnd())
+			if c.records {
+				d.cut(t, recordsName, kept)
+			}
+			if c.index {
+				d.cut(t, indexName, 8*61)
+			}
+			ctx := t.Context()
+			for _, log := range []*Log{before, d.open(t, "", Options{})} {
+				e := requireCorrupt(t, log.CheckEnd(), segment.ErrIndexMismatch, 60)
+				require.Equal(t, c.lost, e.Records)
+				require.Equal(t, c.lost == 0, errors.Is(e, ErrTruncated))
+
+				failed := map[string]error{
+					"Records":  lastError(log.Records(0)),
+					"Range":    lastError(log.Range(80, 90)),
+					"Blocks":   lastError(log.Blocks(0, 61)),
+					"Backward": lastError(log.Backward(UnknownOffset)),
+					"Tail":     lastError(log.Tail(5).Records()),
+					"Pieces":   nil,
+				}
+				for piece := range log.Pieces(ctx, 0, UnknownOffset) {
+					failed["Pieces"] = errors.Join(failed["Pieces"], lastError(piece))
+				}
+				_, failed["Get"] = log.Get(80)
+				_, failed["Next"] = log.Reader(60).Next()
+				_, failed["WriteTo"] = log.Reader(0).WriteTo(io.Discard)
+				_, failed["OffsetAt"] = log.OffsetAt(ctx, at(80), "")
+				_, failed["Between"] = log.Between(ctx, &TimeRange{Since: at(10)})
+				_, failed["CheckOrder"] = log.CheckOrder(ctx, "", nil)
+				for name, err := range failed {
+					require.ErrorIs(t, err, segment.ErrIndexMismatch, name)
+				}
+
+				require.Len(t, collect(t, log.Range(0, 60)), 60)
+				require.Len(t, collect(t, log.Backward(60)), 60)
+				spans, err := log.Between(ctx, &TimeRange{Since: at(10), Until: at(20)})
+				require.NoError(t, err)
+				require.Equal(t, []Span{{10, 20}}, spans)
+			}
+		})
+	}
+}
+
+// A follower waits at damage in case an editor is saving. An idle timeout during that wait
+// must not hide the damage.
+func TestIdleAtDamage(t *testing.T) {
+	lines := numbered(0, 10)
+	d := osDisk(t)
+	d.pair(t, 0, text(lines...))
+	d.cut(t, recordsName, int64(len(text(lines[:5]...))))
+	log := d.open(t, "", Options{})
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeoutCause(t.Context(), time.Second, idle.ErrTimeout)
+		defer stop()
+		r := log.Reader(5)
+		r.ctx, r.retries = ctx, saveRetries
+		_, err := r.Next()
+		requireCorrupt(t, err, segment.ErrIndexMismatch, 5)
+		require.Error(t, ctx.Err())
+	})
+}
