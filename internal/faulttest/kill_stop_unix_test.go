@@ -131,7 +131,7 @@ func TestLockHolderKilled(t *testing.T) {
 func TestInterrupted(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		logs(t, func(t *testing.T, path string) {
-			a := startAppend(t, path, "--sync", "os")
+			a := startAppend(t, path, "--sync", "os", "--drain", "10ms")
 			require.NoError(t, a.cmd.Process.Signal(sig))
 			require.False(t, a.s.await(a.acks), "its input is open still, and it ends")
 			code, stderr := a.end()
