@@ -23,17 +23,24 @@ import (
 // far below the default max_payload.
 const partHashes = 2048
 
+// frontierName is the file on a cluster that holds the frontier of the checkpoint's tree.
+// It is a cache: without it, the records are hashed again.
+const frontierName = "audit.frontier"
+
 // checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
 func (l *link) checkpoint(path string) (*merkle.Checkpoint, error) {
-	if path == l.from && l.source.Place().Bare {
-		return nil, nil
+	if !remote.IsURL(path) {
+		if info, err := l.fs.Stat(path); err == nil && !info.Mode.IsDir() {
+			return nil, nil
+		}
 	}
 	c, err := merkle.ReadCheckpoint(l.fs, path)
 	return c, ignore(err, merkle.ErrNotAudit)
 }
 
 // sourceCheckpoint returns the checkpoint and the history of the source, and checks that
-// they continue those of the destination. It returns nil if there is nothing to copy.
+// they continue those of the destination. It returns nil if the destination has that
+// checkpoint and its records, or if neither is an audit log.
 func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err error) {
 	old := l.signed
 	switch c, err = l.checkpoint(l.from); {
@@ -41,7 +48,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 		return nil, nil, err
 	case c == nil:
 		return nil, nil, diverged(l.from, l.to, "it is an audit log, but the source is not")
-	case old != nil && bytes.Equal(c.Note, old.Note):
+	case old != nil && bytes.Equal(c.Note, old.Note) && l.next >= c.Next():
 		return nil, nil, nil
 	}
 	if history, err = merkle.HistoryText(l.fs, l.from, c); err != nil || old == nil {
@@ -60,19 +67,13 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 	return c, history, err
 }
 
-// copyCheckpoint stores c, after the records that it covers.
-func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) (err error) {
-	switch {
-	case c.Next() > l.next:
-		return fmt.Errorf("%s: %w: the signed records from offset %d on are missing; run 'jlq verify' on it", l.from, merkle.ErrMismatch, l.next)
-	case l.partitions > 0 && c.Member.Partitions > l.partitions:
-		// Usually partitions were just added. Then copyTopic updates topic.json and starts again.
-		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
-	case l.local != nil:
+// copyCheckpoint stores c, after the records that it covers. tree is their tree.
+func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
+	if l.local != nil {
 		if err = l.local.CopyCheckpoint(ctx, c, history); errors.Is(err, merkle.ErrMismatch) {
 			err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
 		}
-	default:
+	} else {
 		if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
 			err = remote.Update(remote.Join(l.to, segment.HistoryName), func(old []byte) ([]byte, error) {
 				if bytes.HasPrefix(old, history) {
@@ -89,9 +90,12 @@ func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history
 				return c.Note, nil
 			})
 		}
+		if err == nil && c.Size > 0 {
+			err = remote.Update(remote.Join(l.to, frontierName), func([]byte) ([]byte, error) { return tree.Bytes(), nil })
+		}
 	}
 	if err == nil {
-		l.signed = c
+		l.signed, l.frontier = c, tree
 	}
 	return err
 }
@@ -121,7 +125,9 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 			first = end - end%merkle.TileWidth // the level above stands in for the full tiles
 		}
 		// Files are stored whole and in order, so the last hash shows that a level is complete.
-		if first == end || l.next > l.start && stored(level, end-1, buf[:tlog.HashSize]) == nil {
+		// Until a checkpoint confirms them, they are copied again if the source still has them.
+		last := buf[:tlog.HashSize]
+		if first == end || l.next > l.start && stored(level, end-1, last) == nil && (l.signed != nil || source(level, end-1, last) != nil) {
 			continue
 		}
 		parts := func(put func(index int64, hashes []byte) error) error {
@@ -170,9 +176,9 @@ func partName(c *merkle.Checkpoint, level int, index int64) (name string, positi
 	return fmt.Sprintf("%s%d.%d", segment.TilesPrefix, level, index/partHashes), index % partHashes * tlog.HashSize
 }
 
-// hashes returns a function like [merkle.Tree.Read] for the log at path. On a cluster, one
-// call must stay within one file.
-func (l *link) hashes(path string, c *merkle.Checkpoint) (func(level int, index int64, dst []byte) error, error) {
+// hashes returns the stored hashes of the log at path. On a cluster, one read must stay
+// within one file.
+func (l *link) hashes(path string, c *merkle.Checkpoint) (merkle.HashSource, error) {
 	if !remote.IsURL(path) {
 		tree, err := merkle.OpenTree(l.fs, path, c)
 		return tree.Read, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/natstest"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -36,6 +38,7 @@ func TestCluster(t *testing.T) {
 		mustCopy(t, first, second)
 		mustCopy(t, second, to)
 		requireSigned(t, from, to, opts.SigningKey)
+		requireVerdict(t, first, to, Identical)
 
 		up, down := follow(t, from, first, Options{}), follow(t, first, to, Options{})
 		_, err = topic.AddPartitions(from, 1, &topic.Options{Partition: *opts})
@@ -52,6 +55,58 @@ func TestCluster(t *testing.T) {
 		requireSame(t, nil, from, to)
 		requireSigned(t, from, to, opts.SigningKey)
 		add(t, topic.PartitionPath(to, 0), opts, 1, 0)
+	})
+
+	t.Run("tampered source", func(t *testing.T) { testTampered(t, c.Path("tampered")) })
+
+	t.Run("tampered stream", func(t *testing.T) {
+		from, restored := paths(t)
+		add(t, from, &partition.Options{SigningKey: newKey(t)}, 2, 0)
+		polluted := c.Path("polluted")
+		log, err := remote.OpenOrCreate(polluted, 0)
+		require.NoError(t, err)
+		_, _, err = log.Append(nil, [][]byte{[]byte(`{"x":0}`), []byte(`{"n":1}`)})
+		require.NoError(t, err)
+		for _, name := range []string{segment.HistoryName, segment.CheckpointName} {
+			require.NoError(t, remote.Update(remote.Join(polluted, name), func([]byte) ([]byte, error) { return os.ReadFile(filepath.Join(from, name)) }))
+		}
+		for _, to := range []string{restored, c.Path("clean")} {
+			_, err = Copy(t.Context(), polluted, to, nil)
+			require.ErrorIs(t, err, audit.ErrMismatch)
+			requireClean(t, to, 0)
+		}
+		requireVerdict(t, from, polluted, Different, "record 0: not the same", "records 0 to 1: the signed root does not match")
+	})
+
+	t.Run("frontier", func(t *testing.T) {
+		from, _ := paths(t)
+		opts := &partition.Options{SigningKey: newKey(t)}
+		add(t, from, opts, 300, 300)
+		add(t, from, opts, 500, 0)
+		first, second := c.Path("frontier1"), c.Path("frontier2")
+		// update adds a record, and returns the bytes that the second mirror hashed.
+		update := func() (hashed int64) {
+			add(t, from, opts, 1, 0)
+			mustCopy(t, from, first)
+			_, err := Copy(t.Context(), first, second, &Options{Checking: func(done, _ int64) { hashed = max(hashed, done) }})
+			require.NoError(t, err)
+			requireVerdict(t, first, second, Identical)
+			return hashed
+		}
+		require.EqualValues(t, 5010, update())
+		require.EqualValues(t, 10, update())
+		require.NoError(t, remote.Update(remote.Join(second, frontierName), func(old []byte) ([]byte, error) { return flip(0)(bytes.Clone(old)), nil }))
+		require.EqualValues(t, 5020, update())
+		require.EqualValues(t, 10, update())
+	})
+
+	t.Run("check creates nothing", func(t *testing.T) {
+		from, _ := paths(t)
+		add(t, from, nil, 1, 0)
+		_, err := Check(t.Context(), from, c.Path("absent"), nil)
+		require.ErrorIs(t, err, fs.ErrNotExist)
+		_, err = remote.Open(c.Path("absent"))
+		require.ErrorIs(t, err, fs.ErrNotExist)
 	})
 
 	t.Run("interrupted topic", func(t *testing.T) {
@@ -113,7 +168,7 @@ func TestCluster(t *testing.T) {
 
 		log, err := remote.Open(c.Path("bytes"))
 		require.NoError(t, err)
-		_, err = log.Append(nil, [][]byte{[]byte("{\n}")})
+		_, _, err = log.Append(nil, [][]byte{[]byte("{\n}")})
 		require.NoError(t, err)
 		r, err = Copy(t.Context(), c.Path("bytes"), restored, nil)
 		require.ErrorIs(t, err, jsonl.ErrNewline)
@@ -126,7 +181,7 @@ func TestCluster(t *testing.T) {
 		to := c.Path("diverged")
 		_, err := Copy(t.Context(), from, to, &Options{batch: 5, Progress: func(Result) {
 			if log, err := remote.Open(to); err == nil {
-				_, _ = log.Append(nil, [][]byte{[]byte("{}")})
+				_, _, _ = log.Append(nil, [][]byte{[]byte("{}")})
 			}
 		}})
 		requireDiverged(t, err, "another writer appended to it at offset 5")

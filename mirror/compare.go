@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
@@ -56,7 +57,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		}
 		for i := range want {
 			if got[i] != want[i] {
-				return l.differs(first + uint64(i))
+				return l.differs(ctx, first+uint64(i))
 			}
 		}
 		if l.last = nil; len(got) > 0 && until == l.next {
@@ -92,7 +93,21 @@ func changed(log *reader.Log, offset uint64) error {
 	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.Path(), offset)
 }
 
-func (l *link) differs(offset uint64) error {
+// differs returns the error for a record that is not the same in both logs. If one of them
+// fails its checksum there, it is damaged, and restoring it is enough.
+func (l *link) differs(ctx context.Context, offset uint64) error {
+	for _, path := range []string{l.from, l.to} {
+		log, err := l.read(path, false)
+		if err != nil {
+			return err
+		}
+		defer log.Close() // it was only read
+		for c := range l.scan(ctx, log, offset, offset+1) {
+			if isDamage(c.err) {
+				return l.damaged(log, c.err)
+			}
+		}
+	}
 	return diverged(l.from, l.to, "the records at offset %d differ", offset)
 }
 
@@ -110,6 +125,9 @@ func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 	}
 	if l.next <= end {
 		return start, end, nil
+	}
+	if err := l.source.CheckEnd(); err != nil {
+		return 0, 0, l.damaged(l.source, err)
 	}
 	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
 	if l.source.Place().Bare {
@@ -138,7 +156,43 @@ func (l *link) compareLast(ctx context.Context) error {
 		return nil
 	}
 	if err == nil && !bytes.Equal(sums[0][:], l.last) {
-		return l.differs(l.next - 1)
+		return l.differs(ctx, l.next-1)
 	}
 	return err
+}
+
+// inStep scans the records [from, end) of the source and of dest, and yields chunks that
+// have the same range.
+func (l *link) inStep(ctx context.Context, dest *reader.Log, from, end uint64) iter.Seq2[chunk, chunk] {
+	return func(yield func(source, dest chunk) bool) {
+		pull, stop := iter.Pull(l.scan(ctx, dest, from, end))
+		defer stop()
+		var b chunk
+		for a := range l.scan(ctx, l.source, from, end) {
+			for a.first < a.next {
+				if b.first == b.next {
+					b, _ = pull() // both scans cover the whole range
+				}
+				first, next := a.first, min(a.next, b.next)
+				if !yield(chunk{first, next, a.cut(next), a.err}, chunk{first, next, b.cut(next), b.err}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// differences yields the offset of each record that differs between two chunks of the same
+// range. It yields nothing if one of them is unreadable.
+func differences(a, b chunk) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		if a.lines == nil || b.lines == nil || bytes.Equal(a.lines, b.lines) {
+			return
+		}
+		for offset := a.first; offset < a.next; offset++ {
+			if !bytes.Equal(bytes.TrimSuffix(a.cut(offset+1), newline), bytes.TrimSuffix(b.cut(offset+1), newline)) && !yield(offset) {
+				return
+			}
+		}
+	}
 }

@@ -3,11 +3,19 @@
 //	result, err := mirror.Copy(ctx, "orders", "/backup/orders", &mirror.Options{Follow: true})
 //
 // The source is a partition, a plain file or a topic. The destination is a partition or a
-// topic. Either may be on a cluster; see [example.com/jlq/cluster.Connect].
+// topic. Either may be on a cluster; see [example.com/jlq/cluster.Connect]. [Check] compares
+// a copy with its source.
+//
+// # Checksums
+//
+// The destination computes its own checksums, which would hide damage that it was given. So
+// [Copy] reads each checksum block of the source whole, and stores records from the buffer
+// that it checked. Records without a checksum are copied unchecked. Those are the records of
+// a plain file or a cluster, and the latest ones of a running writer.
 //
 // # Divergence
 //
-// The destination's next offset is the only record of progress. Before it appends, [Copy]
+// The destination's next offset is the only record of progress. Before it appends, Copy
 // requires that offset to be within the source, and compares the last 1,000 records that
 // both logs hold. It does not compare earlier records. While it follows, it compares the
 // last copied record again before it copies more. Every append is conditional on the
@@ -21,15 +29,20 @@
 //
 // # Audit logs
 //
-// Copy needs no key. It copies the hashes of trimmed records, the history and the latest
-// checkpoint. A local destination computes the other hashes from its own records, and
-// accepts the checkpoint only if they lead to its root. A cluster stores these files with
-// the log:
+// Copy needs no key. It checks the source's checkpoint against the key in its history, and
+// then reads the newly signed records twice. The first pass adds them to the right edge of the
+// destination's tree, and must arrive at the signed root. It keeps only a SHA-256 digest of each
+// batch. The second pass stores the batches that still have their digests. The source's hashes
+// are needed only for records that were trimmed before the first copy.
+//
+// A local destination computes its hash files from its own records. A cluster stores these
+// files with the log:
 //
 //	audit.tilesN.K     the hashes of audit.tilesN from number 2,048*K on, for trimmed records only
 //	audit.edge-OFFSET  as in a partition
 //	audit.history      as in a partition
 //	audit.checkpoint   as in a partition
+//	audit.frontier     the right edge of the checkpoint's tree; a cache that the root confirms
 //
 // # Crashes
 //
@@ -40,9 +53,11 @@
 //	create each log              a hold on all records; an empty directory, or some empty logs
 //	write topic.json             empty logs that the topic does not list, or no topic yet
 //	store the trimmed hashes     an empty log; each file of hashes is absent or whole
-//	append a batch               a prefix of the source; recovery removes a torn record
-//	hash the records             records that no checkpoint covers yet
+//	check the root               unconfirmed hashes, which the next call copies again
+//	append a batch               a checked prefix of the source; recovery removes a torn record
+//	hash the records             records that no checkpoint covers yet; the next root includes them
 //	replace the history          the same, with hashes that are ignored and later overwritten
 //	replace the checkpoint       the same, with events that are ignored
+//	replace the frontier         a stale frontier; the next update hashes the whole stream once
 //	advance the hold             a hold that keeps more records than necessary
 package mirror

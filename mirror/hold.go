@@ -87,7 +87,7 @@ func (j *job) hold() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for sleep(ctx) {
+		for sleep(ctx, poll) {
 			update(false)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+	"time"
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
@@ -38,6 +39,10 @@ type link struct {
 	start, next uint64             // the bounds of the destination
 	last        []byte             // the SHA-256 of its last record; nil if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
+	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
+
+	end      uint64   // the next offset of the source, as of the last catchUp
+	identity vfs.Info // of a local source when it was opened
 }
 
 // run copies the partition once, or until ctx ends if the job follows.
@@ -48,6 +53,9 @@ func (l *link) run(ctx context.Context) error {
 			l.started.Store(true)
 			err = l.catchUp(ctx)
 		}
+		if err == nil && !l.Follow {
+			err = l.awaitSignature(ctx)
+		}
 		if err != nil || !l.Follow {
 			return l.close(err) // within the limit, because a topic can have thousands of partitions
 		}
@@ -56,14 +64,55 @@ func (l *link) run(ctx context.Context) error {
 	if err != nil || !l.Follow {
 		return err
 	}
+	return l.close(l.follow(ctx))
+}
+
+// follow copies new records until an error occurs or ctx ends.
+func (l *link) follow(ctx context.Context) error {
 	var waiter reader.Waiter
 	defer waiter.Close() // it only watches
-	for err == nil {
-		if err = waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source, Next: l.next}); err == nil {
+	for advanced, warned := time.Now(), false; ; {
+		next := l.next
+		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source, Next: next})
+		if err == nil {
+			err = l.reopenReplaced(ctx)
+		}
+		if err == nil {
 			err = l.limited(ctx, func() error { return l.catchUp(ctx) })
 		}
+		if err != nil {
+			return err
+		}
+		if l.next > next || l.next >= l.end {
+			advanced, warned = time.Now(), false
+		} else if !warned && time.Since(advanced) > l.patience {
+			l.Logger.Warn("the last records are not signed, and are copied only after a writer signs them", "log", l.from, "offset", l.next)
+			warned = true
+		}
 	}
-	return l.close(err)
+}
+
+// reopenReplaced fails if a local source was moved or deleted, and compares the logs again
+// if it was replaced. Otherwise the reader would keep the old files open and stay idle.
+func (l *link) reopenReplaced(ctx context.Context) error {
+	if remote.IsURL(l.from) {
+		return nil
+	}
+	info, err := l.fs.Stat(l.from)
+	for began := time.Now(); errors.Is(err, fs.ErrNotExist) && time.Since(began) < l.patience; {
+		if !sleep(ctx, retry) {
+			return context.Cause(ctx)
+		}
+		info, err = l.fs.Stat(l.from)
+	}
+	if err != nil || info.Same(l.identity) {
+		return err
+	}
+	err, l.source = l.source.Close(), nil
+	if err := cmp.Or(err, l.openSource()); err != nil {
+		return err
+	}
+	return l.compare(ctx, true)
 }
 
 // close closes both logs. It returns err, unless that is nil.
@@ -82,9 +131,19 @@ func (l *link) read(path string, wholeLines bool) (*reader.Log, error) {
 	return reader.Open(path, &reader.Options{FS: l.fs, MaxRecordBytes: math.MaxInt32, WholeLines: wholeLines, Logger: l.Logger})
 }
 
+func (l *link) openSource() (err error) {
+	if !remote.IsURL(l.from) {
+		if l.identity, err = l.fs.Stat(l.from); err != nil {
+			return err
+		}
+	}
+	l.source, err = l.read(l.from, l.Follow)
+	return err
+}
+
 // open opens both logs, creates the destination if necessary, and checks that it can be continued.
-func (l *link) open(ctx context.Context) (err error) {
-	if l.source, err = l.read(l.from, l.Follow); err != nil {
+func (l *link) open(ctx context.Context) error {
+	if err := l.openSource(); err != nil {
 		return err
 	}
 	start, _, err := l.source.Bounds(ctx)
@@ -151,15 +210,12 @@ func (l *link) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c != nil && l.signed == nil {
-		if err := l.copyTrimmed(ctx, c); err != nil {
-			return err
-		}
-	}
 	start, end, err := l.bounds(ctx)
 	if err != nil {
 		return err
 	}
+	l.end = max(end, l.next)
+	l.advance(l.number, position{l.next, l.end}, 0, 0)
 	if end > l.next {
 		if l.next > start && l.next > l.start {
 			// The source may have been replaced by a longer log.
@@ -170,17 +226,19 @@ func (l *link) catchUp(ctx context.Context) error {
 		if err := l.syncSource(end); err != nil {
 			return err
 		}
-		err := l.copyRecords(ctx, end)
-		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {
-			return l.gap(gone.Start)
-		} else if err != nil {
-			return err
-		}
 	}
-	if err := l.source.CheckEnd(); err != nil || c == nil {
+	if c != nil {
+		err = l.copySigned(ctx, c, history)
+	}
+	if err == nil && (l.signed == nil || l.AllowUnsigned) {
+		err = l.batches(ctx, l.source, l.next, end, l.store)
+	}
+	if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {
+		return l.gap(gone.Start)
+	} else if err != nil {
 		return err
 	}
-	return l.copyCheckpoint(ctx, c, history)
+	return l.damaged(l.source, l.source.CheckEnd())
 }
 
 // syncSource makes the records of the source below end durable. Waiting for the synced

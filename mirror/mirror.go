@@ -19,10 +19,19 @@ import (
 	"example.com/jlq/topic"
 )
 
-// maxCopying is the number of partitions that are copied at once.
-const maxCopying = 8
+const (
+	// maxCopying is the number of partitions that are copied at once.
+	maxCopying = 8
 
-// Options configure [Copy]. A nil *Options selects the defaults.
+	// defaultPatience is how long another process gets to finish its work: a writer to sign
+	// its records, a mirror to copy them, or an editor to save a file.
+	defaultPatience = 3 * time.Second
+
+	// retry is how often that work is checked.
+	retry = 50 * time.Millisecond
+)
+
+// Options configure [Copy] and [Check]. A nil *Options selects the defaults.
 type Options struct {
 	// Follow continues with new records and partitions until the context ends. It
 	// registers a consumer group with a local source, so that retention keeps the records
@@ -33,16 +42,26 @@ type Options struct {
 	// may be unreliable.
 	AllowNetwork bool
 
-	// Progress, if not nil, receives the totals after each batch. Calls do not overlap,
-	// and they delay the copy.
+	// AllowUnsigned also copies the records of an audit log that its checkpoint does not
+	// cover. No signature shows that they are unchanged.
+	AllowUnsigned bool
+
+	// Progress, if not nil, receives the totals after each stored batch. Calls do not
+	// overlap, and they delay the copy.
 	Progress func(Result)
+
+	// Checking, if not nil, receives the bytes read so far and an estimate of their total,
+	// while records are read only to check them. The count restarts for each pass over a
+	// partition. Calls overlap neither each other nor those of Progress.
+	Checking func(done, total int64)
 
 	// Logger receives events that no call reports, such as a recovery or a group that
 	// cannot be registered. nil disables logging.
 	Logger *slog.Logger
 
-	fs    vfs.FS // for tests; nil means the operating system
-	batch int    // for tests; the most records in one append
+	fs       vfs.FS        // for tests; nil means the operating system
+	batch    int           // for tests; the most records in one append
+	patience time.Duration // for tests; replaces defaultPatience
 }
 
 // Result describes one call of [Copy].
@@ -74,36 +93,51 @@ func diverged(from, to, format string, args ...any) error {
 // Copy appends to the log at to the durable records of the log at from that it lacks. It
 // creates the destination if necessary, and holds its write lock. opts may be nil.
 //
+// It checks each record before it stores it. A record that fails its checksum causes a
+// [*partition.CorruptError]. In an audit log, records that do not lead to the signed root
+// cause an error that matches [audit.ErrMismatch], and records that no writer signs within
+// three seconds one that matches [audit.ErrUnsigned]. A follower waits for the signature.
+//
 // If the destination is not an earlier state of the source, the error is a
 // [*DivergedError]. If ctx ends, the error is its cause. The result is valid even after
 // an error. Its records are durable, and another call continues after them.
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
-	j := &job{from: from, to: to, slots: make(chan struct{}, maxCopying), at: map[int]position{}}
-	if opts != nil {
-		j.Options = *opts
-	}
-	j.fs = cmp.Or(j.fs, vfs.OS)
-	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
-
-	if remote.IsURL(from) || remote.IsURL(to) {
-		if remote.Join(from) == remote.Join(to) {
-			return Result{}, sameLog(from, to)
-		}
-	} else if a, err := j.fs.Stat(from); err != nil {
+	j, err := newJob(from, to, opts)
+	if err != nil {
 		return Result{}, err
-	} else if b, err := j.fs.Stat(to); err == nil && a.Same(b) {
-		return Result{}, sameLog(from, to)
 	}
-
 	stop := j.hold()
-	var err error
-	if topic.IsTopic(from, &topic.Options{Partition: partition.Options{FS: j.fs}}) {
+	if j.isTopic(from) {
 		err = j.copyTopic(ctx)
 	} else if err = j.checkSource(ctx); err == nil {
 		err = (&link{job: j, from: from, to: to}).run(ctx)
 	}
 	stop()
 	return j.result, err
+}
+
+func newJob(from, to string, opts *Options) (*job, error) {
+	j := &job{from: from, to: to, slots: make(chan struct{}, maxCopying), at: map[int]position{}}
+	if opts != nil {
+		j.Options = *opts
+	}
+	j.fs, j.patience = cmp.Or(j.fs, vfs.OS), cmp.Or(j.patience, defaultPatience)
+	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
+
+	if remote.IsURL(from) || remote.IsURL(to) {
+		if remote.Join(from) == remote.Join(to) {
+			return nil, sameLog(from, to)
+		}
+	} else if a, err := j.fs.Stat(from); err != nil {
+		return nil, err
+	} else if b, err := j.fs.Stat(to); err == nil && a.Same(b) {
+		return nil, sameLog(from, to)
+	}
+	return j, nil
+}
+
+func (j *job) isTopic(path string) bool {
+	return topic.IsTopic(path, &topic.Options{Partition: partition.Options{FS: j.fs}})
 }
 
 func sameLog(from, to string) error {
@@ -122,7 +156,7 @@ func (j *job) checkSource(ctx context.Context) error {
 	return foreign.Check(ctx, j.fs, j.from, segment.BarePair(j.from).Index, foreign.ReadLines)
 }
 
-// job is one call of Copy.
+// job is one call of Copy or Check.
 type job struct {
 	Options
 	from, to string
@@ -148,6 +182,26 @@ func (j *job) advance(number int, at position, records int, size int) {
 	j.result.Bytes += int64(size)
 	if j.Progress != nil && records > 0 {
 		j.Progress(j.result)
+	}
+}
+
+// meter returns a function that reports the progress of a pass over total records. Each
+// call adds the number and size of the records that were read.
+func (j *job) meter(total uint64) func(records uint64, size int) {
+	var count uint64
+	var done int64
+	return func(records uint64, size int) {
+		if count, done = count+records, done+int64(size); count > 0 {
+			j.checking(done, int64(float64(done)/float64(count)*float64(max(total, count))))
+		}
+	}
+}
+
+func (j *job) checking(done, total int64) {
+	if j.Checking != nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.Checking(done, total)
 	}
 }
 
@@ -183,12 +237,12 @@ func (j *job) forget(number int) {
 // poll is how often a follower looks for changes that add no record.
 const poll = time.Second
 
-// sleep waits for one poll interval, and reports whether ctx is still live.
-func sleep(ctx context.Context) bool {
+// sleep waits for d, and reports whether ctx is still live.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(poll):
+	case <-time.After(d):
 		return true
 	}
 }

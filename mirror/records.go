@@ -20,29 +20,34 @@ const (
 	batchRecords = 32 << 10
 )
 
-// batch holds consecutive records, without their newlines.
+// batch holds consecutive records. The same records always make the same batches.
 type batch struct {
-	data    []byte
-	ends    []int // the end of each record in data
-	records [][]byte
+	lines   []byte   // the records, each with its newline
+	ends    []int    // the end of each line
+	records [][]byte // slices of lines, for store
+	cut     error    // the read error that ended the batch early, if any
 }
 
-// copyRecords copies the records from l.next to end. It reads one batch while it stores
-// the previous one. After a read error, it stores every record before the error.
-func (l *link) copyRecords(ctx context.Context, end uint64) error {
+// batches passes the records of log in [from, end) to do, after they have passed their
+// checksums. It reads one batch while do handles the previous one. After a read error, do
+// still receives every record before the error.
+func (l *link) batches(ctx context.Context, log *reader.Log, from, end uint64, do func(*batch) error) error {
+	if from >= end {
+		return nil
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	full, free := make(chan *batch), make(chan *batch, 2)
 	free <- new(batch)
 	free <- new(batch)
 	var readErr, err error
-	go func(from uint64) {
+	go func() {
 		defer close(full)
-		readErr = l.readBatches(ctx, from, end, free, full)
-	}(l.next)
+		readErr = l.readBatches(ctx, log, from, end, free, full)
+	}()
 	for b := range full {
-		if err == nil {
-			if err = l.store(ctx, b, end); err != nil {
+		if err = cmp.Or(err, context.Cause(ctx)); err == nil {
+			if err = do(b); err != nil {
 				cancel()
 			}
 		}
@@ -52,7 +57,7 @@ func (l *link) copyRecords(ctx context.Context, end uint64) error {
 }
 
 // readBatches fills batches from free with the records in [from, end), and sends them to full.
-func (l *link) readBatches(ctx context.Context, from, end uint64, free <-chan *batch, full chan<- *batch) error {
+func (l *link) readBatches(ctx context.Context, log *reader.Log, from, end uint64, free <-chan *batch, full chan<- *batch) (err error) {
 	most := batchRecords
 	if l.cluster != nil {
 		most = remote.MaxBatch
@@ -61,60 +66,48 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, free <-chan *b
 	var b *batch
 	send := func() {
 		if b != nil {
+			b.cut = err
 			full <- b
 			b = nil
 		}
 	}
 	defer send()
-	for block, err := range l.source.View(ctx, reader.ViewOptions{}).Blocks(from, end) {
-		if err != nil {
-			return err
+	for c := range l.scan(ctx, log, from, end) {
+		if c.err != nil {
+			return l.damaged(log, c.err)
 		}
-		if block.First != from {
-			return changed(l.source, from)
-		}
-		// A record with a newline would shift every later offset.
-		if lines := bytes.Count(block.Data[:len(block.Data)-1], []byte{'\n'}) + 1; lines != block.Count {
-			return fmt.Errorf("%s: one of the %d records from offset %d cannot be copied: %w", l.from, block.Count, from, jsonl.ErrNewline)
-		}
-		hasNUL := bytes.IndexByte(block.Data, 0) >= 0
-		for line := range bytes.Lines(block.Data) {
-			record := bytes.TrimSuffix(line, []byte{'\n'})
+		hasNUL := bytes.IndexByte(c.lines, 0) >= 0
+		for line := range bytes.Lines(c.lines) {
+			record := bytes.TrimSuffix(line, newline)
 			// Recovery takes NUL bytes for a torn write, so no partition can hold them.
 			if hasNUL && bytes.IndexByte(record, 0) >= 0 {
-				return fmt.Errorf("%s: record %d cannot be copied: %w; the earlier records are stored; run 'jlq verify' on the source", l.from, from, jsonl.ErrNUL)
+				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.Path(), from, jsonl.ErrNUL)
 			}
 			if l.cluster != nil && len(record) > l.limit {
-				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; the earlier records are stored; raise max_payload and run the mirror again",
-					l.from, from, partition.ErrTooLarge, len(record), l.limit)
+				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload and run the mirror again",
+					log.Path(), from, partition.ErrTooLarge, len(record), l.limit)
 			}
 			if b == nil {
 				b = <-free
-				b.data, b.ends = b.data[:0], b.ends[:0]
+				b.lines, b.ends = b.lines[:0], b.ends[:0]
 			}
-			b.data = append(b.data, record...)
-			b.ends = append(b.ends, len(b.data))
-			if from++; len(b.ends) == most || len(b.data) >= batchBytes {
+			b.lines = append(append(b.lines, record...), '\n')
+			b.ends = append(b.ends, len(b.lines))
+			if from++; len(b.ends) == most || len(b.lines) >= batchBytes {
 				send()
 			}
 		}
 	}
-	if from != end {
-		return changed(l.source, from)
-	}
 	return nil
 }
 
-// store appends a batch at l.next. end is the next offset of the source.
-func (l *link) store(ctx context.Context, b *batch, end uint64) (err error) {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
+// store appends a batch at l.next.
+func (l *link) store(b *batch) (err error) {
 	b.records = b.records[:0]
 	begin, longest := 0, 0
 	for _, end := range b.ends {
-		b.records = append(b.records, b.data[begin:end])
-		begin, longest = end, max(longest, end-begin)
+		b.records = append(b.records, b.lines[begin:end-1])
+		begin, longest = end, max(longest, end-1-begin)
 	}
 	if l.cluster != nil {
 		expect := l.next
@@ -122,7 +115,7 @@ func (l *link) store(ctx context.Context, b *batch, end uint64) (err error) {
 		if _, stored, err = l.cluster.Append(&expect, b.records); err != nil && stored > 0 {
 			sum := sha256.Sum256(b.records[stored-1])
 			l.next, l.last = l.next+uint64(stored), sum[:]
-			l.advance(l.number, position{l.next, end}, stored, b.ends[stored-1]+stored)
+			l.advance(l.number, position{l.next, l.end}, stored, b.ends[stored-1])
 		}
 	} else {
 		// partition.json stores the limit, and a higher one slows recovery. So it is
@@ -144,6 +137,6 @@ func (l *link) store(ctx context.Context, b *batch, end uint64) (err error) {
 	}
 	sum := sha256.Sum256(b.records[len(b.records)-1])
 	l.next, l.last = l.next+uint64(len(b.records)), sum[:]
-	l.advance(l.number, position{l.next, end}, len(b.records), len(b.data)+len(b.records))
+	l.advance(l.number, position{l.next, l.end}, len(b.records), len(b.lines))
 	return nil
 }

@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
@@ -38,7 +38,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 			var watching sync.WaitGroup
 			if j.Follow {
 				watching.Go(func() {
-					for sleep(pass) && unchanged() {
+					for sleep(pass, poll) && unchanged() {
 					}
 					cancel()
 				})
@@ -63,31 +63,33 @@ func (j *job) copyTopic(ctx context.Context) error {
 	}
 }
 
-// each calls do for the given partitions concurrently. The first error cancels the others.
+// each calls do for the given partitions concurrently. The first error cancels the others,
+// except that a damaged partition does not stop a copy that will end by itself.
 func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*link, context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup
-	for _, i := range numbers {
-		name := strconv.Itoa(i)
-		l := &link{job: j, from: remote.Join(j.from, name), to: remote.Join(j.to, name), number: i, partitions: m.Partitions}
+	damage := make([]error, len(numbers))
+	for k, i := range numbers {
 		running.Go(func() {
-			if err := do(l, ctx); err != nil {
+			if err := do(j.link(m, i), ctx); !j.Follow && (isDamage(err) || errors.Is(err, audit.ErrUnsigned)) {
+				damage[k] = err
+			} else if err != nil {
 				cancel(err)
 			}
 		})
 	}
 	running.Wait()
-	return context.Cause(ctx)
+	return cmp.Or(context.Cause(ctx), cmp.Or(damage...))
 }
 
-// prepareTopic checks the partitions that the destination has, creates the others, and then
-// makes its topic.json equal to m.
-func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
-	old, err := j.destinationTopic()
-	if err != nil {
-		return err
-	}
+// link returns the link for partition i of the topic m.
+func (j *job) link(m *topic.Meta, i int) *link {
+	return &link{job: j, from: topic.PartitionPath(j.from, i), to: topic.PartitionPath(j.to, i), number: i, partitions: m.Partitions}
+}
+
+// compareTopics checks that old, the topic.json of the destination, is an earlier state of m.
+func (j *job) compareTopics(old, m *topic.Meta) error {
 	switch {
 	case old.Partitions == 0:
 	case old.Name != m.Name:
@@ -99,6 +101,19 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	}
 	if i := slices.IndexFunc(old.Deleted, m.Has); i >= 0 {
 		return diverged(j.from, j.to, "its partition %d was deleted", old.Deleted[i])
+	}
+	return nil
+}
+
+// prepareTopic checks the partitions that the destination has, creates the others, and then
+// makes its topic.json equal to m.
+func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
+	old, err := j.destinationTopic()
+	if err != nil {
+		return err
+	}
+	if err := j.compareTopics(&old, m); err != nil {
+		return err
 	}
 	local := !remote.IsURL(j.to)
 	open := func(l *link, ctx context.Context) error {

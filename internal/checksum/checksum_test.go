@@ -93,3 +93,24 @@ func FuzzChecker(f *testing.F) {
 		require.NoError(t, c.Close())
 	})
 }
+
+func TestFromPassesDamagedEntries(t *testing.T) {
+	const n = 4 * pageEntries
+	var blocks Blocks
+	for i := range int64(n) {
+		blocks = append(blocks, Block{First: uint64(i), Next: uint64(i + 1), Start: 2 * i, End: 2*i + 2})
+	}
+	data := blocks.Encode()
+	data[n/2*entrySize] ^= 1 // the first entry that the search reads
+	mem := vfstest.NewMem()
+	require.NoError(t, vfs.ReplaceFile(mem, "/crc", data, 0o600))
+	f, err := Open(mem, "/crc")
+	require.NoError(t, err)
+	defer f.Close()
+	var got Blocks
+	for b, err := range f.From(n - 3) {
+		require.NoError(t, err)
+		got = append(got, b)
+	}
+	require.Equal(t, blocks[n-3:], got)
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 
 	"example.com/jlq/internal/vfs"
@@ -102,12 +103,46 @@ func (f *File) Append(last Block, blocks Blocks) error {
 // Page returns a bounded number of consecutive blocks, which include the first
 // one that ends after record n. In a damaged file the search can miss that block.
 func (f *File) Page(n uint64) (Blocks, error) {
+	i, err := f.search(n)
+	if err != nil {
+		return nil, err
+	}
+	return f.read(i, pageEntries)
+}
+
+// From yields the blocks that end after record n. Unlike [File.Page], it misses none
+// because of a damaged entry, or because a writer is overwriting the last one.
+func (f *File) From(n uint64) iter.Seq2[Block, error] {
+	return func(yield func(Block, error) bool) {
+		i, err := f.search(n)
+		for ; err == nil && i < f.entries; i += pageEntries {
+			var blocks Blocks
+			// A read that overlaps a write can return a mix of the old and the new entry.
+			for range 3 {
+				if blocks, err = f.read(i, pageEntries); err != nil || int64(len(blocks)) == min(pageEntries, f.entries-i) {
+					break
+				}
+			}
+			for _, b := range blocks {
+				if b.Next > n && !yield(b, nil) {
+					return
+				}
+			}
+		}
+		if err != nil {
+			yield(Block{}, err)
+		}
+	}
+}
+
+// search returns the number of an entry at or before the first that ends after record n.
+func (f *File) search(n uint64) (int64, error) {
 	low, high := int64(0), f.entries
 	for high-low > pageEntries/2 {
 		mid := low + (high-low)/2
 		blocks, err := f.read(mid, 1)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		if len(blocks) > 0 && blocks[0].Next <= n {
 			low = mid
@@ -115,5 +150,5 @@ func (f *File) Page(n uint64) (Blocks, error) {
 			high = mid
 		}
 	}
-	return f.read(low, pageEntries)
+	return low, nil
 }

@@ -1,6 +1,7 @@
 package merkle
 
 import (
+	"cmp"
 	"io/fs"
 	"path/filepath"
 
@@ -8,11 +9,22 @@ import (
 	"example.com/jlq/internal/vfs"
 )
 
-// HistoryText returns the part of the history file that c signs. Its errors are those
-// of [ReadHistory].
+// HistoryText returns the part of the history file that c signs, and checks the signature
+// of c with the last key in it. That finds damage, but does not prove who signed. If either
+// file is damaged, the error matches [ErrMismatch].
 func HistoryText(fsys vfs.FS, dir string, c *Checkpoint) ([]byte, error) {
-	_, text, err := readHistory(fsys, dir, c)
-	return text, err
+	events, text, err := readHistory(fsys, dir, c)
+	if err != nil {
+		return nil, err
+	}
+	current := ""
+	for _, e := range events {
+		current = cmp.Or(e.Key, current)
+	}
+	if key, err := ParsePublicKey(current); err != nil || c.Verify(key) != nil {
+		return nil, mismatch(filepath.Join(dir, segment.CheckpointName), "the checkpoint has no valid signature by the key in its history")
+	}
+	return text, nil
 }
 
 // LoadCopy returns a Signer without a key for a copy of the log that has the checkpoint c.

@@ -1,0 +1,101 @@
+package merkle
+
+import (
+	"bytes"
+	"math/bits"
+	"slices"
+
+	"golang.org/x/mod/sumdb/tlog"
+)
+
+// HashSource reads stored hashes, as [Tree.Read] does.
+type HashSource func(level int, index int64, dst []byte) error
+
+// Frontier is the right edge of a tree: the root of one full subtree for each set bit of
+// the size, largest first. That is enough to add records and compute the root without
+// storing anything. It is not safe for concurrent use.
+type Frontier struct {
+	next  uint64 // the offset of the next record
+	size  int64
+	roots []tlog.Hash
+}
+
+// LoadFrontier returns the frontier of the records of c below offset next. It reads every
+// hash of level top, and the incomplete tile of each lower level. The hashes are not
+// authenticated until the frontier [Frontier.Matches] a checkpoint.
+func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Frontier, error) {
+	f, size := &Frontier{next: next}, int64(next-c.First)
+	buf := make([]byte, tileBytes)
+	for level := top; level >= 0; level-- {
+		height := level * TileHeight
+		for f.size>>height < size>>height {
+			hashes := buf[:min(size>>height-f.size>>height, TileWidth)*tlog.HashSize]
+			if err := read(level, f.size>>height, hashes); err != nil {
+				return nil, err
+			}
+			for hash := range slices.Chunk(hashes, tlog.HashSize) {
+				f.push(tlog.Hash(hash), height)
+			}
+		}
+	}
+	return f, nil
+}
+
+// TopLevel returns the highest level that has a hash in a tree of size leaves.
+func TopLevel(size uint64) int { return max(bits.Len64(size)-1, 0) / TileHeight }
+
+// ParseFrontier returns the frontier that [Frontier.Bytes] encoded, or nil unless it is
+// that of c.
+func ParseFrontier(data []byte, c *Checkpoint) *Frontier {
+	if len(data) != bits.OnesCount64(uint64(c.Size))*tlog.HashSize {
+		return nil
+	}
+	f := &Frontier{next: c.Next(), size: c.Size}
+	for hash := range slices.Chunk(data, tlog.HashSize) {
+		f.roots = append(f.roots, tlog.Hash(hash))
+	}
+	if !f.Matches(c) {
+		return nil
+	}
+	return f
+}
+
+// Bytes returns the concatenated roots.
+func (f *Frontier) Bytes() (data []byte) {
+	for _, root := range f.roots {
+		data = append(data, root[:]...)
+	}
+	return data
+}
+
+// Next returns the offset of the next record to add.
+func (f *Frontier) Next() uint64 { return f.next }
+
+// Add hashes the next records. Each line ends in a newline.
+func (f *Frontier) Add(lines []byte) {
+	for line := range bytes.Lines(lines) {
+		f.push(tlog.RecordHash(line[:len(line)-1]), 0)
+		f.next++
+	}
+}
+
+// push adds a subtree of 2^height leaves. The size must be a multiple of that.
+func (f *Frontier) push(hash tlog.Hash, height int) {
+	for n := f.size >> height; n&1 == 1; n >>= 1 {
+		last := len(f.roots) - 1
+		hash, f.roots = tlog.NodeHash(f.roots[last], hash), f.roots[:last]
+	}
+	f.roots, f.size = append(f.roots, hash), f.size+1<<height
+}
+
+// Matches reports whether f has the size and the root of c.
+func (f *Frontier) Matches(c *Checkpoint) bool {
+	if f.size != c.Size || f.size == 0 {
+		return f.size == c.Size
+	}
+	root := f.roots[len(f.roots)-1]
+	for _, left := range slices.Backward(f.roots[:len(f.roots)-1]) {
+		root = tlog.NodeHash(left, root)
+	}
+	return root == c.Root
+}

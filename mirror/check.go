@@ -1,0 +1,369 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// Check compares the log at to with the log at from. It reads every record of both, with
+// their checksums, and also compares topic.json and the audit files. It changes nothing and
+// takes no lock, so writers and a mirror may be running. It gives that mirror three seconds
+// to catch up. opts may be nil, and must not set Follow.
+//
+// Differences and damage are in the report. An error means that the check is incomplete,
+// for example because a log does not exist or cannot be read. The report then has no verdict.
+func Check(ctx context.Context, from, to string, opts *Options) (Report, error) {
+	j, err := newJob(from, to, opts)
+	if err != nil {
+		return Report{}, err
+	}
+	if j.Follow {
+		return Report{}, fmt.Errorf("%w: a check cannot follow", fs.ErrInvalid)
+	}
+	c := &checker{job: j, deadline: time.Now().Add(j.patience)}
+	err = c.note(from, c.run(ctx))
+	for _, f := range c.kept {
+		c.Findings = append(c.Findings, *f)
+	}
+	if c.Verdict = max(c.Verdict, Identical); err != nil {
+		c.Verdict = 0
+	}
+	return c.Report, err
+}
+
+// checker is one call of Check.
+type checker struct {
+	*job
+	findings
+	deadline time.Time // until when it waits for a destination that is behind
+}
+
+// goal is what a partition of the source had when the check began.
+type goal struct {
+	next   uint64
+	signed *merkle.Checkpoint // nil outside an audit log
+}
+
+// covered reports whether c is at least as recent as the checkpoint of the goal.
+func (g goal) covered(c *merkle.Checkpoint) bool {
+	return g.signed == nil || c != nil && c.Size >= g.signed.Size && c.HistoryBytes >= g.signed.HistoryBytes &&
+		c.Member.Partitions >= g.signed.Member.Partitions
+}
+
+// note records err as a finding if it reports damage to the log at path, or a divergence.
+// It returns any other error.
+func (c *checker) note(path string, err error) error {
+	f := Finding{Verdict: Different, Path: path}
+	if e, ok := errors.AsType[*DivergedError](err); ok {
+		f.Path, f.Reason = e.To, e.Reason
+	} else if e, ok := errors.AsType[*merkle.MismatchError](err); ok {
+		f.Path, f.Reason = cmp.Or(e.Path, path), e.Reason
+	} else if e, ok := errors.AsType[*partition.CorruptError](err); ok {
+		f.Path, f.Reason = e.Path, strings.TrimPrefix(e.Error(), e.Path+": ")
+	} else if e, ok := errors.AsType[*partition.SegmentAwayError](err); ok {
+		f.Path, f.Reason = e.Path, strings.TrimPrefix(e.Error(), e.Path+": ")
+	} else {
+		return err
+	}
+	// Several steps can run into the same damage.
+	if !slices.ContainsFunc(c.kept, func(old *Finding) bool { return *old == f }) {
+		c.add(f)
+	}
+	return nil
+}
+
+func (c *checker) run(ctx context.Context) error {
+	links := []*link{{job: c.job, from: c.from, to: c.to}}
+	var m, old topic.Meta
+	var err error
+	switch from, to := c.isTopic(c.from), c.isTopic(c.to); {
+	case from && to:
+		// The destination is read first, so that a running mirror cannot make it the later one.
+		if old, err = topic.ReadMeta(c.fs, c.to); err == nil {
+			m, err = topic.ReadMeta(c.fs, c.from)
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.compareTopics(&old, &m); err != nil {
+			c.add(Finding{Verdict: Different, Path: c.to, Reason: err.(*DivergedError).Reason})
+		} else if !reflect.DeepEqual(old, m) {
+			c.add(Finding{Verdict: Behind, Path: c.to, Reason: "its topic.json lacks a change of the source: " + topicChange(&old, &m)})
+		}
+		links = nil
+		for _, i := range m.All() {
+			links = append(links, c.link(&m, i))
+		}
+	case from || to:
+		other, reason := c.to, "it is not a topic, but the source is"
+		if to {
+			other, reason = c.from, "it is a topic, but the source is not"
+		}
+		log, err := links[0].read(other, false)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(log.Close(), diverged(c.from, c.to, "%s", reason))
+	default:
+		if err := c.checkSource(ctx); err != nil {
+			return err
+		}
+	}
+
+	goals := make([]goal, len(links))
+	for i, l := range links {
+		goals[i], err = c.readGoal(ctx, l)
+		if err := c.notePartition(l, err); err != nil {
+			return err
+		}
+	}
+	for i, l := range links {
+		if l.partitions > 0 && !old.Has(l.number) {
+			continue // reported with topic.json
+		}
+		if err := c.notePartition(l, l.close(c.partition(ctx, l, goals[i]))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// topicChange describes how m differs from old, an earlier state of it.
+func topicChange(old, m *topic.Meta) string {
+	switch {
+	case old.Partitions < m.Partitions:
+		return fmt.Sprintf("it has %d of %d partitions", old.Partitions, m.Partitions)
+	case !slices.Equal(old.Deleted, m.Deleted):
+		return "a partition was deleted"
+	case old.Audit != m.Audit:
+		return "it became an audit topic"
+	}
+	return "a partition was hidden or shown"
+}
+
+// notePartition is like note. In a topic, it also records a missing partition.
+func (c *checker) notePartition(l *link, err error) error {
+	if err == nil || l.partitions == 0 {
+		return c.note(l.from, err)
+	}
+	if m, metaErr := topic.ReadMeta(c.fs, c.from); metaErr == nil && !m.Has(l.number) {
+		c.add(Finding{Verdict: Identical, Path: l.from, Reason: "not compared: the partition was deleted during the check"})
+		return nil
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == l.from || e.Path == l.to) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, segment.ErrNotLog)) {
+		c.add(Finding{Verdict: Different, Path: e.Path, Reason: "the partition is missing"})
+		return nil
+	}
+	return c.note(l.from, err)
+}
+
+func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
+	if err := l.openSource(); err != nil {
+		return g, err
+	}
+	defer func() { err = l.close(err) }()
+	if _, g.next, err = l.source.Bounds(ctx); err != nil {
+		return g, err
+	}
+	// A crash can leave acknowledged records without index entries.
+	unpublished, _, err := l.source.Behind()
+	if g.next += unpublished; err == nil {
+		g.signed, err = l.checkpoint(l.from)
+	}
+	return g, err
+}
+
+// partition compares the two logs of l. The caller closes l.
+func (c *checker) partition(ctx context.Context, l *link, g goal) error {
+	if err := l.openSource(); err != nil {
+		return err
+	}
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return err
+	}
+	defer dest.Close() // it was only read
+
+	// Each state is read before those that must include it: a checkpoint before its records,
+	// and the destination before the source.
+	var signedErr error
+	for {
+		l.signed, signedErr = l.checkpoint(l.to)
+		l.start, l.next, err = dest.Bounds(ctx)
+		if cmp.Or(signedErr, err) != nil || l.next >= g.next && g.covered(l.signed) || time.Now().After(c.deadline) || !sleep(ctx, retry) {
+			break
+		}
+	}
+	if err := c.noteState(dest, signedErr, err); err != nil {
+		return err
+	}
+	_, _, signedErr = l.sourceCheckpoint()
+	start, end, err := l.source.Bounds(ctx)
+	if err := c.noteState(l.source, signedErr, err); err != nil {
+		return err
+	}
+
+	c.addRange(Identical, l.to, l.start, min(start, l.next), trimmedSource)
+	c.addRange(Different, l.to, l.next, start, "missing, and trimmed from the source, so the copy cannot be continued")
+	c.addRange(Different, l.to, start, min(l.start, end), trimmedCopy)
+	if err := c.records(ctx, l, dest, start, end); err != nil {
+		return err
+	}
+	c.addRange(Different, l.to, max(l.start, end), l.next, "not in the source")
+	c.addRange(Behind, l.to, max(l.next, start), g.next, "not copied yet")
+	if l.next >= g.next && !g.covered(l.signed) {
+		c.add(Finding{Verdict: Behind, Path: l.to, Reason: "the latest checkpoint is not copied yet"})
+	}
+	if g.signed != nil {
+		if err := c.verifySigned(ctx, l, l.source); err != nil {
+			return err
+		}
+	}
+	if l.signed != nil {
+		return c.verifySigned(ctx, l, dest)
+	}
+	return nil
+}
+
+// noteState notes errs, and the damage that no read within the bounds of log would find.
+func (c *checker) noteState(log *reader.Log, errs ...error) error {
+	if log.Remote() == nil && !log.Place().Bare {
+		_, _, err := segment.ReadMeta(c.fs, log.Path())
+		errs = append(errs, err, log.CheckEnd())
+	}
+	for _, err := range errs {
+		if err := c.note(log.Path(), err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The reasons why a range was not compared.
+const (
+	trimmedSource = "not compared: trimmed from the source"
+	trimmedCopy   = "not compared: trimmed from the copy, but still in the source"
+)
+
+// records reads all records of both logs, and compares those that both hold. start and end
+// are the bounds of the source.
+func (c *checker) records(ctx context.Context, l *link, dest *reader.Log, start, end uint64) error {
+	first := max(start, l.start)
+	next := max(first, min(end, l.next))
+	progress := c.meter(end - start + l.next - l.start)
+	// inspect records the damage of a chunk. A trim during the check is not damage.
+	inspect := func(log *reader.Log, k chunk) error {
+		progress(k.next-k.first, len(k.lines))
+		if e, ok := errors.AsType[*partition.CorruptError](k.err); ok {
+			c.addRange(Different, e.Path, k.first, k.next, e.Err.Error())
+		} else if errors.As(k.err, new(*partition.SegmentAwayError)) {
+			c.addRange(Different, log.Path(), k.first, k.next, "the segment is missing")
+		} else if !trimmed(k) {
+			return k.err
+		}
+		return nil
+	}
+	// alone reads the records in [from, to) that only one of the logs holds.
+	alone := func(from, to uint64) error {
+		for k := range l.scan(ctx, l.source, max(from, start), min(to, end)) {
+			if err := inspect(l.source, k); err != nil {
+				return err
+			}
+		}
+		for k := range l.scan(ctx, dest, max(from, l.start), min(to, l.next)) {
+			if err := inspect(dest, k); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	if err := alone(0, first); err != nil {
+		return err
+	}
+	differ := "not the same as in " + l.from
+	for a, b := range l.inStep(ctx, dest, first, next) {
+		if err := cmp.Or(inspect(l.source, a), inspect(dest, b)); err != nil {
+			return err
+		}
+		switch {
+		case trimmed(b) && !trimmed(a):
+			c.addRange(Different, l.to, a.first, a.next, trimmedCopy)
+		case trimmed(a):
+			c.addRange(Identical, l.to, a.first, a.next, trimmedSource)
+		case a.lines != nil && b.lines != nil:
+			c.Compared += a.next - a.first
+		}
+		for offset := range differences(a, b) {
+			c.addRange(Different, l.to, offset, offset+1, differ)
+		}
+	}
+	return alone(next, math.MaxUint64)
+}
+
+func trimmed(k chunk) bool {
+	e, ok := errors.AsType[*partition.RangeError](k.err)
+	return ok && e.Gone() > 0
+}
+
+// verifySigned checks the records, hashes and history of an audit log against its own
+// checkpoint. Equal logs can be wrong in the same way.
+func (c *checker) verifySigned(ctx context.Context, l *link, log *reader.Log) error {
+	path := log.Path()
+	if !remote.IsURL(path) {
+		report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
+			UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { c.checking(done, total) },
+		})
+		for _, part := range report.Partitions {
+			for _, p := range part.Problems {
+				if !p.Note && p.Kind != partition.KindChecksum { // those were reported with the records
+					c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
+				}
+			}
+			c.Omitted += part.Omitted
+		}
+		if errors.Is(err, audit.ErrMismatch) { // the report is complete
+			c.Verdict, err = Different, nil
+		}
+		return err
+	}
+	signed, err := l.checkpoint(path)
+	if signed == nil {
+		return c.note(path, err)
+	}
+	if _, err := merkle.HistoryText(c.fs, path, signed); c.note(path, err) != nil {
+		return err
+	}
+	start, next, err := log.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	if start < signed.First || start > signed.Next() || next < signed.Next() {
+		c.add(Finding{Verdict: Different, Path: path, Reason: "it does not hold the records that its checkpoint signs"})
+		return nil
+	}
+	tree, err := l.trimmedTree(path, signed, start)
+	if err == nil {
+		err = l.hashRecords(ctx, path, tree, signed.Next())
+	}
+	if err == nil && !tree.Matches(signed) {
+		c.add(Finding{Different, path, start, signed.Next() - start, "the signed root does not match the records, or the hashes of trimmed ones"})
+	}
+	return c.note(path, err)
+}

@@ -1,0 +1,196 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/vfs"
+)
+
+// copySigned copies the records that c covers, and then c. It reads them twice. The first
+// pass stores nothing, and checks that they extend the destination's tree to the root of c.
+// The second stores only batches that have the digests of the first.
+func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
+	switch {
+	case c.Next() > l.end:
+		return auditError(l.from, "the signed records from offset %d on are missing", l.end)
+	case c.Next() < l.start && l.signed == nil:
+		return auditError(l.from, "the copy starts at offset %d, after the signed records", l.start)
+	case l.partitions > 0 && c.Member.Partitions > l.partitions:
+		// Usually partitions were just added. Then copyTopic updates topic.json and starts again.
+		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
+	}
+	tree, err := l.destinationTree(ctx, c)
+	if err != nil {
+		return err
+	}
+	first := tree.Next() // the records before it are signed or trimmed
+	if err := l.hashRecords(ctx, l.to, tree, min(l.next, c.Next())); err != nil {
+		return err
+	}
+	var digests [][sha256.Size]byte
+	progress := l.meter(c.Next() - tree.Next())
+	err = l.batches(ctx, l.source, l.next, c.Next(), func(b *batch) error {
+		tree.Add(b.lines)
+		digests = append(digests, sha256.Sum256(b.lines))
+		progress(uint64(len(b.ends)), len(b.lines))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if !tree.Matches(c) {
+		return l.wrongRoot(ctx, c, first)
+	}
+	err = l.batches(ctx, l.source, l.next, c.Next(), func(b *batch) error {
+		if sha256.Sum256(b.lines) != digests[0] {
+			return cmp.Or(b.cut, auditError(l.from, "%s changed after the root was checked", check.RecordRange(l.next, uint64(len(b.ends)))))
+		}
+		digests = digests[1:]
+		return l.store(b)
+	})
+	if err != nil {
+		return err
+	}
+	return l.copyCheckpoint(ctx, c, history, tree)
+}
+
+// auditError reports damage to the audit log at path.
+func auditError(path, format string, args ...any) error {
+	remedy := "run 'jlq verify " + shellword.Quote(path) + "' and restore the files that it names"
+	if remote.IsURL(path) {
+		remedy = "use another copy of the log"
+	}
+	return &merkle.MismatchError{Path: path, Reason: fmt.Sprintf(format, args...) + "; " + remedy}
+}
+
+// destinationTree returns the tree of a prefix of the destination, for the checkpoint c of
+// the source. It never needs the source's hashes of records that the destination holds.
+func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merkle.Frontier, error) {
+	switch {
+	case l.frontier != nil:
+		return l.frontier, nil
+	case l.signed == nil:
+	case l.cluster != nil:
+		data, err := vfs.ReadFile(l.fs, remote.Join(l.to, frontierName), partHashes*tlog.HashSize)
+		if tree := merkle.ParseFrontier(data, l.signed); tree != nil || ignore(err, fs.ErrNotExist) != nil {
+			return tree, ignore(err, fs.ErrNotExist)
+		}
+	default:
+		stored, err := l.hashes(l.to, l.signed)
+		if err != nil {
+			return nil, err
+		}
+		next := min(l.next, l.signed.Next()) // a repair may have removed signed records
+		tree, err := merkle.LoadFrontier(stored, c, next, merkle.TopLevel(next-c.First))
+		if isDamage(err) || err == nil && next == l.signed.Next() && !tree.Matches(l.signed) {
+			return nil, auditError(l.to, "the stored hashes do not match the checkpoint")
+		}
+		return tree, err
+	}
+	if err := l.copyTrimmed(ctx, c); err != nil {
+		return nil, err
+	}
+	tree, err := l.trimmedTree(l.to, c, l.start)
+	if isDamage(err) { // they were just copied
+		err = auditError(l.from, "the hashes of the trimmed records below offset %d are damaged", l.start)
+	}
+	return tree, err
+}
+
+// trimmedTree returns the tree of the records below start, the first offset of the log at
+// path. It checks that all levels of stored hashes agree, so that the root confirms each.
+func (l *link) trimmedTree(path string, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
+	stored, err := l.hashes(path, c)
+	if err != nil {
+		return nil, err
+	}
+	tree, err := merkle.LoadFrontier(stored, c, start, 1)
+	for level := 2; err == nil && level <= merkle.TopLevel(start-c.First); level++ {
+		var other *merkle.Frontier
+		if other, err = merkle.LoadFrontier(stored, c, start, level); err == nil && !bytes.Equal(other.Bytes(), tree.Bytes()) {
+			err = auditError(path, "the hashes of the trimmed records below offset %d are damaged", start)
+		}
+	}
+	return tree, err
+}
+
+// hashRecords adds the records of the log at path to tree, up to offset end.
+func (l *link) hashRecords(ctx context.Context, path string, tree *merkle.Frontier, end uint64) error {
+	if tree.Next() >= end {
+		return nil
+	}
+	log, err := l.read(path, false)
+	if err != nil {
+		return err
+	}
+	defer log.Close() // it was only read
+	progress := l.meter(end - tree.Next())
+	for c := range l.scan(ctx, log, tree.Next(), end) {
+		if c.err != nil {
+			return l.damaged(log, c.err)
+		}
+		tree.Add(c.lines)
+		progress(c.next-c.first, len(c.lines))
+	}
+	return nil
+}
+
+// wrongRoot returns the error for records from offset first on that do not have the root
+// of c. Some of them may have been read from the destination, so it compares those.
+func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64) error {
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return err
+	}
+	defer dest.Close() // it was only read
+	start, _, err := l.source.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	for a, b := range l.inStep(ctx, dest, max(first, start), min(l.next, c.Next())) {
+		if err := cmp.Or(l.damaged(l.source, a.err), b.err); err != nil {
+			return err
+		}
+		for offset := range differences(a, b) {
+			return l.differs(ctx, offset)
+		}
+	}
+	what := check.RecordRange(first, c.Next()-first)
+	if first == c.Next() {
+		what = "the hashes of the trimmed records"
+	} else if l.signed == nil && first > c.First {
+		what += ", or the hashes of the trimmed records,"
+	}
+	return auditError(l.from, "the signed root does not match %s, so no record was copied from offset %d on", what, l.next)
+}
+
+// awaitSignature copies the records that the last catchUp left because they were unsigned.
+// A running writer signs them within a second.
+func (l *link) awaitSignature(ctx context.Context) error {
+	for end, began := l.end, time.Now(); l.next < end; {
+		late := time.Since(began) > l.patience
+		if !sleep(ctx, retry) {
+			return context.Cause(ctx)
+		}
+		if err := l.catchUp(ctx); err != nil {
+			return err
+		}
+		if late && l.next < end {
+			return fmt.Errorf("%s: %s not copied: %w", l.from, check.RecordRange(l.next, end-l.next), audit.ErrUnsigned)
+		}
+	}
+	return nil
+}
