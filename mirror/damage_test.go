@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -146,6 +147,17 @@ func TestChecksumsAndRecordsOutOfStep(t *testing.T) {
 			mustCopy(t, from, to)
 		})
 	}
+}
+
+func TestUnpublishedLines(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 3, 0)
+	rewrite(t, segment.PairAt(from, 0).Records, func(data []byte) []byte { return append(data, "{}\n"...) })
+	var logged bytes.Buffer
+	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	require.NoError(t, err)
+	require.Contains(t, logged.String(), "lines without index entries are not copied")
+	requireVerdict(t, from, to, Behind, "record 3: not copied yet")
 }
 
 func TestChecksumBeingOverwritten(t *testing.T) {

@@ -56,6 +56,12 @@ func (l *link) run(ctx context.Context) error {
 		if err == nil && !l.Follow {
 			err = l.awaitSignature(ctx)
 		}
+		if err == nil {
+			var lines uint64
+			if lines, _, err = l.source.Behind(); lines > 0 {
+				l.Logger.Warn("lines without index entries are not copied; if the writer crashed, start it or run 'jlq repair'", "log", l.from, "lines", lines)
+			}
+		}
 		if err != nil || !l.Follow {
 			return l.close(err) // within the limit, because a topic can have thousands of partitions
 		}
