@@ -327,8 +327,9 @@ func trimmed(k chunk) bool {
 func (c *checker) verifySigned(ctx context.Context, l *link, log *reader.Log) error {
 	path := log.Path()
 	if !remote.IsURL(path) {
+		progress := c.pass()
 		report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
-			UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { c.checking(done, total) },
+			UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
 		})
 		for _, part := range report.Partitions {
 			for _, p := range part.Problems {

@@ -51,8 +51,8 @@ type Options struct {
 	Progress func(Result)
 
 	// Checking, if not nil, receives the bytes read so far and an estimate of their total,
-	// while records are read only to check them. The count restarts for each pass over a
-	// partition. Calls overlap neither each other nor those of Progress.
+	// while records are read only to check them. The total grows when another pass over a
+	// partition begins. Calls overlap neither each other nor those of Progress.
 	Checking func(done, total int64)
 
 	// Logger receives events that no call reports, such as a recovery or a group that
@@ -166,6 +166,8 @@ type job struct {
 	mu     sync.Mutex
 	result Result
 	at     map[int]position // by partition number; 0 outside a topic
+
+	checked, toCheck int64 // the arguments of Checking; guarded by mu
 }
 
 // position is the next offset of a destination and of its source.
@@ -190,18 +192,27 @@ func (j *job) advance(number int, at position, records int, size int) {
 func (j *job) meter(total uint64) func(records uint64, size int) {
 	var count uint64
 	var done int64
+	report := j.pass()
 	return func(records uint64, size int) {
 		if count, done = count+records, done+int64(size); count > 0 {
-			j.checking(done, int64(float64(done)/float64(count)*float64(max(total, count))))
+			report(done, int64(float64(done)/float64(count)*float64(max(total, count))))
 		}
 	}
 }
 
-func (j *job) checking(done, total int64) {
-	if j.Checking != nil {
+// pass returns a function that sets the progress of one pass, in bytes. Checking receives
+// the sums of all passes.
+func (j *job) pass() func(done, total int64) {
+	var lastDone, lastTotal int64
+	return func(done, total int64) {
+		if j.Checking == nil {
+			return
+		}
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.Checking(done, total)
+		j.checked, j.toCheck = j.checked+done-lastDone, j.toCheck+total-lastTotal
+		lastDone, lastTotal = done, total
+		j.Checking(j.checked, j.toCheck)
 	}
 }
 

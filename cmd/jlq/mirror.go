@@ -94,7 +94,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	}
 	opts.Logger = a.logger()
 	opts.Checking = func(done, total int64) {
-		if copied.IsZero() || total > longCheck && time.Since(copied) > time.Second {
+		if copied.IsZero() || total-done > longCheck && time.Since(copied) > time.Second {
 			show("checking", done, total)
 		}
 	}
