@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -26,9 +27,11 @@ type call struct {
 
 func (c call) String() string { return fmt.Sprintf("%s(%s) #%d", c.name, c.file, c.nth) }
 
+const anyChange = "change"
+
 // A fault says what happens instead of one call.
 type fault struct {
-	at    call
+	at    call          // with the name anyChange, the nth call that changes any file
 	errno syscall.Errno // it fails with this and does nothing; 0: the process is killed
 	short bool          // a write writes all but its last byte; the next one fails with errno
 }
@@ -97,7 +100,7 @@ type tracer struct {
 func (tr *tracer) start(args []string, files []*os.File) error {
 	p, err := os.StartProcess(args[0], args, &os.ProcAttr{
 		Dir: tr.dir, Files: files, Env: append(os.Environ(), "NO_COLOR=1"),
-		Sys: &syscall.SysProcAttr{Ptrace: true, Pdeathsig: syscall.SIGKILL},
+		Sys: &syscall.SysProcAttr{Ptrace: true, Setpgid: true, Pdeathsig: syscall.SIGKILL},
 	})
 	if err != nil {
 		return err
@@ -132,7 +135,8 @@ func wait(pid int, status *unix.WaitStatus) (int, error) {
 func (tr *tracer) run() (unix.WaitStatus, error) {
 	for {
 		var status unix.WaitStatus
-		tid, err := wait(-1, &status)
+		// Only its group: this thread may have started processes for other goroutines.
+		tid, err := wait(-tr.pid, &status)
 		if err != nil {
 			return status, fmt.Errorf("wait: %w", err)
 		}
@@ -213,6 +217,14 @@ func (tr *tracer) enter(tid int, info *callInfo) {
 	tr.count[c]++
 	c.nth = tr.count[c]
 	tr.calls = append(tr.calls, c)
+	if tr.fault != nil && tr.fault.at.name == anyChange {
+		if !slices.Contains([]string{"write", "pwrite64", "ftruncate", "fsync", "fdatasync", "mkdirat", "linkat", "renameat", "unlinkat"}, c.name) {
+			return
+		}
+		c = call{name: anyChange}
+		tr.count[c]++
+		c.nth = tr.count[c]
+	}
 	if f := tr.fault; f != nil && f.hits(c, tr.struck) {
 		tr.strike(tid, info.args[2])
 	}

@@ -1,0 +1,302 @@
+package faulttest
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/topic"
+)
+
+// operation is one kind of step of [TestModel].
+type operation struct {
+	name   string
+	weight int
+	run    func(*model)
+}
+
+var operations = []operation{
+	{"append", 7, (*model).append},
+	{"roll", 2, func(m *model) { m.try("", "roll", m.log) }},
+	{"compress", 3, func(m *model) { m.try("", "compress", pick(m, "--undo=false", "--undo=false", "--undo"), m.log) }},
+	{"search index", 2, func(m *model) {
+		m.try("", "index", "--search", pick(m, "--drop=false", "--drop=false", "--drop"), m.log)
+	}},
+	{"trim", 3, (*model).trim},
+	{"config", 2, (*model).config},
+	{"audit", 1, (*model).auditInit},
+	{"mirror", 3, (*model).copyToMirror},
+	{"consume", 3, (*model).consume},
+	{"repair", 2, (*model).damageAndRepair},
+	{"backup", 2, (*model).takeBackup},
+	{"restore", 1, (*model).restore},
+}
+
+// firstTime is the timestamp of the record with serial number 0, in Unix seconds.
+const firstTime = 1767225600
+
+// signed adds the key of an audit log to a command.
+func (m *model) signed(args ...string) []string {
+	if m.audit {
+		return append(args, "--signing-key", m.key)
+	}
+	return args
+}
+
+// dir returns the directory of a partition.
+func (m *model) dir(partition int) string {
+	if m.topic() {
+		return filepath.Join(m.log, strconv.Itoa(partition))
+	}
+	return m.log
+}
+
+// recover opens each partition for writing, which decides the fate of the records that
+// were sent but not acknowledged.
+func (m *model) recover() {
+	if !m.dirty {
+		return
+	}
+	for i := range m.parts {
+		m.must(m.signed("append", m.dir(i))...)
+	}
+	m.observe()
+	for i := range m.parts {
+		m.parts[i].sent = m.parts[i].sent[:m.parts[i].next]
+	}
+	m.dirty = false
+}
+
+// mayTrim allows a partition to start at offset, unless the consumer group needs an earlier record.
+func (p *modelPartition) mayTrim(offset int) {
+	if p.committed >= 0 {
+		offset = min(offset, p.committed)
+	}
+	p.maxStart = max(p.maxStart, offset)
+}
+
+func (m *model) append() {
+	if slices.ContainsFunc(m.parts, func(p modelPartition) bool { return len(p.sent) > p.next }) {
+		m.recover()
+	}
+	args := m.signed("append", "--ack", m.log, pick(m, "--shared", "--shared=false", "--shared=false"))
+	if m.topic() {
+		args = append(args, "--key", "key")
+	}
+	if !m.audit {
+		args = append(args, "--sync", pick(m, "always", "always", "interval", "os"))
+	}
+	if m.rand.IntN(2) == 0 {
+		args = append(args, "--segment-records", pick(m, "40", "150"))
+	}
+	var batch []entry
+	var input strings.Builder
+	for range 1 + m.rand.IntN(pick(m, 5, 100, 400)) {
+		key := strconv.Itoa(m.rand.IntN(20))
+		e := entry{serial: m.serial, partition: topic.PartitionOf([]byte(key), len(m.parts)), level: pick(m, "info", "info", "warn", "error")}
+		p := &m.parts[e.partition]
+		e.offset = len(p.sent)
+		e.line = fmt.Sprintf(`{"ts":%d,"level":%q,"id":"r%d","key":%q,"msg":%q}`+"\n", firstTime+e.serial, e.level, e.serial, key, strings.Repeat("x", m.rand.IntN(400)))
+		p.sent, batch = append(p.sent, e), append(batch, e)
+		input.WriteString(e.line)
+		m.serial++
+	}
+	stdout, finished := m.try(input.String(), args...)
+	acks := strings.Fields(stdout)
+	if finished {
+		require.Len(m, acks, len(batch))
+		require.NotContains(m, acks, "-")
+	}
+	for i, ack := range acks {
+		if ack != "-" {
+			p, offset := m.parseID(ack)
+			require.Equal(m, []int{batch[i].partition, batch[i].offset}, []int{p, offset}, "acknowledgement %d", i)
+			m.parts[p].next = offset + 1
+		}
+	}
+	for i := range m.parts {
+		if m.keep > 0 {
+			m.parts[i].mayTrim(len(m.parts[i].sent) - m.keep)
+		}
+	}
+}
+
+func (m *model) trim() {
+	keep := m.rand.IntN(pick(m, 1, 100, 400))
+	before := m.stat(m.log)
+	dirty := m.dirty
+	_, finished := m.try("", "trim", "--keep-records", strconv.Itoa(keep), "--execute", m.log)
+	for i := range m.parts {
+		p := &m.parts[i]
+		p.mayTrim(len(p.sent) - keep)
+		for _, s := range before[i].Segments {
+			if finished && !dirty && s.Base <= p.maxStart {
+				p.start = max(p.start, s.Base) // every segment before this one must be gone
+			}
+		}
+	}
+}
+
+func (m *model) config() {
+	switch m.rand.IntN(5) {
+	case 0:
+		keep := pick(m, 150, 300)
+		if _, finished := m.try("", "config", "--keep-records", strconv.Itoa(keep), m.log); finished || m.keep == 0 || keep < m.keep {
+			m.keep = keep
+		}
+	case 1:
+		if _, finished := m.try("", "config", "--reset", m.log); finished {
+			m.keep = 0
+		}
+	default:
+		m.try("", "config", pick(m, "--compress", "--search-index", "--segment-records=60", "--segment-bytes=20K"), m.log)
+	}
+}
+
+func (m *model) auditInit() {
+	if m.audit {
+		return
+	}
+	args := []string{"audit", "init", "--signing-key", m.key, m.log}
+	if _, finished := m.try("", args...); !finished {
+		m.must(args...)
+	}
+	m.audit = true
+	// A mirror that starts before the signed records cannot become an audit log.
+	if slices.ContainsFunc(m.parts, func(p modelPartition) bool { return p.start > 0 }) {
+		m.dropMirror()
+	}
+}
+
+func (m *model) dropMirror() {
+	require.NoError(m, os.RemoveAll(m.mirror))
+	m.copied = nil
+}
+
+func (m *model) copyToMirror() {
+	for i, next := range m.copied {
+		if m.parts[i].start > next { // the mirror may have missed records for good
+			m.dropMirror()
+			break
+		}
+	}
+	dirty := m.dirty
+	if _, finished := m.try("", "mirror", m.log, m.mirror); !finished {
+		m.must("mirror", m.log, m.mirror)
+	}
+	m.dirty = dirty // only the mirror was interrupted
+	m.copied = nil
+	found := m.offsets(m.read("cat", "--ids", m.mirror))
+	for i, stat := range m.stat(m.mirror) {
+		require.LessOrEqual(m, stat.Start, m.parts[i].start)
+		require.Equal(m, m.parts[i].next, stat.Next)
+		require.Len(m, found[i], stat.Next-stat.Start)
+		m.copied = append(m.copied, stat.Next)
+	}
+	m.verify(m.mirror)
+}
+
+func (m *model) consume() {
+	limit := m.rand.IntN(pick(m, 10, 500))
+	dirty := m.dirty
+	stdout, finished := m.try("", "consume", "-g", "workers", "--max-attempts=-1", "--ids", "-n", strconv.Itoa(limit), m.log)
+	m.dirty = dirty // a consumer does not write to the log
+	delivered, waiting := m.offsets(stdout), 0
+
+	shown, stderr, code := runJLQ(m, "", "group", "show", "--json", m.log, "workers")
+	if code != 0 {
+		require.False(m, finished || m.parts[0].committed >= 0, "the group is gone: %s", stderr)
+		return
+	}
+	for i, line := range slices.Collect(strings.Lines(shown)) {
+		var lag struct{ Committed int }
+		require.NoError(m, json.Unmarshal([]byte(line), &lag))
+		p := &m.parts[i]
+		from := max(p.committed, p.start)
+		if len(delivered[i]) > 0 {
+			require.Equal(m, from, delivered[i][0], "the first record of partition %d", i)
+		}
+		require.GreaterOrEqual(m, lag.Committed, p.committed)
+		require.LessOrEqual(m, lag.Committed, from+len(delivered[i]), "partition %d committed a record that was not delivered", i)
+		if finished {
+			require.Equal(m, from+len(delivered[i]), lag.Committed)
+		}
+		waiting += p.next - from
+		p.committed = lag.Committed
+	}
+	if finished {
+		require.Len(m, slices.Concat(delivered...), min(limit, waiting))
+	}
+}
+
+// damageAndRepair removes or overwrites a file that can be derived from the records.
+func (m *model) damageAndRepair() {
+	m.recover()
+	files, err := filepath.Glob(filepath.Join(m.dir(m.rand.IntN(len(m.parts))), pick(m, "*.index", "*.index", "*.crc", "*.search")))
+	require.NoError(m, err)
+	if len(files) > 0 {
+		file := pick(m, files...)
+		data, err := os.ReadFile(file)
+		require.NoError(m, err)
+		if m.rand.IntN(2) == 0 || len(data) == 0 {
+			m.history = append(m.history, "rm "+file)
+			require.NoError(m, os.Remove(file))
+		} else {
+			at := m.rand.IntN(len(data))
+			m.history = append(m.history, fmt.Sprintf("# invert byte %d of %s", at, file))
+			data[at] ^= 0xff
+			require.NoError(m, os.WriteFile(file, data, 0))
+		}
+	}
+	if _, finished := m.try("", "repair", "--execute", m.log); !finished {
+		m.must("repair", "--execute", m.log)
+	}
+}
+
+// copyOver copies a tree as rsync -a does without --delete.
+func (m *model) copyOver(from, to string) {
+	m.history = append(m.history, fmt.Sprintf("rsync -a %s/ %s", from, to))
+	require.NoError(m, filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := to + strings.TrimPrefix(path, from)
+		if d.IsDir() {
+			return os.MkdirAll(target, 0o700)
+		}
+		info, err := d.Info()
+		require.NoError(m, err)
+		data, err := os.ReadFile(path)
+		require.NoError(m, err)
+		require.NoError(m, os.WriteFile(target, data, 0o600))
+		return os.Chtimes(target, info.ModTime(), info.ModTime())
+	}))
+}
+
+func (m *model) takeBackup() {
+	m.copyOver(m.log, m.backup)
+	saved := m.clone()
+	// The backup keeps settings that were removed from the log.
+	if m.saved != nil && m.saved.keep > 0 && (m.keep == 0 || m.saved.keep < m.keep) {
+		saved.keep = m.saved.keep
+	}
+	m.saved = saved
+}
+
+func (m *model) restore() {
+	if m.saved == nil {
+		return
+	}
+	m.dropMirror() // it may be ahead
+	require.NoError(m, os.RemoveAll(m.log))
+	m.copyOver(m.backup, m.log)
+	m.logState = *m.saved.clone()
+	m.must("repair", "--execute", m.log)
+}

@@ -1,0 +1,147 @@
+package faulttest
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/reader"
+)
+
+// partitionStat is the part of 'stat --json' that the model uses.
+type partitionStat struct {
+	Start, Next int
+	Segments    []struct{ Base int }
+	Partitions  []partitionStat
+}
+
+func (m *model) stat(log string) []partitionStat {
+	m.Helper()
+	var stat partitionStat
+	require.NoError(m, json.Unmarshal([]byte(m.read("stat", "--json", log)), &stat))
+	if !m.topic() {
+		return []partitionStat{stat}
+	}
+	require.Len(m, stat.Partitions, len(m.parts))
+	return stat.Partitions
+}
+
+func (m *model) verify(log string) {
+	m.Helper()
+	args := []string{"verify", log}
+	if m.audit {
+		args = append(args, "--public-key", m.key+".pub")
+	}
+	stdout, stderr, code := runJLQ(m, "", args...)
+	require.Zero(m, code, "jlq %v: %s%s", args, stdout, stderr)
+}
+
+// joined returns the lines of the entries that keep accepts, or of all if it is nil.
+func joined(entries []entry, keep func(entry) bool) string {
+	var text strings.Builder
+	for _, e := range entries {
+		if keep == nil || keep(e) {
+			text.WriteString(e.line)
+		}
+	}
+	return text.String()
+}
+
+// checkReads compares the commands, the HTTP API and the library with the model.
+func (m *model) checkReads() {
+	m.Helper()
+	all := m.records()
+	reversed := slices.Clone(all)
+	slices.Reverse(reversed)
+	errorLines := joined(all, func(e entry) bool { return e.level == "error" })
+	serial, n := m.rand.IntN(m.serial), 1+m.rand.IntN(50) // the serial number may be trimmed or lost
+	if len(all) > 0 && m.rand.IntN(4) > 0 {
+		serial = pick(m, all...).serial
+	}
+	since := time.Unix(int64(firstTime+serial), 0).UTC().Format(time.RFC3339)
+	recent := joined(all, func(e entry) bool { return e.serial >= serial })
+	levels := map[string]int{}
+	for _, e := range all {
+		levels[e.level]++
+	}
+
+	agree := func(want string, args ...string) {
+		m.Helper()
+		if got := m.read(append(args, m.log)...); got != want {
+			require.Equal(m, slices.Collect(strings.Lines(want)), slices.Collect(strings.Lines(got)), "jlq %v", args)
+		}
+	}
+	agree(joined(all, nil), "cat")
+	agree(joined(reversed, nil), "cat", "-r")
+	agree(joined(all[max(len(all)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
+	agree(fmt.Sprintln(len(all)), "count")
+	agree(errorLines, "cat", "--where", `.level == "error"`)
+	agree(recent, "cat", "--since", since)
+	agree(joined(all, func(e entry) bool { return e.serial == serial }), "grep", "-w", fmt.Sprint("r", serial))
+
+	counted := map[string]int{}
+	for line := range strings.Lines(m.read("count", "--by", "level", m.log)) {
+		var level string
+		var count int
+		_, err := fmt.Sscan(line, &level, &count)
+		require.NoError(m, err, line)
+		counted[level] = count
+	}
+	require.Equal(m, levels, counted, "count --by")
+
+	consumed := m.offsets(m.read("consume", "-g", "observer", "--no-commit", "--ids", m.log))
+	for i, p := range m.parts {
+		require.Len(m, consumed[i], p.next-p.start, "a new group's records of partition %d", i)
+		m.checkLibrary(i)
+	}
+	if len(all) > 0 {
+		e := pick(m, all...)
+		id := strconv.Itoa(e.offset)
+		if m.topic() {
+			id = fmt.Sprintf("log-%d@%d", e.partition, e.offset)
+		}
+		require.Equal(m, e.line, m.read("get", m.log, id))
+	}
+	require.Equal(m, joined(all, nil), m.get("records"), "HTTP")
+	require.Equal(m, recent, m.get("records?since="+since), "HTTP")
+	require.Equal(m, errorLines, m.get("records?level=error"), "HTTP")
+	if !m.dirty {
+		m.verify(m.log)
+	}
+}
+
+func (m *model) get(route string) string {
+	m.Helper()
+	request, response := httptest.NewRequest(http.MethodGet, "http://localhost/v1/logs/log/"+route, nil), httptest.NewRecorder()
+	request.Header.Set("Authorization", "Bearer "+modelToken)
+	m.server.ServeHTTP(response, request)
+	require.Equal(m, http.StatusOK, response.Code, "%s: %s", route, response.Body)
+	return response.Body.String()
+}
+
+// checkLibrary reads a partition with package reader, in order and by offset.
+func (m *model) checkLibrary(partition int) {
+	m.Helper()
+	log, err := reader.Open(m.dir(partition), nil)
+	require.NoError(m, err)
+	defer log.Close()
+	p := m.parts[partition]
+	next := p.start
+	for record, err := range log.Records(uint64(p.start)) {
+		require.NoError(m, err)
+		require.Less(m, next, p.next)
+		require.Equal(m, p.sent[next].line, string(record.Data)+"\n")
+		data, err := log.Get(uint64(next))
+		require.NoError(m, err)
+		require.Equal(m, p.sent[next].line, string(data)+"\n")
+		next++
+	}
+	require.Equal(m, p.next, next)
+}
