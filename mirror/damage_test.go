@@ -289,18 +289,16 @@ func TestUnsigned(t *testing.T) {
 	opts := &partition.Options{SigningKey: newKey(t)}
 	add(t, from, opts, 10, 0)
 	leaveUnsigned(t, from, opts, 5)
-	_, err := Copy(t.Context(), from, to, impatient())
-	require.ErrorIs(t, err, audit.ErrUnsigned)
-	require.ErrorContains(t, err, "records 10 to 14")
-	requireClean(t, to, 10)
-	requireVerdict(t, from, to, Behind, to+": records 10 to 14: not copied yet")
-
-	_, err = Copy(t.Context(), from, to+"2", &Options{AllowUnsigned: true})
+	var warnings strings.Builder
+	hasty := impatient()
+	hasty.Logger = slog.New(slog.NewTextHandler(&warnings, nil))
+	_, err := Copy(t.Context(), from, to, hasty)
 	require.NoError(t, err)
-	requireSame(t, nil, from, to+"2")
+	require.Regexp(t, "no writer has signed.* offset=10 records=5", warnings.String())
+	requireSame(t, nil, from, to)
 
 	// A writer signs them while the mirror waits.
-	r, err := Copy(t.Context(), from, to+"3", &Options{patience: time.Hour, Progress: func(r Result) {
+	r, err := Copy(t.Context(), from, to+"2", &Options{patience: time.Hour, Progress: func(r Result) {
 		if r.Behind > 0 {
 			add(t, from, opts, 0, 0)
 		}
@@ -320,7 +318,7 @@ func TestPollutedCopy(t *testing.T) {
 	add(t, from, opts, 10, 0)
 	mustCopy(t, from, to)
 	leaveUnsigned(t, from, opts, overlap+10)
-	_, err := Copy(t.Context(), from, to, &Options{AllowUnsigned: true})
+	_, err := Copy(t.Context(), from, to, impatient())
 	require.NoError(t, err)
 	restore := rot(t, to, 12)
 	accept(t, to)

@@ -41,8 +41,9 @@ type link struct {
 	signed      *merkle.Checkpoint // its checkpoint, or nil
 	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
 
-	end      uint64   // the next offset of the source, as of the last catchUp
-	identity vfs.Info // of a local source when it was opened
+	end      uint64    // the next offset of the source, as of the last catchUp
+	waiting  time.Time // since when the record at next has awaited its signature; zero if it has not
+	identity vfs.Info  // of a local source when it was opened
 }
 
 // run copies the partition once, or until ctx ends if the job follows.
@@ -77,9 +78,8 @@ func (l *link) run(ctx context.Context) error {
 func (l *link) follow(ctx context.Context) error {
 	var waiter reader.Waiter
 	defer waiter.Close() // it only watches
-	for advanced, warned := time.Now(), false; ; {
-		next := l.next
-		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source, Next: next})
+	for {
+		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source, Next: l.next})
 		if err == nil {
 			err = l.reopenReplaced(ctx)
 		}
@@ -88,12 +88,6 @@ func (l *link) follow(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
-		}
-		if l.next > next || l.next >= l.end {
-			advanced, warned = time.Now(), false
-		} else if !warned && time.Since(advanced) > l.patience {
-			l.Logger.Warn("the last records are not signed, and are copied only after a writer signs them", "log", l.from, "offset", l.next)
-			warned = true
 		}
 	}
 }
@@ -233,10 +227,11 @@ func (l *link) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
+	before := l.next
 	if c != nil {
 		err = l.copySigned(ctx, c, history)
 	}
-	if err == nil && (l.signed == nil || l.AllowUnsigned) {
+	if err == nil && (l.signed == nil || l.abandoned(l.next > before)) {
 		err = l.batches(ctx, l.source, l.next, end, l.store)
 	}
 	if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {

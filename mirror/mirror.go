@@ -42,10 +42,6 @@ type Options struct {
 	// may be unreliable.
 	AllowNetwork bool
 
-	// AllowUnsigned also copies the records of an audit log that its checkpoint does not
-	// cover. No signature shows that they are unchanged.
-	AllowUnsigned bool
-
 	// Progress, if not nil, receives the totals after each stored batch. Calls do not
 	// overlap, and they delay the copy.
 	Progress func(Result)
@@ -95,8 +91,8 @@ func diverged(from, to, format string, args ...any) error {
 //
 // It checks each record before it stores it. A record that fails its checksum causes a
 // [*partition.CorruptError]. In an audit log, records that do not lead to the signed root
-// cause an error that matches [audit.ErrMismatch], and records that no writer signs within
-// three seconds one that matches [audit.ErrUnsigned]. A follower waits for the signature.
+// cause an error that matches [example.com/jlq/audit.ErrMismatch]. Records that no writer
+// signs within three seconds are copied without that check, with a warning to the Logger.
 //
 // If the destination is not an earlier state of the source, the error is a
 // [*DivergedError]. If ctx ends, the error is its cause. The result is valid even after

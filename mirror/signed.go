@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/audit"
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/remote"
@@ -177,19 +176,32 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 	return auditError(l.from, "the signed root does not match %s, so no record was copied from offset %d on", what, l.next)
 }
 
+// abandoned reports whether the unsigned records at the end of the source should be copied.
+// A running writer signs them within a second, and they are then checked first. Those of a
+// crashed writer may have been acknowledged, so a backup must not lack them.
+func (l *link) abandoned(advanced bool) bool {
+	switch {
+	case l.next >= l.end:
+		l.waiting = time.Time{}
+	case advanced || l.waiting.IsZero():
+		l.waiting = time.Now()
+	case time.Since(l.waiting) > l.patience:
+		l.Logger.Warn("copying records that no writer has signed; they are checked against the root once they are signed",
+			"log", l.from, "offset", l.next, "records", l.end-l.next)
+		l.waiting = time.Time{}
+		return true
+	}
+	return false
+}
+
 // awaitSignature copies the records that the last catchUp left because they were unsigned.
-// A running writer signs them within a second.
 func (l *link) awaitSignature(ctx context.Context) error {
-	for end, began := l.end, time.Now(); l.next < end; {
-		late := time.Since(began) > l.patience
+	for end := l.end; l.next < min(end, l.end); {
 		if !sleep(ctx, retry) {
 			return context.Cause(ctx)
 		}
 		if err := l.catchUp(ctx); err != nil {
 			return err
-		}
-		if late && l.next < end {
-			return fmt.Errorf("%s: %s not copied: %w", l.from, check.RecordRange(l.next, end-l.next), audit.ErrUnsigned)
 		}
 	}
 	return nil

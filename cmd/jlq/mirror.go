@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/audit"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/shellword"
@@ -28,8 +27,8 @@ Consumer groups, dead letters and stored settings are not copied.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.
-Restore FROM and run it again. Unsigned records of an audit log are copied only after a
-writer signs them, or with --allow-unsigned.
+Restore FROM and run it again. Records that no writer signs within 3 seconds, as after a
+crash, are copied unsigned, with a warning.
 
 TO must be an earlier state of FROM. mirror exits with code 4 if TO is longer, if FROM was
 trimmed past the end of TO, or if the last 1,000 records that both hold differ.
@@ -72,7 +71,6 @@ func (a *app) mirrorCmd() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&opts.Follow, "follow", "f", false, "keep copying new records and partitions")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
-	cmd.Flags().BoolVar(&opts.AllowUnsigned, "allow-unsigned", false, "also copy the unsigned records of an audit log")
 	cmd.Flags().BoolVar(&opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }
@@ -123,9 +121,6 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	}
 	if errors.As(err, new(*mirror.DivergedError)) {
 		return &codeError{exitInvalid, &usageError{err: err, hint: "check the order of FROM and TO; --check lists the differences; to start over, mirror to a new destination"}}
-	}
-	if errors.Is(err, audit.ErrUnsigned) {
-		return &codeError{exitInvalid, &usageError{err: err, hint: "start the log's writer, which signs the records, or copy them unchecked with --allow-unsigned"}}
 	}
 	return noLog(from, err)
 }
