@@ -201,6 +201,9 @@ func (m *model) copyToMirror() {
 		m.copied = append(m.copied, stat.Next)
 	}
 	m.verify(m.mirror)
+	if !m.dirty { // lines without index entries count as not copied
+		m.must("mirror", "--check", m.log, m.mirror)
+	}
 }
 
 func (m *model) consume() {
@@ -239,7 +242,7 @@ func (m *model) consume() {
 // damageAndRepair removes or overwrites a file that can be derived from the records.
 func (m *model) damageAndRepair() {
 	m.recover()
-	files, err := filepath.Glob(filepath.Join(m.dir(m.rand.IntN(len(m.parts))), pick(m, "*.index", "*.index", "*.crc", "*.search")))
+	files, err := filepath.Glob(filepath.Join(m.dir(m.rand.IntN(len(m.parts))), pick(m, "*.index", "*.crc", "*.search", "*.hashes")))
 	require.NoError(m, err)
 	if len(files) > 0 {
 		file := pick(m, files...)
