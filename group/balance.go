@@ -124,6 +124,12 @@ func (m *Member) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if n, pinned := m.g.src.pinned(); pinned && len(numbers) == 0 {
+		// A hidden partition may come back, but a deleted one cannot.
+		if _, err := m.g.src.fs.Stat(m.g.src.logPath(n)); err != nil {
+			return err
+		}
+	}
 	members, err := m.living()
 	if err != nil {
 		return err

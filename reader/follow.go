@@ -15,7 +15,8 @@ import (
 // The sequence ends with the cause of ctx, or with an error that matches [ErrClosed]
 // when the log or its writer in this process is closed. It continues across rolls
 // and index rebuilds. If the index is removed or truncated, Follow waits for it to
-// be rebuilt.
+// be rebuilt. It fails if records that it has yielded are removed from the end of a
+// partition, or if the directory is moved or replaced.
 //
 // If a plain file is rotated, Follow reads the old file to its last newline, then any
 // files that were rotated after it, and then the new one. Each starts at offset 0. After
@@ -143,6 +144,12 @@ func (f *follower) withdrawn(err error) bool {
 	if next > f.r.next {
 		return beyond // the record was out of range but is available again
 	}
+	if !l.hasUnindexed() {
+		// The records are gone too, and new ones would reuse their offsets. The index may
+		// also have been rebuilt just now.
+		_, next, failed = l.watermark()
+		return failed == nil && next >= f.r.next
+	}
 	if !f.missed {
 		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",
 			"path", l.place.Path, "read", f.r.next, "index", next)
@@ -150,6 +157,22 @@ func (f *follower) withdrawn(err error) bool {
 	f.missed = true
 	f.r.leaveSource()
 	return true
+}
+
+// hasUnindexed reports whether the last segment may have data after the end of its index.
+func (l *Log) hasUnindexed() bool {
+	s := l.layout.Load().last()
+	if s == nil {
+		return true
+	}
+	src, err := l.acquireFresh(s)
+	if err != nil {
+		return true
+	}
+	defer src.release()
+	size, sizeErr := src.size()
+	end, err := src.indexEnd()
+	return sizeErr != nil || err != nil || end < size
 }
 
 // errAgain asks the caller to call read again unless the context is done.

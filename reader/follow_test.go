@@ -402,6 +402,35 @@ func TestFollowIndexGone(t *testing.T) {
 	}
 }
 
+// A follower must neither wait for ever nor apply its offset to other records.
+func TestFollowEndsWithItsLog(t *testing.T) {
+	for name, harm := range map[string]func(*testing.T, disk){
+		"moved": func(t *testing.T, d disk) { require.NoError(t, d.fs.Rename(d.dir, "/old")) },
+		"replaced": func(t *testing.T, d disk) {
+			require.NoError(t, errors.Join(d.fs.Rename(d.dir, "/old"), d.fs.Mkdir(d.dir, 0o700)))
+			d.pair(t, 0, text(numbered(100, 30)...))
+		},
+		"shortened": func(t *testing.T, d disk) { d.pair(t, 0, text(numbered(0, 5)...)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulated(t, func(t *testing.T, d disk) {
+				d.pair(t, 0, text(numbered(0, 10)...))
+				f := follow(t, d, "", 0)
+				f.wants(0, numbered(0, 10)...)
+				f.quiet()
+				harm(t, d)
+				select {
+				case got, more := <-f.got:
+					require.False(t, more, "%v", got)
+					require.Error(t, f.last)
+				case <-time.After(patience):
+					t.Fatal("the follower is idle")
+				}
+			})
+		})
+	}
+}
+
 // TestFollowIndexGoneBehind takes the index away from a follower that has not
 // come to its end.
 func TestFollowIndexGoneBehind(t *testing.T) {

@@ -26,6 +26,8 @@ type Reader struct {
 	srcEnd uint64 // the offset at which the segment ends; MaxUint64: it is the last
 	window window // entries of its index
 
+	dir directory
+
 	backStep  uint64 // records that the next backward read of a cluster asks for
 	scannedTo int64  // end of the previous block of a compressed segment
 

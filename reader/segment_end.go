@@ -142,6 +142,9 @@ func (r *Reader) atLiveEnd() error {
 // atEnd checks whether another process has published more records or segments.
 func (r *Reader) atEnd() error {
 	_, next, err := r.log.watermark()
+	if moved := r.checkDirectory(r.next != next); moved != nil {
+		return moved
+	}
 	switch {
 	case err != nil:
 		return err
