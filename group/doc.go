@@ -82,6 +82,13 @@
 // The same happens, with a warning to Options.Logger, if the last record that
 // they describe is missing or has changed.
 //
+// # Rotation
+//
+// The offsets of a plain file count the lines of one file of a rotated set. When
+// all its records are finished and committed, one more commit moves the group to
+// offset 0 of the next file. If the old file is gone, the partition fails with
+// [ErrLogTruncated].
+//
 // # Crashes
 //
 // The next holder's behavior depends on the last step before the crash:

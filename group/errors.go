@@ -40,6 +40,8 @@ func (e *TruncatedError) Error() string {
 	what := fmt.Sprintf("record %d differs from the one that the group consumed", e.Committed-1)
 	if e.Committed > e.Next {
 		what = fmt.Sprintf("the log ends at %d", e.Next)
+	} else if e.Committed == 0 {
+		what = "the file to which it refers is gone"
 	}
 	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was truncated or rewritten; run 'jlq group reset %s %s OFFSET' to set a new offset",
 		e.Path, e.Group, e.Committed, what, e.Path, e.Group)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -65,12 +64,15 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return nil, err
 	}
 	_, err = c.compare(ctx, e)
+	if !found && err == nil && e.Next == 0 && e.File.Rotations > 0 {
+		err = c.truncated(0, 0)
+	}
 	switch {
 	case errors.Is(err, ErrLogTruncated) && e.File.Head == "" && e.Check != "":
 		return nil, c.resumeUnmarked(ctx, e, err)
 	case found:
-	case errors.Is(err, ErrLogTruncated), err == nil && e.Next == 0 && e.File.Rotations > 0:
-		return nil, &goneError{&TruncatedError{Group: g.name, Path: c.path, Committed: e.Next, Next: e.Next}, err}
+	case errors.Is(err, ErrLogTruncated):
+		return nil, fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, g.src.place.Path)
 	case err == nil && e.Next == 0:
 		g.opts.Logger.Warn("the file was replaced before the group committed any of its records; starting with the new file", "path", c.path, "group", g.name)
 	}
@@ -100,25 +102,6 @@ func (c *claim) resumeUnmarked(ctx context.Context, e offsets.Entry, failed erro
 		}
 	}
 	return failed
-}
-
-// goneError is a [TruncatedError] of a plain file that has no rotated copy.
-type goneError struct {
-	*TruncatedError
-	compared error // the result of comparing the new file with the commit, or nil
-}
-
-func (e *goneError) Unwrap() error {
-	if e.compared != nil {
-		return e.compared
-	}
-	return e.TruncatedError
-}
-
-func (e *goneError) Error() string {
-	return fmt.Sprintf("%s: group %s has committed offset %d in a file that is gone: the log was truncated or rewritten, or its rotated file was removed; "+
-		"restore that file as %s.1, or run 'jlq group reset %[1]s %[2]s start' to give up any records that were not consumed",
-		e.Path, e.Group, e.Committed, filepath.Base(e.Path))
 }
 
 // inCopy reports whether the claim reads a file that may lack its last records: a
@@ -313,8 +296,8 @@ func (m *Member) reclaim(s *stream) error {
 }
 
 // backlog returns the number of unconsumed records in the rotated files of a plain file.
-// rotated is false if the entry refers to the file at the log's path. Compressed files
-// count as one record each, because lag is measured too often to decompress them.
+// rotated is false if the entry refers to the file at the log's path. Lag is measured too
+// often to decompress files, so one that was written after the commit counts as one record.
 func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, oldest time.Time, rotated bool, err error) {
 	if !g.src.rotates() {
 		return 0, oldest, false, nil
@@ -328,8 +311,10 @@ func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, o
 		return 0, oldest, true, err
 	}
 	for _, s := range append([]rotation.Sibling{first}, rotation.Later(set, first)...) {
-		n := uint64(1)
-		if !s.Compressed {
+		var n uint64
+		if s.Compressed && s.Info.ModTime.UnixNano() > e.File.Modified {
+			n = 1
+		} else if !s.Compressed {
 			log, err := reader.Open(s.Path, g.opts.forReader(g.src.fs))
 			if err != nil {
 				return 0, oldest, true, err

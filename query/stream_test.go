@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -271,6 +272,35 @@ func TestFollowUnion(t *testing.T) {
 	extendFile(t, framed.path+".1", cri+"{\"ts\":9}\n")
 	extendFile(t, framed.path, cri+"{\"ts\":10}\n")
 	expect(`{"ts":9}`, `{"ts":10}`)
+}
+
+func TestFollowFramedFile(t *testing.T) {
+	const cri = "2026-03-02T08:00:00.000000000Z stdout F "
+	s := fileSource(t, cri+"{\"n\":1}\n")
+	var got []string
+	var warnings []error
+	q := &Query{Follow: true, Notify: func(e Event) {
+		if e.Kind == Warning {
+			warnings = append(warnings, e.Err)
+		}
+	}}
+	enough := errors.New("enough")
+	_, err := s.Run(t.Context(), q, func(rec *Record) error {
+		switch got = append(got, string(rec.Data)); len(got) {
+		case 1: // a copy and truncation, after which the file grows beyond its old size
+			extendFile(t, s.path+".1", cri+"{\"n\":1}\n"+cri+"{\"n\":2}\n")
+			return os.WriteFile(s.path, []byte(cri+"{\"n\":300000}\n"), 0o600)
+		case 3: // no copy
+			return os.WriteFile(s.path, []byte(cri+"{\"n\":400000000}\n"), 0o600)
+		case 4:
+			return enough
+		}
+		return nil
+	})
+	require.ErrorIs(t, err, enough)
+	require.Equal(t, []string{`{"n":1}`, `{"n":2}`, `{"n":300000}`, `{"n":400000000}`}, got)
+	require.Len(t, warnings, 1)
+	require.ErrorContains(t, warnings[0], "no rotated copy")
 }
 
 func TestStreamedFileEndsAtItsInitialSize(t *testing.T) {

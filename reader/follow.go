@@ -3,6 +3,7 @@ package reader
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 
@@ -118,6 +119,9 @@ func (f *follower) read() (Record, error) {
 	}
 	if f.withdrawn(err) {
 		return Record{}, io.EOF
+	}
+	if e, ok := errors.AsType[*segment.RangeError](err); ok && f.begun && e.Offset > e.Next {
+		err = fmt.Errorf("%s: the log lost records that were already read; follow it again to continue: %w", f.log.place.Path, err)
 	}
 	if err = f.r.passOver(err); err == nil {
 		err = errAgain

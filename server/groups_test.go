@@ -2,9 +2,12 @@ package server
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -228,4 +231,35 @@ func TestConcurrentFetchesGetDifferentMessages(t *testing.T) {
 		ids[decode[fetched](t, strings.TrimPrefix(reply(), "200 ")).Messages[0].ID] = true
 	}
 	require.Len(t, ids, 10)
+}
+
+func TestFetchAcrossRotation(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an open file cannot be renamed")
+	}
+	t.Parallel()
+	f := start(t)
+	f.write("plain.jsonl", "1\n2\n")
+	old := f.fetch("plain.jsonl/groups/g/fetch?lease=1h")
+	require.Len(t, old, 2)
+	require.NoError(t, os.Rename(f.path("plain.jsonl"), f.path("plain.jsonl.1")))
+	f.write("plain.jsonl", "3\n")
+	f.post("plain.jsonl/groups/g/ack", receipts(old, ""))
+	next := f.fetch("plain.jsonl/groups/g/fetch?wait=1m")
+	require.Len(t, next, 1)
+	require.Equal(t, "3", string(next[0].Record))
+	f.post("plain.jsonl/groups/g/ack", receipts(next, ""))
+
+	// A partition that has failed for good must not look empty after the first error.
+	f.write("plain.jsonl", "4\n5\n")
+	for failures := 0; failures < 3; {
+		reply := f.send("POST plain.jsonl/groups/g/fetch?wait=100ms", nil)
+		body, err := io.ReadAll(reply.Body)
+		require.NoError(t, errors.Join(err, reply.Body.Close()))
+		if strings.Contains(string(body), "truncated or rewritten") {
+			failures++
+		} else {
+			require.JSONEq(t, `{"messages":[]}`, string(body))
+		}
+	}
 }

@@ -30,6 +30,10 @@ committed offsets. Without -f, consume stops at the end offset that each partiti
 when it was first read. With -f, it waits for new records. On a signal it finishes the
 records in flight, commits, and exits with code 130 or 143.
 
+If a plain file is rotated, the group finishes the old file and continues at offset 0 of the
+next. If the old file is gone, or a partition cannot be read, consume reports it and exits with
+an error: without -f after the other partitions, and with -f after a few seconds.
+
 The consumers of a group share the partitions of a topic. Each partition has one consumer
 at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
 after --timeout, it names a holder and exits with code 6.

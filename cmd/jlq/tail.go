@@ -33,9 +33,12 @@ for the last 10 matches; -n 0 avoids that search. For a topic it prints the newe
 (see --order).
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
-segments and new partitions. If a plain file is replaced or truncated, tail reports it and
-starts again at the beginning. If retention removes unread records, tail reports their
-offsets and continues. With -o or --since, -f prints everything from that position.
+segments and new partitions. If retention removes unread records, tail reports their offsets
+and continues. With -o or --since, -f prints everything from that position.
+
+If a plain file is rotated, tail finishes it, reads any files that were rotated after it, and
+continues with the new one. It also prints lines that are added to the old file later. If lines
+may have been missed, for example because the file was truncated without a copy, tail warns.
 
 An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit code 0, or
 1 if --where matched nothing.

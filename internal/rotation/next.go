@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"example.com/jlq/internal/vfs"
 )
 
 const (
@@ -131,26 +129,32 @@ func (f *File) next(paused bool) (*Successor, error) {
 				later = append(later, s)
 			}
 		}
-		if next.Rotated, err = f.kept(current); err != nil {
-			return nil, err
-		}
+		next.Rotated = false
 		if f.rewritten {
 			next.Missed = fmt.Errorf("%s: the file was truncated or rewritten, and there is no rotated copy; any records that had not been read are lost", f.path)
 		} else if f.watch.blind || len(later) > 0 {
 			next.Missed = fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
 		}
 	}
+	var found bool
 	for _, s := range later {
-		if head, err := s.head(f.fsys); err != nil || len(head) > 0 {
+		head, err := s.head(f.fsys)
+		if err != nil {
+			return nil, err
+		}
+		if found = len(head) > 0; found {
 			next.Sibling = s
-			return next, err
+			break
 		}
 	}
-	if missing || current.Info.Size == 0 && !closed && len(later) == 0 {
+	if !found && (missing || current.Info.Size == 0 && !closed && len(later) == 0) {
 		f.watch.listed = time.Now()
 		return nil, nil
 	}
-	return next, nil
+	if !next.Rotated && !missing {
+		next.Rotated, err = f.kept(current)
+	}
+	return next, err
 }
 
 // Later returns the files of a rotated set that follow s and are named in the same way.
@@ -181,7 +185,7 @@ func gap(set []Sibling, s Sibling, later []Sibling) string {
 // kept reports whether f was moved out of the way, as opposed to edited or deleted.
 func (f *File) kept(current Sibling) (bool, error) {
 	info, err := f.blob.Stat()
-	if err != nil || f.rewritten || info.Links == 0 || current.Info == (vfs.Info{}) {
+	if err != nil || f.rewritten || info.Links == 0 {
 		return false, err
 	}
 	for _, suffix := range backupSuffixes {

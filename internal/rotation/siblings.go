@@ -29,7 +29,8 @@ type Sibling struct {
 }
 
 var (
-	tagPattern   = regexp.MustCompile(`^[._-](\d[\d._:TZ-]*)$`)
+	// logrotate adds a date and .backup to a file that appears just before it creates one.
+	tagPattern   = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
 	compressions = []string{".gz", ".zst", ".bz2", ".xz"}
 )
 
@@ -113,7 +114,8 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 				continue // it is still being written
 			}
 			s.Path = filepath.Join(dir, name)
-			if s.Info, err = fsys.Stat(s.Path); errors.Is(err, fs.ErrNotExist) {
+			// A link is not followed, because it could lead to any file.
+			if s.Info, err = fsys.Lstat(s.Path); errors.Is(err, fs.ErrNotExist) {
 				continue
 			} else if err != nil {
 				return nil, err
