@@ -150,6 +150,7 @@ var damageReads = []string{
 	"consume LOG -g g", "consume LOG -g g --where .amount==2",
 	"mirror LOG OUT",
 
+	"GET ?", "GET /stat",
 	"GET /records", "GET /records?reverse=true", "GET /records?since=T850", "GET /records?offset=#800:", "GET /records?on_bad=skip",
 	"=GET /records?where=.amount>0", "GET /records?grep=r890", "!GET /records?limit=5",
 	"GET /page?limit=10000", "GET /page?reverse=true", "GET /page?cursor=@T850", "GET /page?offset=#800:", "!GET /page?limit=5",
@@ -181,7 +182,7 @@ func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r da
 	case "GET":
 		return requestDamaged(t, web, args[1])
 	case "consume":
-		args[3] = fmt.Sprint("g", len(read)) // a new group for each read
+		args[3] = fmt.Sprint("g", len(args)) // a new group for each read
 	}
 	r.code = run(args, strings.NewReader(""), &stdout, &stderr)
 	switch {
@@ -191,9 +192,7 @@ func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r da
 		lines := slices.Sorted(strings.Lines(stdout.String())) // partitions take turns
 		stdout = *bytes.NewBufferString(strings.Join(lines, ""))
 	case args[0] == "stat":
-		_, rest, _ := strings.Cut(stdout.String(), `"records":`)
-		count, _, _ := strings.Cut(rest, ",")
-		stdout = *bytes.NewBufferString(count)
+		stdout = *bytes.NewBufferString(recordCount(stdout.String()))
 	case read[0] == '~':
 		stdout.Reset()
 	}
@@ -217,10 +216,23 @@ func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult
 	if _, warnings, found := strings.Cut(r.output, `"warnings":`); found {
 		r.report = warnings
 	}
-	if w.Code != http.StatusOK {
+	switch {
+	case w.Code != http.StatusOK:
 		r.code, r.report = w.Code, r.output
+	case path == "?" || path == "/stat": // a status lists the problems beside what is known
+		if strings.Contains(r.output, `"error":"`) || strings.Contains(r.output, `"problems":["`) {
+			r.code = http.StatusInternalServerError
+		}
+		r.output = recordCount(r.output)
 	}
 	return r
+}
+
+// recordCount returns the number of records in the JSON status of a log.
+func recordCount(status string) string {
+	_, rest, _ := strings.Cut(status, `"records":`)
+	count, _, _ := strings.Cut(rest, ",")
+	return count
 }
 
 const damageToken = "damage-token-0123456789"

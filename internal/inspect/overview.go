@@ -60,7 +60,7 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 		} else {
 			info := log.Info()
 			e.Bytes, _, appended = totalOf(info.Segments)
-			err = info.Err
+			err = cmp.Or(info.Err, log.CheckEnd())
 		}
 		if appended.After(o.LastAppend) {
 			o.LastAppend = appended
