@@ -237,7 +237,6 @@ func TestFetchAcrossRotation(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("an open file cannot be renamed")
 	}
-	t.Parallel()
 	f := start(t)
 	f.write("plain.jsonl", "1\n2\n")
 	old := f.fetch("plain.jsonl/groups/g/fetch?lease=1h")

@@ -11,8 +11,8 @@ import (
 
 const (
 	// unwatched is how long a reader can be busy or suspended before a whole generation
-	// may have come and gone.
-	unwatched = time.Second
+	// may have come and gone. An idle consumer looks once a second.
+	unwatched = 2 * time.Second
 
 	// A reader that cannot return to an old file leaves it once it has not grown for
 	// quietFor, or after lingerFor if it keeps growing.
