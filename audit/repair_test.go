@@ -326,3 +326,26 @@ func TestStalePlainFileOutlivesUnsyncedCopy(t *testing.T) {
 		require.Equal(t, compressed, l.read(pair.Compressed()))
 	}
 }
+
+// Damage can leave partition.json valid but wrong. Repair must not then report success
+// for a log that still fails.
+func TestRepairFlippedMeta(t *testing.T) {
+	l := newLedger(t, 1000)
+	l.compress()
+	l.trim(300)
+	intact := l.files(l.opts.FS)
+	for _, i := range testplan.Indexes(t, 2*len(intact[segment.MetaName]), 80) {
+		all := maps.Clone(intact)
+		all[segment.MetaName] = slices.Clone(intact[segment.MetaName])
+		all[segment.MetaName][i/2] ^= 1 << (i % 2)
+		c, what := l.restore(all), string(all[segment.MetaName])
+		report, err := partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: c.opts.FS}, execute)
+		if errors.Is(err, segment.ErrNewerFormat) || len(report.Left) > 0 {
+			continue
+		}
+		require.NoError(t, err, what)
+		r, err := c.verify(c.opts.FS)
+		require.NoError(t, err, what)
+		c.requireWhole(r.Partitions[0].Trimmed.To, 1000, what) // a higher start looks like a trim
+	}
+}

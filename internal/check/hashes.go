@@ -35,9 +35,9 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	}
 	head, err := merkle.ReadCheckpoint(r.FS, r.Place.Path)
 	if err == nil {
-		err = merkle.CheckOwnSignature(r.FS, r.Place.Path, head)
+		_, err = merkle.HistoryText(r.FS, r.Place.Path, head) // checks the signature too
 	}
-	if errors.Is(err, merkle.ErrMismatch) || errors.Is(err, merkle.ErrWrongKey) {
+	if errors.Is(err, merkle.ErrMismatch) {
 		return auditPlan{left: fmt.Sprintf("%v; %s and %s cannot be derived from the records, so restore them from a copy", err, segment.CheckpointName, segment.HistoryName)}, nil
 	} else if err != nil {
 		return a, err
@@ -108,9 +108,9 @@ func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64)
 		if c.Origin != head.Origin || c.Next() < start || c.Next() > end {
 			continue
 		}
-		if err := merkle.CheckOwnSignature(r.FS, r.Place.Path, c); err == nil {
+		if _, err := merkle.HistoryText(r.FS, r.Place.Path, c); err == nil {
 			return c, nil
-		} else if !errors.Is(err, merkle.ErrMismatch) && !errors.Is(err, merkle.ErrWrongKey) {
+		} else if !errors.Is(err, merkle.ErrMismatch) {
 			return nil, err
 		}
 	}

@@ -1,7 +1,6 @@
 package merkle
 
 import (
-	"cmp"
 	"io/fs"
 	"path/filepath"
 
@@ -17,11 +16,7 @@ func HistoryText(fsys vfs.FS, dir string, c *Checkpoint) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	current := ""
-	for _, e := range events {
-		current = cmp.Or(e.Key, current)
-	}
-	if key, err := ParsePublicKey(current); err != nil || c.Verify(key) != nil {
+	if key, err := ParsePublicKey(currentKey(events)); err != nil || c.Verify(key) != nil {
 		return nil, mismatch(filepath.Join(dir, segment.CheckpointName), "the checkpoint has no valid signature by the key in its history")
 	}
 	return text, nil
@@ -65,5 +60,8 @@ func (s *Signer) Accept(c *Checkpoint, history []byte) error {
 			return err
 		}
 	}
-	return vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm)
+	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm); err != nil {
+		return err
+	}
+	return writeSpare(fsys, s.dir, c.Note, s.perm)
 }

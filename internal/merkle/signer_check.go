@@ -24,24 +24,6 @@ func CheckSigner(fsys vfs.FS, dir string, key *Key) error {
 	return err
 }
 
-// CheckOwnSignature checks c against the history of the partition in dir, and against the
-// key that this history names. That finds accidents, but proves nothing about who signed.
-// Errors about the content match [ErrMismatch] or [ErrWrongKey].
-func CheckOwnSignature(fsys vfs.FS, dir string, c *Checkpoint) error {
-	events, err := ReadHistory(fsys, dir, c)
-	if err != nil {
-		return err
-	}
-	key, err := ParsePublicKey(currentKey(events))
-	if err != nil {
-		return mismatch(dir, "the history names no valid key")
-	}
-	if err := c.Verify(key); err != nil {
-		return fmt.Errorf("%s: %w", dir, err)
-	}
-	return nil
-}
-
 // Extends reports whether the tree and the history of c, the checkpoint of the partition
 // in dir, continue those of old. If the log's start offset is past the end of old, only
 // the full tiles of old are compared, because its last leaves may be gone.
