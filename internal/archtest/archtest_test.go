@@ -26,7 +26,7 @@ var groups = [][]string{
 		"bench", "bench/cmd/results", "bench/soak", "packaging", "packaging/extras",
 		"internal/faulttest", "internal/faulttest/power", "internal/faulttest/mutants", "internal/faulttest/cmd/mutants",
 		"internal/doctest", "internal/testplan", "internal/vfs/vfstest", "internal/tools/picture", "internal/tools/samplelog",
-		"internal/natstest",
+		"internal/natstest", "internal/stracetest",
 	},
 	{"cmd/jlq", "internal/help", "internal/complete", "internal/workload"},
 	{"server", "internal/console", "internal/alert"},

@@ -4,12 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/stracetest"
 	"example.com/jlq/internal/testplan"
 	"example.com/jlq/partition"
 )
@@ -55,8 +55,6 @@ func TestCallsKnown(t *testing.T) {
 	}
 }
 
-var straceLine = regexp.MustCompile(`^\d+ +(\w+)\((.*)$`)
-
 // straced runs a command under strace and returns the names of the calls that
 // name the directory.
 func straced(t *testing.T, dir, log, command string) (names []string) {
@@ -71,10 +69,11 @@ func straced(t *testing.T, dir, log, command string) (names []string) {
 	}
 	text, err := os.ReadFile(out)
 	require.NoError(t, err)
-	for line := range strings.Lines(string(text)) {
-		m := straceLine.FindStringSubmatch(strings.TrimSpace(line))
-		if m != nil && strings.Contains(m[2], dir) {
-			names = append(names, m[1])
+	calls, err := stracetest.Parse(string(text))
+	require.NoError(t, err)
+	for _, c := range calls {
+		if strings.Contains(c.Args+c.Result, dir) {
+			names = append(names, c.Name)
 		}
 	}
 	require.NotEmpty(t, names)

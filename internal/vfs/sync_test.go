@@ -5,10 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/stracetest"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -47,8 +49,18 @@ func TestSyncReachesTheKernel(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 
-	calls, err := os.ReadFile(trace)
+	text, err := os.ReadFile(trace)
 	require.NoError(t, err)
-	file := `\(\d+<` + filepath.Join(dir, "f") + `>`
-	require.Regexp(t, `(?s) write`+file+`.* fdatasync`+file+`\)\s+= 0.* fsync\(\d+<`+dir+`>\)\s+= 0`, string(calls))
+	calls, err := stracetest.Parse(string(text))
+	require.NoError(t, err)
+	dir, err = filepath.EvalSymlinks(dir) // as strace prints it
+	require.NoError(t, err)
+	var got []string
+	for _, c := range calls {
+		if _, rest, ok := strings.Cut(c.Args, "<"+dir); ok {
+			name, _, _ := strings.Cut(rest, ">")
+			got = append(got, fmt.Sprintf("%s DIR%s = %s", c.Name, name, c.Result))
+		}
+	}
+	require.Equal(t, []string{"write DIR/f = 1", "fdatasync DIR/f = 0", "fsync DIR = 0"}, got, string(text))
 }
