@@ -79,7 +79,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
-	for rec, err := range p.Records(0) {
+	for rec, err := range p.Records(partition.Earliest) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}
@@ -107,7 +107,7 @@ type origin struct{ Rotation, Offset uint64 }
 // lastLetters maps each record to the number of its last dead letter.
 func lastLetters(ctx context.Context, p *partition.Partition) (map[origin]uint64, error) {
 	last := map[origin]uint64{}
-	for rec, err := range p.Records(0) {
+	for rec, err := range p.Records(partition.Earliest) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}
@@ -144,7 +144,7 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 
 // DropDead marks dead letters as settled, so that they are no longer listed or
 // redriven. It selects and counts them like [Group.Redrive]. They remain in the
-// dead-letter partition.
+// dead-letter partition until that is trimmed.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.mark(ctx, choose, (*marks).settle, func(DeadLetter) error { return nil })
 }

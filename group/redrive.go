@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/vfs"
+	"example.com/jlq/partition"
 )
 
 // redrive is a stream's state for redriving dead letters.
@@ -149,6 +150,9 @@ func (s *stream) redriveFailed(number uint64, err error) {
 // is not retried forever.
 func (s *stream) messageOf(number uint64, now *session) (*Message, error) {
 	letter, err := s.dead.get(number)
+	if gone, ok := errors.AsType[*partition.RangeError](err); ok && number < gone.Start {
+		return nil, s.dead.change(func(m *marks) { m.settle(number) }) // an operator has trimmed it
+	}
 	if err != nil {
 		return nil, err
 	}

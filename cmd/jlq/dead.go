@@ -55,7 +55,7 @@ Nothing is appended to the log.`,
 		Short: "dismiss dead letters without delivering them",
 		Long: `skip dismisses dead letters, so that they are no longer listed or redriven. OFFSET is the
 record's offset or its ID, such as orders-0@42. Nothing is removed from the log or from the
-dead-letter partition.`,
+dead-letter partition. To delete dead letters, run 'jlq trim' on that partition.`,
 		Example: `  jlq dead skip -g billing orders 42
   jlq dead skip -g billing --all orders`,
 	}

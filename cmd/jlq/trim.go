@@ -26,10 +26,13 @@ If several limits are set, the strictest applies. Only whole segments are droppe
 up to one segment more than the limit can remain. If the limits keep none of the active
 segment, it is sealed and dropped too. Offsets never change and are never reused.
 
---max-age uses the modification time of each segment's records file. A time in the
-future is replaced by that of the next segment with a valid time. If there is none, the
-segment does not expire. Copying a log without preserving times (cp without -p) resets
-its age. To use the timestamps in the records, pass --before @TIME; see --time-field.
+--max-age counts from the last append to each segment, which it takes from the times of
+the segment's files. Saving or touching the records file does not change it. Copying all
+files of a segment without their times (cp without -p), or repairing it, resets it. A time
+in the future is replaced by that of the next segment with a valid time. If there is none,
+the segment does not expire.
+
+To use the timestamps in the records, pass --before @TIME; see --time-field.
 trim then reads the records that it would drop and stops at the first one at or after
 TIME, so it is safe on a log that is not in time order.
 
@@ -42,8 +45,11 @@ On a topic, the limits apply to each partition separately. --before takes a time
 record ID. With an ID, only that partition is trimmed.
 
 A reader that is already inside a dropped segment can finish it. Later reads report the
-number of dropped records and the new first offset. Quarantine files named
-BASE.torn-POSITION are not dropped; remove them manually.
+number of dropped records and the new first offset.
+
+Dead letters, including dismissed ones, and quarantine files such as BASE.torn-POSITION
+keep their copies of dropped records. trim names them, with a command that deletes them,
+also if there is nothing more to drop. With --json, the key "copies" lists them.
 
 The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 
@@ -123,7 +129,7 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 			return damaged(path, err)
 		}
 	}
-	if err := c.printPlan(path, &plan); err != nil {
+	if err := c.printPlan(ctx, path, &plan); err != nil {
 		return err
 	}
 	if n, _, _ := plan.Dropped(); n == 0 && err == nil {

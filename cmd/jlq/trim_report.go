@@ -2,16 +2,23 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/ui"
 	"example.com/jlq/partition"
 )
 
 // printPlan prints the plan on stdout and a summary on stderr.
-func (c *trimCommand) printPlan(path string, plan *partition.TrimPlan) (err error) {
+func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partition.TrimPlan) (err error) {
 	n, records, bytes := plan.Dropped()
+	copies, copiesErr := inspect.Copies(ctx, path, plan.NewStart)
+	var copiesUnknown string
+	if copiesErr != nil {
+		copiesUnknown = copiesErr.Error()
+	}
 	if c.json {
 		err = c.out.WriteJSON(struct {
 			Log      string `json:"log"`
@@ -19,7 +26,9 @@ func (c *trimCommand) printPlan(path string, plan *partition.TrimPlan) (err erro
 			Records  uint64 `json:"dropped_records"`
 			Bytes    int64  `json:"dropped_bytes"`
 			*partition.TrimPlan
-		}{path, n, records, bytes, plan})
+			Copies        []inspect.Copy `json:"copies,omitempty"`
+			CopiesUnknown string         `json:"copies_unknown,omitempty"`
+		}{path, n, records, bytes, plan, copies, copiesUnknown})
 	} else {
 		err = cmp.Or(c.out.WriteText(trimTable(plan.Segments)), c.out.Flush())
 	}
@@ -38,6 +47,21 @@ func (c *trimCommand) printPlan(path string, plan *partition.TrimPlan) (err erro
 	}
 	if plan.HoldsUnknown != "" {
 		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
+	}
+	for _, kept := range copies {
+		if kept.Kind == inspect.CopyQuarantine {
+			c.report("%s: a quarantine file keeps data from below offset %d; to delete it, run: %s", path, plan.NewStart, kept.Remove)
+			continue
+		}
+		others := ""
+		if kept.Others > 0 {
+			others = " and " + ui.Count(kept.Others, "other dead letter")
+		}
+		c.report("%s: the dead letters of group %s, including dismissed ones, keep %s from below offset %d; to delete those%s, stop the group's consumers and run: %s",
+			path, kept.Group, ui.Records(kept.Records), plan.NewStart, others, kept.Remove)
+	}
+	if copiesErr != nil {
+		c.report("%s: cannot determine whether dead letters or quarantine files keep dropped records: %v", path, copiesErr)
 	}
 	size, onDisk := ui.Bytes(bytes), int64(0)
 	for _, s := range plan.Segments[:n] {

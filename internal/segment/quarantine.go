@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"example.com/jlq/internal/vfs"
 )
@@ -35,6 +36,18 @@ func (p Pair) stem() string {
 
 // QuarantinePath returns the path of the quarantine file for the bytes at position.
 func (p Pair) QuarantinePath(position int64) string { return p.tornStem() + fmt.Sprint(position) }
+
+// ParseQuarantineName returns the base offset of the segment whose records a quarantine file
+// holds. ok is false for any other file.
+func ParseQuarantineName(name string) (base uint64, ok bool) {
+	for _, infix := range []string{tornInfix, UnsavedInfix, ".zst.bad"} {
+		if stem, _, found := strings.Cut(name, infix); found {
+			base, _, ok = ParseName(strings.TrimSuffix(stem, recordsExt) + recordsExt)
+			return base, ok
+		}
+	}
+	return 0, false
+}
 
 // Quarantine durably copies the bytes [start, end) of the records file to a quarantine
 // file and returns its path. It must succeed before those bytes are truncated or
@@ -102,7 +115,11 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 		return false, err
 	}
 	// A successful sync does not rule out a failed one when the copy was made.
-	return settled(fsys, f, 0, info.Size)
+	ok, err := settled(fsys, f, 0, info.Size)
+	if errors.Is(err, syscall.EIO) {
+		return false, nil // that failure was reported when it happened
+	}
+	return ok, err
 }
 
 // Aside is a quarantined byte range of a records file.
