@@ -168,7 +168,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 	}
 	segments := info().Segments
 	if i := sort.Search(len(segments), func(i int) bool { return segments[i].Base > oldest }); i > 0 {
-		l.Oldest = segments[i-1].ModTime
+		l.Oldest = segments[i-1].LastAppend
 	}
 }
 

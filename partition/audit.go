@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -120,6 +121,9 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 			// The conversion of a topic may have been interrupted before this partition.
 			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered {
 				place, err := offsets.Locate(p.opts.FS, p.place.Path)
+				if errors.Is(err, syscall.EIO) {
+					return err
+				}
 				p.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
 			}
 			return err

@@ -129,6 +129,9 @@ func (r *auditRun) work(fsys vfs.FS) error {
 	if r.scenario.work == nil {
 		return r.signedBy(nil, r.init(fsys))
 	}
+	if r.scenario.full {
+		fsys = vfstest.NewFault(fsys, fullForEdge())
+	}
 	p, err := r.open(fsys, r.scenario.opts, r.scenario.key)
 	if err != nil {
 		return err

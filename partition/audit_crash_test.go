@@ -27,6 +27,7 @@ type auditScenario struct {
 	setup func(*auditRun) // runs without faults
 	opts  Options
 	key   bool
+	full  bool        // no file fits on the disk until others are removed
 	work  []auditStep // between Open and Close; nil runs InitAudit instead
 
 	// survivor is the work of a shared writer that is open during the fault and
@@ -46,6 +47,9 @@ var auditScenarios = []auditScenario{
 	{name: "trim-all", setup: almostOneTile, key: true, work: []auditStep{stepAppend(3), stepTrim(257)}},
 	{name: "keyless-trim", work: []auditStep{stepTrim(250), stepTrim(260)}, setup: func(r *auditRun) {
 		r.prepare(true, stepAppend(200), stepTrim(200), stepAppend(50), stepRoll, stepAppend(10), stepRoll, stepAppend(1))
+	}},
+	{name: "full-disk-trim", full: true, work: []auditStep{stepTrim(260)}, setup: func(r *auditRun) {
+		r.prepare(true, stepAppend(257), stepRoll, stepAppend(3), stepRoll, stepAppend(1))
 	}},
 	{name: "keyless-roll", setup: unsignedTail, work: []auditStep{stepRoll, stepTrim(256)}},
 	{name: "adopt", key: true, work: []auditStep{}, setup: func(r *auditRun) { unsignedSegment(r); r.addByHand(256, 2) }},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/writer"
 )
 
@@ -90,7 +91,7 @@ func (s *signing) sign() error {
 	}
 	if s.err = s.signer.Sign(); s.err != nil {
 		s.err = fmt.Errorf("cannot sign the stored records from offset %d: %w", s.signer.Signed().Next(), s.err)
-		if !isDiskFull(s.err) {
+		if !segment.IsDiskFull(s.err) {
 			s.err = &writer.PoisonedError{Err: s.err}
 		}
 	}

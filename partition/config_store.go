@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/offsets"
@@ -79,6 +80,8 @@ func configDir(fsys vfs.FS, path string) (string, error) {
 	if _, numbered := offsets.ParsePartition(name); !numbered && name != "." && name != ".." {
 		if info, err := fsys.Lstat(filepath.Clean(path)); err == nil && info.Mode.IsDir() {
 			return path, nil
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", err
 		}
 	}
 	info, err := fsys.Stat(path)
@@ -90,7 +93,7 @@ func configDir(fsys vfs.FS, path string) (string, error) {
 	}
 	place, err := offsets.Locate(fsys, path)
 	// A partition remains writable if its topic.json is damaged.
-	if e, ok := errors.AsType[*fs.PathError](err); ok && filepath.Base(e.Path) == segment.TopicName && filepath.Dir(e.Path) != filepath.Clean(path) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == segment.TopicName && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
 			return filepath.Dir(e.Path), nil
 		}

@@ -28,21 +28,32 @@ type metaWriter struct {
 func (w *metaWriter) change(do func(*segment.Meta)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.write(do)
+	return w.write("", do)
 }
 
-// write is change for a caller that holds mu.
-func (w *metaWriter) write(do func(*segment.Meta)) error {
+// changeOver is change for a full disk. It uses up the file spare; see [segment.WriteMetaOver].
+func (w *metaWriter) changeOver(spare string, do func(*segment.Meta)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.write(spare, do)
+}
+
+// write is change, or changeOver if spare is set, for a caller that holds mu.
+func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 	if w.err != nil {
 		return w.err
 	}
 	m := w.meta
 	do(&m)
-	if err := segment.WriteMeta(w.fs, w.dir, m, w.perm); err != nil {
-		return err
+	if spare == "" {
+		err = segment.WriteMeta(w.fs, w.dir, m, w.perm)
+	} else {
+		err = segment.WriteMetaOver(w.fs, w.dir, m, spare)
 	}
-	w.meta = m
-	return nil
+	if err == nil {
+		w.meta = m
+	}
+	return err
 }
 
 // roll makes the segment at base the active one. If the write fails, roll calls
@@ -53,7 +64,7 @@ func (w *metaWriter) write(do func(*segment.Meta)) error {
 func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	err := w.write(func(m *segment.Meta) { *m = m.Rolled(base, time.Now()) })
+	err := w.write("", func(m *segment.Meta) { *m = m.Rolled(base, time.Now()) })
 	if err == nil || w.err != nil {
 		return err
 	}

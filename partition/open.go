@@ -68,7 +68,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 func (p *Partition) logRecovery(report *RecoveryReport) {
 	if lines := report.Lines(); len(lines) > 0 {
 		level := slog.LevelInfo
-		if report.UnsignedTo > 0 { // the records may have been added by hand
+		if report.UnsignedTo > 0 || report.Warning != "" { // unsigned records may have been added by hand
 			level = slog.LevelWarn
 		}
 		p.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", p.place.Path)

@@ -86,6 +86,7 @@ type Partition struct {
 	configured Setting // the options that came from jlq-config.json
 
 	trimming  sync.Mutex // serializes trims
+	savedEdge uint64     // the start offset for which the running trim has saved an audit log's edge
 	retention retentionState
 	search    searchState
 	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,

@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 )
 
@@ -30,7 +31,8 @@ type Retention struct {
 	MaxSegments int
 	// MaxAge is how long to keep a segment after its last append. 0 means no limit.
 	// Age comes from the modification time of the records file, not from timestamps
-	// in the records.
+	// in the records. If the segment's index and checksum file are both older, the
+	// later of their times is used, so saving or touching the records has no effect.
 	//
 	// If that time is in the future, the time of the next segment with a valid time
 	// is used. If there is none, the segment is kept. A missing segment, such as one
@@ -118,6 +120,8 @@ type TrimPlan struct {
 	Lost     []Loss        `json:"lost,omitempty"` // held records that are dropped
 	// HoldsUnknown is the error from reading the holds, if Force ignored one.
 	HoldsUnknown string `json:"holds_unknown,omitempty"`
+
+	misdated bool // the first segment that is kept is newer than one that has expired
 }
 
 // Loss reports that a trim drops Records records, starting at Offset, that the
@@ -133,7 +137,7 @@ type TrimSegment struct {
 	Base       uint64    `json:"base"` // first offset
 	Records    uint64    `json:"records"`
 	Bytes      int64     `json:"bytes"`                // uncompressed size of the records file
-	LastAppend time.Time `json:"last_append,omitzero"` // its modification time; zero if unknown
+	LastAppend time.Time `json:"last_append,omitzero"` // see Retention.MaxAge; zero if unknown
 	Active     bool      `json:"active,omitempty"`     // this is the active segment
 	Away       bool      `json:"away,omitempty"`       // the records file is missing
 	Action     string    `json:"action"`               // TrimDrop or TrimKeep
@@ -161,6 +165,19 @@ func (p *TrimPlan) dropped() (n int) {
 		n++
 	}
 	return n
+}
+
+// after extends the plan by what an earlier pass of the same trim has dropped.
+func (p *TrimPlan) after(earlier *TrimPlan) {
+	p.Done, p.Start = true, earlier.Start
+	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)
+	for _, l := range earlier.Lost {
+		if i := slices.IndexFunc(p.Lost, func(later Loss) bool { return later.Name == l.Name }); i >= 0 {
+			p.Lost[i].Offset, p.Lost[i].Records = l.Offset, l.Records+p.Lost[i].Records
+		} else {
+			p.Lost = append(p.Lost, l)
+		}
+	}
 }
 
 // seals reports whether the plan drops the active segment, which requires a roll.

@@ -42,6 +42,7 @@ type retentionState struct {
 	search      SearchIndexStats
 	// The last values that were logged, so that each is logged once.
 	loggedError, loggedHolders string
+	loggedMisdated             bool
 }
 
 // wake requests a round, because the log has rolled.
@@ -131,7 +132,13 @@ func (p *Partition) logTrim(plan *TrimPlan, err error) {
 	r.mu.Lock()
 	newHolders, newError := holders != r.loggedHolders, errorText(err) != r.loggedError
 	r.loggedHolders, r.loggedError = holders, errorText(err)
+	newMisdated := plan.misdated && !r.loggedMisdated
+	r.loggedMisdated = plan.misdated
 	r.mu.Unlock()
+	if newMisdated {
+		p.opts.Logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",
+			"log", p.place.Path, "base", plan.NewStart)
+	}
 	if newHolders && holders != "" {
 		p.opts.Logger.Info("retention keeps segments that are still needed", "log", p.place.Path, "by", holders)
 	}

@@ -302,7 +302,10 @@ func TestRetentionByFileTime(t *testing.T) {
 	require.NoError(t, p.Close())
 	touch := func(base uint64, age time.Duration) {
 		at := time.Now().Add(-age)
-		require.NoError(t, os.Chtimes(segment.PairAt(dir, base).Records, at, at))
+		pair := segment.PairAt(dir, base)
+		for _, path := range []string{pair.Records, pair.Index, pair.Checksums()} {
+			require.NoError(t, os.Chtimes(path, at, at))
+		}
 	}
 	shapeOf := func() string {
 		r, err := OpenReader(dir, nil)

@@ -86,6 +86,16 @@ func (d *trimPlanner) plan() TrimPlan {
 			Active: c.active, Away: c.missing, Action: action, Reason: reason,
 		}
 	}
+	// A segment whose files were all copied or rebuilt looks like one that was written before
+	// the clock was set back. It must be kept, but not silently.
+	if n := plan.dropped(); n < len(candidates) && !candidates[n].missing && len(plan.Held) == 0 {
+		byAge := Retention{MaxAge: d.policy.MaxAge}
+		expired := func(c trimCandidate) bool { return c.end > c.from && d.exceeds(c, &byAge) != "" }
+		if c := candidates[n]; !expired(c) && slices.ContainsFunc(candidates[n+1:], expired) {
+			plan.misdated = true
+			plan.Segments[n].Reason += fmt.Sprintf(", but a later segment has expired; if this one was copied or repaired, drop it with 'jlq trim --before %d'", c.end)
+		}
+	}
 	for _, h := range d.holds {
 		if from := max(h.Offset, plan.Start); from < plan.NewStart {
 			plan.Lost = append(plan.Lost, Loss{Name: h.Name, Offset: from, Records: plan.NewStart - from})

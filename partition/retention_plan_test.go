@@ -80,7 +80,7 @@ func TestDecide(t *testing.T) {
 		{"it goes with the next one only", tens(0, 4*h, -1000*h, 0, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "x---", "has a modification time in the future; a later segment was last appended to 0s ago"},
 		{"the last in the future", tens(0, 4*h, 3*h, -h), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "xx-", "has a modification time in the future, so its age is unknown"},
 		{"all in the future", tens(0, -h, -h, -h), TrimPolicy{Retention: Retention{MaxAge: time.Nanosecond}}, nil, "---", "has a modification time in the future, so its age is unknown"},
-		{"a young one before an old one", tens(0, 0, 5*h, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "---", "was last appended to 0s ago"},
+		{"a young one before an old one", tens(0, 0, 5*h, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "---", "was last appended to 0s ago, but a later segment has expired; if this one was copied or repaired, drop it with 'jlq trim --before 10'"},
 		{"held", same, TrimPolicy{Before: 30}, []Hold{{"slow", 12}, {"slower", 11}, {"fast", 40}}, "x---", "held by slower, which needs offset 11"},
 		{"held for the last record", same, TrimPolicy{Before: 30}, []Hold{{"slow", 19}}, "x---", "held by slow, which needs offset 19"},
 		{"held at a joint", same, TrimPolicy{Before: 30}, []Hold{{"slow", 10}}, "x---", "held by slow, which needs offset 10"},

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/segment"
 	"example.com/jlq/writer"
 )
 
@@ -84,14 +85,25 @@ func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	if err := p.write.Err(); err != nil {
 		return TrimPlan{}, err
 	}
-	var plan TrimPlan
-	err := p.write.Alone(func(turn writer.Turn) (err error) {
-		plan, err = p.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
-			return p.raiseStart(turn, policy, holds, seal)
+	pass := func() (plan TrimPlan, err error) {
+		err = p.write.Alone(func(turn writer.Turn) (err error) {
+			plan, err = p.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
+				return p.raiseStart(turn, policy, holds, seal)
+			})
+			_, removeErr := p.removeDropped()
+			return errors.Join(err, removeErr)
 		})
-		_, removeErr := p.removeDropped()
-		return errors.Join(err, removeErr)
-	})
+		return plan, err
+	}
+	plan, err := pass()
+	if seal && plan.Done && segment.IsDiskFull(err) {
+		// The dropped segments have made room for sealing the active one.
+		var rest TrimPlan
+		if rest, err = pass(); rest.Done {
+			rest.after(&plan)
+			plan = rest
+		}
+	}
 	p.retention.count(&plan, err)
 	return plan, err
 }
@@ -158,6 +170,9 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 		}
 	}
 	if plan.NewStart == plan.Start {
+		if segment.IsDiskFull(sealing) {
+			sealing = fmt.Errorf("cannot seal the active segment to drop it: %w; free a few kilobytes on this file system and trim again", sealing)
+		}
 		return plan, sealing
 	}
 	// The newer records justify dropping the older ones, so they must be durable

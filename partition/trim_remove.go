@@ -3,55 +3,63 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"syscall"
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
 )
 
 // commitTrim records the new start offset and the dropped segments in
-// partition.json. If the disk is too full for that, it removes the indexes of those
-// segments one by one until the write succeeds. Indexes can be rebuilt.
+// partition.json. On a full disk it takes the space from those segments, and leaves
+// the edge of an audit log to removeDropped. If it fails for lack of space, every record
+// can still be read and verified.
 //
-// A power loss between such a removal and the write leaves segments without an
-// index. Reading them fails until the next trim or repair.
+// The effect of a power loss on a full disk, after each step:
+//
+//	removing checksums, search indexes  the log is whole without them
+//	overwriting one index               reading that segment fails until the next trim or repair
+//	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (p *Partition) commitTrim(plan *TrimPlan) error {
+	if err := p.saveEdge(plan.NewStart); err == nil {
+		p.savedEdge = plan.NewStart
+	} else if !segment.IsDiskFull(err) {
+		return err
+	}
 	// The plan starts later than m if an earlier trim replaced partition.json and
 	// then failed. The segments of that trim still have to be removed.
 	drop := func(m *segment.Meta) { *m = m.Drops(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
-	commit := func() error {
-		if err := p.withTree(func(t *merkle.Tree) error { return t.SaveEdge(plan.NewStart, p.opts.Mode.Perm()) }); err != nil {
-			return err
-		}
-		return p.meta.change(drop)
-	}
-	store := p.store()
-	err, removed := commit(), 0
-	for i := 0; i < plan.dropped() && isDiskFull(err); i++ {
-		removeErr := store.RemoveIndex(store.Pair(plan.Segments[i].Base))
-		if errors.Is(removeErr, fs.ErrNotExist) {
-			continue // the segment is missing, or a failed trim removed its index
-		}
-		if removeErr != nil {
+	store, dropped := p.store(), plan.Segments[:plan.dropped()]
+	err := p.meta.change(drop)
+	for i := 0; i < len(dropped) && segment.IsDiskFull(err); i++ {
+		if removeErr := store.RemoveOptional(store.Pair(dropped[i].Base)); removeErr != nil {
 			return errors.Join(err, removeErr)
 		}
-		removed++
-		err = commit()
+		err = p.meta.change(drop)
 	}
-	if err != nil && removed > 0 {
-		err = fmt.Errorf("%w (removed the index of %s to free space; trim again, or run 'jlq repair' to rebuild the indexes)",
-			err, segment.Plural(uint64(removed), "segment"))
+	if !segment.IsDiskFull(err) {
+		return err
+	}
+	// Freed space can go to another process, or to the blocks that are reserved for root.
+	// Removing an index might therefore gain nothing, and the segment needs it.
+	for _, s := range dropped {
+		index := store.Pair(s.Base).Index
+		info, statErr := p.opts.FS.Lstat(index)
+		if ignoreMissing(statErr) != nil {
+			return errors.Join(err, statErr)
+		}
+		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 { // a link may belong to a backup
+			err = p.meta.changeOver(index, drop)
+			break
+		}
+	}
+	if segment.IsDiskFull(err) {
+		err = fmt.Errorf("nothing was dropped: %w; free a few kilobytes on this file system and trim again", err)
 	}
 	return err
 }
 
-// isDiskFull reports whether an open or write failed for lack of space. It is false
-// for a failed sync, which must never be retried.
-func isDiskFull(err error) bool {
-	pe, ok := errors.AsType[*fs.PathError](err)
-	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") &&
-		(errors.Is(pe.Err, syscall.ENOSPC) || errors.Is(pe.Err, syscall.EDQUOT))
+// saveEdge durably saves the hashes below start that an audit log still needs.
+func (p *Partition) saveEdge(start uint64) error {
+	return p.withTree(func(t *merkle.Tree) error { return t.SaveEdge(start, p.opts.Mode.Perm()) })
 }
 
 // removeDropped removes the segments that partition.json lists as dropped, oldest
@@ -61,10 +69,13 @@ func isDiskFull(err error) bool {
 // The effect of a power loss before each step:
 //
 //	an unlink           the next Open removes the file
+//	saving the edge     the hash files still exist; the next Open saves it
 //	the directory sync  any unlink may be undone; the next Open repeats it
 //	clearing the list   the next Open finds nothing to remove
 func (p *Partition) removeDropped() (removed int, err error) {
 	meta := p.meta.current()
+	hasEdge := p.savedEdge == meta.Start
+	p.savedEdge = 0 // a shared writer may replace the edge before the next call
 	if meta.Dropping == (segment.Span{}) {
 		return 0, nil
 	}
@@ -83,7 +94,14 @@ func (p *Partition) removeDropped() (removed int, err error) {
 	if len(errs) > 0 {
 		return removed, errors.Join(errs...)
 	}
-	if err := p.withTree(func(t *merkle.Tree) error { return t.RemoveEdges(meta.Start) }); err != nil {
+	// The hashes go last, because a full disk may have room for the edge only now.
+	if !hasEdge {
+		if err := p.saveEdge(meta.Start); err != nil {
+			return removed, err
+		}
+	}
+	err = p.withTree(func(t *merkle.Tree) error { return t.RemoveEdges(meta.Start) })
+	if err := errors.Join(err, p.store().RemoveHashes(meta.Dropping)); err != nil {
 		return removed, err
 	}
 	if err := p.opts.FS.SyncDir(p.place.Path); err != nil {

@@ -133,40 +133,28 @@ func (p *Partition) statSegment(s *trimSeg) error {
 		s.missing = errors.Is(err, fs.ErrNotExist)
 		return ignoreMissing(err)
 	}
-	s.bytes, s.last, s.indexed = info.Size, info.ModTime, 0
-	if s.active {
-		return nil
+	idx, err := p.store().StatIndex(pair)
+	if ignoreMissing(err) != nil {
+		return err
+	}
+	s.bytes, s.indexed = info.Size, 0
+	if s.last, err = p.store().LastAppend(pair, info, idx); err != nil || s.active {
+		return err
+	}
+	n := index.Count(idx.Size)
+	complete := n == 0 || s.base+n == s.end
+	if !complete {
+		if complete, err = p.store().IndexCovers(pair, n, s.bytes); err != nil {
+			return err
+		}
+	}
+	if complete {
+		s.indexed = n
 	}
 	// A read-only partition caches nothing: a segment that looks sealed to it
 	// grows again if the writer's roll fails.
-	if s.indexed, err = p.indexedRecords(pair, s); err == nil && p.live != nil {
+	if p.live != nil {
 		p.statCache.Store(s.base, *s)
 	}
-	return err
-}
-
-// indexedRecords returns the record count of a sealed segment, or 0 if its index
-// is missing or does not cover exactly its records file.
-func (p *Partition) indexedRecords(pair segment.Pair, s *trimSeg) (uint64, error) {
-	info, err := p.store().StatIndex(pair)
-	if err != nil {
-		return 0, ignoreMissing(err)
-	}
-	n := index.Count(info.Size)
-	if n == 0 || s.base+n == s.end {
-		return n, nil
-	}
-	f, _, err := p.store().OpenIndex(pair)
-	if err != nil {
-		return 0, ignoreMissing(err)
-	}
-	defer f.Close() // read-only
-	end, err := index.Entry(f, n)
-	if failed, ok := errors.AsType[*fs.PathError](err); ok {
-		return 0, failed
-	}
-	if err != nil || end != s.bytes {
-		return 0, nil
-	}
-	return n, nil
+	return nil
 }

@@ -29,6 +29,7 @@ type SegmentInfo struct {
 	Bytes      int64     // size of the records, before any compression
 	IndexBytes int64     // size of the index, or 0 if it is missing
 	ModTime    time.Time // modification time of the records file
+	LastAppend time.Time // from which its age counts; unlike ModTime, not changed by saving the file
 	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
 
 	Compressed  bool  // Records is a .jsonl.zst file
@@ -76,11 +77,13 @@ func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 	if info.note(err); err == nil {
 		si.Bytes, si.ModTime = st.Size, st.ModTime
 	}
-	st, err = l.store.StatIndex(s.Pair)
+	idx, err := l.store.StatIndex(s.Pair)
 	if info.note(err); err == nil {
-		si.IndexBytes = st.Size
-		si.Count = index.Count(st.Size)
+		si.IndexBytes = idx.Size
+		si.Count = index.Count(idx.Size)
 	}
+	si.LastAppend, err = l.store.LastAppend(s.Pair, st, idx)
+	info.note(err)
 	return si
 }
 

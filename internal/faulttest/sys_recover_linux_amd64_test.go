@@ -1,7 +1,11 @@
 package faulttest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"example.com/jlq/partition"
 )
@@ -26,6 +30,46 @@ func recoverWorkloads() []*workload {
 		one("no index", "f.jsonl", partition.SyncAlways, noIndex),
 		one("no newline", "f.jsonl", partition.SyncAlways, noNewline),
 	}
+}
+
+// failingDisk is a workload whose every read, open or stat of a file meets EIO once.
+type failingDisk struct{ *workload }
+
+func (w failingDisk) faults(calls []call) (all []fault) {
+	for _, c := range calls {
+		// Closing and unlocking follow a sync, and lose nothing.
+		harmless := c.name == "close" || c.name == "flock"
+		// The command selects how to open the log by the first call, and Open repeats it. The
+		// second is a shortcut in os.Getwd.
+		harmless = harmless || c == call{"newfstatat", "topic.json", 1} || c == call{"newfstatat", ".", 1}
+		// An open writer polls its records file. TestOpenReportsEveryFailure has the earlier calls.
+		harmless = harmless || c.name == "newfstatat" && strings.HasSuffix(c.file, ".jsonl")
+		if !harmless && !c.matters(w.mode) {
+			all = append(all, fault{at: c, errno: unix.EIO})
+		}
+	}
+	return all
+}
+
+func (w failingDisk) attempt(jlq, dir string, f *fault) (*traced, error) {
+	r, err := w.workload.attempt(jlq, dir, f)
+	if err == nil && f != nil && r.struck && !strings.Contains(r.stderr, f.errno.Error()) {
+		err = fmt.Errorf("the error is not reported: %q", r.stderr)
+	}
+	return r, err
+}
+
+// TestRecoverReportsEIO: while append opens a log, it reports an I/O error even if it can do
+// without the result.
+func TestRecoverReportsEIO(t *testing.T) {
+	var jobs []failingDisk
+	for _, w := range recoverWorkloads() {
+		if w.name == "torn" || w.name == "behind" {
+			w.batches = nil
+			jobs = append(jobs, failingDisk{w})
+		}
+	}
+	runMatrix(t, jobs, 80)
 }
 
 // TestRecoverFaults fails and kills append at every system call by which it

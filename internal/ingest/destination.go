@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/remote"
@@ -17,9 +18,9 @@ import (
 
 // Open is like [partition.Open], but fails at once for an audit log without its key.
 func Open(path string, opts *partition.Options) (*partition.Partition, error) {
-	// Opening would record the modes of opts in partition.json. It reports any other error.
+	// Opening would record the modes of opts in partition.json. It reports any lasting error.
 	if opts.SigningKey == nil && !remote.IsURL(path) {
-		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) {
+		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
 			return nil, err
 		}
 	}

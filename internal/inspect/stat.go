@@ -288,7 +288,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	for _, s := range sum.Segments {
 		l.Segments = append(l.Segments, Segment{
 			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
-			LastAppend: appendTime(s.ModTime), State: s.State, Index: s.IndexState, File: s.Records,
+			LastAppend: appendTime(s.LastAppend), State: s.State, Index: s.IndexState, File: s.Records,
 			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
 		})
 	}
@@ -307,8 +307,8 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 func totalOf(segments []reader.SegmentInfo) (bytes, indexBytes int64, lastAppend time.Time) {
 	for _, s := range segments {
 		bytes, indexBytes = bytes+s.Bytes, indexBytes+s.IndexBytes
-		if s.Bytes > 0 && s.ModTime.After(lastAppend) {
-			lastAppend = s.ModTime
+		if s.Bytes > 0 && s.LastAppend.After(lastAppend) {
+			lastAppend = s.LastAppend
 		}
 	}
 	return bytes, indexBytes, appendTime(lastAppend)

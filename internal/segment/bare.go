@@ -41,7 +41,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 		// It grew or shrank while the index was built.
 		return nil, 0, report, &fs.PathError{Op: "append", Path: pair.Records, Err: ErrForeignWrite}
 	}
-	if err := settleEntries(fsys, pair.Index, built.Records, from, opts.Perm); err != nil {
+	if err := settleEntries(fsys, pair.Index, built.Records, from, opts.Perm, &report); err != nil {
 		return nil, 0, report, err
 	}
 	// An editor's save may have put another file in the place of this one, and
@@ -50,20 +50,23 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 		return nil, 0, report, err
 	}
 	a, err := openActive(fsys, pair, built.End, built.Records)
-	if err == nil {
-		a.Vouch(built.End)
+	if err != nil {
+		return nil, 0, report, err
 	}
-	return a, built.Records, report, err
+	if err := a.Vouch(built.End); errors.Is(err, syscall.EIO) {
+		report.warn("the sync marker was not saved", err)
+	}
+	return a, built.Records, report, nil
 }
 
 // settleEntries makes sure that the disk holds the entries of a bare file's
 // index whose records lie behind position from.
-func settleEntries(fsys vfs.FS, name string, n uint64, from int64, perm fs.FileMode) error {
+func settleEntries(fsys vfs.FS, name string, n uint64, from int64, perm fs.FileMode, report *Report) error {
 	first, err := firstEntry(fsys, name, n, from)
 	if err != nil {
 		return err
 	}
-	return settleIndex(fsys, name, int64(first)*index.EntrySize, perm)
+	return settleIndex(fsys, name, int64(first)*index.EntrySize, perm, report)
 }
 
 // endLine gives the last line its newline, and returns the end of the file and
@@ -74,7 +77,10 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 		return 0, 0, err
 	}
 	defer f.Close()
-	from = markedPosition(fsys, f, pair.Index)
+	from, err = markedPosition(fsys, f, pair.Index)
+	if errors.Is(err, syscall.EIO) {
+		report.warn("the sync marker was ignored", err)
+	}
 	last, err := lastLine(f, info.Size, opts.MaxLine)
 	if err != nil {
 		return 0, 0, err
@@ -100,6 +106,7 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 	}
 	// After a failed fsync, direct reads can fail until the pages are written
 	// again. Doing that only now leaves a healthy file untouched.
+	report.warn("the end of the file was written again, because reading it back from the disk failed", err)
 	rw, err := fsys.Open(pair.Records, os.O_RDWR, 0)
 	if err != nil {
 		return 0, 0, err

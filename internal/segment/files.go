@@ -13,7 +13,6 @@ type Files struct {
 	HasPlain      bool
 	HasCompressed bool
 	HasIndex      bool
-	HasHashes     bool
 	HasTemp       bool // of a conversion
 }
 

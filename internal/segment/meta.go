@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"example.com/jlq/internal/vfs"
@@ -220,14 +223,65 @@ func parseMeta(data []byte) (Meta, error) {
 // WriteMeta replaces the partition.json of dir durably. The caller holds the
 // writer's lock.
 func WriteMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
-	m.Format = Format
-	data, err := json.Marshal(m)
+	data, err := m.encode()
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, MetaName)
 	fsys = vfs.Like(fsys, PairAt(dir, m.Synced.Base).Records)
-	return vfs.ReplaceFile(fsys, path, append(data, '\n'), perm)
+	return vfs.ReplaceFile(fsys, filepath.Join(dir, MetaName), data, perm)
+}
+
+// WriteMetaOver is like [WriteMeta], but needs no free space on a file system that overwrites
+// in place. It turns spare, a file in dir that is not empty, into the new partition.json. If
+// spare cannot be overwritten, it keeps its content. A crash can leave it with either content.
+func WriteMetaOver(fsys vfs.FS, dir string, m Meta, spare string) error {
+	data, err := m.encode()
+	if err != nil {
+		return err
+	}
+	f, err := fsys.Open(spare, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	old := make([]byte, len(data))
+	kept, err := f.ReadAt(old, 0)
+	if err != nil && err != io.EOF {
+		return errors.Join(err, f.Close())
+	}
+	written, err := f.WriteAt(data, 0)
+	if err == nil {
+		err = f.Truncate(int64(len(data))) // Windows refuses this if a reader has mapped the file
+	}
+	if err == nil {
+		err = f.Sync()
+	} else if written > 0 {
+		_, undo := f.WriteAt(old[:kept], 0)
+		if undo == nil && kept < written {
+			undo = f.Truncate(int64(kept))
+		}
+		err = errors.Join(err, undo)
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if err := fsys.Rename(spare, filepath.Join(dir, MetaName)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+func (m Meta) encode() ([]byte, error) {
+	m.Format = Format
+	data, err := json.Marshal(m)
+	return append(data, '\n'), err
+}
+
+// IsDiskFull reports whether an open or write failed for lack of space. It is false
+// for a failed sync, which must never be retried.
+func IsDiskFull(err error) bool {
+	pe, ok := errors.AsType[*fs.PathError](err)
+	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") &&
+		(errors.Is(pe.Err, syscall.ENOSPC) || errors.Is(pe.Err, syscall.EDQUOT))
 }
 
 // Names of modes in partition.json.

@@ -298,7 +298,16 @@ func (r *recovery) promise() error {
 	if err := r.syncEarlierCut(); err != nil {
 		return err
 	}
-	return WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
+	err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
+	if old := r.opts.Meta; old != nil && IsDiskFull(err) && old.Synced.Position < m.Synced.Position {
+		// A watermark may lag, as it does while a writer runs. The writer that filled the
+		// disk could not save its last one, and a trim must still be able to open the log.
+		if m.Synced.Position = old.Synced.Position; m == *old {
+			r.report.warn("the durable watermark was not updated", err)
+			return r.fsys.SyncDir(r.dir)
+		}
+	}
+	return err
 }
 
 // syncEarlierCut syncs the records where this recovery had nothing to do with

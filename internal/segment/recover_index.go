@@ -26,7 +26,7 @@ func (r *recovery) repairIndex() error {
 	} else if synced, err := r.syncIndex(); synced || err != nil {
 		return err
 	}
-	return settleIndex(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm)
+	return settleIndex(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
 }
 
 // syncIndex makes the index durable before partition.json marks its records as synced,

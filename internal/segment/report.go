@@ -39,6 +39,16 @@ type Report struct {
 
 	NewlineAdded   bool // a bare file's last line got its newline
 	IncompleteTail bool // and that line is not complete JSON
+
+	Warning string // the I/O errors that did not stop recovery; for display
+}
+
+// warn records an error that recovery worked around.
+func (r *Report) warn(what string, err error) {
+	if r.Warning != "" {
+		r.Warning += "; "
+	}
+	r.Warning += fmt.Sprintf("%s: %v", what, err)
 }
 
 // Lines returns one sentence for each event, except routine ones (a new log,
@@ -81,6 +91,9 @@ func (r Report) Lines() []string {
 	}
 	if r.IncompleteTail {
 		say("the last line is not complete JSON and was left unchanged")
+	}
+	if r.Warning != "" {
+		say("%s", r.Warning)
 	}
 	return lines
 }

@@ -44,17 +44,14 @@ func settle(fsys vfs.FS, f vfs.File, from, to int64) error {
 }
 
 // settled reports whether the disk holds the bytes [from, to) as f reads them.
+// It can fail with EIO after a failed fsync; the caller then writes a new file.
 func settled(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
 		return err == nil, err
 	}
 	defer d.Close()
-	ok, err := onDisk(d, f, from, to)
-	if errors.Is(err, syscall.EIO) {
-		return false, nil // direct reads can fail after a failed fsync; the caller writes a new file
-	}
-	return ok, err
+	return onDisk(d, f, from, to)
 }
 
 // openDirect opens the file f once more, past the cache; nil where that cannot
@@ -147,14 +144,16 @@ func bring(d, cache vfs.File, from, to int64) error {
 // settleIndex makes sure that the disk holds the index as it reads, from
 // position from on. Entries that it does not hold come into a new file: readers
 // of other processes use the old one.
-func settleIndex(fsys vfs.FS, name string, from int64, perm fs.FileMode) error {
+func settleIndex(fsys vfs.FS, name string, from int64, perm fs.FileMode, report *Report) error {
 	f, info, err := vfs.OpenRegular(fsys, name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	ok, err := settled(fsys, f, min(from, info.Size), info.Size)
-	if ok || err != nil {
+	if errors.Is(err, syscall.EIO) {
+		report.warn("the index was written again, because reading it back from the disk failed", err)
+	} else if ok || err != nil {
 		return err
 	}
 	return vfs.Replace(fsys, name, perm, func(w io.Writer) error {

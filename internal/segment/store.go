@@ -43,11 +43,7 @@ func (s Store) List() ([]Files, error) {
 	stem := stemOf(s.Place.Path)
 	// The names are sorted, so the files of a segment are adjacent.
 	found := make([]Files, 0, len(names)/2)
-	hashed := "" // the stem of the last .hashes file, which sorts before its segment
 	for _, name := range names {
-		if stem, ok := strings.CutSuffix(name, HashesExt); ok {
-			hashed = stem
-		}
 		base, ext, ok := ParseName(name)
 		if !ok {
 			if base, ok := parseTemp(name); ok && len(found) > 0 && found[len(found)-1].Base == base {
@@ -56,7 +52,7 @@ func (s Store) List() ([]Files, error) {
 			continue
 		}
 		if n := len(found); n == 0 || found[n-1].Base != base {
-			found = append(found, Files{Pair: pairOf(stem, base), HasHashes: hashed == name[:baseDigits]})
+			found = append(found, Files{Pair: pairOf(stem, base)})
 		}
 		f := &found[len(found)-1]
 		f.HasPlain = f.HasPlain || ext == recordsExt
@@ -112,7 +108,7 @@ func (s Store) Pairs() ([]Pair, error) {
 	return WithRecords(found), err
 }
 
-// Stat returns the size, last append time and identity of a segment's records.
+// Stat returns the size, modification time and identity of a segment's records.
 // It reads the seek table of a compressed segment. A conversion changes the identity.
 func (s Store) Stat(p Pair) (vfs.Info, error) {
 	info, compressed, err := s.StatStored(p)
@@ -217,8 +213,8 @@ func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 }
 
 // Remove removes the files of a segment, in an order that is safe to interrupt: no
-// listing would find a checksum, search or hash file alone, and readers ignore an index
-// without records. Missing files are not an error.
+// listing would find a checksum or search file alone, and readers ignore an index without
+// records. It leaves the hashes of an audit log. Missing files are not an error.
 func (s Store) Remove(f Files) error {
 	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
 		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
@@ -226,13 +222,8 @@ func (s Store) Remove(f Files) error {
 		}
 		f.HasCompressed = true // it may have just done so
 	}
-	if err := errors.Join(removeChecksums(s.FS, f.Pair), removeIfExists(s.FS, f.Search())); err != nil {
+	if err := s.RemoveOptional(f.Pair); err != nil {
 		return err
-	}
-	if f.HasHashes {
-		if err := ignoreMissing(s.FS.Remove(f.Hashes())); err != nil {
-			return err
-		}
 	}
 	if f.HasRecords {
 		// A missing plain file may have been compressed since f was listed.
@@ -247,8 +238,23 @@ func (s Store) Remove(f Files) error {
 	if !f.HasIndex {
 		return nil
 	}
-	return ignoreMissing(s.RemoveIndex(f.Pair))
+	return ignoreMissing(s.FS.Remove(f.Index))
 }
 
-// RemoveIndex removes only the index of a segment.
-func (s Store) RemoveIndex(p Pair) error { return s.FS.Remove(p.Index) }
+// RemoveOptional removes the checksums and the search index of a segment, which stays
+// readable without them. Missing files are not an error.
+func (s Store) RemoveOptional(p Pair) error {
+	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
+}
+
+// RemoveHashes removes the hash files of the segments that begin within dropped.
+func (s Store) RemoveHashes(dropped Span) error {
+	names, err := s.FS.List(s.Place.Path)
+	for _, name := range names {
+		stem, isHashes := strings.CutSuffix(name, HashesExt)
+		if base, _, ok := ParseName(stem + indexExt); isHashes && ok && dropped.Begins(base) {
+			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(base).Hashes())))
+		}
+	}
+	return err
+}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -13,7 +14,8 @@ import (
 // the disk without their records. So after each sync the writer sets a marker on the
 // index ([vfs.Labeler]): the inode of the records file, a position, and a checksum
 // of the bytes before it. A lost or invalid marker only costs time: recovery then
-// checks as much as a writer can have left unsynced.
+// checks as much as a writer can have left unsynced. Many file systems have no such
+// attributes, so recovery reports only EIO.
 
 // markerTail is the number of bytes before the position that the checksum covers. The
 // checksum detects a file that was truncated and has grown again.
@@ -22,18 +24,19 @@ const markerTail = 4096
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Vouch marks the records of a plain file up to position, and their entries, as
-// synced. It may run concurrently with Write. A failure only slows the next
-// recovery, so it is ignored.
-func (a *Active) Vouch(position int64) {
+// synced. It may run concurrently with Write. A failure only slows the next recovery.
+func (a *Active) Vouch(position int64) error {
 	labeler, ok := a.idx.(vfs.Labeler)
 	if !ok {
-		return
+		return nil
 	}
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
-	if text, err := markerText(a.rec, a.recInfo, position); err == nil {
-		_ = labeler.SetLabel(text)
+	text, err := markerText(a.rec, a.recInfo, position)
+	if err != nil {
+		return err
 	}
+	return labeler.SetLabel(text)
 }
 
 func markerText(rec vfs.File, info vfs.Info, position int64) (string, error) {
@@ -46,36 +49,29 @@ func markerText(rec vfs.File, info vfs.Info, position int64) (string, error) {
 
 // markedPosition returns the position in a plain file's sync marker, or 0 if the marker is
 // missing or belongs to another file.
-func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) int64 {
+func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) (int64, error) {
 	idx, _, err := vfs.OpenRegular(fsys, indexPath)
 	if err != nil {
-		return 0 // the error is reported when the index itself is read
+		return 0, err
 	}
 	defer idx.Close()
-	info, err := rec.Stat()
-	if err != nil {
-		return 0
-	}
-	return readMarker(idx, rec, info)
-}
-
-func readMarker(idx, rec vfs.File, info vfs.Info) int64 {
 	labeler, ok := idx.(vfs.Labeler)
 	if !ok {
-		return 0
+		return 0, nil
 	}
+	info, statErr := rec.Stat()
 	text, err := labeler.Label()
-	if err != nil {
-		return 0
+	if err := errors.Join(statErr, err); err != nil {
+		return 0, err
 	}
 	var position int64
 	if _, err := fmt.Sscanf(text, "synced %d", &position); err != nil || position < 0 || position > info.Size {
-		return 0
+		return 0, nil
 	}
 	if want, err := markerText(rec, info, position); err != nil || want != text {
-		return 0
+		return 0, err
 	}
-	return position
+	return position, nil
 }
 
 // recheckFrom returns the position from which recovery checks a plain file on disk: at

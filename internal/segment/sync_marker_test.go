@@ -105,7 +105,8 @@ func TestVouchedForAnother(t *testing.T) {
 			if name == "the same" {
 				want = int64(len(longBare))
 			}
-			require.Equal(t, want, markedPosition(fsys, rec, pair.Index))
+			got, _ := markedPosition(fsys, rec, pair.Index) // some cases make the marker unreadable
+			require.Equal(t, want, got)
 		})
 	}
 }

@@ -49,8 +49,19 @@ func (o osFS) Mkdir(name string, perm fs.FileMode) error {
 	return nil
 }
 
-func (osFS) Rename(oldname, newname string) error {
-	return pathError(os.Rename(oldname, newname))
+func (fsys osFS) Rename(oldname, newname string) error {
+	// os.Rename checks for a directory too, but would ignore an I/O error.
+	info, err := fsys.Lstat(newname)
+	switch {
+	case errors.Is(err, unix.EIO):
+		return err
+	case err == nil && info.Mode.IsDir():
+		return pathError(os.Rename(oldname, newname))
+	}
+	if err := retry(func() error { return unix.Rename(oldname, newname) }); err != nil {
+		return pathError(&os.LinkError{Op: "rename", Old: oldname, New: newname, Err: err})
+	}
+	return nil
 }
 
 func (osFS) SyncDir(dir string) error {
