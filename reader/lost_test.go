@@ -105,3 +105,28 @@ func TestIdleAtDamage(t *testing.T) {
 		require.Error(t, ctx.Err())
 	})
 }
+
+// Damage far from the result does not fail a search by time, even if a probe lands in it.
+func TestSearchAroundDamage(t *testing.T) {
+	var lines []string
+	for n := range 1000 {
+		lines = append(lines, fmt.Sprintf(`{"ts":%d}`, 1767225600+n))
+	}
+	d := osDisk(t)
+	d.pair(t, 0, text(lines...))
+	damaged := text(lines...)
+	clear(damaged[len(text(lines[:400]...)):len(text(lines[:700]...))])
+	d.write(t, recordsName, damaged)
+	log := d.open(t, "", Options{RejectNUL: true})
+	since := func(n int64) (uint64, error) {
+		return log.OffsetSince(t.Context(), TimeRange{Since: time.Unix(1767225600+n, 0), Slack: 10})
+	}
+	for _, n := range []int64{100, 900} {
+		offset, err := since(n)
+		require.NoError(t, err)
+		require.EqualValues(t, n, offset)
+	}
+	require.Less(t, log.Stats().Retries, uint64(100), "the hole was crossed one record at a time")
+	_, err := since(550)
+	require.ErrorAs(t, err, new(*segment.CorruptError))
+}

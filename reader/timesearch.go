@@ -195,7 +195,7 @@ func (s *timeSearch) bisect(t time.Time) (uint64, error) {
 		}
 		for ; missing; gap, missing = s.gap(err) {
 			from = max(from+1, gap.To)
-			p, err = s.first(from, high, 1, nil)
+			p, err = s.first(from, high, high-min(from, high), nil) // an error then covers the whole gap
 		}
 		switch {
 		case err != nil:
