@@ -60,7 +60,9 @@ func segmentFile(dir string, base int, ext string) string {
 func damageCases() (cases []damageCase) {
 	type change = func(t *testing.T, dir string)
 	truncate := func(base int, ext string, size int) change {
-		return func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segmentFile(dir, base, ext), int64(size))) }
+		return func(t *testing.T, dir string) {
+			require.NoError(t, os.Truncate(segmentFile(dir, base, ext), int64(size)))
+		}
 	}
 	remove := func(base int, exts ...string) change {
 		return func(t *testing.T, dir string) {
