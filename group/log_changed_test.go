@@ -104,6 +104,26 @@ func TestRewrittenBeforeTheFirstCommit(t *testing.T) {
 	})
 }
 
+// The same where the file still begins as before.
+func TestRewrittenAfterItsBeginning(t *testing.T) {
+	for _, content := range [][]byte{append(lines("old", 70), lines("new", 30)...), lines("old", 85)} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 100), 0o600))
+			g := open(t, mem, "f.jsonl", Options{CommitEvery: -1, Start: ToOffset(80)})
+			m := join(t, g)
+			for _, msg := range take(t, m, 10) {
+				msg.Ack()
+			}
+			cut(t, mem, "f.jsonl", content)
+			err := m.CommitSync()
+			require.NoError(t, m.Close())
+			require.ErrorIs(t, err, ErrLogTruncated)
+			require.Equal(t, uint64(80), place(t, g))
+		})
+	}
+}
+
 // A log cannot be read when its place is to be saved: the others are saved.
 func TestCommitOfOneFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -87,6 +87,7 @@ func TestReplacedIsNoDeath(t *testing.T) {
 		time.Sleep(rebalanceWithin)
 		msg := take(t, m, 1)[0]
 		require.Equal(t, []any{uint64(0), 2}, []any{msg.Offset, msg.Attempts}, "only the nack counts")
+		require.Zero(t, entry(t, g).Attempts)
 		require.NoError(t, m.Close())
 	})
 }

@@ -105,15 +105,16 @@ type follower struct {
 	r      *Reader
 	waiter Waiter
 
-	missed bool // the missing index has been logged
-	begun  bool // the current offset has been valid before
+	missed  bool // the missing index has been logged
+	retried bool // the last read failed, perhaps only because the index was being rebuilt
+	begun   bool // the current offset has been valid before
 }
 
 // read returns the next available record, io.EOF or errAgain.
 func (f *follower) read() (Record, error) {
 	rec, err := f.r.Next()
 	if err == nil || err == io.EOF {
-		f.begun = true
+		f.begun, f.retried = true, false
 		f.missed = f.missed && err != nil
 		return rec, err
 	}
@@ -149,10 +150,10 @@ func (f *follower) withdrawn(err error) bool {
 		return beyond // the record was out of range but is available again
 	}
 	if !l.hasUnindexed() {
-		// The records are gone too, and new ones would reuse their offsets. The index may
-		// also have been rebuilt just now.
-		_, next, failed = l.watermark()
-		return failed == nil && next >= f.r.next
+		// The records are gone too, and new ones would reuse their offsets. One more read
+		// shows whether the index was rebuilt just now instead.
+		f.retried = !f.retried
+		return f.retried
 	}
 	if !f.missed {
 		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",

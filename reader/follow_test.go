@@ -410,6 +410,7 @@ func TestFollowEndsWithItsLog(t *testing.T) {
 			require.NoError(t, errors.Join(d.fs.Rename(d.dir, "/old"), d.fs.Mkdir(d.dir, 0o700)))
 			d.pair(t, 0, text(numbered(100, 30)...))
 		},
+		"cut":       func(t *testing.T, d disk) { d.cut(t, recordsName, 10) },
 		"shortened": func(t *testing.T, d disk) { d.pair(t, 0, text(numbered(0, 5)...)) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -142,7 +142,7 @@ func (r *Reader) atLiveEnd() error {
 // atEnd checks whether another process has published more records or segments.
 func (r *Reader) atEnd() error {
 	_, next, err := r.log.watermark()
-	if moved := r.checkDirectory(r.next != next); moved != nil {
+	if moved := r.checkFiles(r.next != next); moved != nil {
 		return moved
 	}
 	switch {

@@ -76,7 +76,8 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	reply, err := m.fetch(c.ctx, limit, wait, leaseFor)
-	err = cmp.Or(err, m.member.Stalled()) // otherwise a failed partition would look empty
+	// A failed partition reports its error only once, and would then look empty.
+	err = cmp.Or(err, m.member.Stalled())
 	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}

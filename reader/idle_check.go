@@ -1,0 +1,43 @@
+package reader
+
+import (
+	"fmt"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/vfs"
+)
+
+// directory is the partition directory in which a Reader has waited for new records.
+type directory struct {
+	info    vfs.Info
+	checked time.Time // zero before the first wait
+}
+
+// checkFiles returns an error if the partition was moved, replaced or cut short while the
+// reader was at its end. The open files would never grow, and the offset means nothing in
+// another log. Unless the end of the log has changed, it checks once a second.
+func (r *Reader) checkFiles(changed bool) error {
+	l, d := r.log, &r.dir
+	if l.place.Bare || l.live != nil || !changed && time.Since(d.checked) < time.Second {
+		return nil
+	}
+	info, err := l.opts.FS.Stat(l.place.Path)
+	if err != nil {
+		return err
+	}
+	if !d.checked.IsZero() && !info.Same(d.info) {
+		return &fs.PathError{Op: "read", Path: l.place.Path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
+	}
+	if src := r.lease.src; !changed && !d.checked.IsZero() {
+		// Errors are left to the next read. The index comes first, because a writer extends it last.
+		end, indexErr := src.indexEnd()
+		if size, err := src.size(); err == nil && indexErr == nil && size < end {
+			defer r.leaveSource() // a repair or an editor may replace the file
+			return src.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
+		}
+	}
+	d.info, d.checked = info, time.Now()
+	return nil
+}
