@@ -290,24 +290,24 @@ func writeAgainFrom(meta *Meta, promise, end int64, maxLine int) int64 {
 // not what partition.json says already.
 func (r *recovery) promise() error {
 	m := r.opts.Mode.Following(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
-	if old := r.opts.Meta; old != nil && m == *old {
-		// An editor may have put another file in the place of one of these,
-		// and then what is appended to it is lost with its name.
-		return r.fsys.SyncDir(r.dir)
-	}
-	if err := r.syncEarlierCut(); err != nil {
-		return err
-	}
-	err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
-	if old := r.opts.Meta; old != nil && IsDiskFull(err) && old.Synced.Position < m.Synced.Position {
+	if old := r.opts.Meta; old == nil || m != *old {
+		if err := r.syncEarlierCut(); err != nil {
+			return err
+		}
+		err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
+		if old == nil || !IsDiskFull(err) || m.Synced.Position < old.Synced.Position {
+			return err
+		}
 		// A watermark may lag, as it does while a writer runs. The writer that filled the
 		// disk could not save its last one, and a trim must still be able to open the log.
-		if m.Synced.Position = old.Synced.Position; m == *old {
-			r.report.warn("the durable watermark was not updated", err)
-			return r.fsys.SyncDir(r.dir)
+		if m.Synced.Position = old.Synced.Position; m != *old {
+			return err
 		}
+		r.report.warn("the durable watermark was not updated", err)
 	}
-	return err
+	// An editor may have put another file in the place of one of these,
+	// and then what is appended to it is lost with its name.
+	return r.fsys.SyncDir(r.dir)
 }
 
 // syncEarlierCut syncs the records where this recovery had nothing to do with
