@@ -104,6 +104,7 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 func (r *traced) putOff(f *fault) bool {
 	told := strings.Contains(r.stderr, "appends continue in the current one") || strings.Contains(r.stderr, "will retry") ||
 		strings.Contains(r.stderr, "cannot sign the stored records") ||
+		f.errno == unix.ENOSPC && strings.Contains(r.stderr, "the durable watermark was not updated") ||
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }

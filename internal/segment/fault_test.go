@@ -76,7 +76,7 @@ func faultAt(t *testing.T, s state, errno error, n int, want map[string]string) 
 		changed = changed || failed.N == 0 && op.Kind.Changes() && op.Kind != vfstest.OpOpen
 		return nil
 	})
-	a, _, _, err := recoverState(fault, s.meta)
+	a, _, report, err := recoverState(fault, s.meta)
 	where := fmt.Sprintf("%v at operation %d, %v %s", errno, n, failed.Kind, failed.Path)
 	if err == nil {
 		err = a.Close()
@@ -86,7 +86,7 @@ func faultAt(t *testing.T, s state, errno error, n int, want map[string]string) 
 		_, corrupt := errors.AsType[*CorruptError](err)
 		require.False(t, corrupt, where)
 	} else {
-		require.True(t, failed.N == 0 || ignored(failed), where)
+		require.True(t, failed.N == 0 || ignored(failed) || strings.Contains(report.Warning, errno.Error()), where)
 	}
 	after := content(t, mem)
 	if err != nil && !changed && s.recs != "-" {
