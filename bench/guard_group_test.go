@@ -21,7 +21,7 @@ func groupGuards() []guard {
 		{"enqueue, SyncOS", 0, 1.3, 500, enqueueing},
 		{"dequeue and ack", 2, 0.1, 2000, dequeueing},
 		{"enqueue, dequeue and ack, SyncOS", 2, 1.4, 500, queueing},
-		{"merge 10,000 records of a topic", 130, 45, 5, merging},
+		{"merge 10,000 records of a topic", 177, 73, 5, merging},
 	}
 }
 

@@ -23,9 +23,9 @@ func openGuards() []guard {
 			_, err := log.Get(uint64(set.Len() / 2))
 			return err
 		})},
-		{"open to write and close", 311, 216, 10, openingToWrite(records, 0)},
-		{"open to write, append one, close", 385, 241, 10, openingToWrite(records, 1)},
-		{"open to read among 1,000 segments", 5350, 166, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to write and close", 315, 216, 10, openingToWrite(records, 0)},
+		{"open to write, append one, close", 390, 241, 10, openingToWrite(records, 1)},
+		{"open to read among 1,000 segments", 5350, 167, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},

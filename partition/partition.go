@@ -52,6 +52,7 @@ type Damage = reader.Damage
 //	WasChecked     string // the previous validation mode, if the new one is stricter
 //	NewlineAdded   bool   // a newline was added to the last line of a plain file
 //	IncompleteTail bool   // that line is not complete JSON
+//	Warning        string // the I/O errors that did not stop recovery; for display
 //
 //	Lines() []string // one sentence for each event that is not routine
 type RecoveryReport = segment.Report

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"example.com/jlq/partition"
@@ -163,8 +164,11 @@ func (in *input) resolve(n need) (err error) {
 			}
 			return d.Err
 		}}
-		for range in.log.View(in.ctx, back).Backward(span.From) {
-			break
+		for _, err := range in.log.View(in.ctx, back).Backward(span.From) {
+			if _, failed := errors.AsType[*fs.PathError](err); failed {
+				return err
+			}
+			break // at the first record that is readable, too large or trimmed
 		}
 	}
 	if to.Kind != AtEnd {

@@ -257,7 +257,11 @@ func (s *timeSearch) search() (err error) {
 		if at, err = s.boundary(s.Since); err != nil {
 			return err
 		}
-		s.add(Span{s.skippedBefore(at), at})
+		skipped, err := s.skippedBefore(at)
+		if err != nil {
+			return err
+		}
+		s.add(Span{skipped, at})
 		if at, err = s.collect(s.Since, at, at); err != nil {
 			return err
 		}
@@ -278,20 +282,23 @@ func (s *timeSearch) search() (err error) {
 // skippedBefore returns the start of the damaged records that Options.Skip let the search
 // pass over just before the boundary at key, or key if there are none. They may be in the
 // range, so the caller's read must report them.
-func (s *timeSearch) skippedBefore(key uint64) uint64 {
+func (s *timeSearch) skippedBefore(key uint64) (uint64, error) {
 	if s.file != nil || s.log.opts.Skip == nil {
-		return key
+		return key, nil
 	}
-	for range s.log.View(s.ctx, ViewOptions{RejectNUL: s.log.opts.RejectNUL, Skip: func(d Damage) error {
+	for _, err := range s.log.View(s.ctx, ViewOptions{RejectNUL: s.log.opts.RejectNUL, Skip: func(d Damage) error {
 		if errors.Is(d.Err, jsonl.ErrTooLarge) {
 			return d.Err
 		}
 		key -= min(d.Records, key-s.start)
 		return nil
 	}}).Backward(key) {
-		break // at the first readable record, or at an error that the read will report
+		if isSystem(err) {
+			return 0, err
+		}
+		break // at the first record that is readable, too large or trimmed
 	}
-	return key
+	return key, nil
 }
 
 // collect tests each record from key at, for as long as records older than t can

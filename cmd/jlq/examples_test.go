@@ -33,7 +33,7 @@ mkdir -p var/lib/jlq var/log
 echo 0123456789abcdef > token; echo '{"rules":[{"name":"behind","max_lag":1000}]}' > alerts.json
 echo '{"mailer":{"orders-0":0}}' > consume-offsets.json
 case $1 in
-partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2 ;;
+partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2; jlq mirror orders orders-backup ;;
 topic) jlq topic create orders --partitions 4; jlq append --sync os orders more.jsonl ;;
 nothing) exit ;;
 audit)
@@ -144,7 +144,7 @@ func requireExample(t *testing.T, bash, bin string, worlds map[string]string, li
 	}
 	kind := "partition"
 	switch {
-	case strings.Contains(line, "jlq audit "), strings.Contains(line, "shop.key"):
+	case strings.Contains(line, "jlq audit "), strings.Contains(line, "shop.key"), strings.Contains(line, "ledger"):
 		kind = "audit"
 	case creates.MatchString(line):
 		kind = "nothing"

@@ -90,7 +90,7 @@ func (a *app) repairCmd() *cobra.Command {
 		Long:  repairLong,
 		Example: `  jlq repair orders
   jlq repair --execute orders && jlq verify orders
-  jlq repair --execute --rewind --checkpoint before-backup.checkpoint restored-ledger`,
+  jlq repair --execute --rewind --checkpoint saved.checkpoint ledger`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
