@@ -101,6 +101,7 @@ func (s *stream) writeDead(m *Message, reason error) {
 	s.mu.Lock()
 	if m.session == s.now {
 		if err == nil {
+			s.deadFailures, s.deadStreak = 0, streak{}
 			s.forget(m)
 			s.settle(m)
 		} else {
@@ -127,9 +128,9 @@ func (n crashCountError) Error() string {
 // another try. The record stays in flight and is not delivered again.
 func (s *stream) writeDeadLater(m *Message, reason, err error) {
 	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
-	s.failures++
-	s.streak.add(err)
-	again := s.wait(m, time.Now().Add(s.backoff().delay(s.failures)), m.Attempts)
+	s.deadFailures++
+	s.deadStreak.add(err)
+	again := s.wait(m, time.Now().Add(s.backoff().delay(s.deadFailures)), m.Attempts)
 	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
 }
 

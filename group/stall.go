@@ -60,7 +60,7 @@ func (m *Member) Stalled() error {
 	m.mu.Unlock()
 	for _, s := range *m.list.Load() {
 		s.mu.Lock()
-		note(s.claim.number, s.streak.stalled)
+		note(s.claim.number, cmp.Or(s.streak.stalled, s.deadStreak.stalled))
 		s.mu.Unlock()
 	}
 	return first

@@ -64,6 +64,10 @@ type stream struct {
 	resume     time.Time // when to retry after a failure
 	reported   string    // the last error reported to the consumer
 	unreported []error   // errors to report at the next pull
+
+	// Delivery continues while a dead letter cannot be written, so that failure is tracked separately.
+	deadFailures int
+	deadStreak   streak
 }
 
 // newStream returns the stream for a claim. After a consumer crash, the records that

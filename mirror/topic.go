@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/jlq/audit"
 	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/segment"
@@ -72,7 +71,7 @@ func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*l
 	damage := make([]error, len(numbers))
 	for k, i := range numbers {
 		running.Go(func() {
-			if err := do(j.link(m, i), ctx); !j.Follow && (isDamage(err) || errors.Is(err, audit.ErrUnsigned)) {
+			if err := do(j.link(m, i), ctx); !j.Follow && isDamage(err) {
 				damage[k] = err
 			} else if err != nil {
 				cancel(err)

@@ -107,7 +107,9 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 // zero TimeRange. The result is a single span if timestamps ascend.
 //
 // A record without a timestamp, or one that Options.Skip would skip, takes the timestamp
-// of its predecessor, but damaged records just before the range are included. Records before the first timestamp count as older than any time.
+// of its predecessor, but damaged records just before the range are included. Records
+// before the first timestamp count as older than any time.
+//
 // The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more
 // than 4,194,304 spans, and warns Options.Logger of unreadable records that it omits.
 // Between calls [Log.CheckEnd] unless the last record of a sorted log is later than r.

@@ -66,7 +66,7 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 // Unindexed reports whether a partition's index ends before the data that its writer
 // synced, because the index was removed or truncated. The remaining records are
 // invisible until the partition is opened for writing. The result is false for a
-// plain file and in the writer's process.
+// plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
 func (l *Log) Unindexed() (bool, error) {
 	if l.place.Bare || l.live != nil {
 		return false, nil

@@ -23,6 +23,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,8 +75,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	a.complain(err)
 	code := exitCode(err)
-	// A drain is still an interruption. Only a failure of the storage takes precedence.
-	if received := a.shutdown.interrupted(); received != nil && code != exitUsage && code != exitIndex && code != exitLocked {
+	// A drain is still an interruption. A failure takes precedence, because a service
+	// manager may count the signal's code as a success.
+	if received := a.shutdown.interrupted(); received != nil && !slices.Contains([]int{exitUsage, exitInvalid, exitIndex, exitLocked}, code) {
 		return exitCode(received)
 	}
 	if len(a.fromEnv) > 0 && (code == exitUsage || code == exitFilter) && !quiet(err) {

@@ -15,16 +15,23 @@ import (
 // so the copy holds a checkpoint that its records reach.
 //
 // Only the latest checkpoint is kept, because an older one would let an attacker truncate
-// the log unnoticed. The file is not synced: nothing depends on it after a crash.
+// the log unnoticed. The file is not synced: nothing depends on it after a crash. It is
+// optional, so if it cannot be written, it is removed instead.
 func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
-	f, err := fsys.Open(filepath.Join(dir, segment.SpareName), os.O_RDWR|os.O_CREATE, perm)
+	path := filepath.Join(dir, segment.SpareName)
+	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, perm)
+	if err == nil {
+		if _, err = f.WriteAt(note, 0); err == nil {
+			err = f.Truncate(int64(len(note)))
+		}
+		err = errors.Join(err, f.Close())
+	}
 	if err != nil {
-		return err
+		if stale := fsys.Remove(path); stale != nil && !errors.Is(stale, fs.ErrNotExist) {
+			return errors.Join(err, stale)
+		}
 	}
-	if _, err = f.WriteAt(note, 0); err == nil {
-		err = f.Truncate(int64(len(note)))
-	}
-	return errors.Join(err, f.Close())
+	return nil
 }
 
 // ReadSpare reads the spare checkpoint of a partition without verifying it. The error

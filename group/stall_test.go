@@ -1,0 +1,44 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/vfs/vfstest"
+)
+
+// The committed offset cannot pass such a record, although later ones are still delivered.
+func TestStalledByDeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApp(t, vfstest.NewMem(), 3)
+		var repaired atomic.Bool
+		m := join(t, open(t, vfstest.NewFault(a.fs, func(op vfstest.Op) error {
+			if op.Kind.Changes() && strings.Contains(op.Path, ".dead") && !repaired.Load() {
+				return syscall.EACCES
+			}
+			return nil
+		}), "app.log", Options{}))
+		consumeFor := func(d time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			for msg, err := range m.Messages(ctx) {
+				if err == nil {
+					msg.Dead(errors.New("bad record"))
+				}
+			}
+		}
+		consumeFor(time.Minute)
+		require.ErrorIs(t, m.Stalled(), syscall.EACCES)
+		repaired.Store(true)
+		consumeFor(time.Minute)
+		require.NoError(t, errors.Join(m.Stalled(), m.Close()))
+	})
+}
