@@ -119,7 +119,7 @@ func (a *app) groupRunner(cmd *cobra.Command, command, path, name string) (*shel
 	if !cmd.Flags().Changed("exec") {
 		return nil, nil
 	}
-	r := &shell.Runner{Command: command, Env: []string{"JLQ_LOG=" + path, "JLQ_GROUP=" + name}, Stdout: a.out.Raw, Stderr: a.ui.Stderr}
+	r := &shell.Runner{Command: command, Env: []string{"JLQ_LOG=" + path, "JLQ_GROUP=" + name, "JLQ_PAGER=never"}, Stdout: a.out.Raw, Stderr: a.ui.Stderr}
 	if err := r.Check(); err != nil {
 		return nil, badUsage(cmd, "--exec: %w", err)
 	}

@@ -11,8 +11,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // detached returns a command with its own process group, so that Ctrl-C in a
@@ -22,6 +26,10 @@ func detached(name string, args ...string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return cmd
 }
+
+// ignoreTerminalStops makes a command that reads the terminal get an error. By default, the
+// kernel would stop it, and nothing would ever continue it. Commands inherit the setting.
+var ignoreTerminalStops = sync.OnceFunc(func() { signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU) })
 
 func checkSyntax(text string) error {
 	out, err := detached("sh", "-n", "-c", text).CombinedOutput()
@@ -38,6 +46,7 @@ func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.
 		return err
 	}
 	defer pipe.Close()
+	ignoreTerminalStops()
 	j := job{id: rand.Text()}
 	cmd := detached("sh", "-c", r.Command)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(env, j.marker()), r.Stdout, writeEnd
@@ -125,6 +134,21 @@ func (r *Runner) forward(pipe *os.File) {
 		return
 	}
 	go func() { _ = cat.Wait() }() // it fails only if stderr does
+}
+
+// outputFull reports whether w is a file or device that has no space left.
+func outputFull(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	if err == nil && info.Mode()&os.ModeDevice != 0 {
+		_, err = f.Write(nil)
+		return errors.Is(err, syscall.ENOSPC)
+	}
+	var disk unix.Statfs_t
+	return err == nil && info.Mode().IsRegular() && unix.Fstatfs(int(f.Fd()), &disk) == nil && disk.Blocks > 0 && disk.Bavail == 0
 }
 
 // stoppedBySignal reports whether err is the exit of a command that got a signal

@@ -25,6 +25,9 @@ func (supervisor) close() {}
 // checkSyntax accepts everything, because cmd.exe cannot parse a command without running it.
 func checkSyntax(string) error { return nil }
 
+// outputFull is always false, so a full disk counts as a failure of the command.
+func outputFull(io.Writer) bool { return false }
+
 // stoppedBySignal is false, because Windows does not signal the processes of a service.
 func stoppedBySignal(error) bool { return false }
 

@@ -17,8 +17,8 @@ const markerName = "JLQ_RUN"
 // killAfter is how long the processes of a command may take to exit after a signal.
 var killAfter = 30 * time.Second
 
-// job is the processes of one run of a command: its process group and, on Linux, all
-// that inherited its marker. Programs such as timeout and setsid leave the group.
+// job is the processes of one run of a command: its process group and, on Linux, those of
+// all processes that inherited its marker. timeout and setsid start new groups.
 type job struct {
 	id    string
 	group int // 0 until the command has started
@@ -28,7 +28,7 @@ func (j job) marker() string { return markerName + "=" + j.id }
 
 // signal sends sig to each process once, and reports whether there was any.
 func (j job) signal(sig syscall.Signal) (found bool) {
-	found = syscall.Kill(-j.group, sig) == nil
+	groups := map[int]bool{j.group: true}
 	files, _ := filepath.Glob("/proc/[0-9]*/environ") // the pattern is valid
 	for _, file := range files {
 		// A process that cannot be read has exited or belongs to another user.
@@ -36,9 +36,12 @@ func (j job) signal(sig syscall.Signal) (found bool) {
 			continue
 		}
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-		if group, err := syscall.Getpgid(pid); err == nil && group != j.group && syscall.Kill(pid, sig) == nil {
-			found = true
+		if group, err := syscall.Getpgid(pid); err == nil && group > 1 && group != syscall.Getpgrp() {
+			groups[group] = true
 		}
+	}
+	for group := range groups {
+		found = syscall.Kill(-group, sig) == nil || found
 	}
 	return found
 }

@@ -21,6 +21,10 @@ const retryPause = 100 * time.Millisecond
 // signalSkew is how much later than a command this process may get the same signal.
 var signalSkew = time.Second
 
+// handledSkew is that time for a command that handles the signal and then fails. Such an
+// exit looks like any other failure, so this delays every dead letter.
+const handledSkew = 20 * time.Millisecond
+
 // Pool runs a command for each message of a group member. Exit status 0 acks the
 // message and any other nacks it. A command is terminated only if the member loses
 // its partition. A Pool is for one call of Consume.
@@ -116,12 +120,16 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *g
 	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
 	err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
 		fmt.Sprint("JLQ_PARTITION=", id.partition), fmt.Sprint("JLQ_OFFSET=", id.offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
-	if stoppedBySignal(err) {
+	if signaled := stoppedBySignal(err); signaled || err != nil && last {
 		// A service manager signals every process, in no fixed order.
+		skew := handledSkew
+		if signaled {
+			skew = signalSkew
+		}
 		select {
 		case <-ctx.Done():
 		case <-msg.Context().Done():
-		case <-time.After(signalSkew):
+		case <-time.After(skew):
 		}
 	}
 	dead := false

@@ -20,8 +20,8 @@ import (
 // maxStderrTail limits the bytes of stderr that are kept for an error message.
 const maxStderrTail = 512
 
-// ErrCannotRun reports that a command has a syntax error, was not found or could
-// not be started. Retrying it with other input would not help.
+// ErrCannotRun reports that a command has a syntax error, was not found, could not be
+// started, or failed while its stdout was full. Retrying it with other input would not help.
 var ErrCannotRun = errors.New("cannot run")
 
 // Runner runs one shell command repeatedly. It is safe for concurrent use if Stdout is.
@@ -63,6 +63,9 @@ func (r *Runner) Run(ctx context.Context, input []byte, env ...string) error {
 	// The shell exits with 126 for "not executable" and 127 for "not found".
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() == 126 || exit.ExitCode() == 127 {
 		return fmt.Errorf("%w %s: %w", ErrCannotRun, r.Command, err)
+	}
+	if outputFull(r.Stdout) {
+		return fmt.Errorf("%w %s: stdout has no space left: %w", ErrCannotRun, r.Command, err)
 	}
 	return err
 }

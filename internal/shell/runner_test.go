@@ -88,6 +88,18 @@ func TestBackgroundProcessKeepsItsStderr(t *testing.T) {
 	await(t, stderr.Name(), "early\nlate\n")
 }
 
+func TestFullStdoutIsNotTheFaultOfTheInput(t *testing.T) {
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Skip("needs /dev/full")
+	}
+	defer full.Close()
+	r, _ := inDir(t, "cat")
+	r.Stdout = full
+	require.ErrorIs(t, r.Run(t.Context(), []byte("in\n")), ErrCannotRun)
+	require.NoError(t, r.Run(t.Context(), nil))
+}
+
 type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("broken") }
@@ -109,7 +121,7 @@ func TestRunWaitsForTheChildrenOfAKilledShell(t *testing.T) {
 // own. All of them keep stdout open, so it ends when the last one has exited.
 func family(prefix string) string {
 	if _, err := exec.LookPath("setsid"); err == nil && runtime.GOOS == "linux" {
-		return prefix + `sleep 600 & setsid sh -c 'echo ready >state; exec sleep 600' & wait`
+		return prefix + `sleep 600 & setsid sh -c 'env -i sh -c "echo ready >state; exec sleep 600"; :' & wait`
 	}
 	return prefix + `sleep 600 & echo ready >state; wait`
 }

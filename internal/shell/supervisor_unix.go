@@ -13,13 +13,15 @@ import (
 
 // supervisorScript reads lists of running jobs, each job as ID:GROUP. When its input
 // ends, it kills the jobs of the last list: first their process groups, which takes no
-// new process, and then the processes with their markers. It ignores the signals that
-// a service manager sends to every process.
+// new process, and then, twice in case they fork, the processes with their markers and the
+// groups that those lead. It ignores the signals that a service manager sends to every process.
 const supervisorScript = `trap '' HUP INT TERM
 while read -r line; do running=$line; done
 for job in $running; do [ "${job#*:}" = 0 ] || kill -s KILL -- "-${job#*:}"; done
 for job in $running $running; do
-	kill -s KILL $(grep -ls "` + markerName + `=${job%:*}" /proc/[0-9]*/environ | cut -d / -f 3)
+	for pid in $(grep -ls "` + markerName + `=${job%:*}" /proc/[0-9]*/environ | cut -d / -f 3); do
+		kill -s KILL -- "-$pid" || kill -s KILL "$pid"
+	done
 done`
 
 // supervisor is a process that kills the running commands if this process dies. The
