@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math"
 	"os"
 	"path"
@@ -39,8 +40,9 @@ func trimFiles(t testing.TB) *vfstest.Mem {
 	log[fmt.Sprintf("%020d.torn-4", 0)] = "{\"n"
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
-	for name, data := range log {
-		require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, []byte(data), 0o600))
+	// The order of the modification times decides which calls a trim makes.
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(log))) {
+		require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, []byte(log[name]), 0o600))
 	}
 	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 }
