@@ -50,8 +50,8 @@ with "partial":true. If --on-bad is set, it receives the lines longer than that 
 After a signal, append reads a pipe until it closes, for at most --drain, so the last records
 of a program that received the same signal are stored. A second signal stops it at once. The
 exit code is 128 plus the signal's number. If the interrupted input ends without a newline,
-its last line is stored only if it is a whole object or array, or with --wrap-text. Otherwise
-it is reported, and written to an --on-bad FILE.
+its last line is stored only if it is a whole object or array. Otherwise it is reported and
+written to an --on-bad FILE, or --wrap-text stores it as text with "partial":true.
 
 --ack prints one line for each input record, in input order: its offset, or - if it was
 skipped or not confirmed as stored. For JSON lines, output line N therefore belongs to input

@@ -85,12 +85,12 @@ func (p *pipeInput) Read(b []byte) (int, error) {
 	if n > 0 {
 		p.midLine.Store(b[n-1] != '\n')
 	}
-	if err != nil {
-		p.ended.Store(new(time.Now()))
-	}
-	if err == io.EOF && p.failAtEnd {
-		if received := p.shutdown.interrupted(); received != nil {
+	first := err != nil && p.ended.Swap(new(time.Now())) == nil
+	if err == io.EOF && (p.failAtEnd || first && p.midLine.Load()) {
+		if received := p.shutdown.interrupted(); received != nil && p.failAtEnd {
 			return n, received
+		} else if received != nil {
+			p.report("%s: the input ended without a newline after the signal, so the last record may be incomplete", p.name)
 		}
 	}
 	return n, err

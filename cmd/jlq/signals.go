@@ -21,9 +21,9 @@ const (
 	// lateSignal is how long after its end a pipe still counts as being read. Its writer
 	// can handle a signal and exit before this process gets the same signal.
 	lateSignal = time.Second
-	// echoWindow is how soon a signal must repeat to count as the same one. timeout(1) signals
-	// its command and then its process group, and systemd signals a service again when the
-	// main process exits.
+	// echoWindow is how soon a signal must follow the first to be part of the same request.
+	// timeout(1) signals its command and then its process group, and systemd can follow
+	// SIGTERM with SIGHUP.
 	echoWindow = 50 * time.Millisecond
 	// forcedExit is how long a command has to close its files after a second signal.
 	forcedExit = 2 * time.Second
@@ -84,24 +84,25 @@ func (a *app) handleSignals() (ctx context.Context, stop func()) {
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
 	go func() {
-		var first os.Signal
 		select {
-		case first = <-signals:
+		case <-signals:
 		case <-ctx.Done():
 			return
 		}
+		echoesEnd := time.Now().Add(echoWindow)
 		cause, draining := s.poll()
 		if draining {
 			notice := time.AfterFunc(drainNotice, func() {
 				a.report("reading the input to its end, for at most %v; send the signal again to stop now", &s.drain)
 			})
-			if awaitSecondSignal(ctx, signals, first, time.Duration(s.drain)) {
+			if awaitSecondSignal(ctx, signals, echoesEnd, time.Duration(s.drain)) {
 				time.AfterFunc(forcedExit, func() { os.Exit(exitCode(cause)) }) // a write may be blocked
 			}
 			notice.Stop()
 		}
-		restore()
 		cancel(cause)
+		time.Sleep(time.Until(echoesEnd))
+		restore()
 	}()
 	return ctx, func() {
 		restore()
@@ -111,13 +112,13 @@ func (a *app) handleSignals() (ctx context.Context, stop func()) {
 }
 
 // awaitSecondSignal waits for at most limit, or until ctx is done. It reports whether a
-// signal arrived that is not an echo of first.
-func awaitSecondSignal(ctx context.Context, signals <-chan os.Signal, first os.Signal, limit time.Duration) bool {
-	start, expired := time.Now(), time.After(limit)
+// signal arrived after echoesEnd.
+func awaitSecondSignal(ctx context.Context, signals <-chan os.Signal, echoesEnd time.Time, limit time.Duration) bool {
+	expired := time.After(limit)
 	for {
 		select {
-		case next := <-signals:
-			if next != first || time.Since(start) > echoWindow {
+		case <-signals:
+			if time.Now().After(echoesEnd) {
 				return true
 			}
 		case <-expired:

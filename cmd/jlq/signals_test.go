@@ -18,12 +18,12 @@ func TestEchoOfSignalDoesNotEndDrain(t *testing.T) {
 	}{
 		{syscall.SIGTERM, time.Millisecond, false},
 		{syscall.SIGTERM, 2 * echoWindow, true},
-		{os.Interrupt, time.Millisecond, true},
+		{syscall.SIGHUP, time.Millisecond, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			signals := make(chan os.Signal, 1)
 			time.AfterFunc(test.delay, func() { signals <- test.next })
-			require.Equal(t, test.second, awaitSecondSignal(t.Context(), signals, syscall.SIGTERM, time.Minute), test)
+			require.Equal(t, test.second, awaitSecondSignal(t.Context(), signals, time.Now().Add(echoWindow), time.Minute), test)
 		})
 	}
 }

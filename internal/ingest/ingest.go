@@ -192,6 +192,9 @@ func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines
 	}
 	if a.WrapText || s.oversized || jsonl.Complete(rest) {
 		s.add(rest, false)
+		if n := len(s.items); n > 0 {
+			s.items[n-1].cut = !jsonl.Complete(rest)
+		}
 		return a.store(name, blanks.filter(s.items))
 	}
 	notice(&a.Options, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))

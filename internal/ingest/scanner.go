@@ -28,6 +28,7 @@ type item struct {
 	continued bool   // a fragment other than the first
 	more      bool   // a fragment other than the last
 	wrapped   bool   // data holds the text of raw, or of a part of it; see wrapText
+	cut       bool   // the input failed before the end of the line
 }
 
 // block is the result of one Read.

@@ -41,7 +41,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		if invalid == nil {
 			invalid = jsonl.CheckStrict(it.data, limit)
 		}
-		if invalid == nil || a.Skip != nil && errors.Is(invalid, jsonl.ErrTooLarge) || room < longestEscape {
+		if invalid == nil && !it.cut || a.Skip != nil && errors.Is(invalid, jsonl.ErrTooLarge) || room < longestEscape {
 			out = append(out, it)
 			continue
 		}
@@ -62,7 +62,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 			piece := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
 			piece.data, text = appendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
 			more = len(text) > 0
-			if piece.more = more || it.more; piece.more {
+			if piece.more = more || it.more; piece.more || it.cut {
 				piece.data = append(piece.data, wrapPartial...)
 			} else {
 				piece.data = append(piece.data, wrapEnd...)
