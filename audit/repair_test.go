@@ -349,3 +349,85 @@ func TestRepairFlippedMeta(t *testing.T) {
 		c.requireWhole(r.Partitions[0].Trimmed.To, 1000, what) // a higher start looks like a trim
 	}
 }
+
+// The next writer signs what a rewind leaves unsigned, so any sign of a change prevents it.
+func TestRewindKeepsChangedRecordEvident(t *testing.T) {
+	for name, tamper := range map[string]func(*ledger){
+		"record":          func(l *ledger) { l.edit(300, "400", "404", 0) },
+		"record and leaf": func(l *ledger) { l.edit(300, "400", "404", 1) },
+		"last tile":       func(l *ledger) { l.edit(900, "950", "959", 0) },
+		"last tile, few leaves": func(l *ledger) {
+			l.edit(900, "950", "959", 0)
+			l.write(ledgerPair(900).Hashes(), l.read(ledgerPair(900).Hashes())[:60*32])
+		},
+		"last tile and its leaf": func(l *ledger) {
+			all := l.read(ledgerPair(900).Hashes())
+			l.edit(900, "950", "959", 1)
+			l.extend(ledgerPair(900).Hashes(), string(all[99*32:]))
+		},
+		"only the tile's root": func(l *ledger) { l.edit(300, "400", "404", 0); l.remove(ledgerPair(300).Hashes()) },
+		"only a checksum": func(l *ledger) {
+			l.replace(ledgerPair(600).Records, "800", "808")
+			l.remove(ledgerPair(600).Hashes())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLedger(t, 350)
+			how := partition.RepairOptions{Rewind: true, Checkpoint: string(l.read(ledgerFile(segment.CheckpointName)))}
+			l.append(350, 600)
+			l.append(600, 900)
+			l.append(900, 1000)
+			l.replace(ledgerPair(900).Records, "{\"n\":999}\n", "")
+			require.Empty(t, l.repair(how).Left)
+			tamper(l)
+			for _, how.Execute = range []bool{false, true, true} {
+				left := l.repair(how).Left
+				require.Len(t, left, 1)
+				require.Contains(t, left[0], "cannot be rewound")
+			}
+			_, err := l.verify(l.opts.FS)
+			require.ErrorIs(t, err, ErrMismatch)
+		})
+	}
+}
+
+func TestFailedRepairKeepsChecksums(t *testing.T) {
+	for _, base := range []uint64{0, 900} {
+		l, path := newLedger(t, 1000), ledgerPair(base).Records
+		original := l.read(path)
+		l.replace(path, "55}", "66}")
+		report := l.repair(execute)
+		require.Len(t, report.Left, 1)
+		require.Empty(t, report.Actions)
+		l.write(path, original)
+		l.passes()
+		require.Empty(t, l.repair(execute).Actions)
+	}
+}
+
+// Repair gives up the last segments only if they left no file, and then counts the loss.
+func TestRepairLostLastSegments(t *testing.T) {
+	l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SegmentRecords: 300}}
+	l.append(0, 1000)
+	intact := l.files(l.opts.FS)
+	for _, kept := range []string{"", "600.crc", "600.index", "900.crc"} {
+		all := maps.Clone(intact)
+		maps.DeleteFunc(all, func(name string, _ []byte) bool {
+			return name[0] == '0' && name[17:] >= "600" && name[17:] != kept
+		})
+		delete(all, "00000000000000000300.index") // so that the last segment needs a repair
+		c := l.restore(all)
+		for _, how := range []partition.RepairOptions{{}, execute} {
+			report := c.repair(how)
+			if kept != "" {
+				require.NotEmpty(t, report.Left, kept)
+				require.Equal(t, intact[segment.MetaName], c.read(ledgerFile(segment.MetaName)), kept)
+				continue
+			}
+			require.Empty(t, report.Left)
+			lost := report.Actions[1]
+			require.Equal(t, []any{partition.ActionLost, uint64(600), uint64(301)}, []any{lost.Action, lost.Offset, lost.Lost})
+			require.Contains(t, lost.String(), "at least 301 records lost, and the next append reuses offset 600")
+		}
+	}
+}

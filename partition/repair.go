@@ -32,7 +32,8 @@ type RepairOptions struct {
 	// If the records end before the log's checkpoint, Repair replaces that checkpoint with
 	// the latest earlier one that they match, and the records after it become unsigned.
 	// The candidates are the log's spare checkpoint and those in Checkpoint. A truncated
-	// log looks the same, so set Rewind only if you know how the copy was made.
+	// log looks the same, so set Rewind only if you know how the copy was made. Repair
+	// does not rewind if one of those records differs from its stored hash or checksum.
 	Rewind bool
 
 	// Checkpoint holds earlier results of [example.com/jlq/audit.Checkpoint], for Rewind.
@@ -66,7 +67,8 @@ type RepairReport struct {
 // incomplete plain file beside the intact compressed one is removed.
 //
 // The stored hashes of an audit log are rebuilt if its records lead to the signed root.
-// Otherwise they are kept, and the report's Left says why the log will not verify.
+// Otherwise they are kept, as are the checksums of unrepaired records, and the report's
+// Left says why the log will not verify.
 //
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
 // index, and moves consumer groups that are past the end of the log back to the end.
@@ -116,7 +118,7 @@ type RepairAction struct {
 const (
 	ActionFill     = "fill"     // replace lost records with blank lines
 	ActionCut      = "cut"      // truncate damage at the end of the log
-	ActionLost     = "lost"     // give up indexed records that are missing from the end of the log
+	ActionLost     = "lost"     // give up records that are missing from the end of the log
 	ActionNewline  = "newline"  // add the missing newline to the last record
 	ActionIndex    = "index"    // rebuild the index from the records
 	ActionPromise  = "promise"  // correct the start offset or synced position in partition.json
@@ -157,7 +159,13 @@ func (a RepairAction) String() string {
 			text += lost
 		}
 	case ActionLost:
-		text = a.Reason + lost
+		if text = a.Reason + lost; strings.HasPrefix(a.Reason, check.LostEnd) {
+			count := "any records in it are"
+			if a.Lost > 0 {
+				count = "at least " + segment.Plural(a.Lost, "record")
+			}
+			text = fmt.Sprintf("%s; %s lost, and the next append reuses offset %d", a.Reason, count, a.Offset)
+		}
 	case ActionNewline:
 		text = fmt.Sprintf("record %d, position %d: %s the missing newline", a.Offset, a.Position, write)
 	case ActionIndex:

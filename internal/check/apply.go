@@ -66,7 +66,7 @@ func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
 			return err
 		}
 	}
-	if !p.newChecksums {
+	if !p.newChecksums || p.awaitsRoot {
 		return nil
 	}
 	// An editor may not have synced its change, and checksums describe only durable bytes.

@@ -50,7 +50,8 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		m, _ := r.newMeta()
 		start = m.Start
 	}
-	if end := last.Base + last.records; end < head.Next() {
+	end := last.Base + last.records
+	if end < head.Next() {
 		ends := "the log ends before its checkpoint, and lacks the signed " + RecordRange(end, head.Next()-end)
 		if !r.opts.Rewind {
 			return leave("%s; it was truncated, or copied while it was being written; restore the missing records, or see --rewind in 'jlq help repair'", ends)
@@ -75,10 +76,12 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	for _, p := range r.plans {
 		a.rebuild.Bases = append(a.rebuild.Bases, p.Base)
 	}
-	a.damaged, err = a.rebuild.Damaged()
+	if a.damaged, err = a.rebuild.Damaged(); err == nil && a.ahead != nil {
+		err = r.checkRewound(a, end)
+	}
 	if e, ok := errors.AsType[*merkle.MismatchError](err); ok {
 		return auditPlan{left: e.Path + ": " + e.Reason + "; the hashes of trimmed records cannot be rebuilt, so restore the audit files from a copy"}, nil
-	} else if !errors.Is(err, merkle.ErrRoot) {
+	} else if !errors.Is(err, merkle.ErrRoot) && !errors.Is(err, errRewound) {
 		return a, err
 	}
 	if !applied && slices.ContainsFunc(r.plans, (*plan).restoresRecords) {
@@ -90,6 +93,33 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		cause += ", or a hash of trimmed records in " + segment.TilesPrefix + "1 or " + segment.EdgePrefix + "* is damaged"
 	}
 	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy", err, cause, r.Place.Path)
+}
+
+var errRewound = errors.New("the log cannot be rewound")
+
+// checkRewound checks the records that the rewind of a would leave unsigned, up to offset
+// end. The next writer would sign them again, so they must match every hash and checksum
+// that the copy has for them. Otherwise the error matches errRewound.
+func (r *repairer) checkRewound(a auditPlan, end uint64) error {
+	tree, err := merkle.OpenTree(r.FS, r.Place.Path, a.ahead)
+	if err != nil {
+		return err
+	}
+	from := a.rebuild.Head.Next()
+	offset, n, err := tree.FirstChanged(a.rebuild.Leaves, a.rebuild.Start, from, end)
+	if err != nil {
+		return err
+	} else if n > 0 {
+		return fmt.Errorf("%w, because the stored hashes contradict %s", errRewound, RecordRange(offset, n))
+	}
+	for _, p := range r.plans {
+		for _, b := range p.edited {
+			if p.Base+b.Next > from {
+				return fmt.Errorf("%w, because %s contradicts %s", errRewound, p.Checksums(), RecordRange(p.Base+b.First, b.Next-b.First))
+			}
+		}
+	}
+	return nil
 }
 
 // earlierCheckpoint returns the latest checkpoint of the log that ends between the offsets
@@ -168,10 +198,21 @@ func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) 
 
 // applyAudit executes the plan. The effect of a power loss before each step:
 //
+//	replace the checksums       the old ones still report a change
 //	replace the hashes          see [merkle.Rebuild.Replace]
 //	save the later checkpoint   the log still ends before its checkpoint
 //	replace the checkpoint      the same; the next repair saves it again
 func (r *repairer) applyAudit(a auditPlan) error {
+	for _, p := range r.plans {
+		if !p.awaitsRoot || a.left != "" {
+			continue
+		}
+		sums := &plan{Pair: p.Pair, path: p.path, info: p.info, end: p.end, rewriteFrom: -1, newChecksums: true}
+		sums.info.Size, r.done, r.total = p.end, 0, p.end
+		if err := r.apply(sums); err != nil {
+			return err
+		}
+	}
 	r.begun = r.begun || len(a.damaged) > 0 || a.ahead != nil
 	if err := a.rebuild.Replace(a.damaged); err != nil || a.ahead == nil {
 		return err

@@ -63,7 +63,9 @@ type plan struct {
 
 	changed       checksum.Blocks // checksum mismatches without other damage
 	unchecksummed int64           // bytes that get their first checksum
+	edited        checksum.Blocks // mismatches that the end of the file does not explain
 	newChecksums  bool
+	awaitsRoot    bool // the new checksums are written only if the audit log then verifies
 
 	records      uint64 // after the repair
 	end          int64  // size after the repair
@@ -161,6 +163,8 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	p.planIndex()
 	p.planChecksums(r.opts.AddChecksums)
+	// Checksums of a changed record would reject the original when it is restored.
+	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && !p.newline
 	for _, group := range p.quarantineGroups() {
 		for _, d := range group {
 			if h.IsCompressed && strings.Contains(d.reason, "NUL byte") {
@@ -382,6 +386,7 @@ func (p *planner) planChecksums(add bool) {
 	}
 	// Repaired lines always get checksums, or a shared writer would save the old ones.
 	p.newChecksums = len(p.sums.Changed) > 0 || p.unchecksummed > 0 || len(p.damages) > 0
+	p.edited = slices.DeleteFunc(slices.Clone(p.sums.Changed), func(b checksum.Block) bool { return b.End > min(p.end, p.size) })
 	truncated := p.tail != nil || p.newline || p.lostTail > 0 || p.indexReason == "" && p.rewriteFrom > p.end
 	p.changed = p.changedRanges(func(b checksum.Block) bool {
 		return truncated && b.End > min(p.end, p.size) || slices.ContainsFunc(p.damages, func(d damage) bool {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,6 +40,7 @@ type repairer struct {
 	audit   auditPlan
 
 	missing     []uint64 // bases of the missing segments
+	givesUpEnd  bool     // see endsBeforeSynced
 	plans       []*plan
 	badMetaPath string // new name of a damaged partition.json
 	begun       bool
@@ -126,9 +126,10 @@ func (r *repairer) planLog() error {
 			r.missing = append(r.missing, m.Start)
 		}
 		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
-			if ends, err := r.endsBeforeSynced(); err != nil {
+			var err error
+			if r.givesUpEnd, err = r.endsBeforeSynced(); err != nil {
 				return err
-			} else if !ends {
+			} else if !r.givesUpEnd {
 				r.missing = append(r.missing, m.Synced.Base)
 			}
 		}
@@ -164,9 +165,9 @@ func (r *repairer) planLog() error {
 }
 
 // endsBeforeSynced reports whether the segment that partition.json names lies after all
-// others and has left no file. That is how a copy looks whose files were listed before a
-// roll, and whose partition.json was read after it. Any file of the segment shows that
-// its records were moved or lost instead.
+// others, and no segment after the last one has left a file. That is how a copy looks whose
+// files were listed before a roll, and whose partition.json was read after it. A log whose
+// last segments were deleted looks the same, so the repair reports the records as lost.
 func (r *repairer) endsBeforeSynced() (bool, error) {
 	if len(r.pairs) == 0 {
 		return false, nil
@@ -176,8 +177,11 @@ func (r *repairer) endsBeforeSynced() (bool, error) {
 		return false, nil
 	}
 	names, err := r.FS.List(r.Place.Path)
-	stem := strings.TrimSuffix(filepath.Base(synced.Records), "jsonl")
-	return !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, stem) }), err
+	return !slices.ContainsFunc(names, func(name string) bool {
+		stem, _, _ := strings.Cut(name, ".")
+		base, _, ok := segment.ParseName(stem + ".index")
+		return ok && base > last.Base
+	}), err
 }
 
 // execute applies the plans. It writes partition.json last, because that file may
@@ -261,8 +265,11 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 		return m, ""
 	}
 	last, synced := r.plans[len(r.plans)-1], m.Synced
+	if len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
+		return m, "" // the watermark is how readers and writers know that the end is missing
+	}
 	switch {
-	case !r.has(synced.Base) && (synced.Base != last.Base+last.records || !slices.Contains(r.missing, synced.Base)):
+	case !r.has(synced.Base):
 		reason = fmt.Sprintf("%s, %d, does not exist", LostEnd, synced.Base)
 	case synced.Base == last.Base && synced.Position > last.end:
 		reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
@@ -275,7 +282,7 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 			m.Unchecked = m.Synced
 		}
 	}
-	if m.Start > last.Base && (m.Start > synced.Base || !slices.Contains(r.missing, synced.Base)) {
+	if m.Start > last.Base {
 		reason = fmt.Sprintf("%s, %d", BadStart, m.Start)
 		m.Start = r.plans[0].Base
 	}

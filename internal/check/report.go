@@ -44,7 +44,9 @@ func (r *repairer) report(done bool) Report {
 			}
 			continue
 		}
-		p.actions(add)
+		if p.actions(add); !p.awaitsRoot || r.audit.left == "" {
+			p.checksumActions(add)
+		}
 		if p.renumber != "" {
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
 		}
@@ -56,6 +58,9 @@ func (r *repairer) report(done bool) Report {
 		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
 	} else if r.meta != nil {
 		if m, reason := r.newMeta(); reason != "" {
+			if last := r.plans[len(r.plans)-1]; r.givesUpEnd && r.meta.Synced.Base >= last.Base+last.records {
+				add(r.lostSegments())
+			}
 			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
 				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
 		}
@@ -73,6 +78,19 @@ func (r *repairer) report(done bool) Report {
 		report.Left = append(report.Left, r.audit.left)
 	}
 	return report
+}
+
+// lostSegments describes the records between the last segment and the durable watermark.
+// Its count is a lower bound, and omits the records that the last segment's plan reports.
+func (r *repairer) lostSegments() Action {
+	last, synced := r.plans[len(r.plans)-1], r.meta.Synced
+	end := last.Base + last.records
+	lost := synced.Base - min(synced.Base, end+last.lostTail)
+	if synced.Position > 0 {
+		lost++
+	}
+	return Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end,
+		Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEnd, synced.Base)}
 }
 
 func (p *plan) actions(add func(Action)) {
@@ -97,6 +115,9 @@ func (p *plan) actions(add func(Action)) {
 	if p.indexReason != "" {
 		add(Action{Action: "index", Path: p.Index, Offset: p.Base, Records: p.records, Reason: p.indexReason})
 	}
+}
+
+func (p *plan) checksumActions(add func(Action)) {
 	for _, b := range p.changed {
 		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
 			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})

@@ -1,0 +1,86 @@
+package merkle
+
+import (
+	"bytes"
+	"errors"
+	"iter"
+	"slices"
+
+	"golang.org/x/mod/sumdb/tlog"
+)
+
+// FirstChanged compares the records [from, end) of an incomplete log with the hashes that
+// are stored for them. It returns the first range that contains a difference; n is 0 if
+// there is none. Records without a stored hash are not compared. leaves yields the hashes
+// of the records from offset start on, and start ≤ from ≤ end ≤ the end of the checkpoint.
+func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end uint64) (offset, n uint64, err error) {
+	var tile []byte
+	next, first := start, max(start, t.tileStart(from))
+	for leaf, err := range leaves {
+		if err != nil || next == end {
+			return 0, 0, err
+		}
+		if next++; next <= first {
+			continue
+		}
+		if tile = append(tile, leaf[:]...); next == end || next == t.tileStart(next) {
+			if offset, n, err = t.compareTile(first, tile); n > 0 || err != nil {
+				return offset, n, err
+			}
+			tile, first = tile[:0], next
+		}
+	}
+	return 0, 0, nil
+}
+
+// compareTile is FirstChanged for the leaves of one tile that begin at offset first.
+func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err error) {
+	// Stored leaves stand in for the tile's other records, so that its root can decide.
+	base := t.tileStart(first)
+	tile := make([]byte, (min(base+TileWidth, t.head.Next())-base)*tlog.HashSize)
+	before := int(first-base) * tlog.HashSize
+	after := before + copy(tile[before:], leaves)
+	err = t.readLeaves(base, tile[:before])
+	if err == nil {
+		err = t.readLeaves(base+uint64(after/tlog.HashSize), tile[after:])
+	}
+	var same bool
+	if err == nil {
+		same, err = t.isTile(base, tile)
+	}
+	if same || err != nil && !errors.Is(err, ErrMismatch) {
+		return 0, 0, err
+	}
+	if err == nil {
+		n = uint64(len(leaves) / tlog.HashSize)
+	}
+
+	stored := slices.Clone(leaves) // a leaf that is missing stays equal
+	if err := t.readLeaves(first, stored); err != nil && !errors.Is(err, ErrMismatch) {
+		return 0, 0, err
+	}
+	for i := 0; i < len(leaves); i += tlog.HashSize {
+		if !bytes.Equal(stored[i:i+tlog.HashSize], leaves[i:i+tlog.HashSize]) {
+			return first + uint64(i/tlog.HashSize), 1, nil
+		}
+	}
+	return first, n, nil
+}
+
+// isTile reports whether leaves have the stored root of the tile at offset base. An
+// incomplete last tile has none, and is compared with the checkpoint.
+func (t *Tree) isTile(base uint64, leaves []byte) (bool, error) {
+	if len(leaves) == tileBytes {
+		var root tlog.Hash
+		err := t.Read(1, int64(base-t.head.First)/TileWidth, root[:])
+		return err == nil && root == TileRoot(leaves), err
+	}
+	f, err := LoadFrontier(t.Read, t.head, base, TopLevel(base-t.head.First))
+	if err != nil {
+		return false, err
+	}
+	for leaf := range slices.Chunk(leaves, tlog.HashSize) {
+		f.push(tlog.Hash(leaf), 0)
+	}
+	return f.Matches(t.head), nil
+}
