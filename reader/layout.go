@@ -28,8 +28,8 @@ type layout struct {
 	slots []*slot
 	limit int64 // bytes of the longest record
 
-	// away is the last segment where partition.json knows of it and it is
-	// not there; nil where nothing is missing at the end.
+	// away is a missing segment after the last one, which partition.json or a
+	// remaining index reveals. It is nil if nothing is missing at the end.
 	away   *segment.SegmentAwayError
 	synced segment.Mark // how far the writer says that records are on the disk
 	known  bool         // there is a partition.json that says so
@@ -165,10 +165,12 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	var files []segment.Files
 	if pairs == nil {
-		if pairs, err = l.store.Pairs(); err != nil {
+		if files, err = l.store.List(); err != nil {
 			return nil, nil, err
 		}
+		pairs = segment.WithRecords(files)
 	}
 	if !known && len(pairs) == 0 {
 		if err := segment.RefuseLost(l.opts.FS, l.place.Path); err != nil {
@@ -186,6 +188,11 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	pairs = segment.Kept(pairs, ly.start)
 	if known {
 		ly.away = l.lastAway(meta, pairs)
+	}
+	if ly.away == nil && l.live == nil && len(pairs) > 0 {
+		if ly.away, err = l.orphanAfter(pairs[len(pairs)-1], files); err != nil {
+			return nil, nil, err
+		}
 	}
 	if ly.away == nil {
 		l.metaSeen.Store(seen)

@@ -3,6 +3,7 @@ package reader
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/segment"
@@ -118,6 +119,29 @@ func (l *Log) truncated() error {
 	return &segment.CorruptError{Path: path, Offset: s.Base + n, Position: end, End: meta.Synced.Position,
 		Err: fmt.Errorf("%w: %w: %s; the writer synced %d bytes of this segment, but only %d can be read",
 			segment.ErrIndexMismatch, ErrTruncated, cause, meta.Synced.Position, min(end, size))}
+}
+
+// orphanAfter returns the error for the first segment after last whose index lists records
+// but whose records file is missing, or nil. It does no I/O unless the directory listing,
+// files, has an index without records there.
+func (l *Log) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
+	after, _ := segment.FindBase(files, last.Base+1)
+	for _, f := range files[after:] {
+		if n, err := l.store.OrphanRecords(f, 0); err != nil {
+			return nil, err
+		} else if n == 0 {
+			continue
+		}
+		// A roll creates the records file before the first entry, but maybe after the listing.
+		if _, _, err := l.store.StatStored(f.Pair); !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		info, err := l.store.StatIndex(last)
+		if err != nil || f.Base >= last.Base+index.Count(info.Size) { // otherwise its offsets were reused
+			return l.missingSegment(f.Base), ignoreMissing(err)
+		}
+	}
+	return nil, nil
 }
 
 // skipEnd is CheckEnd with a damage policy, which may be nil.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -129,4 +130,28 @@ func TestSearchAroundDamage(t *testing.T) {
 	require.Less(t, log.Stats().Retries, uint64(100), "the hole was crossed one record at a time")
 	_, err := since(550)
 	require.ErrorAs(t, err, new(*segment.CorruptError))
+}
+
+func TestIndexAfterLastSegment(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		base    uint64
+		records []byte
+		missing bool
+	}{{"lost records", 2, text("{}"), true}, {"roll in progress", 2, nil, false}, {"reused offsets", 1, text("{}"), false}} {
+		t.Run(c.name, func(t *testing.T) {
+			d := osDisk(t)
+			d.pair(t, 0, text("{}", "{}"))
+			d.pair(t, c.base, c.records)
+			d.write(t, segment.MetaName, []byte(`{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":6}}`))
+			require.NoError(t, os.Remove(segment.PairAt(d.dir, c.base).Records))
+			log := d.open(t, "", Options{})
+			_, _, err := log.Bounds(t.Context())
+			for _, err := range []error{err, lastError(log.Records(0))} {
+				require.Equal(t, c.missing, isMissingSegment(err), err)
+				require.Equal(t, c.missing, err != nil, err)
+			}
+			require.NoError(t, lastError(log.Range(0, 2)))
+		})
+	}
 }

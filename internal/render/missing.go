@@ -34,7 +34,11 @@ func MissingSegmentHint(path string, base uint64) string {
 		_, recordsErr := store.Stat(last)
 		if info, err := store.StatIndex(last); errors.Join(err, recordsErr, metaErr) == nil && meta.Synced.Base <= base &&
 			info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
-			remedy := fmt.Sprintf("move %s elsewhere, and the next append reuses the offsets from %d", filepath.Join(path, segment.MetaName), base)
+			evidence := filepath.Join(path, segment.MetaName)
+			if _, err := store.StatIndex(pair); err == nil {
+				evidence += " and " + pair.Index
+			}
+			remedy := fmt.Sprintf("move %s elsewhere, and the next append reuses the offsets from %d", evidence, base)
 			if meta.Audit {
 				remedy = "continue in a new log, because an audit log cannot reuse signed offsets"
 			}
