@@ -226,7 +226,8 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 		return err
 	}
 	c.addRange(Different, l.to, max(l.start, end), l.next, "not in the source")
-	c.addRange(Behind, l.to, max(l.next, start), g.next, "not copied yet")
+	c.addRange(Behind, l.to, max(l.next, start), min(end, g.next), "not copied yet")
+	c.addRange(Behind, l.to, max(l.next, end), g.next, "not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair' on the source")
 	if l.next >= g.next && !g.covered(l.signed) {
 		c.add(Finding{Verdict: Behind, Path: l.to, Reason: "the latest checkpoint is not copied yet"})
 	}

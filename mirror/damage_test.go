@@ -60,6 +60,15 @@ func accept(t *testing.T, path string) {
 	t.Helper()
 	_, err := partition.Repair(t.Context(), path, nil, partition.RepairOptions{Execute: true})
 	require.NoError(t, err)
+	// Repair keeps the checksums of an audit log that fails its root.
+	pair := segment.PairAt(path, 0)
+	if _, err := os.Stat(pair.Hashes()); err == nil {
+		data, err := os.ReadFile(pair.Records)
+		require.NoError(t, err)
+		sums, err := segment.ComputeChecksums(bytes.NewReader(data), int64(len(data)), len(data))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(pair.Checksums(), sums.Encode(), 0o600))
+	}
 }
 
 // requireClean checks that a log has the given next offset, and no record that rot changed.
@@ -157,7 +166,7 @@ func TestUnpublishedLines(t *testing.T) {
 	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	require.NoError(t, err)
 	require.Contains(t, logged.String(), "lines without index entries are not copied")
-	requireVerdict(t, from, to, Behind, "record 3: not copied yet")
+	requireVerdict(t, from, to, Behind, "record 3: not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair'")
 }
 
 func TestChecksumBeingOverwritten(t *testing.T) {
@@ -428,4 +437,18 @@ func TestFollowerLosesSource(t *testing.T) {
 			c.check(t, err)
 		})
 	}
+}
+
+func TestLostHashesOfCopyNameRepair(t *testing.T) {
+	from, to := paths(t)
+	opts := &partition.Options{SigningKey: newKey(t)}
+	add(t, from, opts, 10, 0)
+	mustCopy(t, from, to)
+	require.NoError(t, os.Remove(segment.PairAt(to, 0).Hashes()))
+	add(t, from, opts, 10, 0)
+	_, err := Copy(t.Context(), from, to, nil)
+	require.ErrorContains(t, err, "'jlq repair' rebuilds the hashes")
+	_, err = partition.Repair(t.Context(), to, nil, partition.RepairOptions{Execute: true})
+	require.NoError(t, err)
+	mustCopy(t, from, to)
 }

@@ -95,7 +95,7 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merk
 		next := min(l.next, l.signed.Next()) // a repair may have removed signed records
 		tree, err := merkle.LoadFrontier(stored, c, next, merkle.TopLevel(next-c.First))
 		if isDamage(err) || err == nil && next == l.signed.Next() && !tree.Matches(l.signed) {
-			return nil, auditError(l.to, "the stored hashes do not match the checkpoint")
+			return nil, &merkle.MismatchError{Path: l.to, Reason: "the stored hashes do not match the checkpoint", Hashes: true}
 		}
 		return tree, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -76,7 +77,7 @@ func noLog(path string, err error) error {
 	var similar string
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err, similar = fmt.Errorf("%s: no such log: %w", path, e.Err), help.NearestLog(path)
-	} else if errors.Is(err, partition.ErrNotLog) {
+	} else if errors.Is(err, partition.ErrNotLog) && (!ok || filepath.Clean(e.Path) == filepath.Clean(path)) {
 		similar = help.LogIn(path)
 	}
 	if similar != "" {
