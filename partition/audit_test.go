@@ -214,7 +214,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 	names, err := l.fs.List(signedDir)
 	require.NoError(t, err)
 	const stem = "00000000000000000600"
-	require.Equal(t, []string{"0.checkpoint", stem + ".crc", stem + ".hashes", stem + ".index", stem + ".jsonl",
+	require.Equal(t, []string{"00000000000000000000.checkpoint", stem + ".crc", stem + ".hashes", stem + ".index", stem + ".jsonl",
 		"audit.checkpoint", "audit.edge-576", "audit.history", "audit.tiles1", "partition.json"}, names)
 }
 

@@ -9,7 +9,7 @@
 //	audit.edge-OFFSET  the trimmed leaves of the tile in which the log starts
 //	audit.history      adoptions and key changes
 //	audit.checkpoint   the signed size and root, and the hash of the history
-//	0.checkpoint       a spare copy of the checkpoint, for backups
+//	000…0.checkpoint   a spare copy of the checkpoint, for backups
 //
 // Replacing the checkpoint commits a change. Anything in the other files that the
 // checkpoint does not cover is ignored, and later overwritten.

@@ -225,3 +225,12 @@ func TestRecoverReplacedBeforeTheCut(t *testing.T) {
 	require.ErrorIs(t, err, ErrReplaced)
 	require.Equal(t, saved, read(t, mem, name))
 }
+
+// Older releases refuse to delete a partition with a file that is not named after a segment.
+func TestSpareName(t *testing.T) {
+	first := PairAt("", 0)
+	require.Equal(t, first.stem()+".checkpoint", SpareName)
+	for _, name := range []string{first.Records, first.Index, first.Checksums(), first.Hashes(), first.Search()} {
+		require.Less(t, SpareName, name)
+	}
+}

@@ -53,7 +53,7 @@ const (
 // Names of the files of an audit log; see package merkle. A number follows each prefix.
 const (
 	CheckpointName = "audit.checkpoint"
-	SpareName      = "0.checkpoint" // sorts before the segments
+	SpareName      = "00000000000000000000.checkpoint" // sorts first, and older releases take it for their own
 	HistoryName    = "audit.history"
 	TilesPrefix    = "audit.tiles"
 	EdgePrefix     = "audit.edge-"
