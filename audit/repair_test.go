@@ -431,3 +431,27 @@ func TestRepairLostLastSegments(t *testing.T) {
 		}
 	}
 }
+
+// Hashes can be rebuilt only while their records exist.
+func TestTrimKeepsDamagedHashesRepairable(t *testing.T) {
+	for _, c := range []struct {
+		file  string
+		entry int
+	}{{ledgerPair(300).Hashes(), 299}, {ledgerFile("audit.tiles1"), 1}} {
+		l := newLedger(t, 1000)
+		l.patch(c.file, c.entry*32, []byte("XXXX"))
+		p, err := partition.Open(ledgerDir, &partition.Options{FS: l.opts.FS})
+		require.NoError(t, err)
+		require.ErrorContains(t, p.Trim(600), "jlq repair")
+		require.NoError(t, p.Close())
+		require.Empty(t, l.repair(execute).Left)
+		require.Equal(t, Range{0, 1000}, l.passes().Verified)
+		l.trim(600)
+		require.Equal(t, Range{600, 1000}, l.passes().Verified)
+	}
+
+	l := newLedger(t, 1000)
+	l.patch(ledgerPair(300).Hashes(), 299*32, []byte("XXXX"))
+	l.remove(ledgerPair(300).Records)
+	l.trim(600)
+}

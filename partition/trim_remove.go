@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/segment"
@@ -19,6 +20,12 @@ import (
 //	overwriting one index               reading that segment fails until the next trim or repair
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (p *Partition) commitTrim(plan *TrimPlan) error {
+	// While a segment is missing, a repair cannot rebuild the hashes, and the trim is the remedy.
+	if !slices.ContainsFunc(plan.Segments, func(s TrimSegment) bool { return s.Away }) {
+		if err := p.withTree(func(t *merkle.Tree) error { return t.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
+			return fmt.Errorf("nothing was dropped: %w", err)
+		}
+	}
 	if err := p.saveEdge(plan.NewStart); err == nil {
 		p.savedEdge = plan.NewStart
 	} else if !segment.IsDiskFull(err) {

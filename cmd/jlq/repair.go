@@ -48,15 +48,16 @@ search index and partition.json agree with the records. It removes an incomplete
 file beside the complete .jsonl.zst file, and resets groups that are past the end of the log.
 
 repair rebuilds the stored hashes of an audit log if the records lead to the signed root.
-It needs no key. If a signed record was changed or lost, it keeps the hashes as evidence,
-and both repair and verify fail until the original is restored from a copy.
+It needs no key. If a signed record was changed or lost, it keeps the hashes and checksums
+as evidence, and both repair and verify fail until the original is restored from a copy.
 
 The copy of a live audit log often ends before its checkpoint, exactly as a truncated log
 does. If you know that the log is such a copy, --rewind returns it to the latest earlier
 checkpoint that its records match. The records after that checkpoint become unsigned, and
-the next writer adopts them. A program that copies in name order, such as rsync or restic,
-leaves a suitable checkpoint in the copy unless the log rolls meanwhile. To be certain, save
-the output of 'jlq audit checkpoint' before each copy, and pass it with --checkpoint.
+the next writer adopts them, so --rewind fails if one differs from its stored hash or checksum.
+A program that copies in name order, such as rsync or restic, leaves a suitable checkpoint in
+the copy unless the log rolls meanwhile. To be certain, save the output of
+'jlq audit checkpoint' before each copy, and pass it with --checkpoint.
 
 If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
 up to the save. To undo the edit, stop the writer and run this in the log's directory:

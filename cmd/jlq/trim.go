@@ -47,9 +47,10 @@ record ID. With an ID, only that partition is trimmed.
 A reader that is already inside a dropped segment can finish it. Later reads report the
 number of dropped records and the new first offset.
 
-Dead letters, including dismissed ones, and quarantine files such as BASE.torn-POSITION
-keep their copies of dropped records. trim names them, with a command that deletes them,
-also if there is nothing more to drop. With --json, the key "copies" lists them.
+Dead letters, including dismissed ones, quarantine files such as BASE.torn-POSITION, and
+trimmed segments that were restored from a backup keep their copies of dropped records. trim
+names them, with a command that deletes them, also if there is nothing more to drop. With
+--json, the key "copies" lists them.
 
 The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 

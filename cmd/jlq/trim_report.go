@@ -49,8 +49,12 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
 	}
 	for _, kept := range copies {
-		if kept.Kind == inspect.CopyQuarantine {
-			c.report("%s: a quarantine file keeps data from below offset %d; to delete it, run: %s", path, plan.NewStart, kept.Remove)
+		if kept.Kind != inspect.CopyDeadLetters {
+			what := "a quarantine file"
+			if kept.Kind == inspect.CopySegment {
+				what = "a segment that was trimmed and then restored"
+			}
+			c.report("%s: %s keeps data from below offset %d; to delete it, run: %s", path, what, plan.NewStart, kept.Remove)
 			continue
 		}
 		others := ""
@@ -61,7 +65,7 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 			path, kept.Group, ui.Records(kept.Records), plan.NewStart, others, kept.Remove)
 	}
 	if copiesErr != nil {
-		c.report("%s: cannot determine whether dead letters or quarantine files keep dropped records: %v", path, copiesErr)
+		c.report("%s: cannot determine whether dead letters or other files keep dropped records: %v", path, copiesErr)
 	}
 	size, onDisk := ui.Bytes(bytes), int64(0)
 	for _, s := range plan.Segments[:n] {

@@ -1,10 +1,12 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/offsets"
@@ -18,20 +20,21 @@ import (
 const (
 	CopyDeadLetters = "dead_letters"
 	CopyQuarantine  = "quarantine"
+	CopySegment     = "segment"
 )
 
 // Copy is a place that keeps the content of records after a trim. Its JSON keys are stable.
 type Copy struct {
 	Kind    string `json:"kind"`
-	Path    string `json:"path"`              // the dead-letter partition or the quarantine file
+	Path    string `json:"path"`              // the dead-letter partition, the quarantine file or the records file
 	Group   string `json:"group,omitempty"`   // the owner of the dead letters
 	Records uint64 `json:"records,omitempty"` // dead letters that hold a dropped record, pending or not
 	Others  uint64 `json:"others,omitempty"`  // the other dead letters there, which Remove also deletes
 	Remove  string `json:"remove"`            // a shell command that deletes the copies
 }
 
-// Copies lists the dead letters and quarantine files that hold records from below offset start
-// of the partition at path. After an error, it returns what it could read.
+// Copies lists the dead letters, quarantine files and restored segments that hold records from
+// below offset start of the partition at path. After an error, it returns what it could read.
 func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err error) {
 	if start == 0 {
 		return nil, nil
@@ -43,6 +46,8 @@ func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err 
 			copies = append(copies, Copy{Kind: CopyQuarantine, Path: file, Remove: "rm " + shellword.Quote(file)})
 		}
 	}
+	restored, err := restoredSegments(path, names)
+	copies, listErr = append(copies, restored...), errors.Join(listErr, err)
 	place, err := offsets.Locate(vfs.OS, path)
 	if err != nil {
 		return copies, errors.Join(listErr, err)
@@ -56,6 +61,32 @@ func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err 
 		}
 	}
 	return copies, errors.Join(listErr, err)
+}
+
+// restoredSegments lists the trimmed segments that are in the directory again, as after the
+// restore of a backup. No trim removes them. names is the listing of the directory.
+func restoredSegments(path string, names []string) (copies []Copy, err error) {
+	meta, _, err := segment.ReadMeta(vfs.OS, path)
+	if err != nil {
+		return nil, err
+	}
+	pairs, err := segment.Place{Path: path}.Store(vfs.OS).Pairs()
+	for _, pair := range pairs[:len(pairs)-len(segment.Kept(pairs, meta.Start))] {
+		if meta.Dropping.Begins(pair.Base) {
+			continue // the next writer finishes that trim
+		}
+		// The hashes stay, because an audit log may still need them.
+		c := Copy{Kind: CopySegment, Remove: "rm"}
+		for _, file := range []string{pair.Records, pair.Compressed(), pair.Index, pair.Checksums(), pair.Search()} {
+			if _, found := slices.BinarySearch(names, filepath.Base(file)); found {
+				c.Path, c.Remove = cmp.Or(c.Path, file), c.Remove+" "+shellword.Quote(file)
+			}
+		}
+		if c.Path != "" {
+			copies = append(copies, c)
+		}
+	}
+	return copies, err
 }
 
 // countDeadLetters sets c.Records and c.Others.

@@ -1,6 +1,7 @@
 package merkle
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -172,6 +173,40 @@ func (r *tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 		}
 	}
 	return data, nil
+}
+
+// CheckTrim authenticates the stored hashes that will stand in for the records [from, start)
+// once those are trimmed. They cannot be rebuilt after that. It writes nothing.
+func (t *Tree) CheckTrim(from, start uint64) error {
+	if start <= t.head.First {
+		return nil
+	}
+	// The root confirms the incomplete tile of each level, and each full tile has a parent.
+	top := TopLevel(uint64(t.head.Size))
+	f, err := LoadFrontier(t.Read, t.head, t.head.Next(), top)
+	if err != nil {
+		return err
+	} else if !f.Matches(t.head) {
+		return wrongHashes(t.dir)
+	}
+	first, last := int64(max(from, t.head.First)-t.head.First), int64(start-1-t.head.First)
+	tile := make([]byte, tileBytes)
+	for level := range top {
+		height := (level + 1) * TileHeight
+		n := first >> height
+		if level == 0 {
+			n = (last + 1) >> height // only the leaves of the edge are kept
+		}
+		for ; n <= last>>height && n < t.head.Size>>height; n++ {
+			var root tlog.Hash
+			if err := cmp.Or(t.Read(level, n*TileWidth, tile), t.Read(level+1, n, root[:])); err != nil {
+				return err
+			} else if TileRoot(tile) != root {
+				return wrongHashes(t.dir)
+			}
+		}
+	}
+	return nil
 }
 
 // SaveEdge prepares a trim to offset start. It durably copies the leaves below start
