@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"example.com/jlq/internal/segment"
 )
@@ -15,9 +16,9 @@ import (
 //
 // The sequence ends with the cause of ctx, or with an error that matches [ErrClosed]
 // when the log or its writer in this process is closed. It continues across rolls
-// and index rebuilds. If the index is removed or truncated, Follow waits for it to
-// be rebuilt. It fails if records that it has yielded are removed from the end of a
-// partition, or if the directory is moved or replaced.
+// and index rebuilds. If the index is removed or truncated, Follow waits up to a
+// minute for it to be rebuilt. It fails if the active segment or records that it has
+// yielded are removed from the end of a partition, or if the directory is moved or replaced.
 //
 // If a plain file is rotated, Follow reads the old file to its last newline, then any
 // files that were rotated after it, and then the new one. Each starts at offset 0. After
@@ -98,6 +99,9 @@ func (l *Log) borrowFollowing(ctx context.Context) *Reader {
 	return r
 }
 
+// rebuildWait is how long a follower waits for a missing index.
+const rebuildWait = time.Minute
+
 // follower is the state of one iteration of Follow. A [fileFollower] takes over r if
 // another program writes the log as a plain file.
 type follower struct {
@@ -105,20 +109,23 @@ type follower struct {
 	r      *Reader
 	waiter Waiter
 
-	missed  bool // the missing index has been logged
-	retried bool // the last read failed, perhaps only because the index was being rebuilt
-	begun   bool // the current offset has been valid before
+	missed  time.Time // since when the index has been missing, or zero
+	retried bool      // the last read failed, perhaps only because the index was being rebuilt
+	begun   bool      // the current offset has been valid before
 }
 
 // read returns the next available record, io.EOF or errAgain.
 func (f *follower) read() (Record, error) {
 	rec, err := f.r.Next()
 	if err == nil || err == io.EOF {
-		f.begun, f.retried = true, false
-		f.missed = f.missed && err != nil
+		f.begun, f.retried, f.missed = true, false, time.Time{}
 		return rec, err
 	}
 	if f.withdrawn(err) {
+		if !f.missed.IsZero() && time.Since(f.missed) > rebuildWait {
+			return Record{}, fmt.Errorf("%s: %w", f.log.place.Path,
+				mismatch("the index ends before offset %d and was not rebuilt within %v", f.r.next, rebuildWait))
+		}
 		return Record{}, io.EOF
 	}
 	if e, ok := errors.AsType[*segment.RangeError](err); ok && f.begun && e.Offset > e.Next {
@@ -155,11 +162,11 @@ func (f *follower) withdrawn(err error) bool {
 		f.retried = !f.retried
 		return f.retried
 	}
-	if !f.missed {
+	if f.missed.IsZero() {
+		f.missed = time.Now()
 		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",
 			"path", l.place.Path, "read", f.r.next, "index", next)
 	}
-	f.missed = true
 	f.r.leaveSource()
 	return true
 }

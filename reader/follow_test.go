@@ -410,6 +410,13 @@ func TestFollowEndsWithItsLog(t *testing.T) {
 			require.NoError(t, errors.Join(d.fs.Rename(d.dir, "/old"), d.fs.Mkdir(d.dir, 0o700)))
 			d.pair(t, 0, text(numbered(100, 30)...))
 		},
+		"emptied": func(t *testing.T, d disk) {
+			require.NoError(t, errors.Join(d.fs.Remove(d.path(recordsName)), d.fs.Remove(d.path(indexName))))
+		},
+		"index removed": func(t *testing.T, d disk) {
+			require.NoError(t, d.fs.Remove(d.path(indexName)))
+			time.Sleep(rebuildWait)
+		},
 		"cut":       func(t *testing.T, d disk) { d.cut(t, recordsName, 10) },
 		"shortened": func(t *testing.T, d disk) { d.pair(t, 0, text(numbered(0, 5)...)) },
 	} {

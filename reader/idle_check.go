@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"time"
@@ -13,11 +14,16 @@ import (
 type directory struct {
 	info    vfs.Info
 	checked time.Time // zero before the first wait
+	missing time.Time // since when the reader's segment has been missing, or zero
 }
 
-// checkFiles returns an error if the partition was moved, replaced or cut short while the
-// reader was at its end. The open files would never grow, and the offset means nothing in
-// another log. Unless the end of the log has changed, it checks once a second.
+// missingFor is how long the active segment may be missing, as it is while an editor saves it.
+const missingFor = 3 * time.Second
+
+// checkFiles returns an error if the partition was moved, replaced, emptied or cut short
+// while the reader was at its end. The open files would never grow, and the offset means
+// nothing in another log. Unless the end of the log has changed,
+// it checks once a second.
 func (r *Reader) checkFiles(changed bool) error {
 	l, d := r.log, &r.dir
 	if l.place.Bare || l.live != nil || !changed && time.Since(d.checked) < time.Second {
@@ -31,12 +37,22 @@ func (r *Reader) checkFiles(changed bool) error {
 		return &fs.PathError{Op: "read", Path: l.place.Path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
 	}
 	if src := r.lease.src; !changed && !d.checked.IsZero() {
+		if _, _, err := l.store.StatStored(src.Pair); !errors.Is(err, fs.ErrNotExist) {
+			d.missing = time.Time{}
+		} else if d.missing.IsZero() {
+			d.missing = time.Now()
+		} else if time.Since(d.missing) >= missingFor {
+			return l.missingSegment(src.Base)
+		}
 		// Errors are left to the next read. The index comes first, because a writer extends it last.
 		end, indexErr := src.indexEnd()
 		if size, err := src.size(); err == nil && indexErr == nil && size < end {
 			defer r.leaveSource() // a repair or an editor may replace the file
 			return src.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
 		}
+	}
+	if changed {
+		d.missing = time.Time{}
 	}
 	d.info, d.checked = info, time.Now()
 	return nil
