@@ -67,6 +67,9 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})
 	}
+	if c.missed != nil {
+		m.report(&PartitionError{Partition: c.number, Err: c.missed})
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.failed, c.number)

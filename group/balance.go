@@ -51,6 +51,7 @@ func (m *Member) run() {
 				m.reopenNoCommit()
 			}
 			look.Reset(m.look())
+			m.rotating.Store(false)
 		case <-look.C:
 			look.Reset(m.look())
 		}
@@ -61,7 +62,8 @@ func (m *Member) run() {
 // are lacking, but not for long where they do not come.
 func (m *Member) look() time.Duration {
 	if m.g.opts.NoCommit {
-		return time.Hour
+		m.reportOnce(sharing, m.dropDeleted())
+		return balanceEvery
 	}
 	err := m.balance(m.life)
 	if m.life.Err() != nil {

@@ -41,6 +41,7 @@ type claim struct {
 	file    *rotation.File
 	rotated bool              // it already had another name when it was claimed
 	place   offsets.PlainFile // from the entry; Member.saving guards changes
+	missed  error             // records may have been missed before file
 
 	// next is where delivery begins. Attempts of the record there ended with
 	// the death of their consumer; where suspect is set, the last holder died

@@ -43,3 +43,23 @@ func TestHiddenIsGivenUpForDeletion(t *testing.T) {
 		})
 	}
 }
+
+func TestNoCommitOutlivesADeletedPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 2, 1)
+		opts := &topic.Options{Partition: partition.Options{FS: mem}}
+		m := join(t, open(t, mem, "orders", Options{NoCommit: true}))
+		_, err := consumeAll(t, m, true)
+		require.NoError(t, err)
+		_, err = topic.Hide("orders", 1, topic.Producers|topic.Consumers, opts)
+		require.NoError(t, err)
+		_, err = topic.Delete("orders", topic.Deletion{Partitions: []int{1}, Force: true}, opts)
+		require.NoError(t, err)
+		_, err = consumeAll(t, m, true)
+		require.ErrorIs(t, err, ErrHidden)
+		require.NoError(t, m.Stalled())
+		require.Equal(t, []int{0}, m.Partitions())
+		require.NoError(t, m.Close())
+	})
+}

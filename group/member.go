@@ -41,6 +41,8 @@ type Member struct {
 	reports []error         // to be told by Messages
 	failed  map[int]failure // partitions that could not be taken
 
+	rotating atomic.Bool // see Rotating
+
 	list atomic.Pointer[[]*stream] // streams, in order, for who delivers
 
 	// These belong to the member's goroutine, before it to Join, behind it to Close.

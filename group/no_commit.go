@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"slices"
 
 	"example.com/jlq/internal/offsets"
 )
@@ -40,6 +42,30 @@ func (m *Member) reopenNoCommit() {
 	} else {
 		m.deliverFrom(c, lost)
 	}
+}
+
+// dropDeleted stops reading the partitions that were deleted from the topic. A member that
+// reads only one partition keeps failing instead, because it has nothing left to wait for.
+func (m *Member) dropDeleted() error {
+	src := m.g.src
+	if _, pinned := src.pinned(); pinned || src.place.Topic == "" {
+		return nil
+	}
+	numbers, err := src.numbers()
+	if err != nil {
+		return err
+	}
+	deleted := slices.DeleteFunc(m.Partitions(), func(n int) bool {
+		if slices.Contains(numbers, n) {
+			return true
+		}
+		_, err := src.fs.Stat(src.logPath(n))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+	for _, n := range deleted {
+		m.report(&PartitionError{Partition: n, Err: ErrHidden})
+	}
+	return m.giveUp(deleted)
 }
 
 // peek opens a partition without locking it. An unregistered group begins at

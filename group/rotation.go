@@ -52,9 +52,16 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return c.compare(ctx, e)
 	}
 	c.place = e.File
+	marked := e.File.Head != ""
+	if !marked && e.Next <= 1 {
+		var err error
+		if e.File.Mark, err = c.guessMark(e); err != nil {
+			return nil, err
+		}
+	}
+	var s rotation.Sibling
 	var found bool
 	err := rotation.Retry(func() (err error) {
-		var s rotation.Sibling
 		if s, found, err = g.locate(e); err != nil {
 			return err
 		}
@@ -64,13 +71,18 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return nil, err
 	}
 	_, err = c.compare(ctx, e)
-	if !found && err == nil && e.Next == 0 && e.File.Rotations > 0 {
+	if !found && err == nil && e.Next == 0 && e.File.Rotations > 0 && !e.File.Empty {
 		err = c.truncated(0, 0)
 	}
 	switch {
-	case errors.Is(err, ErrLogTruncated) && e.File.Head == "" && e.Check != "":
+	case errors.Is(err, ErrLogTruncated) && !marked && e.Check != "":
 		return nil, c.resumeUnmarked(ctx, e, err)
 	case found:
+		if err == nil && e.Next == 1 && marked && !c.rotated && s.Info.Ino != e.File.Inode {
+			g.opts.Logger.Warn("the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed", "path", c.path, "group", g.name)
+		}
+	case e.File.Empty && e.Next == 0:
+		c.missed = fmt.Errorf("%s: the file was empty when group %s last read it, and has since been replaced; any records that were written to the old file were missed", c.path, g.name)
 	case errors.Is(err, ErrLogTruncated):
 		return nil, fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, g.src.place.Path)
 	case err == nil && e.Next == 0:
@@ -79,12 +91,38 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	return nil, err
 }
 
-// resumeUnmarked searches the rotated files for the last committed record of an entry that
+// guessMark returns a mark for an entry that an older release wrote before the second record.
+// At most a header identifies its file, but the group cannot have finished one that is newer
+// than the offsets.
+func (c *claim) guessMark(e offsets.Entry) (mark rotation.Mark, err error) {
+	src := c.g.src
+	set, err := rotation.Siblings(src.fs, src.place.Path)
+	if err != nil || len(set) == 0 {
+		return mark, err
+	}
+	saved, err := src.fs.Stat(src.place.File)
+	if err != nil {
+		return mark, ifExists(err)
+	}
+	current, err := src.fs.Stat(src.place.Path)
+	if ifExists(err) != nil {
+		return mark, err
+	}
+	if e.Next == 0 {
+		c.g.opts.Logger.Warn("the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file", "path", c.path, "group", c.g.name)
+	}
+	return rotation.EmptyAt(current, saved.ModTime), nil
+}
+
+// resumeUnmarked searches the rotated set for the last committed record of an entry that
 // does not identify its file, as an older release writes it. Otherwise it returns failed.
 func (c *claim) resumeUnmarked(ctx context.Context, e offsets.Entry, failed error) error {
 	set, err := rotation.Siblings(c.g.src.fs, c.g.src.place.Path)
 	if err != nil {
 		return errors.Join(failed, err)
+	}
+	if info, err := c.g.src.fs.Stat(c.g.src.place.Path); err == nil {
+		set = append(set, rotation.Sibling{Path: c.g.src.place.Path, Info: info})
 	}
 	for _, s := range slices.Backward(set) {
 		err := c.closeLog()
@@ -126,6 +164,7 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 		s.recovered()
 		return nil, errEnd
 	}
+	defer func() { s.m.rotating.Store(s.rotating && len(s.retries) == 0) }()
 	if time.Since(s.lateChecked) >= time.Second {
 		s.lateChecked = time.Now()
 		if work, err := s.lateWrites(); work != nil || err != nil {
@@ -169,6 +208,10 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 	}
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
 }
+
+// Rotating reports whether the member is waiting to move from a rotated plain file to the
+// next one. More records may then be available although none is being delivered.
+func (m *Member) Rotating() bool { return m.rotating.Load() }
 
 // relinked returns an error if the log was named by a symbolic link that now leads to
 // another log. That log has its own offsets file.

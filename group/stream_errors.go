@@ -23,6 +23,7 @@ func (s *stream) failed(err error) error {
 // clear the error. A repeated error is reported only once. Other partitions continue.
 func (s *stream) fail(err error) error {
 	s.failures++
+	s.m.rotating.Store(false)
 	s.streak.add(err)
 	s.resume = time.Now().Add(s.backoff().delay(s.failures))
 	if s.reported == err.Error() {

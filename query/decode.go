@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	"example.com/jlq/internal/compress"
 	"example.com/jlq/internal/frame"
@@ -38,6 +39,7 @@ type decoder struct {
 	trimBlank bool // drop blank lines at the end
 	follow    bool // wait at the end of the file
 	warn      func(error)
+	rotating  *atomic.Int32 // of the run
 	next      chunk
 
 	chunks chan chunk // closed after err and format are set
@@ -178,7 +180,8 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	if in.decoder == nil {
 		in.decoder = &decoder{
 			ctx: r.ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
-			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, chunks: make(chan chunk),
+			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.rotating,
+			chunks: make(chan chunk),
 		}
 		if in.decoder.limit < 0 {
 			in.decoder.limit = math.MaxInt

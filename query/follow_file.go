@@ -71,11 +71,23 @@ func (g *growingFile) Read(p []byte) (int, error) {
 				return 0, err
 			}
 		}
-		select {
-		case <-time.After(pollPeriod):
-		case <-g.ctx.Done():
-			return 0, context.Cause(g.ctx)
+		if err := g.pause(next != nil); err != nil {
+			return 0, err
 		}
+	}
+}
+
+// pause waits for the file to grow. If it has a successor, that is not idle time.
+func (g *growingFile) pause(rotated bool) error {
+	if rotated {
+		g.rotating.Add(1)
+		defer g.rotating.Add(-1)
+	}
+	select {
+	case <-time.After(pollPeriod):
+		return nil
+	case <-g.ctx.Done():
+		return context.Cause(g.ctx)
 	}
 }
 

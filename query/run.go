@@ -77,9 +77,10 @@ type run struct {
 
 	prints bool // the run serves Source.Print
 
-	quiet atomic.Bool // skipped records are reported by another pass over them
-	mu    sync.Mutex  // serializes Notify; guards stats.Skipped and stats.Failed
-	stats Stats
+	quiet    atomic.Bool  // skipped records are reported by another pass over them
+	rotating atomic.Int32 // decoders that are waiting to move to the next file
+	mu       sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
+	stats    Stats
 }
 
 func newRun(q *Query) *run {

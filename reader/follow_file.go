@@ -37,6 +37,7 @@ type generation struct {
 	file  *rotation.File // nil until r has opened the file
 	size  int64          // when r last reached the end
 	grown time.Time      // when that size was first seen
+	late  bool           // it has grown since the follower moved on
 }
 
 // read returns the next available record, io.EOF or errAgain.
@@ -56,7 +57,7 @@ func (f *fileFollower) read() (Record, error) {
 			if err != io.EOF && !errors.Is(err, ErrChanged) {
 				return rec, err
 			}
-			g.size, g.grown = info.Size, time.Now()
+			g.size, g.grown, g.late = info.Size, time.Now(), g.size >= 0
 		}
 		if state.Copied || state.Rewritten || info.Links == 0 && time.Since(g.grown) > deletedFor {
 			f.rotated = slices.Delete(f.rotated, i, i+1)
@@ -66,8 +67,8 @@ func (f *fileFollower) read() (Record, error) {
 	}
 	if len(f.rotated) > maxRotated {
 		g := f.rotated[0]
-		if info, err := g.file.Stat(); err == nil && time.Since(info.ModTime) < deletedFor {
-			f.log.missed(fmt.Errorf("%s: closing the oldest of %d rotated files; any further writes to it will be missed", f.log.place.Path, len(f.rotated)))
+		if g.late && time.Since(g.grown) < deletedFor {
+			f.log.missed(fmt.Errorf("%s: closing the oldest of %d rotated files, which a program still writes to; any further lines in it will be missed", f.log.place.Path, len(f.rotated)))
 		}
 		f.rotated = slices.Delete(f.rotated, 0, 1)
 		g.close()

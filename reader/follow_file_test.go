@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,6 +114,58 @@ func TestFollowLateWriters(t *testing.T) {
 		}
 		require.Empty(t, s.missed)
 	})
+}
+
+// Closing an old file is worth a warning only if a program has written to it late.
+func TestFollowFrequentRotations(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		simulated(t, func(t *testing.T, d disk) {
+			d.write(t, "app.jsonl", text("first"))
+			s := followSteps(t, d)
+			s.take(-1)
+			for i := range maxRotated + 1 {
+				time.Sleep(time.Second)
+				require.NoError(t, d.fs.Rename(d.path("app.jsonl"), d.path(fmt.Sprint("app.jsonl-202603", 10+i))))
+				d.write(t, "app.jsonl", text(fmt.Sprint(i)))
+				require.Equal(t, []string{fmt.Sprint(i)}, s.take(-1))
+				if late && i == 0 {
+					d.append(t, "app.jsonl-20260310", text("late"))
+					require.Equal(t, []string{"late"}, s.take(-1))
+				}
+			}
+			require.Equal(t, late, len(s.missed) > 0, "%v", s.missed)
+		})
+	}
+}
+
+func TestFollowCopyWithTheSameHeader(t *testing.T) {
+	for _, header := range []string{"started", strings.Repeat("x", 2000)} {
+		simulated(t, func(t *testing.T, d disk) {
+			d.write(t, "app.jsonl", text(header))
+			s := followSteps(t, d)
+			require.Equal(t, []string{header}, s.take(-1))
+			time.Sleep(time.Minute)
+			d.write(t, "app.jsonl.1", text(header, "a"))
+			d.write(t, "app.jsonl", text(header, "b", "c"))
+			require.Equal(t, []string{"a", header, "b", "c"}, s.take(-1))
+			require.Empty(t, s.missed)
+		})
+	}
+}
+
+func TestFollowIgnoresOtherLogs(t *testing.T) {
+	for _, other := range []string{"app-1234567.jsonl", "app.jsonl.8080", "app-20260301.jsonl"} {
+		simulated(t, func(t *testing.T, d disk) {
+			d.write(t, "app.jsonl", text("a"))
+			s := followSteps(t, d)
+			require.Equal(t, []string{"a"}, s.take(-1))
+			time.Sleep(time.Second)
+			d.write(t, other, text("foreign"))
+			d.rename(t, "app.jsonl", text("a", "b"))
+			require.Equal(t, []string{"a", "b"}, s.take(-1))
+			require.Empty(t, s.missed)
+		})
+	}
 }
 
 func TestFollowDeletedFile(t *testing.T) {

@@ -52,6 +52,9 @@ func (c *consumeCommand) run(parent context.Context) error {
 	if c.member, err = g.Join(ctx); err != nil {
 		return c.explain(err)
 	}
+	if c.idle != nil {
+		c.idle.Unless(c.member.Rotating)
+	}
 	if c.idleTimeout > 0 {
 		c.idle.Start()
 	}

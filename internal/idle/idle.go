@@ -25,6 +25,7 @@ type Timer struct {
 
 	mu     sync.Mutex
 	timer  *time.Timer
+	busy   func() bool
 	rounds int // expirations left until it cancels; 0 while stopped
 }
 
@@ -45,6 +46,13 @@ func (t *Timer) Start() {
 	}
 }
 
+// Unless makes the timer restart instead of expiring while busy returns true.
+func (t *Timer) Unless(busy func() bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.busy = busy
+}
+
 // Stop ends the wait.
 func (t *Timer) Stop() {
 	t.mu.Lock()
@@ -57,7 +65,10 @@ func (t *Timer) Stop() {
 func (t *Timer) expire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.rounds == 1 {
+	if t.rounds > 0 && t.busy != nil && t.busy() {
+		t.rounds = 1 + graceRounds
+		t.timer.Reset(t.limit)
+	} else if t.rounds == 1 {
 		t.cancel(ErrTimeout)
 	} else if t.rounds > 1 {
 		t.rounds--

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/rotation"
 	"example.com/jlq/internal/vfs"
 )
 
@@ -83,7 +84,9 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 		fsys = vfs.OS
 	}
 	info, err := fsys.Stat(path)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) && rotatedAway(fsys, path) {
+		return bareAt(path), nil
+	} else if err != nil {
 		return Place{}, err
 	}
 	switch {
@@ -104,6 +107,16 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 		return place, err
 	}
 	return dirAt(path, topicMeta{}, 0), nil
+}
+
+// rotatedAway reports whether a missing path is a plain file with groups that was rotated
+// and not yet created again.
+func rotatedAway(fsys vfs.FS, path string) bool {
+	if _, err := fsys.Stat(bareAt(path).File); err != nil {
+		return false
+	}
+	set, err := rotation.Siblings(fsys, path)
+	return err == nil && len(set) > 0
 }
 
 // locateBare is Locate for a plain file. It fails if there is a separate offsets file

@@ -44,6 +44,8 @@ type File struct {
 	position  int64 // of the last read, with forward
 	copied    bool  // blob is a copy, which no program writes to
 	rewritten bool
+	size      int64     // of blob when it was last verified
+	verified  time.Time // when that was
 	watch     watch
 }
 
@@ -67,9 +69,11 @@ func Adopt(fsys vfs.FS, path string, blob Blob, forward bool) (*File, error) {
 }
 
 func newFile(fsys vfs.FS, path, name string, blob Blob, forward bool) (f *File, err error) {
-	f = &File{fsys: fsys, path: path, name: name, blob: blob, forward: forward, watch: watch{looked: time.Now()}}
+	f = &File{fsys: fsys, path: path, name: name, blob: blob, forward: forward, verified: time.Now()}
+	f.watch = watch{looked: f.verified, blind: name != path}
 	var head []byte
 	if f.opened, err = blob.Stat(); err == nil {
+		f.size = f.opened.Size
 		head, err = f.head(make([]byte, MaxHeadBytes))
 	}
 	if err == nil {
@@ -107,20 +111,26 @@ func (f *File) verify() (switched bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	intact := f.mark.begins(head)
+	changed := info.ModTime.UnixNano() != f.mark.Modified || info.Size != f.size
+	// New content can begin like the old, so a matching head proves little if it is short,
+	// the file has shrunk, or there was time to fill it again.
+	doubt := changed && (f.mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > unwatched)
+	f.size, f.verified = info.Size, time.Now()
+	replaced := !f.mark.Empty && !f.mark.begins(head)
 	if f.mark.Empty {
-		if info.ModTime.UnixNano() == f.mark.Modified && len(wholeLines(head)) == 0 {
+		if doubt = info.ModTime.UnixNano() != f.mark.Modified || len(wholeLines(head)) > 0; !doubt {
 			return false, nil
 		}
-		// An empty file may have been filled, copied and truncated since the last read.
-		named, err := f.fsys.Stat(f.path)
-		intact = err != nil || !named.Same(info)
 	}
-	if !intact {
+	if doubt { // only the file at the log's path is copied and truncated
+		named, err := f.fsys.Stat(f.path)
+		doubt = err == nil && named.Same(info)
+	}
+	if replaced || doubt {
 		if switched, err = f.useCopy(); switched || err != nil {
 			return switched, err
 		}
-		if f.rewritten = !f.mark.Empty; f.rewritten {
+		if f.rewritten = replaced; replaced {
 			return false, nil
 		}
 	}
@@ -139,7 +149,7 @@ func (f *File) useCopy() (found bool, err error) {
 		if err != nil {
 			return err
 		}
-		i, err := f.mark.index(f.fsys, set)
+		i, err := f.mark.index(f.fsys, f.path, set)
 		if i < 0 || err != nil || set[i].Info.Same(f.opened) {
 			return err
 		}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"example.com/jlq/internal/vfs"
 )
 
 const (
@@ -23,7 +25,8 @@ const (
 // watch is what the calls of Next have seen.
 type watch struct {
 	looked  time.Time // the last call
-	blind   bool      // there was a long pause before the rotation was found
+	blind   bool      // a file may have come and gone unseen, or was seen to
+	first   *vfs.Info // the first other file that was seen at the log's path
 	listed  time.Time // the last listing that found no successor
 	noticed time.Time // when a successor was first found
 	size    int64     // of the old file
@@ -87,10 +90,15 @@ func (f *File) next(paused bool) (*Successor, error) {
 	}
 	closed := f.copied || f.rewritten // no program writes to f
 	if !missing && !closed && current.Info.Same(f.opened) {
-		f.watch.blind = false
+		f.watch.blind, f.watch.first = false, nil
 		return nil, nil
 	}
-	f.watch.blind = f.watch.blind || paused && f.watch.noticed.IsZero()
+	if w := &f.watch; w.first != nil {
+		w.blind = w.blind || missing || !w.first.Same(current.Info)
+	} else if w.blind = w.blind || paused; !missing {
+		first := current.Info // the copy keeps current on the stack
+		w.first = &first
+	}
 	if (missing || current.Info.Size == 0 && !closed) && time.Since(f.watch.listed) < time.Second {
 		return nil, nil
 	}
@@ -106,34 +114,46 @@ func (f *File) next(paused bool) (*Successor, error) {
 	}
 	i := -1
 	if !f.rewritten {
-		if i, err = f.mark.index(f.fsys, set); err != nil {
+		if i, err = f.mark.index(f.fsys, f.path, set); err != nil {
 			return nil, err
 		}
 	}
 
 	next := &Successor{Sibling: current, Rotated: true}
 	var later []Sibling
+	unsure := fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
 	switch {
-	case f.mark.Empty && i >= 0:
-		later = slices.DeleteFunc(set[i:], func(s Sibling) bool { return s.Info.Same(f.opened) })
 	case f.mark.Empty:
+		if i >= 0 {
+			later = slices.DeleteFunc(append(set[i:i+1:i+1], Later(set, set[i])...), func(s Sibling) bool { return s.Info.Same(f.opened) })
+		}
+		if f.watch.blind && !f.mark.accounted(set) {
+			next.Missed = unsure
+		}
 	case i >= 0:
-		f.name = set[i].Path
-		later = Later(set, set[i])
-		if name := gap(set, set[i], later); name != "" {
-			next.Missed = fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", f.path, name)
+		f.name, later = set[i].Path, Later(set, set[i])
+		if gap(set, set[i]) {
+			next.Missed = fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", f.path, filepath.Base(f.name))
+		} else if name, err := f.skipped(set, i, current); err != nil {
+			return nil, err
+		} else if name != "" {
+			next.Missed = fmt.Errorf("%s: %s was not read, because its name does not follow %s; if it is a later part of the log, its records were missed", f.path, name, filepath.Base(f.name))
 		}
 	default:
-		for _, s := range set {
-			if s.Info.ModTime.UnixNano() > f.mark.Modified && !(s.infix && s.number() >= 0) {
-				later = append(later, s)
+		var edited bool
+		if !missing {
+			if edited, err = f.mark.matches(f.fsys, current); err != nil {
+				return nil, err
 			}
+		}
+		if !edited {
+			later = since(set, time.Unix(0, f.mark.Modified))
 		}
 		next.Rotated = false
 		if f.rewritten {
 			next.Missed = fmt.Errorf("%s: the file was truncated or rewritten, and there is no rotated copy; any records that had not been read are lost", f.path)
 		} else if f.watch.blind || len(later) > 0 {
-			next.Missed = fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
+			next.Missed = unsure
 		}
 	}
 	var found bool
@@ -157,29 +177,28 @@ func (f *File) next(paused bool) (*Successor, error) {
 	return next, err
 }
 
-// Later returns the files of a rotated set that follow s and are named in the same way.
-func Later(set []Sibling, s Sibling) (later []Sibling) {
-	i := slices.IndexFunc(set, func(o Sibling) bool { return o.Path == s.Path })
-	for _, o := range set[i+1:] {
-		if o.infix == s.infix && (i >= 0 || o.Info.ModTime.After(s.Info.ModTime)) {
-			later = append(later, o)
+// skipped returns the name of a file that seems newer than set[i], which is f, but does not
+// follow it in its series. Backups of f and of the current file do not count.
+func (f *File) skipped(set []Sibling, i int, current Sibling) (string, error) {
+	for j, s := range set {
+		if s.continues(set[i]) {
+			if j < i && s.number() >= 0 && s.series == set[i].series && s.Compressed == set[i].Compressed && byAge(s, set[i]) > 0 {
+				return filepath.Base(s.Path), nil
+			}
+			continue
+		}
+		if s.stray || !s.Info.ModTime.After(set[i].Info.ModTime) {
+			continue
+		}
+		backup, err := f.mark.matches(f.fsys, s)
+		if err == nil && !backup && current.Info.Size > 0 {
+			backup, err = s.backs(f.fsys, current)
+		}
+		if err != nil || !backup {
+			return filepath.Base(s.Path), err
 		}
 	}
-	return later
-}
-
-// gap returns the name of s if it is numbered and the file with the next number is missing.
-func gap(set []Sibling, s Sibling, later []Sibling) string {
-	n, has := s.number(), func(n int) bool {
-		return slices.ContainsFunc(set, func(o Sibling) bool { return o.number() == n })
-	}
-	switch {
-	case n < 0, len(later) == 0 && (n <= 1 || has(n-1)):
-		return ""
-	case len(later) > 0 && (later[0].number() < 0 || max(n-later[0].number(), later[0].number()-n) <= 1):
-		return ""
-	}
-	return filepath.Base(s.Path)
+	return "", nil
 }
 
 // kept reports whether f was moved out of the way, as opposed to edited or deleted.

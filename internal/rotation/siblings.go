@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -8,9 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/jlq/internal/compress"
@@ -23,53 +22,11 @@ type Sibling struct {
 	Info       vfs.Info
 	Compressed bool
 
-	tag   string // the number or date in its name
-	infix bool   // the tag precedes the extension, as in app.1.log
-	born  int64  // 0 if unknown
-}
-
-var (
-	// logrotate adds a date and .backup to a file that appears just before it creates one.
-	tagPattern   = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
-	compressions = []string{".gz", ".zst", ".bz2", ".xz"}
-)
-
-// parseName reports whether name is that of a rotated file of the log called base.
-func parseName(base, name string) (s Sibling, ok bool) {
-	if ext := filepath.Ext(name); slices.Contains(compressions, ext) {
-		s.Compressed, name = true, strings.TrimSuffix(name, ext)
-	}
-	tag, ok := strings.CutPrefix(name, base)
-	if ext := filepath.Ext(base); !ok && strings.HasSuffix(name, ext) {
-		s.infix = true
-		tag, ok = strings.CutPrefix(strings.TrimSuffix(name, ext), strings.TrimSuffix(base, ext))
-	}
-	if !ok || !tagPattern.MatchString(tag) {
-		return s, false
-	}
-	s.tag = tag[1:]
-	// worker-2.log is more likely another log than a predecessor of worker.log.
-	return s, !s.infix || s.number() < 0 || tag[0] == '.'
-}
-
-// number returns the rotation count in the name, or -1 if the name has a date or no tag.
-func (s Sibling) number() int {
-	if n, err := strconv.Atoi(s.tag); err == nil && len(s.tag) < len("060102") {
-		return n
-	}
-	return -1
-}
-
-// byAge orders files from oldest to newest. Names decide, because a late writer changes
-// the modification time of an old file. Some programs count upward, however, so the file's
-// times decide where both contradict the names.
-func byAge(a, b Sibling) int {
-	byName := cmp.Or(cmp.Compare(b.number(), a.number()), cmp.Compare(a.tag, b.tag))
-	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
-	if byTime == 0 || a.born != 0 && b.born != 0 && cmp.Compare(a.born, b.born) == -byTime {
-		return byName
-	}
-	return byTime
+	tag    string // the number or date in its name
+	infix  bool   // the tag precedes the extension, as in app.1.log
+	series string // equal for the files of one series
+	stray  bool   // its series starts at a high number, so the name alone proves nothing
+	born   int64  // 0 if unknown
 }
 
 // Siblings returns the rotated files of the log at path, oldest first. If path is a
@@ -82,7 +39,7 @@ func Siblings(fsys vfs.FS, path string) ([]Sibling, error) {
 		var now []Sibling
 		now, err = list(fsys, path)
 		if err == nil && slices.EqualFunc(last, now, func(a, b Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
-			slices.SortStableFunc(now, byAge)
+			arrange(now)
 			return now, nil
 		}
 		last = now
@@ -120,15 +77,28 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 			} else if err != nil {
 				return nil, err
 			}
-			if fsys == vfs.OS && !s.Compressed {
-				s.born = vfs.BirthTime(s.Path, s.Info.Ino)
-			}
+			s.setBorn(fsys)
 			if s.Info.Mode.IsRegular() && !slices.ContainsFunc(all, func(o Sibling) bool { return o.Info.Same(s.Info) }) {
 				all = append(all, s)
 			}
 		}
 	}
 	return all, nil
+}
+
+func (s *Sibling) setBorn(fsys vfs.FS) {
+	if fsys == vfs.OS && !s.Compressed {
+		s.born = vfs.BirthTime(s.Path, s.Info.Ino)
+	}
+}
+
+// currentFile returns the file at the log's path.
+func currentFile(fsys vfs.FS, path string) (s Sibling, err error) {
+	s.Path = path
+	if s.Info, err = fsys.Stat(path); err == nil {
+		s.setBorn(fsys)
+	}
+	return s, err
 }
 
 // ErrMoved reports that files were renamed while they were being examined. The caller
@@ -149,8 +119,23 @@ func (s Sibling) open(fsys vfs.FS) (vfs.File, error) {
 	return file, err
 }
 
-// head returns the first bytes of the file's text.
-func (s Sibling) head(fsys vfs.FS) ([]byte, error) {
+// head returns the bytes that identify the file.
+func (s Sibling) head(fsys vfs.FS) ([]byte, error) { return s.first(fsys, MaxHeadBytes) }
+
+// backs reports whether s is a backup of the current file, which then still begins with it.
+// Files that only share a header differ early, so the comparison is limited.
+func (s Sibling) backs(fsys vfs.FS, current Sibling) (bool, error) {
+	const limit = 64 << 10
+	backup, err := s.first(fsys, limit)
+	if err != nil {
+		return false, err
+	}
+	text, err := current.first(fsys, limit)
+	return bytes.HasPrefix(text, backup), err
+}
+
+// first returns up to n bytes of the file's text.
+func (s Sibling) first(fsys vfs.FS, n int64) ([]byte, error) {
 	file, err := s.open(fsys)
 	if err != nil {
 		return nil, err
@@ -160,7 +145,7 @@ func (s Sibling) head(fsys vfs.FS) ([]byte, error) {
 	if s.Compressed {
 		text = compress.NewReader(text)
 	}
-	head, err := io.ReadAll(io.LimitReader(text, MaxHeadBytes))
+	head, err := io.ReadAll(io.LimitReader(text, n))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Path, err)
 	}

@@ -1,0 +1,153 @@
+package rotation
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A series is the rotated files that are named in the same way. Its names decide its order,
+// because a late write or a compression changes the times of an old file. A reader stays
+// within one series, since a file of another may be a backup or another program's log.
+
+// maxStep is the largest difference between adjacent numbers of a series. It separates
+// rotation counts from port numbers and process IDs.
+const maxStep = 9
+
+var (
+	// logrotate adds a date and .backup to a file that appears just before it creates one.
+	tagPattern   = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
+	datePattern  = regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) // or a Unix time
+	digits       = regexp.MustCompile(`\d+`)
+	compressions = []string{".gz", ".zst", ".bz2", ".xz"}
+)
+
+// parseName reports whether name is that of a rotated file of the log called base.
+func parseName(base, name string) (s Sibling, ok bool) {
+	if ext := filepath.Ext(name); slices.Contains(compressions, ext) {
+		s.Compressed, name = true, strings.TrimSuffix(name, ext)
+	}
+	tag, ok := strings.CutPrefix(name, base)
+	if ext := filepath.Ext(base); !ok && strings.HasSuffix(name, ext) {
+		s.infix = true
+		tag, ok = strings.CutPrefix(strings.TrimSuffix(name, ext), strings.TrimSuffix(base, ext))
+	}
+	if !ok || !tagPattern.MatchString(tag) {
+		return s, false
+	}
+	s.tag = tag[1:]
+	s.series = fmt.Sprint(s.infix, s.number() < 0, digits.ReplaceAllString(tag, "0"))
+	if s.number() < 0 {
+		return s, datePattern.MatchString(s.tag)
+	}
+	// worker-2.log is more likely another log than a predecessor of worker.log.
+	return s, !s.infix || tag[0] == '.'
+}
+
+// number returns the rotation count in the name, or -1 if the name has a date or no tag.
+func (s Sibling) number() int {
+	if n, err := strconv.Atoi(s.tag); err == nil && len(s.tag) < len("200601") {
+		return n
+	}
+	return -1
+}
+
+// byName orders files from oldest to newest, as logrotate names them.
+func byName(a, b Sibling) int {
+	return cmp.Or(cmp.Compare(b.number(), a.number()),
+		slices.CompareFunc(digits.FindAllString(a.tag, -1), digits.FindAllString(b.tag, -1), func(a, b string) int {
+			return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+		}))
+}
+
+// byAge orders files from oldest to newest without their names.
+func byAge(a, b Sibling) int {
+	original := func(s Sibling) bool { return s.born != 0 && s.born <= s.Info.ModTime.UnixNano() }
+	switch {
+	case a.Compressed && !b.Compressed:
+		return -1
+	case b.Compressed && !a.Compressed:
+		return 1
+	case original(a) && original(b):
+		return cmp.Compare(a.born, b.born)
+	}
+	return a.Info.ModTime.Compare(b.Info.ModTime)
+}
+
+// arrange divides a set into series and sorts it from oldest to newest. Modification times
+// decide only how the series interleave.
+func arrange(set []Sibling) {
+	slices.SortStableFunc(set, byName)
+	series := map[string][]Sibling{}
+	lowest, last := map[string]int{}, map[string]int{} // numbers of the current run, by naming
+	for i, s := range slices.Backward(set) {
+		if n := s.number(); n >= 0 {
+			if n-last[s.series] > maxStep {
+				lowest[s.series] = n
+			}
+			last[s.series] = n
+			s.stray = lowest[s.series] > 0
+			s.series += strconv.Itoa(lowest[s.series])
+		}
+		set[i], series[s.series] = s, append(series[s.series], s)
+	}
+	for _, files := range series {
+		// Some programs count upward, so that the lowest number is the oldest.
+		upward := 0
+		for i := 1; i < len(files) && files[0].number() >= 0; i++ {
+			upward += byAge(files[i], files[i-1])
+		}
+		if upward <= 0 {
+			slices.Reverse(files)
+		}
+	}
+	slices.SortStableFunc(set, func(a, b Sibling) int { return a.Info.ModTime.Compare(b.Info.ModTime) })
+	for i, s := range set {
+		set[i], series[s.series] = series[s.series][0], series[s.series][1:]
+	}
+}
+
+// continues reports whether s is in the series of o. A file that logrotate set aside
+// belongs to any series.
+func (s Sibling) continues(o Sibling) bool {
+	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
+}
+
+// Later returns the files of a rotated set that follow s in its series.
+func Later(set []Sibling, s Sibling) []Sibling {
+	i := slices.IndexFunc(set, func(o Sibling) bool { return o.Path == s.Path })
+	if i < 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(set[i+1:]), func(o Sibling) bool { return !o.continues(set[i]) })
+}
+
+// since returns the oldest file of a set that was modified after t, and the rest of its series.
+func since(set []Sibling, t time.Time) []Sibling {
+	for _, s := range set {
+		if s.Info.ModTime.After(t) && !s.stray && !(s.infix && s.number() >= 0) {
+			return append([]Sibling{s}, Later(set, s)...)
+		}
+	}
+	return nil
+}
+
+// gap reports whether s is numbered and the file with the next number is missing.
+func gap(set []Sibling, s Sibling) bool {
+	n := s.number()
+	if n < 0 {
+		return false
+	}
+	for _, o := range Later(set, s) {
+		if o.series == s.series {
+			return max(n-o.number(), o.number()-n) > 1
+		}
+	}
+	// The newest file has the lowest number, or it follows the others if they count upward.
+	return n > 1 && !slices.ContainsFunc(set, func(o Sibling) bool { return o.series == s.series && o.number() == n-1 })
+}
