@@ -154,7 +154,7 @@ func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Opti
 	default:
 		return &codeError{exitInvalid, &usageError{
 			err:  fmt.Errorf("%s is different from %s, or one of them is damaged: %s", to, from, compared),
-			hint: "follow the advice above, or restore a damaged file from the other log; if only TO is wrong, mirror to a new destination",
+			hint: "restore a damaged file from the other log; if only TO is wrong, mirror to a new destination",
 		}}
 	}
 }
