@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
@@ -16,7 +17,8 @@ import (
 //
 // Only the latest checkpoint is kept, because an older one would let an attacker truncate
 // the log unnoticed. The file is not synced: nothing depends on it after a crash. It is
-// optional, so if it cannot be written, it is removed instead.
+// optional, so if it cannot be written, it is removed instead. EIO is still returned, because
+// it may be the first sign of a failing disk.
 func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
 	path := filepath.Join(dir, segment.SpareName)
 	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, perm)
@@ -30,6 +32,9 @@ func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
 		if stale := fsys.Remove(path); stale != nil && !errors.Is(stale, fs.ErrNotExist) {
 			return errors.Join(err, stale)
 		}
+	}
+	if errors.Is(err, syscall.EIO) {
+		return err
 	}
 	return nil
 }
