@@ -42,6 +42,7 @@ type claim struct {
 	rotated bool              // it already had another name when it was claimed
 	place   offsets.PlainFile // from the entry; Member.saving guards changes
 	missed  error             // records may have been missed before file
+	moved   bool              // the file of the stored entry is gone, and file is a later one
 
 	// next is where delivery begins. Attempts of the record there ended with
 	// the death of their consumer; where suspect is set, the last holder died
@@ -203,6 +204,9 @@ func (c *claim) raise(f *offsets.File) error {
 	e, err := c.registered(*f)
 	if err != nil {
 		return err
+	}
+	if c.moved {
+		e = offsets.Entry{Gen: e.Gen}
 	}
 	e.Gen++
 	e.Progress = c.progress // without what restore rejected

@@ -82,13 +82,31 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 			g.opts.Logger.Warn("the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed", "path", c.path, "group", g.name)
 		}
 	case e.File.Empty && e.Next == 0:
-		c.missed = fmt.Errorf("%s: the file was empty when group %s last read it, and has since been replaced; any records that were written to the old file were missed", c.path, g.name)
+		c.missed = fmt.Errorf("%s: the file was empty when group %s last read it, and has since been replaced; if a file with later records was deleted or moved away, they were missed", c.path, g.name)
 	case errors.Is(err, ErrLogTruncated):
-		return nil, fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, g.src.place.Path)
+		return nil, c.resumeLater(ctx, e, err)
 	case err == nil && e.Next == 0:
 		g.opts.Logger.Warn("the file was replaced before the group committed any of its records; starting with the new file", "path", c.path, "group", g.name)
 	}
 	return nil, err
+}
+
+// resumeLater continues with the oldest file that was rotated after that of an entry, which
+// has expired. If there is none, the log may have been edited instead, and it returns failed.
+func (c *claim) resumeLater(ctx context.Context, e offsets.Entry, failed error) error {
+	src := c.g.src
+	mark, ok, err := e.File.Mark.Following(src.fs, src.place.Path)
+	if err != nil || !ok {
+		return errors.Join(fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", failed, src.place.Path), err)
+	}
+	err = c.closeLog()
+	if c.log, c.file = nil, nil; err != nil {
+		return err
+	}
+	_, err = c.resume(ctx, offsets.Entry{File: offsets.PlainFile{Mark: mark, Rotations: e.File.Rotations + 1}})
+	c.moved = true
+	c.missed = fmt.Errorf("%s: the file that group %s last read was rotated and deleted; any records after offset %d in it, or in other deleted files, were missed", c.path, c.g.name, e.Next)
+	return err
 }
 
 // guessMark returns a mark for an entry that an older release wrote before the second record.

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,6 +120,14 @@ func TestAmbiguousRotations(t *testing.T) {
 				a.write("app.log", 1)
 			}
 		}},
+		"old file expired": {records: 2, missed: []int{2}, report: "rotated and deleted", change: func(a *app) {
+			for range 2 {
+				a.write("app.log", 1)
+				a.rotate("create")
+			}
+			a.write("app.log", 1)
+			require.NoError(a.t, a.fs.Remove("app.log.2"))
+		}},
 		"empty file filled and moved away": {missed: []int{0}, report: "was empty", change: func(a *app) {
 			a.write("app.log", 1)
 			require.NoError(a.t, a.fs.Mkdir("old", 0o700))
@@ -202,4 +211,47 @@ func TestOlderReleaseSawNoRecord(t *testing.T) {
 			require.Equal(t, a.written[headers:], got)
 		})
 	}
+}
+
+func TestGenerationExpiresAfterAnEmptyFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApp(t, vfstest.NewMem(), 0)
+		a.put("app.log.1", []byte("older\n"))
+		a.compress("app.log.1")
+		a.old++
+		g := open(t, a.fs, "app.log", Options{})
+		_, err := consumeOnce(t, g)
+		require.NoError(t, err)
+		for range 3 {
+			a.write("app.log", 1)
+			a.rotate("create compress")
+		}
+		require.NoError(t, errors.Join(a.fs.Remove("app.log.4.gz"), a.fs.Remove("app.log.3.gz")))
+		got, err := consumeOnce(t, g)
+		require.ErrorContains(t, err, "were missed")
+		require.Equal(t, a.written[1:], got)
+	})
+}
+
+// The program keeps two old files, and rotates faster than a group waits for a late writer.
+func TestFrequentRotations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApp(t, vfstest.NewMem(), 1)
+		m := join(t, open(t, a.fs, "app.log", Options{}))
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			for range 10 {
+				time.Sleep(900 * time.Millisecond)
+				if a.rotate("create"); a.old > 2 {
+					a.old--
+					require.NoError(t, a.fs.Remove("app.log.3"))
+				}
+				a.write("app.log", 1)
+			}
+		})
+		got, err := consumeAll(t, m, true)
+		writer.Wait()
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, a.written, got)
+	})
 }

@@ -175,6 +175,13 @@ func Find(fsys vfs.FS, path string, m Mark) (s Sibling, found bool, err error) {
 	case err != nil:
 		return s, false, err
 	case i >= 0:
+		if found && m.Empty && m.HeadBytes > 0 && !m.names(set[i]) {
+			// If the file that preceded the empty one has expired, later ones may have too.
+			found = slices.ContainsFunc(set, func(s Sibling) bool {
+				ok, err := m.matches(fsys, s)
+				return ok && err == nil
+			})
+		}
 		return set[i], found, nil
 	case m.Empty || same && inPlace:
 		return current, found, missing
@@ -248,6 +255,21 @@ func MarkOf(fsys vfs.FS, path string, s Sibling) (Mark, error) {
 // current is the file at the log's path.
 func EmptyAt(current vfs.Info, t time.Time) Mark {
 	return Mark{Inode: current.Ino, Head: sum(nil), Modified: t.UnixNano(), Empty: true}
+}
+
+// Following returns a mark for which [Find] returns the first file that was written after
+// the marked one. ok is false unless a rotated file shows that the log was rotated since.
+func (m Mark) Following(fsys vfs.FS, path string) (next Mark, ok bool, err error) {
+	set, err := Siblings(fsys, path)
+	if err != nil {
+		return next, false, err
+	}
+	current, err := fsys.Stat(path)
+	if err != nil {
+		return next, false, err
+	}
+	after := time.Unix(0, max(m.Modified, m.Before.Modified))
+	return EmptyAt(current, after.Add(1)), len(since(set, after)) > 0, nil
 }
 
 // newMark returns the mark of a file with this head. Only the current file can count as

@@ -76,7 +76,8 @@ func (f *File) Next() (next *Successor, err error) {
 	} else if info.Size != w.size {
 		w.size, w.grown = info.Size, now
 	}
-	next.Settled = f.copied || f.rewritten || now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
+	// Once the successor is rotated too, waiting would let unread files expire.
+	next.Settled = f.copied || f.rewritten || next.Path != f.path || now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
 	return next, nil
 }
 
@@ -149,7 +150,8 @@ func (f *File) next(paused bool) (*Successor, error) {
 		if !edited {
 			later = since(set, time.Unix(0, f.mark.Modified))
 		}
-		next.Rotated = false
+		// The file is gone. It was rotated if it was seen under another name, or others were since.
+		next.Rotated = !edited && !f.rewritten && (f.name != f.path || len(later) > 0)
 		if f.rewritten {
 			next.Missed = fmt.Errorf("%s: the file was truncated or rewritten, and there is no rotated copy; any records that had not been read are lost", f.path)
 		} else if f.watch.blind || len(later) > 0 {
