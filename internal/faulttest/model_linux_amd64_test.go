@@ -19,13 +19,13 @@ import (
 	"example.com/jlq/server"
 )
 
-// TestModel runs a random sequence of operations on a partition and on a topic. Some
-// commands are killed at a random system call, and as root some meet a full disk. After
-// each step, every way of reading must agree with a model of the log.
+// TestOperationSequences runs a random sequence of operations on a partition and on a
+// topic. Some commands are killed at a random system call, and as root some meet a full disk.
+// After each step, every way of reading must agree with a model of the log.
 //
 // A new feature adds a row to [operations], and a new way of reading a check to
 // [model.checkReads].
-func TestModel(t *testing.T) {
+func TestOperationSequences(t *testing.T) {
 	sequences, steps := 1, testplan.Count(12, 60)
 	if everything() {
 		sequences, steps = 20, 100

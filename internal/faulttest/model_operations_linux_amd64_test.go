@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/topic"
 )
 
-// operation is one kind of step of [TestModel].
+// operation is one kind of step of [TestOperationSequences].
 type operation struct {
 	name   string
 	weight int
