@@ -98,7 +98,7 @@ func (g *growingFile) moveTo(next *rotation.Successor) error {
 		return err
 	}
 	if logger := g.source.opts.Logger; logger != nil {
-		logger.Warn("the file was replaced or truncated; reading it from the start", "path", g.source.path)
+		logger.Warn("file was replaced; following the new file from the beginning", "path", g.source.path)
 	}
 	if next.Missed != nil {
 		g.warn(next.Missed)

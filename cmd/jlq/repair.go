@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/check"
 	"example.com/jlq/internal/format"
+	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/render"
 	"example.com/jlq/internal/shellword"
 	"example.com/jlq/internal/ui"
@@ -128,7 +129,7 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}
-	dirs, err := check.DeadLetters(path)
+	dirs, err := inspect.DeadLetterLogs(path)
 	for _, dir := range dirs {
 		if failed := c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true); failed != nil {
 			c.complain(result)
@@ -145,7 +146,7 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set,
 	}, how)
 	bar.Finish()
-	// A consumer that holds the lock has opened the log, and one that never wrote has none.
+	// Skip dead letters that a running consumer has locked, that are empty, or that are intact.
 	if deadLetters && (errors.Is(err, partition.ErrLocked) || errors.Is(err, partition.ErrNotLog) || err == nil && len(report.Actions)+len(report.Left) == 0) {
 		return nil
 	}

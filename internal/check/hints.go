@@ -4,17 +4,14 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/foreign"
 	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/segment"
 	"example.com/jlq/internal/vfs"
 )
@@ -31,30 +28,6 @@ func PartitionOf(path string) (string, error) {
 		return filepath.Dir(path), nil
 	}
 	return "", nil
-}
-
-// DeadLetters returns the directories of the dead letters of the partition at path. It
-// returns none for a plain file, or if a damaged topic.json hides where they are.
-func DeadLetters(path string) (dirs []string, err error) {
-	place, err := offsets.Locate(vfs.OS, path)
-	if err != nil || place.Bare {
-		return nil, nil
-	}
-	groups, err := vfs.OS.List(place.Dead)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	for _, group := range groups {
-		if dir := place.DeadDir(group, place.Partition); isDir(dir) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs, err
-}
-
-func isDir(path string) bool {
-	info, err := vfs.OS.Stat(path)
-	return err == nil && info.Mode.IsDir()
 }
 
 // The hints below accompany damage that has been reported already, so a file that cannot be

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/offsets"
@@ -28,6 +29,27 @@ func DeadLetterGroups(path string) ([]string, error) {
 		return nil, nil
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
+}
+
+// DeadLetterLogs returns the directories of the dead letters of the partition at path. It
+// returns none for a plain file, or if a damaged topic.json hides where they are.
+func DeadLetterLogs(path string) (dirs []string, err error) {
+	place, err := offsets.Locate(vfs.OS, path)
+	if errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrPermission) {
+		return nil, err
+	} else if err != nil || place.Bare {
+		return nil, nil
+	}
+	groups, err := DeadLetterGroups(path)
+	for _, name := range groups {
+		dir := place.DeadDir(name, place.Partition)
+		if info, failed := vfs.OS.Stat(dir); failed == nil && info.Mode.IsDir() {
+			dirs = append(dirs, dir)
+		} else if !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, syscall.ENOTDIR) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return dirs, err
 }
 
 // CheckDeadLetterGroup returns [group.ErrNotRegistered] unless a group exists or has written
