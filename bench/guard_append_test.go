@@ -12,21 +12,19 @@ import (
 )
 
 func appendGuards() (out []guard) {
-	// The weaker modes write the index every 2 ms, however few records that is
-	// for: that is the part behind the point, more on a slow machine. Under
-	// SyncAlways half of the goroutines wait for a sync while the other half is
-	// woken, so that it takes 200 groups for 6,400 records; the scheduler has some
-	// say in that, and in the allocations of each. One more for each record would
-	// be 6,400 more.
+	// The weaker modes write the index on a timer, which does not fire here;
+	// TestSystemCalls counts those writes. Under SyncAlways, half of the goroutines
+	// wait for a sync while the other half is woken, so 6,400 records take about
+	// 200 groups. The scheduler affects that number and the allocations.
 	for _, m := range []struct {
 		mode                   partition.SyncMode
 		allocs                 float64
 		one, batch             float64
 		togetherAllocs, groups float64
 	}{
-		{partition.SyncOS, 0, 1.5, 1.8, 400, 7500},
-		{partition.SyncInterval, 0, 1.5, 1.8, 400, 7500},
-		{partition.SyncBuffered, 0, 0.5, 0.8, 400, 50},
+		{partition.SyncOS, 0, 1, 1, 400, 6400},
+		{partition.SyncInterval, 0, 1, 1, 400, 6400},
+		{partition.SyncBuffered, 0, 0.01, 0.3, 400, 50},
 		{partition.SyncAlways, 10, 6, 6, 6000, 1400},
 	} {
 		out = append(out,

@@ -15,20 +15,18 @@ import (
 // groupGuards are what groups and queues cost beyond the logs beneath them.
 func groupGuards() []guard {
 	return []guard{
-		// A member looks twice a second who else there is, whatever it does.
-		{"consume and ack 100 records", 6, 0.9, 100, consuming},
+		{"consume and ack 100 records", 6, 0.2, 100, consuming},
 		{"mark and commit one record", 630, 38.9, 50, committing},
-		{"enqueue, SyncOS", 0, 1.3, 500, enqueueing},
-		{"dequeue and ack", 2, 0.1, 2000, dequeueing},
-		{"enqueue, dequeue and ack, SyncOS", 2, 1.4, 500, queueing},
+		{"enqueue, SyncOS", 0, 1, 500, enqueueing},
+		{"dequeue and ack", 2, 0.01, 2000, dequeueing},
+		{"enqueue, dequeue and ack, SyncOS", 2, 1, 500, queueing},
 		{"merge 10,000 records of a topic", 177, 73, 5, merging},
 	}
 }
 
 // consuming ranges over messages.
 func consuming(t *testing.T, dir string, fs *countingFS) func() error {
-	const records = 50_000
-	guardedLog(t, dir, records)
+	guardedLog(t, dir, (attempts+1)*10_000)
 	member := guardedMember(t, dir, fs)
 	const each = 100 // a loop that begins and ends for each record is another thing
 	return func() error {
@@ -39,7 +37,7 @@ func consuming(t *testing.T, dir string, fs *countingFS) func() error {
 
 // committing commits each record.
 func committing(t *testing.T, dir string, fs *countingFS) func() error {
-	guardedLog(t, dir, 1000)
+	guardedLog(t, dir, (attempts+1)*50)
 	member := guardedMember(t, dir, fs)
 	return func() error { return ackAndCommit(t.Context(), member, 1) }
 }
@@ -85,7 +83,7 @@ func enqueueing(t *testing.T, dir string, fs *countingFS) func() error {
 }
 
 func dequeueing(t *testing.T, dir string, fs *countingFS) func() error {
-	guardedLog(t, dir, 10_000)
+	guardedLog(t, dir, (attempts+1)*2000)
 	q := guardedQueue(t, dir, fs)
 	return func() error { return dequeued(q) }
 }

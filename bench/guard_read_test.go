@@ -28,9 +28,9 @@ func readGuards() []guard {
 		})},
 		{"get, mapped", 0, 0, 5000, getting(func(fs *countingFS) vfs.FS { return fs })},
 		{"get, not mapped", 0, 2, 1000, getting(func(fs *countingFS) vfs.FS { return unmapped{fs} })},
-		{"get what was appended before", 0, 1.3, 500, gettingYoung},
-		{"follow a record of this process", 0, 1.3, 500, followingOwn},
-		{"follow a record of another process", 12, 4.5, 100, followingOther},
+		{"get what was appended before", 0, 1, 500, gettingYoung},
+		{"follow a record of this process", 0, 1, 500, followingOwn},
+		{"follow a record of another process", 12, 4, 100, followingOther},
 		{"find a time among 100,000", 40, 70, 3, reading(100_000, seekTime)},
 		{"filter 10,000 records", 160, 29, 5, filtering(10_000)},
 		{"verify 10,000 records", 320, 78, 3, reading(records, func(log jlqStore, set *Set) error {

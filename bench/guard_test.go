@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,8 +15,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// guard is one operation and what it costs: both figures may fall, but not
-// rise. Whoever makes one fall writes the new one down here.
+// guard is one operation and its cost. Both figures may fall, but not rise.
+// A change that lowers one records the new figure here.
 type guard struct {
 	name   string
 	allocs float64 // allocations of one operation, rounded down
@@ -25,11 +27,14 @@ type guard struct {
 	prepare func(t *testing.T, dir string, fs *countingFS) (op func() error)
 }
 
-// attempts limits how often an operation is measured. The minimum counts: load
-// adds timer-driven work, such as writing the index every 2 ms, and removes none.
-const attempts = 20
+// attempts limits how often an operation is measured. The minimum counts, because
+// the runtime sometimes allocates for itself. A guard that uses up records or
+// segments must prepare enough for all attempts.
+const attempts = 8
 
-// TestGuard counts; it measures no time.
+// TestGuard counts calls and allocations. Each guard runs on a fake clock, which
+// stands still while the operation computes or waits for the disk. Timers, such as
+// a member's poll, therefore add no work on a slow machine.
 func TestGuard(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
@@ -39,7 +44,7 @@ func TestGuard(t *testing.T) {
 			guards = testplan.Sample(t, guards, 3)
 		}
 		for _, g := range guards {
-			t.Run(g.name, func(t *testing.T) { g.check(t) })
+			t.Run(g.name, func(t *testing.T) { synctest.Test(t, g.check) })
 		}
 	}
 }
@@ -91,6 +96,7 @@ func TestGuardsSayWhatRose(t *testing.T) {
 // measure returns the allocations and the calls of one operation.
 func (g guard) measure(t *testing.T, fs *countingFS, op func() error) (float64, tally) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties sync.Pools
 	var before, after runtime.MemStats
 	calls := fs.tally()
 	runtime.ReadMemStats(&before)
