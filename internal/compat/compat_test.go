@@ -1,7 +1,8 @@
 // Package compat checks that the working tree is compatible with earlier
 // releases. It has tests only.
 //
-//	go test ./internal/compat -releases
+//	go test ./internal/compat -releases           the latest release
+//	go test ./internal/compat -releases -earlier  all releases
 //
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
@@ -26,14 +27,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"example.com/jlq/internal/testplan"
 )
 
 var (
-	releases = flag.Bool("releases", false, "build the earlier releases and compare the working tree with them")
-	sampled  = flag.Int("earlier", -1, "with -releases, compare only with the latest release and `n` others, chosen by the seed")
-	earlier  = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
+	releases = flag.Bool("releases", false, "build the latest release and compare the working tree with it")
+	earlier  = flag.Bool("earlier", false, "with -releases, also compare with the releases before the latest")
+	baseline = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
 	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
 )
 
@@ -52,11 +51,8 @@ func TestReleases(t *testing.T) {
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
 	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
-	if *sampled >= 0 {
-		newest := filepath.Join("releases", latest+".txt")
-		files = slices.DeleteFunc(files, func(file string) bool { return file == newest })
-		testplan.Rand(t).Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
-		files = append(files[:min(*sampled, len(files))], newest)
+	if !*earlier {
+		files = []string{filepath.Join("releases", latest+".txt")}
 	}
 	current, api := build(t, root), exportAPI(t, root)
 	for _, file := range files {
@@ -86,14 +82,14 @@ func TestReleases(t *testing.T) {
 }
 
 func TestBinary(t *testing.T) {
-	if *earlier == "" {
+	if *baseline == "" {
 		t.Skip("needs the -binary flag")
 	}
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
 	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
-	found, _ := compareOutput(t, *earlier, build(t, root), selected, true)
+	found, _ := compareOutput(t, *baseline, build(t, root), selected, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}

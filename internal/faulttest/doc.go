@@ -23,8 +23,8 @@
 //
 // A test that needs root or a missing tool is skipped; with CI=true it fails.
 // Package testplan selects the sample and the seed. The system call matrix has
-// about 31,000 cases, so even a full run takes a seeded sample of about 2,000.
-// To run every case, and longer kill loops:
+// about 31,000 cases, so even TESTPLAN_FULL=1 takes a sample of about 2,000.
+// To run every case and longer kill loops, as .ci/run full does:
 //
 //	TESTPLAN_FULL=1 JLQ_FAULTS=all go test -timeout 0 ./internal/faulttest/...
 package faulttest

@@ -49,5 +49,5 @@ func needsRoot(t testing.TB) {
 	}
 }
 
-// everything reports whether to run beyond what CI has time for.
+// everything reports whether to run the whole matrices, as .ci/run full does.
 func everything() bool { return testplan.Full() && os.Getenv("JLQ_FAULTS") == "all" }

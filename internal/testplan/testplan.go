@@ -6,8 +6,8 @@
 //	TESTPLAN_FULL=1  run every case and the full number of iterations
 //	TESTPLAN_SEED=N  select other samples and random inputs (default 1)
 //
-// .ci/run derives the seed from the commit. A test that fails after using the
-// seed logs the settings that reproduce it.
+// .ci/run full derives the seed from the commit. A test that fails after using
+// the seed logs the settings that reproduce it.
 package testplan
 
 import (

@@ -5,9 +5,9 @@
 //	go run ./internal/faulttest/cmd/mutants -all
 //	go run ./internal/faulttest/cmd/mutants -run ^segment-
 //
-// The sample depends only on -seed, which .ci/run derives from the commit. The
-// command prints one line per mutant. It exits with 1 if a mutant survives or no
-// longer applies. Package internal/faulttest/mutants describes the file format.
+// The sample depends only on -seed. The command prints one line per mutant. It
+// exits with 1 if a mutant survives or no longer applies. Package
+// internal/faulttest/mutants describes the file format.
 package main
 
 import (
