@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"syscall"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 // Checkpoint returns the latest signed checkpoint of a partition. For a topic, it

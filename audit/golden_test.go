@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/note"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 

@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -9,8 +9,8 @@ import (
 	"os"
 	"strings"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 // SigningKey is a secret Ed25519 key with a name. It is safe for concurrent use.

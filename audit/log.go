@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/topic"
 )
 

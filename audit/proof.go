@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/topic"
 )
 

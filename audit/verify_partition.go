@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // maxRestarts bounds how often a concurrent trim can restart a verification.
@@ -33,7 +33,7 @@ type verifier struct {
 }
 
 func (v *verifier) rebuildAdvice() string {
-	return "run 'jlq repair --execute " + shellword.Quote(v.dir) + "' to rebuild the hashes"
+	return "run 'jlq repair --execute " + human.ShellQuote(v.dir) + "' to rebuild the hashes"
 }
 
 func (v *verifier) store() segment.Store { return segment.Place{Path: v.dir}.Store(v.opts.FS) }
@@ -259,14 +259,14 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 		}
 		v.fail(KindMissing, gap, "%s", reason)
 		if present.Len() > 0 {
-			v.fail(KindUnverified, present, "%s cannot be verified without the hashes of the missing records", check.RecordRange(present.From, present.Len()))
+			v.fail(KindUnverified, present, "%s cannot be verified without the hashes of the missing records", integrity.RecordRange(present.From, present.Len()))
 		}
 	case present.Len() > 0:
 		cause := "the stored hashes were changed or removed too, so the exact record is unknown"
 		if suspect.From < start {
 			cause = "it may also be in the stored hashes of trimmed records"
 		}
-		v.fail(KindUnverified, present, "the first difference from what was signed is within %s; %s", check.RecordRange(present.From, present.Len()), cause)
+		v.fail(KindUnverified, present, "the first difference from what was signed is within %s; %s", integrity.RecordRange(present.From, present.Len()), cause)
 	case !t.matches():
 		v.fail(KindAuditFile, Range{}, "the stored hashes of trimmed records do not match the checkpoint; restore the audit files from a copy")
 	}
@@ -314,7 +314,7 @@ func (v *verifier) compareSaved(t *rebuiltTree, c *merkle.Checkpoint) error {
 	}
 	if fork != (Range{}) {
 		v.Verified.To = max(v.Verified.From, min(v.Verified.To, fork.From))
-		v.fail(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", check.RecordRange(fork.From, fork.Len()))
+		v.fail(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", integrity.RecordRange(fork.From, fork.Len()))
 		return nil
 	}
 	switch _, err := merkle.ReadHistory(v.opts.FS, v.dir, c); {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/writer"
 )
@@ -53,7 +53,7 @@ type scanner struct {
 func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
 	v := s.v
 	next, line := s.want.From, uint64(0) // offsets of the next leaf and of the next line
-	observer := &check.Observer{
+	observer := &integrity.Observer{
 		Segment: func(h *segment.Handle, active bool) (from, to int64, err error) {
 			line = h.Base
 			if base := min(max(h.Base, s.want.From), s.want.To); s.gap.Len() == 0 {
@@ -87,12 +87,12 @@ func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
 		},
 	}
 	limit := writer.Options{MaxRecordBytes: v.opts.MaxRecordBytes}.BatchBytes() - 1
-	log := check.Log{Store: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
+	log := integrity.Log{Store: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
 		Warn: func(string) {}} // the only warning is about what a repair would accept
 	if v.opts.Progress != nil {
 		log.Progress = func(done, total int64) { v.opts.Progress(v.dir, done, total) }
 	}
-	s.done, s.err = true, log.Verify(ctx, (*check.Totals)(&v.Totals), s.report)
+	s.done, s.err = true, log.Verify(ctx, (*integrity.Totals)(&v.Totals), s.report)
 	if s.gap.Len() == 0 {
 		s.gap = Range{next, s.want.To}
 	}
@@ -129,7 +129,7 @@ func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err err
 
 // report records a finding of the ordinary checks. What a crash or a running writer
 // leaves after the signed records becomes a note.
-func (s *scanner) report(p check.Problem) bool {
+func (s *scanner) report(p integrity.Problem) bool {
 	unsigned := s.active && p.Offset >= s.want.To
 	switch p.Kind {
 	case partition.KindRecord, partition.KindNUL, partition.KindTail, partition.KindAhead, partition.KindShift, partition.KindSplit:

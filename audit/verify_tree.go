@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/inorder"
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 const (

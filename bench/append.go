@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"example.com/jlq/internal/workload"
+	"example.com/jlq/internal/service/workload"
 )
 
 // Appender is what a contestant of the append workloads offers.

@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
 )

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/profile"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/query"
 )
 
@@ -115,13 +115,13 @@ func TestCountByAgreesWithDuckDBOnRealLogs(t *testing.T) {
 	}
 	testplan.Slow(t)
 	d := startDuckDB(t)
-	paths, err := filepath.Glob("../../shared/data/*/*.*")
+	paths, err := filepath.Glob(testplan.DataPath("*/*.*"))
 	require.NoError(t, err)
 	for _, path := range append(paths, "../testdata/sample/shop.jsonl") {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			data, err := os.ReadFile(path)
 			require.NoError(t, err)
-			fields := profile.New(profile.MaxPaths)
+			fields := fieldstats.New(fieldstats.MaxPaths)
 			for line := range bytes.Lines(data) {
 				if line = bytes.TrimSpace(line); jsonl.CheckStrict(line, -1) != nil || line[0] != '{' {
 					t.Skip("not one JSON object per line")
@@ -131,12 +131,12 @@ func TestCountByAgreesWithDuckDBOnRealLogs(t *testing.T) {
 			src := query.FromLog(openLog(t, path))
 			for _, f := range fields.Fields() {
 				// DuckDB compares objects by spelling, uses the first of duplicate keys, and has no escapes in paths.
-				if f.Has(profile.Object) || f.Has(profile.Array) || strings.ContainsAny(f.Path, `[\`) || f.Values > f.Records {
+				if f.Has(fieldstats.Object) || f.Has(fieldstats.Array) || strings.ContainsAny(f.Path, `[\`) || f.Values > f.Records {
 					continue
 				}
 				from := fmt.Sprintf("FROM (SELECT nullif(json->%[1]s, 'null') j, try_cast(json->>%[1]s AS DOUBLE) v FROM read_ndjson_objects(%s)) SELECT ", sqlString("$"+f.Path), sqlString(path))
 				requireCounts(t, d, src, nil, query.Grouping{By: []string{f.Path}}, from+`regexp_replace(j, '\.0$', ''), count(*) GROUP BY 1`)
-				if f.Has(profile.Number) {
+				if f.Has(fieldstats.Number) {
 					requireCounts(t, d, src, nil, query.Grouping{Stats: f.Path}, from+statsSQL)
 				}
 			}

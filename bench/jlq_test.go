@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/workload"
+	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 )
 

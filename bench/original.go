@@ -1,6 +1,6 @@
 package bench
 
-import "example.com/jlq/internal/workload"
+import "example.com/jlq/internal/service/workload"
 
 // OriginalCount and OriginalBytes are the shape of the original's workload:
 // the Haskell queue that jlq descends from was measured with 10,000 records of

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/workload"
+	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 )
 

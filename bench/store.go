@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"example.com/jlq/internal/workload"
+	"example.com/jlq/internal/service/workload"
 )
 
 // Store is what a contestant of the original's five workloads offers.

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 )

@@ -14,7 +14,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
 )

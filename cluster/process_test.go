@@ -15,8 +15,8 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
-	"example.com/jlq/internal/natstest"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // childRole makes the test binary a client of the log orders instead of a test.

@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 

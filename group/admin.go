@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/topic"
 )
 

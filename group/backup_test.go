@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
 // TestCloseSettles: a file that is cut while nobody consumes costs no commit.

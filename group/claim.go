@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/rotation"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )

@@ -3,7 +3,7 @@ package group
 import (
 	"fmt"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Each claim keeps a lock file open. A member limits its claims so that file

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // saving is what a commit writes of one partition.

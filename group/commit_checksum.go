@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/partition"
 )
 

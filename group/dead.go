@@ -11,9 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"syscall"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
 

@@ -3,8 +3,8 @@ package group
 import (
 	"fmt"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 

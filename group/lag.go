@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // errMoved: what was locked is not what its name denotes any more.

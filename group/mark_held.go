@@ -1,6 +1,6 @@
 package group
 
-import "example.com/jlq/internal/offsets"
+import "example.com/jlq/internal/storage/offsets"
 
 // Marking a partition as held rewrites the offsets file, so all partitions with
 // pending records are marked in one write. If the consumer then crashes, a

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
 )
 
 // MemberInfo identifies a member.

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // joinNoCommit opens every partition at its committed offset without claiming it.

@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"time"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Options configures a group. A nil *Options selects the defaults. [Open] copies

@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/testplan"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // progress returns what a commit stores: the offset below which every record is

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
 

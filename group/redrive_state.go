@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
 

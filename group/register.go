@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // Register creates the group at Options.Start if it does not exist. From then

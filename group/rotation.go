@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/rotation"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 func (a *app) text(name string) []byte {

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
 )
 
 // stallAfter is how long an error must last to be considered permanent. An editor's save

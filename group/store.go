@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // read returns the offsets file. It logs any fallback to the previous version.

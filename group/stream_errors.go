@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // errRewritten invalidates a claim. The old offsets apply to the new content only if it

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
 )
 
 // ErrLocked reports that a writer, in this or another process, has locked the records

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // logFile is a records file in a directory of its own, and its index.
@@ -410,7 +410,7 @@ func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 // the plainest program gives.
 func TestBuildFileSamples(t *testing.T) {
 	testplan.Slow(t)
-	root := filepath.Join("..", "..", "shared", "data")
+	root := testplan.DataPath("")
 	if _, err := os.Stat(root); err != nil {
 		t.Skip("the sample data is not here")
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // extend appends the entries of the lines behind the index, which is trusted.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io/fs"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // defaultProblems is the default of Options.MaxProblems.

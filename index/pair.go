@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // pair is a records file and its index, open for reading, with what they were

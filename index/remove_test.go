@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 func TestRemoveFileRespectsLocks(t *testing.T) {

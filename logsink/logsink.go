@@ -35,9 +35,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
 	"example.com/jlq/partition"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // partHashes is the number of hashes in one file on a cluster. They take 64 KiB, which is

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/merkle"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

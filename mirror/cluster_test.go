@@ -13,12 +13,12 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )

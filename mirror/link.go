@@ -14,12 +14,12 @@ import (
 	"syscall"
 	"time"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )

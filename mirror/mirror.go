@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/foreign"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"

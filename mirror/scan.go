@@ -9,10 +9,10 @@ import (
 	"io"
 	"iter"
 
-	"example.com/jlq/internal/checksum"
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
@@ -51,7 +51,7 @@ func (l *link) damaged(log *reader.Log, err error) error {
 	if !errors.As(err, new(*segment.CorruptError)) || log.Remote() != nil {
 		return err
 	}
-	path := shellword.Quote(log.Path())
+	path := human.ShellQuote(log.Path())
 	if c, _ := l.checkpoint(log.Path()); c != nil { // a repair cannot bring back signed records
 		return fmt.Errorf("%w: %w; run 'jlq verify %s' and restore the files that it names", merkle.ErrMismatch, err, path)
 	}

@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 // copySigned copies the records that c covers, and then c. It reads them twice. The first
@@ -55,7 +55,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 	}
 	err = l.batches(ctx, l.source, l.next, c.Next(), func(b *batch) error {
 		if sha256.Sum256(b.lines) != digests[0] {
-			return cmp.Or(b.cut, auditError(l.from, "%s changed after the root was checked", check.RecordRange(l.next, uint64(len(b.ends)))))
+			return cmp.Or(b.cut, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
 		}
 		digests = digests[1:]
 		return l.store(b)
@@ -68,7 +68,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 
 // auditError reports damage to the audit log at path.
 func auditError(path, format string, args ...any) error {
-	remedy := "run 'jlq verify " + shellword.Quote(path) + "' and restore the files that it names"
+	remedy := "run 'jlq verify " + human.ShellQuote(path) + "' and restore the files that it names"
 	if remote.IsURL(path) {
 		remedy = "use another copy of the log"
 	}
@@ -167,7 +167,7 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 			return l.differs(ctx, offset)
 		}
 	}
-	what := check.RecordRange(first, c.Next()-first)
+	what := integrity.RecordRange(first, c.Next()-first)
 	if first == c.Next() {
 		what = "the hashes of the trimmed records"
 	} else if l.signed == nil && first > c.First {

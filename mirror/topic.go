@@ -14,10 +14,10 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/topic"
 )
 

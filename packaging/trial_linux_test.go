@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/remote"
 )
 
@@ -117,5 +117,5 @@ func TestServerVersion(t *testing.T) {
 	module, _, _ := strings.Cut(rest, "\n")
 	require.Contains(t, module, "@v")
 	require.Contains(t, read(t, ".ci/run"), module)
-	require.Contains(t, read(t, "internal/natstest/natstest.go"), module)
+	require.Contains(t, read(t, "internal/dev/natstest/natstest.go"), module)
 }

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )

@@ -14,10 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/testplan"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // auditScenario is one row of the crash matrix of audit logs. The record counts are

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
 )
 

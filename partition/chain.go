@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // chain returns the segments that recovery checks: the one that partition.json
@@ -32,7 +32,7 @@ func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	if from == len(found) {
 		last := found[from-1]
 		return nil, &segment.CorruptError{Path: last.Compressed(), Offset: last.Base, Err: fmt.Errorf(
-			"the last segment is compressed; restore any later segments, or run: zstd -d --rm %s", shellword.Quote(last.Compressed()))}
+			"the last segment is compressed; restore any later segments, or run: zstd -d --rm %s", human.ShellQuote(last.Compressed()))}
 	}
 	return found[from:], p.checkOverlap(found[:from], found[from].Base, inMeta)
 }

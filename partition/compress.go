@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // CompressOptions control [Compress]. The zero value compresses every sealed segment.

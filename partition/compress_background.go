@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // CompressionStats counts the work of [Options.Compress] since the partition was opened.

@@ -3,7 +3,7 @@ package partition
 import (
 	"time"
 
-	"example.com/jlq/internal/settings"
+	"example.com/jlq/internal/storage/settings"
 )
 
 // Config holds the settings that are stored with a partition or a topic. Each field

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/settings"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/settings"
 )
 
 const maxConfigBytes = 64 << 10

@@ -18,9 +18,9 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // anyT is what the tests of package testing and of rapid have in common.

@@ -14,7 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // historyEvent is a line that a process of a history prints before and after

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // metaWriter serializes updates of partition.json. Background syncs, rolls and

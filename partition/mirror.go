@@ -3,8 +3,8 @@ package partition
 import (
 	"context"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // mirrorOptions holds the arguments of [OpenMirror].

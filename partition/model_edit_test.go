@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // triple is the contents of a log's files.

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // machine is a log beside the slice that it should be: s.sent[:s.acked].

@@ -12,11 +12,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )

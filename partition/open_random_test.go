@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // TestOpenAnything is FuzzOpen with files that are more often nearly right:

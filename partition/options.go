@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"time"
 
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )

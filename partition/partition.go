@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 func TestMain(m *testing.M) {

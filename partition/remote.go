@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 

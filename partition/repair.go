@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // RepairOptions control [Repair]. The zero value is a dry run.
@@ -86,7 +86,7 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	var derived RepairReport
 	checker := p.checker()
 	checker.Repaired = func(next uint64, applied bool) error { return p.repairGroups(next, applied, &derived) }
-	r, err := checker.Repair(ctx, check.RepairOptions(how))
+	r, err := checker.Repair(ctx, integrity.RepairOptions(how))
 	// The search index has its own locks, and is compared with a readable log.
 	if err == nil && !p.place.Bare && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
 		err = p.repairSearch(ctx, r.Done, &derived)
@@ -139,7 +139,7 @@ func (a RepairAction) String() string {
 		}
 		return planned
 	}
-	records, write := check.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
+	records, write := integrity.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
 	save := fmt.Sprintf("%s from position %d: %s; %s the bytes in %s and ",
 		segment.Plural(uint64(a.Length), "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
 	if a.Length == 0 {
@@ -159,7 +159,7 @@ func (a RepairAction) String() string {
 			text += lost
 		}
 	case ActionLost:
-		if text = a.Reason + lost; strings.HasPrefix(a.Reason, check.LostEnd) {
+		if text = a.Reason + lost; strings.HasPrefix(a.Reason, integrity.LostEnd) {
 			count := "any records in it are"
 			if a.Lost > 0 {
 				count = "at least " + segment.Plural(a.Lost, "record")
@@ -188,9 +188,9 @@ func (a RepairAction) String() string {
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:
 		text = fmt.Sprintf("%s; set the synced position to %d", a.Reason, a.Position)
-		if strings.HasPrefix(a.Reason, check.BadStart) {
+		if strings.HasPrefix(a.Reason, integrity.BadStart) {
 			text += fmt.Sprintf(" and the start offset to %d", a.Offset)
-		} else if strings.HasPrefix(a.Reason, check.LostEnd) {
+		} else if strings.HasPrefix(a.Reason, integrity.LostEnd) {
 			text += " in the last segment that does"
 		}
 	}

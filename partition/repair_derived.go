@@ -10,10 +10,10 @@ import (
 	"slices"
 	"syscall"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 

@@ -14,10 +14,10 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/testplan"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 

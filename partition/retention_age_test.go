@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // TestSegmentAge changes the file times of three sealed segments, which are all two days old

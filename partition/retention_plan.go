@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // trimPlanner decides which segments a policy drops. It does no I/O.

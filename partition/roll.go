@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // appendQuarters appends n records of a quarter of an index block each.

@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // commitTrim records the new start offset and the dropped segments in

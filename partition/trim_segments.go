@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // trimLog is the snapshot of a log from which a trim is planned.

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/integrity"
 )
 
 // Problem is one finding of [Partition.Verify].
@@ -79,7 +79,7 @@ func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Prob
 			yield(Problem{}, p.noWriter("verify"))
 			return
 		}
-		err := p.checker().Verify(ctx, (*check.Totals)(n), func(found check.Problem) bool { return yield(Problem(found), nil) })
+		err := p.checker().Verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found), nil) })
 		if err != nil {
 			yield(Problem{}, err)
 		}
@@ -89,8 +89,8 @@ func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Prob
 // writerGrace is ample time for a running writer to finish a write that it has started.
 const writerGrace = 50 * time.Millisecond
 
-func (p *Partition) checker() *check.Log {
-	return &check.Log{
+func (p *Partition) checker() *integrity.Log {
+	return &integrity.Log{
 		Store: p.place.Store(p.opts.FS), MaxLine: p.lineLimit(nil), Strict: p.opts.Validate != Frame,
 		Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress, Warn: p.warn, Grace: writerGrace,
 	}

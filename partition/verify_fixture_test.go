@@ -5,16 +5,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/integrity"
 )
 
 // verifyIdle verifies a log without waiting for a running writer.
 func verifyIdle(p *Partition) (out []Problem, n Verified, err error) {
 	log := p.checker()
 	log.Grace = 0
-	err = log.Verify(context.Background(), (*check.Totals)(&n), func(found check.Problem) bool {
+	err = log.Verify(context.Background(), (*integrity.Totals)(&n), func(found integrity.Problem) bool {
 		out = append(out, Problem(found))
 		return true
 	})

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/tally"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 )
 
@@ -139,13 +139,13 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		advice, similar := "", filter.Suggest(field, table.Samples)
 		if _, err := filter.ParsePath(similar); err == nil {
-			advice = "; did you mean " + shellword.Quote(similar) + "?"
+			advice = "; did you mean " + human.ShellQuote(similar) + "?"
 		} else if i := strings.LastIndex(similar, "[]"); i >= 0 {
 			elements, rest, flag := similar[:i]+"[]?", "."+strings.TrimPrefix(similar[i+2:], "."), "--by"
 			if field == g.Stats {
 				flag = "--stats"
 			}
-			advice = fmt.Sprintf("; to count the elements of the array, run: jlq cat --jq %s LOG | jlq count %s %s", shellword.Quote(elements), flag, shellword.Quote(rest))
+			advice = fmt.Sprintf("; to count the elements of the array, run: jlq cat --jq %s LOG | jlq count %s %s", human.ShellQuote(elements), flag, human.ShellQuote(rest))
 		}
 		warn("no counted record has the field %s%s", field, advice)
 	}
@@ -184,7 +184,7 @@ func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
 		results = append(results, "sum", "min", "mean", "max", "p50", "p95", "p99")
 	}
 	for _, field := range g.By {
-		name := format.ColumnName(field)
+		name := recordfmt.ColumnName(field)
 		if slices.Contains(bucket, name) || slices.Contains(results, name) {
 			if name = "." + name; name != field {
 				warn("the field %s is shown as %s, because the result has a column of that name", field, name)
@@ -221,7 +221,7 @@ func (c *Counts) Row(i int) []string {
 func (c *Counts) AppendJSON(dst []byte, i int) []byte {
 	separator := byte('{')
 	for column, value := range c.Row(i) {
-		dst = format.AppendQuoted(append(dst, separator), c.Columns[column])
+		dst = recordfmt.AppendQuoted(append(dst, separator), c.Columns[column])
 		dst, separator = append(append(dst, ':'), value...), ','
 	}
 	return append(dst, '}')

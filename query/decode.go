@@ -12,9 +12,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"example.com/jlq/internal/compress"
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
 

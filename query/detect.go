@@ -3,7 +3,7 @@ package query
 import (
 	"time"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Level is the severity of a record, on one scale for all loggers. A greater

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

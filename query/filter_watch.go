@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/filter"
+	"example.com/jlq/internal/record/filter"
 )
 
 // watchFilter replaces r.Filter by a copy that reports warnings, because the original

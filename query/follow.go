@@ -5,8 +5,8 @@ import (
 	"errors"
 	"iter"
 
-	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"example.com/jlq/internal/rotation"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/rotation"
 )
 
 const pollPeriod = 100 * time.Millisecond

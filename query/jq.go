@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/inorder"
-	"example.com/jlq/internal/jq"
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )

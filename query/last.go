@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"example.com/jlq/internal/jq"
+	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/reader"
 )
 

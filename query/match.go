@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/grep"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 )
 
 // Filter is a compiled filter expression. It is safe for concurrent use.

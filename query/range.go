@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/merge"
-	"example.com/jlq/internal/words"
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/words"
 )
 
 // A stream calls emit for each of its rows, in order, and returns the first error.

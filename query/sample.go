@@ -7,7 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"example.com/jlq/internal/sample"
+	"example.com/jlq/internal/record/sample"
 	"example.com/jlq/reader"
 )
 

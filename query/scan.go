@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/inorder"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
 

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"sort"
 
-	"example.com/jlq/internal/grep"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/words"
 	"example.com/jlq/reader"
 )
 
@@ -54,7 +54,7 @@ func (in *input) loadIndex() {
 	if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
 		built := "without --time-field"
 		if field := in.index.TimeField; field != "" {
-			built = "with --time-field " + shellword.Quote(field)
+			built = "with --time-field " + human.ShellQuote(field)
 		}
 		in.warn(fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
 	}

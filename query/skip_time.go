@@ -3,7 +3,7 @@ package query
 import (
 	"slices"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
 )

@@ -10,9 +10,9 @@ import (
 	"os"
 	"sync/atomic"
 
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/frame"
+	"example.com/jlq/internal/record/frame"
 )
 
 // ErrMalformed is matched by the error of a stream that cannot be decoded to its end,

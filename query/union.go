@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Union returns a source that borrows several sources and reads them as one log, in the

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/settings"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/partition"
 )
 

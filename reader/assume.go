@@ -3,7 +3,7 @@ package reader
 import (
 	"iter"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // AssumeLines tells a plain file the offsets and positions of some lines, in ascending

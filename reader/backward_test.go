@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // skipping reads a log in one direction and leaves out what Options.Skip is

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sort"
 
-	"example.com/jlq/internal/checksum"
+	"example.com/jlq/internal/storage/checksum"
 )
 
 // checksumPage caches the checksum blocks for the records [from, to) of a segment.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // The store makes a compressed segment read like a plain one. The code here only avoids

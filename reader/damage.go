@@ -3,8 +3,8 @@ package reader
 import (
 	"errors"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Damage describes a run of unreadable records. It is passed to Options.Skip.

@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // sampleFiles returns the files of the sample data that lies beside the
 // project, where it does.
 func sampleFiles(t *testing.T) []string {
 	t.Helper()
-	root := filepath.Join("..", "..", "shared", "data")
+	root := testplan.DataPath("")
 	var files []string
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() && filepath.Ext(path) != ".index" {

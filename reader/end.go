@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // The index defines the end of a log, but a power loss can leave zeros or garbage

@@ -8,7 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Follow yields the records from offset from and then waits for new ones. from may

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/rotation"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/segment"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"io"
 	"testing"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // FuzzLog opens arbitrary bytes as records and index, in a partition and as a

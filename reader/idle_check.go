@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // directory is the partition directory in which a Reader has waited for new records.

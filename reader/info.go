@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Info describes the files of a log.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // slot represents one segment of the log, whether or not its files are open.

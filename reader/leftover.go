@@ -2,7 +2,7 @@ package reader
 
 import (
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // A deferred roll leaves its empty files if it cannot remove them, and the previous

@@ -3,7 +3,7 @@ package reader
 import (
 	"fmt"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // withinLimit cuts the block before a record that is larger than the limit.

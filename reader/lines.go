@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // stage is how far the records of a fake writer have come: buffered in memory,

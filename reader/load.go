@@ -10,7 +10,7 @@ import (
 	"sort"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // fillOnce is fill without waiting for an editor.

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Log is a partition directory or a plain JSON-lines file that is open for reading.

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // This file decides whether a partition has lost records at its end. Elsewhere the next

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // lastError returns the error that ends a sequence, or nil.

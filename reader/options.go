@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 const (

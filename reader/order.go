@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Order describes how well the records of a log are sorted by time. A record is out

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // random is what makes reading a source at random cheap, and scanning it again.

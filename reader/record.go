@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // UnknownOffset is the offset of a record in a plain file whose preceding lines were

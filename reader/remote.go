@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // A log on a cluster has a layout without segments. Its blocks and bounds come from the

@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // While an editor saves a records file, the file is missing or too short. After the

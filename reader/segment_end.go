@@ -9,7 +9,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // leave handles a source that has no record at r.next. It returns nil if the read

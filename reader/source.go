@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // source is an open segment and the cached facts about it.

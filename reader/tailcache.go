@@ -3,7 +3,7 @@ package reader
 import (
 	"io"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // In the writer's process, recent lines are read from its tail cache. They need no

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // This file decides whether a binary search by time can be trusted. It reports disorder

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }

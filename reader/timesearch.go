@@ -10,8 +10,8 @@ import (
 	"math"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/rotation"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/rotation"
 )
 
 // Place is the position of a reader at the end of Log. Next is the offset that it

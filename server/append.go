@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )

@@ -13,8 +13,8 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/topic"
 )
 

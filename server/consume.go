@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/grammar"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/reader"
 )
 

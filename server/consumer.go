@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 )
 
 const (

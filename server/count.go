@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/profile"
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
 
@@ -22,7 +22,7 @@ const (
 func (s *Server) count(c *call) error {
 	q := c.selection()
 	g := &query.Grouping{
-		By:    parsed(&c.params, "by", nil, format.SplitFields),
+		By:    parsed(&c.params, "by", nil, recordfmt.SplitFields),
 		Every: c.duration("every", 0, time.Nanosecond, 100*365*24*time.Hour),
 		Top:   int(c.number("top", 0, 0, maxGroups)),
 		Stats: c.text("stats"),
@@ -90,7 +90,7 @@ func (s *Server) fields(c *call) (err error) {
 			return err
 		}
 	}
-	fields, _, err := query.Aggregate(c.ctx, l.source, &q.Query, func() *profile.Profile { return profile.New(profile.MaxPaths) })
+	fields, _, err := query.Aggregate(c.ctx, l.source, &q.Query, func() *fieldstats.Profile { return fieldstats.New(fieldstats.MaxPaths) })
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 )
 
 // openDead returns the group of the request. It rejects an unknown group, because an empty

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 )
 
 func (f *fixture) fetch(path string) []delivery {

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
 )
 
 // maxReplyBytes is the size of the records after which a JSON response takes no more.
@@ -75,7 +75,7 @@ func (c *call) Read(p []byte) (int, error) {
 
 // body returns the whole decompressed body, which may have up to limit bytes.
 func (c *call) body(limit int, memory *quota) ([]byte, error) {
-	tooLarge := failure(http.StatusRequestEntityTooLarge, "the body is larger than %s; send smaller batches", units.Size(int64(limit)))
+	tooLarge := failure(http.StatusRequestEntityTooLarge, "the body is larger than %s; send smaller batches", human.Size(int64(limit)))
 	if c.req.ContentLength > int64(limit) {
 		return nil, tooLarge
 	}

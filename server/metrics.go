@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/inspect"
 )
 
 // counters counts the finished requests.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/alert"
-	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/server/internal/alert"
 )
 
 // maxLagSamples is an hour at the default interval.

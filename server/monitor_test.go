@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 )
 
 func TestStatus(t *testing.T) {

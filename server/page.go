@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"example.com/jlq/internal/grammar"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
 )
 

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/ui"
 )
 
 // An empty value is often an unset variable, which must not select everything.
@@ -142,7 +142,7 @@ func (p *params) duration(name string, fallback, least, most time.Duration) time
 	return parsed(p, name, fallback, func(text string) (time.Duration, error) {
 		d, err := jsonl.ParseAge(text)
 		if err != nil || d < least || d > most {
-			err = fmt.Errorf("expected a duration such as 30s or 5m, from %s to %s", units.Age(least), units.Age(most))
+			err = fmt.Errorf("expected a duration such as 30s or 5m, from %s to %s", human.Age(least), human.Age(most))
 		}
 		return d, err
 	})

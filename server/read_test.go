@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -194,7 +194,7 @@ func TestCount(t *testing.T) {
 
 // Every real file is listed with an error, or is served as it is stored.
 func TestRealFiles(t *testing.T) {
-	paths, err := filepath.Glob("../../shared/data/*/*")
+	paths, err := filepath.Glob(testplan.DataPath("*/*"))
 	require.NoError(t, err)
 	inputs, err := filepath.Glob("../testdata/inputs/*")
 	require.NoError(t, err)

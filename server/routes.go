@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/console"
+	"example.com/jlq/server/internal/console"
 )
 
 //go:embed openapi.yaml

@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/alert"
+	"example.com/jlq/server/internal/alert"
 )
 
 // Options configures [New]. Only Token is required. A limit of 0 selects its default.

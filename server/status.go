@@ -8,8 +8,8 @@ import (
 	"net/http"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/inspect"
 )
 
 // logStatus is an overview with the name and rate that only the server knows.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/query"
 )
 

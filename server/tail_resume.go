@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

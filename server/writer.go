@@ -5,9 +5,9 @@ import (
 	"sync"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/inspect"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -7,7 +7,7 @@ import (
 	"math"
 	"strings"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 )
 

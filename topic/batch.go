@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // giveUpWait is how long a deletion waits for members and producers to give up

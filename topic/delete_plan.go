@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/offsets"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 var (

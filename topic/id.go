@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/jlq/internal/offsets"
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // ID identifies a record. For example, orders-0@42 is offset 42 in partition 0 of

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Listed is one topic that [List] found.

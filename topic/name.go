@@ -1,6 +1,6 @@
 package topic
 
-import "example.com/jlq/internal/offsets"
+import "example.com/jlq/internal/storage/offsets"
 
 // ErrName reports an invalid topic name.
 var ErrName = offsets.ErrName

@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/merge"
+	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )

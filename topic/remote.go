@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // createRemote is create for a URL. As with files, topic.json is written last, and an

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // sweep removes what a deletion that was cut short left of deleted partitions:

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
 

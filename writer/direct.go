@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // watchInterval is how often an idle writer checks whether an editor saved its file.

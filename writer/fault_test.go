@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/vfs/vfstest"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // switched fails the operations that fail says, once it is set. The writer's

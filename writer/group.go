@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // group is the records of the callers that share one fdatasync (SyncAlways).

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // SyncMode selects which failures an acknowledged record survives. The zero value

@@ -3,7 +3,7 @@ package writer
 import (
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Owner holds the callbacks through which a Writer changes the directory and locks

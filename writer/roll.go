@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // A roll seals the active segment and begins the next; the order of its steps
-// is in package internal/segment. It is done by whoever keeps all others from
+// is in package internal/storage/segment. It is done by whoever keeps all others from
 // appending: the caller that has the turn, or the leader of a group. So
 // appends wait for it, which is why most of a segment is synced in the
 // background before.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 const (

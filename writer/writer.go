@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Writer appends records to one log. It is safe for concurrent use. Get one from

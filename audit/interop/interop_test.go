@@ -16,8 +16,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/merkle"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/partition"
 )
 

@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/ingest"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -330,7 +330,7 @@ func (c *appendCommand) openOutputs() (rejects *os.File, err error) {
 	if err != nil || c.onBad == "fail" || c.onBad == "skip" {
 		return nil, err
 	}
-	if err := check.Format(c.onBad, foreign.AppendText); errors.Is(err, foreign.ErrFormat) {
+	if err := integrity.Format(c.onBad, foreign.AppendText); errors.Is(err, foreign.ErrFormat) {
 		return nil, &usageError{err: err, hint: "pass a text file or a new file to --on-bad"}
 	}
 	if rejects, err = os.OpenFile(c.onBad, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err != nil {

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/shellword"
 	"example.com/jlq/partition"
 )
 
@@ -225,7 +225,7 @@ func auditError(path string, err error) error {
 
 // auditHint returns a hint if err concerns the key or the signatures of a log.
 func auditHint(path string, err error) string {
-	switch log := shellword.Quote(path); {
+	switch log := human.ShellQuote(path); {
 	case errors.Is(err, audit.ErrNoKey) && remote.IsURL(path):
 		return "append to the local log that it is a copy of, and run 'jlq mirror' again"
 	case errors.Is(err, audit.ErrNoKey):

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/merkle"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 // signingKeyFlag is the path given to --signing-key.

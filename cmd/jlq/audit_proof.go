@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -73,7 +73,7 @@ code is 1 if the record is trimmed, unsigned or not written yet, and 4 if it was
 				return err
 			case errors.Is(err, audit.ErrUnsigned):
 				return &usageError{err, "a writer crashed or the line was added by hand; if the unsigned records are genuine, run 'jlq append " +
-					shellword.Quote(args[0]) + " --signing-key FILE </dev/null' to adopt them"}
+					human.ShellQuote(args[0]) + " --signing-key FILE </dev/null' to adopt them"}
 			case errors.Is(err, partition.ErrIndexMismatch): // an edit that changed a record's length
 				return &codeError{exitInvalid, &usageError{err, auditHint(args[0], audit.ErrMismatch)}}
 			default:

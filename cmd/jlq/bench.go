@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/ui"
-	"example.com/jlq/internal/workload"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )

@@ -11,6 +11,6 @@ import (
 func TestCommandDoesNotLinkTesting(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	require.NoError(t, err)
-	require.Contains(t, string(out), "/internal/workload\n")
+	require.Contains(t, string(out), "/internal/service/workload\n")
 	require.NotContains(t, strings.Fields(string(out)), "testing")
 }

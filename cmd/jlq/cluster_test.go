@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/natstest"
+	"example.com/jlq/internal/dev/natstest"
 )
 
 // TestClusterLikeLocal runs each command line on local logs and on a cluster, and requires

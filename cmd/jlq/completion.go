@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/complete"
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/complete"
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 const completionLong = `completion prints a script that makes a shell complete commands, flags, log names, offsets,

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/service/ui"
 )
 
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 
@@ -125,11 +125,11 @@ func (c *compressCommand) run(ctx context.Context, path string) error {
 	default:
 		return &usageError{
 			err:  missing("%s: the log has no sealed segment", nothing),
-			hint: "run 'jlq roll " + shellword.Quote(path) + "' to seal the active segment, or append with --segment-bytes",
+			hint: "run 'jlq roll " + human.ShellQuote(path) + "' to seal the active segment, or append with --segment-bytes",
 		}
 	}
 	if err == nil && damage {
-		c.hint("run 'jlq verify " + shellword.Quote(path) + "' for details")
+		c.hint("run 'jlq verify " + human.ShellQuote(path) + "' for details")
 		return silent(exitInvalid)
 	}
 	return err

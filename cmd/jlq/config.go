@@ -13,10 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/settings"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/spell"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -89,7 +88,7 @@ func (c *configCommand) parseUnset(text string) error {
 	for name := range strings.SplitSeq(text, ",") {
 		i := slices.Index(names, strings.ReplaceAll(name, "_", "-"))
 		if i < 0 {
-			return fmt.Errorf("want %s%s", strings.Join(names, ", "), spell.DidYouMean(spell.Nearest(name, names)))
+			return fmt.Errorf("want %s%s", strings.Join(names, ", "), human.DidYouMean(human.Nearest(name, names)))
 		}
 		c.unset |= settingUsage[i].Setting
 	}
@@ -156,11 +155,11 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
 	}
 	if c.settings.values.SearchIndex && !isNew {
-		c.hint("run 'jlq index --search " + shellword.Quote(path) + "' to index the existing records now")
+		c.hint("run 'jlq index --search " + human.ShellQuote(path) + "' to index the existing records now")
 	}
 	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) {
 		c.report("%s: retention and compression apply only to sealed segments, and no segment limit is stored", path)
-		c.hint("run 'jlq config --segment-bytes 64M " + shellword.Quote(path) + "' to store one")
+		c.hint("run 'jlq config --segment-bytes 64M " + human.ShellQuote(path) + "' to store one")
 	}
 	if !config.Has(partition.RetentionLimits) {
 		if config.Has(holdLimits) {
@@ -192,12 +191,12 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	})
 	if excess > 0 {
 		c.report("%s: with these limits, the next writer can drop %s", path, ui.Records(excess))
-		c.hint("run 'jlq trim " + shellword.Quote(path) + "' to list the segments")
+		c.hint("run 'jlq trim " + human.ShellQuote(path) + "' to list the segments")
 	}
 	return err
 }
 
 // configHint says how to recover from an invalid jlq-config.json.
 func configHint(e *partition.ConfigError) string {
-	return "the log can still be read; correct the file, or run 'jlq config --reset " + shellword.Quote(filepath.Dir(e.Path)) + "' to remove all settings"
+	return "the log can still be read; correct the file, or run 'jlq config --reset " + human.ShellQuote(filepath.Dir(e.Path)) + "' to remove all settings"
 }

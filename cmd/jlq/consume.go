@@ -7,15 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/cmd/jlq/internal/shell"
 	"example.com/jlq/group"
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/grammar"
-	"example.com/jlq/internal/idle"
-	"example.com/jlq/internal/jq"
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/shell"
+	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -186,7 +186,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		return err
 	}
 	if c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format); err == nil && c.exec == "" {
-		c.printer, err = c.newPrinter(c.path, &c.format, format.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
+		c.printer, err = c.newPrinter(c.path, &c.format, recordfmt.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
 	}
 	if err != nil {
 		return err

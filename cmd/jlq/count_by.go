@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 
@@ -25,7 +25,7 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		if list == "" {
 			return nil, errors.New("expected the name of a field, such as level or user.id")
 		}
-		return format.SplitFields(list)
+		return recordfmt.SplitFields(list)
 	}
 	flags := cmd.Flags()
 	flags.Var(parsed("FIELDS", func(text string) error {

@@ -16,12 +16,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/frame"
 )
 
 // sampleData is an optional directory of real-world files next to the checkout.
-const sampleData = "../../../shared/data"
+var sampleData = testplan.DataPath("")
 
 // samplePaths returns the files in sampleData, or skips the test if it is absent.
 func samplePaths(t *testing.T) (paths []string) {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/topic"
 )
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/help"
-	"example.com/jlq/internal/jq"
+	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"

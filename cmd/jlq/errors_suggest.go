@@ -11,11 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/spell"
 	"example.com/jlq/query"
 )
 
@@ -36,7 +35,7 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	case strings.HasPrefix(given, ".") && !strings.ContainsAny(given, `/\'`):
 		hint = fmt.Sprintf("use jlq cat LOG --jq '%s' to run a jq program, or 'jlq filter LOG EXPR' to select records", given)
 	case exists(given):
-		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", shellword.Quote(given))
+		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", human.ShellQuote(given))
 	}
 	return &usageError{fmt.Errorf("unknown command %q", given), hint}
 }
@@ -47,7 +46,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		name := unknown.GetSpecifiedName()
 		switch near := help.NearestFlag(cmd, name); {
-		case slices.Contains(format.Names, name) && takes(cmd, "format"):
+		case slices.Contains(recordfmt.Names, name) && takes(cmd, "format"):
 			hint = "did you mean -F " + name + "?"
 		case (name == "follow" || name == "f") && takes(cmd, "offset"):
 			hint = "use 'jlq tail -f' to follow a log"
@@ -59,7 +58,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok && isTailFormat(cmd, e.GetFlag()) {
 		value := e.GetValue()
-		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || spell.Nearest(value, format.Names) == "") {
+		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || human.Nearest(value, recordfmt.Names) == "") {
 			hint = followHint(value)
 		}
 	} else if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && isTailFormat(cmd, e.GetFlag()) {
@@ -80,7 +79,7 @@ func followHint(log string) string {
 	if log == "" || log[0] == '-' {
 		log = "LOG"
 	}
-	return "-F sets the output format; to follow a log across rotation, run: jlq tail -f --retry " + shellword.Quote(log)
+	return "-F sets the output format; to follow a log across rotation, run: jlq tail -f --retry " + human.ShellQuote(log)
 }
 
 // argsHint returns the hint for a wrong number of arguments.
@@ -93,10 +92,10 @@ func argsHint(cmd *cobra.Command, args []string) string {
 	case !strings.Contains(cmd.Use, " LOG") || len(args) != 2 || !takes(cmd, "offset"):
 		return seeHelp(cmd)
 	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
-		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], shellword.Quote(args[1]))
+		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], human.ShellQuote(args[1]))
 	}
 	if _, err := query.ParseRange(args[1], time.Now()); err == nil && exists(args[0]) {
-		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), shellword.Quote(args[1]), shellword.Quote(args[0]))
+		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), human.ShellQuote(args[1]), human.ShellQuote(args[0]))
 	}
 	return seeHelp(cmd)
 }
@@ -108,7 +107,7 @@ func turned(cmd *cobra.Command, what, log string, rest []string) error {
 	}
 	return &usageError{
 		err:  fmt.Errorf("%s: the LOG comes before the %s", cmd.Name(), what),
-		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), shellword.Quote(rest[0]), shellword.Quote(log)),
+		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), human.ShellQuote(rest[0]), human.ShellQuote(log)),
 	}
 }
 

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/partition"
 )
 
@@ -33,7 +33,7 @@ func damaged(path string, err error) error {
 
 // refuseForeign rejects a file whose lines are not its records. It is for commands that
 // need a stored log but open it read-only; the library checks before it writes.
-func refuseForeign(path string) error { return check.Format(path, foreign.ReadLines) }
+func refuseForeign(path string) error { return integrity.Format(path, foreign.ReadLines) }
 
 // checkNewName rejects a new log that would be named like a compressed file.
 func checkNewName(path string) error {
@@ -52,10 +52,10 @@ func checkNewName(path string) error {
 
 // conversionHint says how to get the records of a refused file into a log.
 func conversionHint(e *foreign.Error) string {
-	if dir, err := check.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == ".zst" {
-		return "the file is a compressed segment; specify its log, " + shellword.Quote(dir) + ", instead"
+	if dir, err := integrity.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == ".zst" {
+		return "the file is a compressed segment; specify its log, " + human.ShellQuote(dir) + ", instead"
 	}
-	path, flags, more := shellword.Quote(e.Path), "", ""
+	path, flags, more := human.ShellQuote(e.Path), "", ""
 	switch f := e.Format; {
 	case f.Binary != "":
 		return "the file is unchanged; extract or convert its content to JSON first"

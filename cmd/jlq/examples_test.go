@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 // exampleWorld makes what the examples talk about, in one of four shapes: orders

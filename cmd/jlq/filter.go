@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
 )
 
 const filterLong = `filter prints the records that match EXPR, unchanged and in order. It uses all cores.
@@ -83,7 +83,7 @@ func (a *app) filterCmd() *cobra.Command {
 				f.where.Exprs = []string{expr}
 			}
 			if _, err := f.where.compile(cmd); err != nil && exists(expr) && !exists(args[0]) {
-				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + shellword.Quote(expr) + " EXPR"}
+				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + human.ShellQuote(expr) + " EXPR"}
 			} else if err != nil {
 				return err
 			}

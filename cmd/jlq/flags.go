@@ -11,15 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/spell"
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
 )
 
 // sizeFlag is a number of bytes, with or without a unit.
 type sizeFlag int
 
 func (f *sizeFlag) Type() string   { return "BYTES" }
-func (f *sizeFlag) String() string { return units.Size(int64(*f)) }
+func (f *sizeFlag) String() string { return human.Size(int64(*f)) }
 
 func (f *sizeFlag) Set(text string) error {
 	n, err := parseSize(text, maxSize)
@@ -39,7 +38,7 @@ func (f *diskSizeFlag) String() string {
 	if *f == 0 {
 		return ""
 	}
-	return units.Size(int64(*f))
+	return human.Size(int64(*f))
 }
 
 func (f *diskSizeFlag) Set(text string) error {
@@ -51,7 +50,7 @@ func (f *diskSizeFlag) Set(text string) error {
 const maxDiskSize = 1 << 60
 
 // parseSize parses a size of 1 to most bytes.
-func parseSize(text string, most int64) (int64, error) { return units.ParseSize(text, 1, most) }
+func parseSize(text string, most int64) (int64, error) { return human.ParseSize(text, 1, most) }
 
 // choice is an enumerated flag whose first value is the default.
 type choice struct {
@@ -68,7 +67,7 @@ func (c *choice) Type() string   { return strings.Join(c.values, "|") }
 
 func (c *choice) Set(text string) error {
 	if !slices.Contains(c.values, text) {
-		return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), spell.DidYouMean(spell.Nearest(text, c.values)))
+		return fmt.Errorf("want %s%s", strings.Join(c.values, ", "), human.DidYouMean(human.Nearest(text, c.values)))
 	}
 	c.value = text
 	return nil
@@ -87,7 +86,7 @@ func (f *ageFlag) String() string {
 }
 
 func (f *ageFlag) Set(text string) error {
-	d, err := units.ParseAge(text)
+	d, err := human.ParseAge(text)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -35,7 +35,7 @@ func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err er
 		if before, err = query.ParseRange(f.text, now); err != nil {
 			for _, guess := range []string{"@" + f.text, "@-" + f.text} {
 				if r, err := query.ParseRange(guess, now); err == nil && r.Single && r.From.Time.Before(now) {
-					return "", badUsage(cmd, "--before: %q is not an OFFSET; for a time, write %s", f.text, shellword.Quote(guess))
+					return "", badUsage(cmd, "--before: %q is not an OFFSET; for a time, write %s", f.text, human.ShellQuote(guess))
 				}
 			}
 			return "", badUsage(cmd, "--before: %w", err)
@@ -49,7 +49,7 @@ func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err er
 		if cmd.Flags().Lookup("max-age") != nil {
 			err = fmt.Errorf("%w; --max-age uses the time of the last append to a segment", err)
 		}
-		return "", &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h --time-field %s LOG", cmd.Name(), shellword.Quote(string(f.field)))}
+		return "", &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h --time-field %s LOG", cmd.Name(), human.ShellQuote(string(f.field)))}
 	}
 	log, whole, err := within(path, before.Partition)
 	if err == nil && whole && f.bound.Kind == query.AtOffset {

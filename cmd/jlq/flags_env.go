@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/help"
-	"example.com/jlq/internal/spell"
+	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/base/human"
 )
 
 // envPrefix starts the name of every environment variable that sets a flag.
@@ -91,7 +91,7 @@ func environmentText(root *cobra.Command, environ []string) string {
 		case slices.Contains(execVariables, name):
 			entry += "   (set by --exec)"
 		case !slices.Contains(known, name):
-			entry += "   no flag has this name" + spell.DidYouMean(spell.Nearest(name, known))
+			entry += "   no flag has this name" + human.DidYouMean(human.Nearest(name, known))
 		}
 		text += "  " + redact(entry) + "\n"
 	}

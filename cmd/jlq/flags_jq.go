@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/jq"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/topic"
 )
 
@@ -41,7 +41,7 @@ func (f *jqFlags) check(cmd *cobra.Command, out *formatFlags) error {
 	case f.text == "" && f.raw:
 		return &usageError{errors.New("--raw-output requires --jq"), seeHelp(cmd)}
 	case f.text != "" && f.memory < minMemory:
-		return &usageError{errors.New("--jq-memory must be at least " + units.Size(minMemory)), seeHelp(cmd)}
+		return &usageError{errors.New("--jq-memory must be at least " + human.Size(minMemory)), seeHelp(cmd)}
 	case f.raw && cmp.Or(out.format, "raw") != "raw":
 		return &usageError{errors.New("--raw-output requires -F raw, because other formats print JSON"), seeHelp(cmd)}
 	case f.raw:

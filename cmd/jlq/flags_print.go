@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/spell"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
 
@@ -105,18 +105,18 @@ func (f *formatFlags) add(cmd *cobra.Command) {
 // needsJSON reports whether the format parses records.
 func (f *formatFlags) needsJSON() bool {
 	name := string(f.format)
-	return f.fields != "" || strings.Contains(name, "%{") || name != "raw" && slices.Contains(format.Names, name)
+	return f.fields != "" || strings.Contains(name, "%{") || name != "raw" && slices.Contains(recordfmt.Names, name)
 }
 
 // newPrinter returns a printer for the log at path. The flags complete opts.
-func (a *app) newPrinter(path string, f *formatFlags, opts format.Options) (p *render.Printer, err error) {
+func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p *render.Printer, err error) {
 	switch {
 	case f.ids && f.offsets:
 		return nil, usagef("--ids and --offsets cannot be combined; an ID includes the offset")
 	case f.ids:
-		opts.Prefix = format.IDPrefix
+		opts.Prefix = recordfmt.IDPrefix
 	case f.offsets:
-		opts.Prefix = format.OffsetPrefix
+		opts.Prefix = recordfmt.OffsetPrefix
 	}
 	p = &render.Printer{Console: a.ui, Path: path}
 	opts.Format, opts.Fields, opts.RawCells = string(f.format), string(f.fields), f.rawCells
@@ -124,12 +124,12 @@ func (a *app) newPrinter(path string, f *formatFlags, opts format.Options) (p *r
 	opts.Human = opts.Human && a.out.Terminal
 	opts.Visible = a.out.Terminal || f.color.value == "always"
 	if a.useColor(f.color.value) {
-		opts.Palette = format.Colors
+		opts.Palette = recordfmt.Colors
 	}
-	if p.Layout, err = format.New(opts); err == nil {
+	if p.Layout, err = recordfmt.New(opts); err == nil {
 		return p, nil
 	}
-	if e, ok := errors.AsType[*format.SpotError](err); ok {
+	if e, ok := errors.AsType[*recordfmt.SpotError](err); ok {
 		err = errors.New(e.String())
 	}
 	return nil, &usageError{err, "run 'jlq help formats' for the syntax"}
@@ -146,17 +146,17 @@ type formatFlag string
 
 func (f *formatFlag) String() string    { return string(*f) }
 func (f *formatFlag) Type() string      { return "FORMAT" }
-func (f *formatFlag) offered() []string { return format.Names }
+func (f *formatFlag) offered() []string { return recordfmt.Names }
 
 func (f *formatFlag) Set(text string) error {
 	if *f = formatFlag(text); text == "" {
 		return errors.New("expected a format")
 	}
-	_, err := format.New(format.Options{Format: text})
-	if e, ok := errors.AsType[*format.SpotError](err); ok {
-		return errors.New(e.String() + "\n" + format.Tokens)
+	_, err := recordfmt.New(recordfmt.Options{Format: text})
+	if e, ok := errors.AsType[*recordfmt.SpotError](err); ok {
+		return errors.New(e.String() + "\n" + recordfmt.Tokens)
 	} else if err != nil {
-		return errors.New(err.Error() + spell.DidYouMean(spell.Nearest(text, format.Names)))
+		return errors.New(err.Error() + human.DidYouMean(human.Nearest(text, recordfmt.Names)))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/settings"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/partition"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 // Each command, and each of its flags, is in some script of testdata/script.

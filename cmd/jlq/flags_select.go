@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/frame"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -53,7 +53,7 @@ func (f *readFlags) refuseSmall(a *app, cmd *cobra.Command) error {
 		return nil
 	}
 	return &usageError{
-		err:  fmt.Errorf("%s: --max-record %s: must be at least %s, because records of that size are valid", cmd.Name(), f.max.String(), units.Size(jsonl.DefaultMaxBytes)),
+		err:  fmt.Errorf("%s: --max-record %s: must be at least %s, because records of that size are valid", cmd.Name(), f.max.String(), human.Size(jsonl.DefaultMaxBytes)),
 		hint: `to list the largest records, run: jlq cat LOG -F '%S %o\n' | sort -n | tail`,
 	}
 }

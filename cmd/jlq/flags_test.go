@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
 )
 
 func TestParseSize(t *testing.T) {
@@ -54,7 +54,7 @@ func TestAgeFlag(t *testing.T) {
 
 func TestSizeText(t *testing.T) {
 	for n, want := range map[int64]string{0: "0", 1: "1", 1000: "1000", 1024: "1K", 16 << 20: "16M", 1 << 30: "1G"} {
-		require.Equal(t, want, units.Size(n))
+		require.Equal(t, want, human.Size(n))
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/grammar"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/reader"
 )
 

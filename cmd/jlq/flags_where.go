@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/grammar"
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/jq"
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -86,7 +86,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
 		return err
 	}
-	if c.printer, err = c.newPrinter(path, &c.format, format.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location}); err != nil {
+	if c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location}); err != nil {
 		return err
 	}
 	c.out.Paginate(string(c.pager))

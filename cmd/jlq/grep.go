@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/grep"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 

@@ -13,9 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/grep"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -125,7 +124,7 @@ func (c *grepCommand) syntaxHint(cmd *cobra.Command) string {
 	}
 	for _, pattern := range c.patterns {
 		if translated, escape := grep.FromGNU(pattern, cmd.Flags().Changed("extended-regexp")); escape != "" {
-			return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; did you mean %s?", escape, escape[1:], shellword.Quote(translated))
+			return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; did you mean %s?", escape, escape[1:], human.ShellQuote(translated))
 		}
 	}
 	return ""
@@ -144,7 +143,7 @@ func (c *grepCommand) readPatterns(path string) error {
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxBytes+1))
 	if len(data) > maxBytes {
-		return fmt.Errorf("%s: more than %s of patterns", path, units.Size(maxBytes))
+		return fmt.Errorf("%s: more than %s of patterns", path, human.Size(maxBytes))
 	}
 	if text := strings.TrimSuffix(string(data), "\n"); text != "" {
 		c.patterns = append(c.patterns, strings.Split(text, "\n")...)

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/inspect"
-	groupfiles "example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/spell"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
+	groupfiles "example.com/jlq/internal/storage/offsets"
 )
 
 func (a *app) groupCmd() *cobra.Command {
@@ -106,7 +106,7 @@ func groupError(err error, path string, name ...string) error {
 	case errors.Is(err, group.ErrNotRegistered) && len(name) > 0:
 		unknown := &usageError{err: fmt.Errorf("%s: %w: %s", path, group.ErrNotRegistered, name[0])}
 		names, _ := group.List(path, nil) // an error only loses the suggestion
-		if near := spell.Nearest(name[0], names); near != "" {
+		if near := human.Nearest(name[0], names); near != "" {
 			unknown.hint = "did you mean " + near + "?"
 		}
 		return &codeError{exitMissing, unknown}

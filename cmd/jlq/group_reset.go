@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/grammar"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 

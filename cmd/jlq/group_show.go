@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 )
 
 func (a *app) groupListCmd() *cobra.Command {

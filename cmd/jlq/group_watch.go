@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/shell"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/cmd/jlq/internal/shell"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 )
 
 const groupWatchLong = `watch checks a group's lag over all partitions at a fixed interval. It prints a line when

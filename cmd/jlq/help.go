@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/service/ui"
 )
 
 func (a *app) helpCmd() *cobra.Command {

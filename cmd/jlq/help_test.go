@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 var updateReference = flag.Bool("update", false, "regenerate docs/commands.md")

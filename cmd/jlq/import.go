@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/ingest"
-	committed "example.com/jlq/internal/offsets"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/ui"
+	committed "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 

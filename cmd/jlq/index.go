@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/service/ui"
 )
 
 type indexCommand struct {
@@ -69,7 +69,7 @@ func (c *indexCommand) run(cmd *cobra.Command, path string) error {
 	if c.search {
 		return c.runSearch(ctx, path)
 	}
-	if dir, err := check.PartitionOf(path); err != nil {
+	if dir, err := integrity.PartitionOf(path); err != nil {
 		return err
 	} else if dir != "" {
 		return &usageError{

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/check"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/shellword"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/ui"
 	"example.com/jlq/reader"
 )
 
@@ -23,14 +23,14 @@ func (c *indexCommand) runSearch(ctx context.Context, path string) error {
 	if c.isStdin(path) || !c.drop && c.isStream(path, readFlags{}) {
 		return &usageError{
 			err:  fmt.Errorf("index %s: a pipe, a compressed file or a file of another format cannot have a search index", path),
-			hint: "store the records in a log and index that: jlq cat " + shellword.Quote(path) + " | jlq append --search-index LOG",
+			hint: "store the records in a log and index that: jlq cat " + human.ShellQuote(path) + " | jlq append --search-index LOG",
 		}
 	}
 	return c.eachPartition(ctx, path, false, func(path string) (err error) {
-		if dir, err := check.PartitionOf(path); err != nil {
+		if dir, err := integrity.PartitionOf(path); err != nil {
 			return noLog(path, err)
 		} else if dir != "" && dir != path {
-			return &usageError{fmt.Errorf("index %s: the file is part of a partition", path), "run 'jlq index --search " + shellword.Quote(dir) + "'"}
+			return &usageError{fmt.Errorf("index %s: the file is part of a partition", path), "run 'jlq index --search " + human.ShellQuote(dir) + "'"}
 		}
 		log, err := reader.Open(path, &reader.Options{Logger: c.logger()})
 		if err != nil {
@@ -82,7 +82,7 @@ func (c *indexCommand) checkSearch(ctx context.Context, log *reader.Log) error {
 			return err
 		}
 	}
-	switch quoted := shellword.Quote(path); {
+	switch quoted := human.ShellQuote(path); {
 	case len(status.Wrong) > 0:
 		c.report("%s: the search index does not match the records; run 'jlq index --search --verify %s' to correct it", path, quoted)
 		return silent(exitIndex)

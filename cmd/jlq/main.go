@@ -28,7 +28,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ui"
 )
 
 func main() {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 func (a *app) manCmd() *cobra.Command {

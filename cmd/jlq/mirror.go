@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/mirror"
 )
 
@@ -110,7 +110,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		a.report("%s: %s copied", to, ui.Records(r.Records))
 	}
 	if r.Group != "" {
-		a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, shellword.Quote(from))
+		a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellQuote(from))
 	}
 	if err == nil && r.Records > 0 && remote.IsURL(to) && !remote.IsURL(from) {
 		// An error only loses the hint.

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"

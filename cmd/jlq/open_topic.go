@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"example.com/jlq/internal/help"
-	groups "example.com/jlq/internal/offsets"
+	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/remote"
+	groups "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
 
@@ -54,7 +54,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
 		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
 	}
-	p, err := a.newPrinter("", &f.format, format.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
+	p, err := a.newPrinter("", &f.format, recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
 	if err != nil {
 		return nil, nil, err
 	}

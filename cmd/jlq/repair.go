@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/shellword"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 
@@ -108,7 +108,7 @@ func (a *app) repairCmd() *cobra.Command {
 			c.how.Checkpoint = string(saved)
 			if isAuditLog(args[0]) {
 				c.report("%s is an audit log: repair does not check who signed it, and cannot make changed or lost records verify", args[0])
-				c.hint("run 'jlq verify " + shellword.Quote(args[0]) + " --public-key FILE.pub' to check them; keep a copy of damaged files as evidence")
+				c.hint("run 'jlq verify " + human.ShellQuote(args[0]) + " --public-key FILE.pub' to check them; keep a copy of damaged files as evidence")
 			}
 			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
 		},
@@ -168,7 +168,7 @@ func (c *repairCommand) show(r partition.RepairReport) (err error) {
 		if c.json {
 			err = c.out.WriteJSON(a)
 		} else {
-			err = c.out.WriteLine(format.AppendVisible(nil, []byte(a.String())), "\n")
+			err = c.out.WriteLine(recordfmt.AppendVisible(nil, []byte(a.String())), "\n")
 		}
 		if err != nil {
 			return err
@@ -192,7 +192,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	if c.how.Rewind {
 		flags = "--rewind " + flags
 		for _, file := range c.checkpoints {
-			flags += " --checkpoint " + shellword.Quote(file)
+			flags += " --checkpoint " + human.ShellQuote(file)
 		}
 	}
 	var cut int64 // bytes that the index does not list
@@ -204,10 +204,10 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			lost = max(lost-a.Lost, a.Lost) // other actions may have counted the same records
 			uncounted = true
 		}
-		uncounted = uncounted || strings.HasPrefix(a.Reason, check.LostEnd)
+		uncounted = uncounted || strings.HasPrefix(a.Reason, integrity.LostEnd)
 		// An editor's change can be undone only before the repair.
 		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
-			editorHint = check.EditorHint(path, a.Offset)
+			editorHint = integrity.EditorHint(path, a.Offset)
 		}
 	}
 	for _, text := range r.Shifts {
@@ -224,7 +224,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	}
 	c.hint(editorHint)
 	if n > 0 {
-		for _, hint := range check.UnsavedHints(path) {
+		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)
 		}
 	}

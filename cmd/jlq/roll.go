@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/help"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/service/ui"
 )
 
 // firstSteps is printed when jlq is run without arguments.

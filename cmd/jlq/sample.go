@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/sample"
+	"example.com/jlq/internal/record/sample"
 	"example.com/jlq/query"
 )
 

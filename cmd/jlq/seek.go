@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )

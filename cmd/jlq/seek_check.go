@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ui"
 )
 
 // checkOrder implements seek --check for one log.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // TestPlacedByPosition prints the same of a large file without an index, of which

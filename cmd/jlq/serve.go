@@ -18,7 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/jsonl"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/server"
 )
 

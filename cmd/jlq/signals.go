@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/units"
+	"example.com/jlq/internal/base/human"
 )
 
 const (
@@ -38,10 +38,10 @@ func (f *drainFlag) add(cmd *cobra.Command) {
 }
 
 func (f *drainFlag) Type() string   { return "DURATION" }
-func (f *drainFlag) String() string { return units.Age(time.Duration(*f)) }
+func (f *drainFlag) String() string { return human.Age(time.Duration(*f)) }
 
 func (f *drainFlag) Set(text string) error {
-	d, err := units.ParseAge(text)
+	d, err := human.ParseAge(text)
 	*f = drainFlag(d)
 	return err
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/profile"
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
 
@@ -46,7 +46,7 @@ func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
 		}
 	}
 	return c.queryLogs(logs, &c.selectFlags, q, false, func(s *source) error {
-		fields, stats, err := query.Aggregate(cmd.Context(), s.Source, q, func() *profile.Profile { return profile.New(profile.MaxPaths) })
+		fields, stats, err := query.Aggregate(cmd.Context(), s.Source, q, func() *fieldstats.Profile { return fieldstats.New(fieldstats.MaxPaths) })
 		if err == nil && filtered && stats.Matched == 0 {
 			err = silent(exitMissing)
 		} else if err != nil && exitCode(s.explain(err)) != exitInvalid {

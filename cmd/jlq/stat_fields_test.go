@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/render"
+	"example.com/jlq/internal/service/render"
 )
 
 // fieldsOracle counts, for each path of the files that it is given, the records

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/partition"
 )
 

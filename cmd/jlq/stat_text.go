@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/inspect"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 
@@ -127,8 +127,8 @@ func indexStateText(l *inspect.Log) string {
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; run 'jlq index " + l.Path + "' to update it"
 	case l.Index == "none" && l.Kind == inspect.KindFile:
 		return "none; run 'jlq index " + l.Path + "' to build it"
-	case l.Index == check.IndexForeign:
-		return "not used: " + cmp.Or(l.Diagnosis, "it is unreadable, or was built for another file") + "; " + check.RebuildAdvice(l.Path)
+	case l.Index == integrity.IndexForeign:
+		return "not used: " + cmp.Or(l.Diagnosis, "it is unreadable, or was built for another file") + "; " + integrity.RebuildAdvice(l.Path)
 	}
 	return l.Index
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // realTerminal is a shell on a real terminal, which tmux draws.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/ingest"
-	"example.com/jlq/internal/settings"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/partition"
 )
 

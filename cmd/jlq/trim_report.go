@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/inspect"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/foreign"
-	"example.com/jlq/internal/format"
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
 
@@ -142,14 +142,14 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 	if problems == 0 {
 		return nil
 	}
-	for _, hint := range check.UnsavedHints(path) {
+	for _, hint := range integrity.UnsavedHints(path) {
 		c.hint(hint)
 	}
 	if _, err := os.Stat(absent.Path); absent.Kind != "" && errors.Is(err, fs.ErrNotExist) {
 		c.hint(render.MissingSegmentHint(path, absent.Offset))
 	}
 	if edited.Kind != "" {
-		c.hint(check.EditorHint(path, edited.Offset))
+		c.hint(integrity.EditorHint(path, edited.Offset))
 	}
 	return silent(exitInvalid)
 }
@@ -175,7 +175,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 	} else {
 		where, length := "offset "+ui.Int(p.Offset), ""
 		if p.Records > 0 {
-			where = check.RecordRange(p.Offset, p.Records)
+			where = integrity.RecordRange(p.Offset, p.Records)
 		}
 		if p.Length > 0 {
 			length = ui.Count(p.Length, "byte") + " from "
@@ -191,7 +191,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 		if p.Note {
 			where = "note: " + where
 		}
-		line = format.AppendVisible(nil, []byte(p.Path+": "+where+p.Reason))
+		line = recordfmt.AppendVisible(nil, []byte(p.Path+": "+where+p.Reason))
 	}
 	if err := c.out.WriteLine(line, "\n"); err != nil || !c.out.Terminal {
 		return err
@@ -202,7 +202,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 
 // openReadOnly opens a log without lock, writing nothing.
 func (a *app) openReadOnly(path string, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
-	if err := check.Format(path, foreign.Verify); err != nil {
+	if err := integrity.Format(path, foreign.Verify); err != nil {
 		return nil, err
 	}
 	p, err := partition.OpenReader(path, &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/check"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/topic"
 )
 
@@ -196,5 +196,5 @@ func offsetsText(r audit.Range, empty string) string {
 	if r.Len() == 0 {
 		return empty
 	}
-	return check.RecordRange(r.From, r.Len())
+	return integrity.RecordRange(r.From, r.Len())
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/testplan"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestVerifyOnTerminal: problems appear at once with control characters escaped, and a

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/render"
-	"example.com/jlq/internal/ui"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"

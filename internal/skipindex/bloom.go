@@ -4,7 +4,7 @@ import (
 	"io"
 	"slices"
 
-	"example.com/jlq/internal/words"
+	"example.com/jlq/internal/record/words"
 )
 
 // A filter is a blocked Bloom filter: all bits of a word are in one bucket. Each bucket

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/jlq/internal/filter"
-	"example.com/jlq/internal/jsonl"
-	"example.com/jlq/internal/words"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/words"
 )
 
 const (

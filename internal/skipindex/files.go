@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 	"unicode"
 
-	"example.com/jlq/internal/segment"
+	"example.com/jlq/internal/storage/segment"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/words"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/words"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
-	"example.com/jlq/internal/words"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/words"
+	"example.com/jlq/internal/storage/segment"
 )
 
 func check(t testing.TB, path string) Status {

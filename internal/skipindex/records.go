@@ -8,9 +8,9 @@ import (
 	"math"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 

@@ -8,8 +8,8 @@ import (
 	"io"
 	"io/fs"
 
-	"example.com/jlq/internal/segment"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // opened is a sidecar together with the records that it describes.

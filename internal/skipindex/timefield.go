@@ -3,7 +3,7 @@ package skipindex
 import (
 	"cmp"
 
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
 

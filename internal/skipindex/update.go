@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/inorder"
-	"example.com/jlq/internal/vfs"
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
 

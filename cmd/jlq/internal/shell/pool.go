@@ -1,0 +1,179 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/base/idle"
+)
+
+// retryPause is the delay after a pass that made no progress, which happens while
+// a partition backs off after an error.
+const retryPause = 100 * time.Millisecond
+
+// signalSkew is how much later than a command this process may get the same signal.
+var signalSkew = time.Second
+
+// handledSkew is that time for a command that handles the signal and then fails. Such an
+// exit looks like any other failure, so this delays every dead letter.
+const handledSkew = 20 * time.Millisecond
+
+// Pool runs a command for each message of a group member. Exit status 0 acks the
+// message and any other nacks it. A command is terminated only if the member loses
+// its partition. A Pool is for one call of Consume.
+type Pool struct {
+	Runner   *Runner
+	Parallel int         // maximum number of concurrent commands, at least 1
+	Limit    int64       // records to finish; negative means no limit
+	Idle     *idle.Timer // optional; stopped while any command runs
+
+	// Stopping is optional. It is called if the context is done while commands run.
+	Stopping func(running int)
+
+	mu         sync.Mutex
+	exited     sync.Cond // signaled when a command exits
+	running    int
+	finished   int64 // acked or dead-lettered
+	dead       uint64
+	unfinished map[recordID]bool // running, or waiting for a retry
+	cannotRun  error             // the last ErrCannotRun
+}
+
+type recordID struct {
+	partition int
+	offset    uint64
+}
+
+// Consume processes the messages of m and returns the number of dead letters.
+// messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
+// the end of the messages, at Limit, when ctx is done, or at the first error. It
+// always waits for the running commands. A record costs no attempt if its command
+// fails with [ErrCannotRun], or while Consume is stopping.
+func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (dead uint64, err error) {
+	defer context.AfterFunc(ctx, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.Stopping != nil && p.running > 0 {
+			p.Stopping(p.running)
+		}
+	})()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	p.exited.L, p.unfinished = &p.mu, map[recordID]bool{}
+	for p.waitForSlot() {
+		before := p.finished
+		var commands sync.WaitGroup
+		for msg, err := range messages(ctx) {
+			if err != nil {
+				stop(err)
+				break
+			}
+			p.mu.Lock()
+			if p.running++; p.Idle != nil {
+				p.Idle.Stop()
+			}
+			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
+			p.mu.Unlock()
+			if p.Parallel == 1 {
+				p.process(ctx, stop, msg)
+			} else {
+				msg.Keep()
+				commands.Go(func() { p.process(ctx, stop, msg) })
+			}
+			// A message fetched before it can start would be withheld from other members.
+			if !p.waitForSlot() {
+				break
+			}
+		}
+		commands.Wait()
+
+		// A command that failed after the end was reached needs another pass,
+		// unless its partition has moved to another member.
+		held := m.Partitions()
+		maps.DeleteFunc(p.unfinished, func(id recordID, _ bool) bool { return !slices.Contains(held, id.partition) })
+		if ctx.Err() != nil || len(p.unfinished) == 0 {
+			break
+		}
+		if p.finished == before {
+			select {
+			case <-time.After(retryPause):
+			case <-ctx.Done():
+			}
+		}
+	}
+	// The timer can expire just before a command starts, which must not hide its failure.
+	if err = context.Cause(ctx); p.cannotRun != nil && errors.Is(err, idle.ErrTimeout) {
+		err = p.cannotRun
+	}
+	return p.dead, err
+}
+
+// process runs the command for msg and acks or nacks it.
+func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *group.Message) {
+	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
+	err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
+		fmt.Sprint("JLQ_PARTITION=", id.partition), fmt.Sprint("JLQ_OFFSET=", id.offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
+	if signaled := stoppedBySignal(err); signaled || err != nil && last {
+		// A service manager signals every process, in no fixed order.
+		skew := handledSkew
+		if signaled {
+			skew = signalSkew
+		}
+		select {
+		case <-ctx.Done():
+		case <-msg.Context().Done():
+		case <-time.After(skew):
+		}
+	}
+	dead := false
+	switch cause := context.Cause(ctx); {
+	case err == nil:
+		msg.Ack()
+	case msg.Context().Err() != nil: // another member has the record now
+		msg.Release()
+	case errors.Is(err, ErrCannotRun):
+		stop(err)
+		msg.Release()
+	case cause != nil && !errors.Is(cause, idle.ErrTimeout):
+		// Whatever stops the consumer, such as a signal or a closed stdout, may be why the command failed.
+		msg.Release()
+	default:
+		msg.Nack(err)
+		dead = last
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.running--; p.running == 0 && p.Idle != nil {
+		p.Idle.Start()
+	}
+	if errors.Is(err, ErrCannotRun) {
+		p.cannotRun = err
+	}
+	if dead {
+		p.dead++
+	}
+	if dead || err == nil {
+		p.finished++
+		delete(p.unfinished, id)
+	}
+	p.exited.Signal()
+}
+
+// waitForSlot blocks until another command may start. It returns false once Limit
+// records are finished.
+func (p *Pool) waitForSlot() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.running == p.Parallel || p.running > 0 && p.finished+int64(p.running) == p.Limit {
+		p.exited.Wait()
+	}
+	return p.finished != p.Limit
+}

@@ -1,0 +1,17 @@
+package human
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNearest(t *testing.T) {
+	names := []string{"orders", "billing", "os"}
+	require.Equal(t, "orders", Nearest("orderz", names))
+	require.Equal(t, "billing", Nearest("bilng", names))
+	require.Empty(t, Nearest("orders!!!!", names))
+	require.Empty(t, Nearest("x", names))
+	require.Empty(t, Nearest("", names))
+	require.Equal(t, "; did you mean os?", DidYouMean("os"))
+}

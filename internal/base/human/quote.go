@@ -1,0 +1,13 @@
+package human
+
+import "strings"
+
+// ShellQuote returns s as one word for a POSIX shell. It adds quotes only if they are
+// needed. It does not escape control characters.
+func ShellQuote(s string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
+	if s != "" && strings.Trim(s, safe) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

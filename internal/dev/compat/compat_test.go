@@ -1,0 +1,179 @@
+// Package compat checks that the working tree is compatible with earlier
+// releases. It has tests only.
+//
+//	go test ./internal/dev/compat -releases           the latest release
+//	go test ./internal/dev/compat -releases -earlier  all releases
+//
+// Each file in the releases directory is named after the commit or tag of one
+// release and lists the intended differences from it. The release is built from
+// the git history, and skipped if the checkout does not contain it.
+//
+// For a quick check, compare only the output with an existing binary, optionally
+// on some fixtures and commands. This reports intended differences too.
+//
+//	go test ./internal/dev/compat -run Binary/output/topic -binary /path/to/jlq -commands '^grep'
+package compat
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	releases = flag.Bool("releases", false, "build the latest release and compare the working tree with it")
+	earlier  = flag.Bool("earlier", false, "with -releases, also compare with the releases before the latest")
+	baseline = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
+	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
+)
+
+const (
+	root   = "../../.."
+	latest = "9e84d87" // the newest release
+)
+
+// difference is one incompatibility. Release files refer to it by name.
+type difference struct{ name, detail string }
+
+func TestReleases(t *testing.T) {
+	if !*releases {
+		t.Skip("needs the -releases flag; .ci/run compat sets it")
+	}
+	files, err := filepath.Glob("releases/*.txt")
+	require.NoError(t, err)
+	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
+	if !*earlier {
+		files = []string{filepath.Join("releases", latest+".txt")}
+	}
+	current, api := build(t, root), exportAPI(t, root)
+	for _, file := range files {
+		release := strings.TrimSuffix(filepath.Base(file), ".txt")
+		t.Run(release, func(t *testing.T) {
+			tree := extract(t, release)
+			old := build(t, tree)
+
+			// Each release passed the full comparison with its predecessor, so only
+			// the latest needs it. The others still have files and flags of their own.
+			found, selected := compareFlags(t, old, current), commands(basicOptions)
+			if release == latest {
+				found, selected = append(found, compareAPI(t, tree, api)...), fullComparison
+			}
+			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
+			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
+			found = append(found, output...)
+			own, included := intended(t, release)
+			for _, problem := range unexplained(found, own, included) {
+				t.Error(problem)
+			}
+			if t.Failed() {
+				t.Logf("restore the earlier behaviour, or list an intended correction in internal/dev/compat/%s", file)
+			}
+		})
+	}
+}
+
+func TestBinary(t *testing.T) {
+	if *baseline == "" {
+		t.Skip("needs the -binary flag")
+	}
+	pattern, err := regexp.Compile(*only)
+	require.NoError(t, err)
+	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
+	require.NotEmpty(t, selected)
+	found, _ := compareOutput(t, *baseline, build(t, root), selected, true)
+	for _, d := range found {
+		t.Errorf("%s\n%s", d.name, d.detail)
+	}
+}
+
+// intended returns the text of a release file, and that of the files it includes.
+func intended(t *testing.T, release string) (own, included string) {
+	text, err := os.ReadFile(filepath.Join("releases", release+".txt"))
+	require.NoError(t, err)
+	own = regexp.MustCompile(`(?m)^include \S+`).ReplaceAllStringFunc(string(text), func(line string) string {
+		direct, indirect := intended(t, strings.Fields(line)[1])
+		included += direct + "\n" + indirect
+		return ""
+	})
+	return own, included
+}
+
+// extract returns a directory with the source of a release.
+func extract(t *testing.T, release string) string {
+	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
+		t.Skipf("release %s is not in the git history of this checkout (%v); use a full clone", release, err)
+	}
+	tree, archive := t.TempDir(), filepath.Join(t.TempDir(), "release.tar")
+	tool(t, root, "git", "archive", "-o", archive, release)
+	tool(t, tree, "tar", "-xf", archive)
+	return tree
+}
+
+// build compiles the command in tree and returns the path of the binary.
+func build(t *testing.T, tree string) string {
+	binary := filepath.Join(t.TempDir(), "jlq")
+	tool(t, tree, "go", "build", "-buildvcs=false", "-o", binary, "./cmd/jlq")
+	return binary
+}
+
+// tool runs a program that must succeed and returns its stdout.
+func tool(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s\n%s", cmd, &stderr)
+	return string(out)
+}
+
+// unexplained describes the differences that the text of a release file does not
+// list. It also reports the file's own entries that match nothing, because they
+// would hide a later regression.
+func unexplained(found []difference, own, included string) (problems []string) {
+	listed := make([]bool, len(found))
+	for line := range strings.Lines(own + "\n" + included) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		pattern, reason, _ := strings.Cut(line, " => ")
+		re, err := regexp.Compile("^(?:" + pattern + ")$")
+		if err != nil || reason == "" {
+			problems = append(problems, "entry is not REGEXP => REASON: "+line)
+			continue
+		}
+		used := false
+		for i, d := range found {
+			if re.MatchString(d.name) {
+				listed[i], used = true, true
+			}
+		}
+		if !used && strings.Contains(own, line) {
+			problems = append(problems, "entry matches no difference: "+line)
+		}
+	}
+	for i, d := range found {
+		if !listed[i] {
+			problems = append(problems, fmt.Sprintf("%s\n%s", d.name, d.detail))
+		}
+	}
+	return problems
+}
+
+func TestOnlyListedDifferencesPass(t *testing.T) {
+	found := []difference{{"file: cat", "a"}, {"file: cat -r", "b"}}
+	require.Empty(t, unexplained(found, "# comment\n\nfile: cat.* => was wrong\n", ""))
+	require.Empty(t, unexplained(found, "", "file: cat.* => was wrong\nx => y"))
+	require.Equal(t, []string{"file: cat -r\nb"}, unexplained(found, "file: cat => was wrong", ""))
+	require.Equal(t, []string{"entry matches no difference: x => y"}, unexplained(nil, "x => y", ""))
+	require.Len(t, unexplained(found, ".*", ""), 3, "an entry without a reason allows nothing")
+}

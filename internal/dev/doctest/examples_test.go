@@ -1,0 +1,118 @@
+package doctest
+
+import (
+	"bufio"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+var update = flag.Bool("update", false, "rewrite the output of console examples and redraw the picture")
+
+// generated lists the pages that a program writes. Their generators test them.
+var generated = []string{"docs/commands.md", "bench/RESULTS.md"}
+
+func TestExamples(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
+		t.Skip("the examples need bash on Unix")
+	}
+	bin := t.TempDir()
+	run(t, root, "go", "build", "-ldflags=-s -w", "-o", bin, "./cmd/jlq")
+	if *update {
+		run(t, root, "go", "run", "./internal/dev/tools/picture")
+	}
+	for _, name := range pages(t) {
+		if slices.Contains(generated, name) {
+			continue
+		}
+		t.Run(filepath.Base(name), func(t *testing.T) {
+			t.Parallel()
+			sh := newShell(t, bin)
+			if name == serverPage {
+				sh.env = append(sh.env, startServer(t, bin, sh.dir)...)
+			}
+			runPage(t, name, sh)
+		})
+	}
+}
+
+// serverPage has examples that need a server. Its Python block is saved as client.py.
+const serverPage = "docs/server.md"
+
+// startServer serves dir until the test ends. It returns the variables URL and TOKEN.
+func startServer(t *testing.T, bin, dir string) []string {
+	cmd := exec.Command(filepath.Join(bin, "jlq"), "serve", "--write", "--listen", "127.0.0.1:0", dir)
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { require.NoError(t, errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())) })
+	link, err := bufio.NewReader(out).ReadString('\n')
+	require.NoError(t, err)
+	url, token, _ := strings.Cut(strings.TrimSpace(link), "/#token=")
+	return []string{"URL=" + url, "TOKEN=" + token, "no_proxy=127.0.0.1"}
+}
+
+// runPage runs the blocks of a page in order, so each sees the files that the
+// previous ones left.
+func runPage(t *testing.T, name string, sh shell) {
+	page := read(t, name)
+	updated, copied := "", 0
+	for _, b := range blocks(page) {
+		t.Run(fmt.Sprint("line ", strings.Count(page[:b.start], "\n")), func(t *testing.T) {
+			switch b.language {
+			case "console":
+				b.text = sh.runBlock(t, b.text)
+			case "go":
+				runProgram(t, b.text, sh.dir)
+			case "yaml":
+				require.YAMLEq(t, b.text, b.text, "the block must parse")
+			case "json":
+				require.JSONEq(t, b.text, b.text, "the block must parse")
+			case "python":
+				if name == serverPage { // TestPythonReader runs the other one
+					require.NoError(t, os.WriteFile(filepath.Join(sh.dir, "client.py"), []byte(b.text), 0o600))
+				}
+			case "sh", "text":
+				// .ci/run executes the README's sh blocks.
+			default:
+				t.Errorf("unknown language %q; use text for a block that is not run", b.language)
+			}
+		})
+		updated += page[copied:b.start] + b.text
+		copied = b.end
+	}
+	if *update {
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(updated+page[copied:]), 0o644))
+	}
+}
+
+var outputComment = regexp.MustCompile("(?m)^// Output: (.*)$")
+
+// runProgram builds a Go program, runs it in dir and checks its output comment.
+func runProgram(t *testing.T, source, dir string) {
+	want := outputComment.FindStringSubmatch(source)
+	require.NotNil(t, want, "the program needs an // Output: comment")
+	module := root
+	if strings.Contains(source, "github.com/tidwall/wal") {
+		if !testplan.Full() {
+			t.Skip("only the full test plan downloads the dependencies of bench/peers")
+		}
+		module = filepath.Join(root, "bench", "peers")
+	}
+	program := filepath.Join(t.TempDir(), "main")
+	require.NoError(t, os.WriteFile(program+".go", []byte(source), 0o600))
+	run(t, module, "go", "build", "-ldflags=-s -w", "-o", program, program+".go")
+	require.Equal(t, want[1], strings.TrimSpace(run(t, dir, program)))
+}

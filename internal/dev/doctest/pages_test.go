@@ -1,0 +1,69 @@
+// Package doctest checks the documentation against the product. It runs the
+// examples, follows the links and looks up the tests that the pages name.
+//
+// To refresh the output of the console examples and the README's picture:
+//
+//	go test ./internal/dev/doctest -update
+package doctest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// root is the directory of the module. Page names are relative to it.
+const root = "../../.."
+
+// pages returns the name of every page, with the README first.
+func pages(t *testing.T) []string {
+	docs, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	require.NoError(t, err)
+	require.NotEmpty(t, docs)
+	names := []string{"README.md", "CONTRIBUTING.md", "bench/README.md", "bench/RESULTS.md"}
+	for _, doc := range docs {
+		names = append(names, "docs/"+filepath.Base(doc))
+	}
+	return names
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(root, name))
+	require.NoError(t, err)
+	return string(data)
+}
+
+var fence = regexp.MustCompile("(?ms)^```([a-z]*)\n(.*?)^```$")
+
+// block is a fenced code block.
+type block struct {
+	language, text string
+	start, end     int // byte range of text in the page
+}
+
+func blocks(page string) (all []block) {
+	for _, m := range fence.FindAllStringSubmatchIndex(page, -1) {
+		all = append(all, block{page[m[2]:m[3]], page[m[4]:m[5]], m[4], m[5]})
+	}
+	return all
+}
+
+// run runs a command that must succeed and returns its output.
+func run(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(name, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%v: %s", cmd, out)
+	return string(out)
+}
+
+func TestReadmeIsShort(t *testing.T) {
+	require.LessOrEqual(t, strings.Count(read(t, "README.md"), "\n"), 150, "move details to a page under docs/")
+}

@@ -1,0 +1,30 @@
+// Package faulttest runs the real program on a real kernel under injected
+// faults. One oracle checks the result: acknowledged ⊆ stored ⊆ sent, in order,
+// without gaps, and the log still accepts appends. It contains only tests.
+//
+//	oracle_test.go         the oracle; control_*test.go check that it detects violations
+//	oracle_audit_test.go   its checks of signatures, adoptions and proofs
+//	harness_test.go        builds jlq, feeds it records and collects acknowledgements
+//	crash_states_test.go   the file states that crashes leave
+//	trace_*                fails or kills a process at its n-th system call (ptrace)
+//	matrix_*, workload_*   runs many such cases in parallel
+//	sys_*                  system call errors, limits, full and read-only disks, special files
+//	kill_*, group_*        kills or stops writers and consumers at random times
+//	model_*                random sequences of all operations, compared with a model
+//
+// # Why not strace
+//
+// strace counts the occurrences for when=N per thread, and the Go runtime moves
+// goroutines between threads, so strace cannot address the n-th write to a file.
+// This tracer counts per file across threads. TestCallsKnown uses strace to
+// check that the tracer knows every system call that jlq makes on a log.
+//
+// # Running
+//
+// A test that needs root or a missing tool is skipped; with CI=true it fails.
+// Package testplan selects the sample and the seed. The system call matrix has
+// about 31,000 cases, so even TESTPLAN_FULL=1 takes a sample of about 2,000.
+// To run every case and longer kill loops, as .ci/run full does:
+//
+//	TESTPLAN_FULL=1 JLQ_FAULTS=all go test -timeout 0 ./internal/dev/faulttest/...
+package faulttest

@@ -1,0 +1,102 @@
+package integrity
+
+import (
+	"fmt"
+
+	"example.com/jlq/internal/storage/segment"
+)
+
+// nextWriter is the subject of advice about what crash recovery will do.
+const nextWriter = "the next writer to open the log "
+
+// recovery predicts how crash recovery will treat the active segment.
+type recovery struct {
+	durable *int64 // it may quarantine bytes from here on; nil until needed
+	cuts    bool   // there is an invalid line after durable
+	keeps   uint64 // unindexed lines before that line
+	refuses bool   // there is an invalid line before durable
+}
+
+func (l *Log) repairAdvice() string {
+	return "run 'jlq repair " + l.Place.Path + "' to preview a repair"
+}
+
+// RebuildAdvice says how to replace the index of the edited plain file at path.
+func RebuildAdvice(path string) string {
+	return "run 'jlq index " + path + "' to rebuild the index; offsets shift after any inserted or deleted line"
+}
+
+// indexAdvice says how to fix an index whose end is wrong. recovery is what the next
+// writer does about it, if anything. Other mismatches need repairAdvice, because
+// 'jlq index' checks only a sample of the entries.
+func (c *classifier) indexAdvice(recovery string) string {
+	switch {
+	case c.Place.Bare:
+		return "run 'jlq index " + c.Place.Path + "' to update the index"
+	case c.active && recovery != "":
+		return nextWriter + recovery
+	}
+	return c.repairAdvice()
+}
+
+func (c *classifier) unindexedAdvice() string {
+	switch {
+	case c.recovery.refuses:
+		return c.repairAdvice()
+	case c.recovery.cuts:
+		return c.indexAdvice(fmt.Sprintf("indexes %d of them", c.recovery.keeps))
+	}
+	return c.indexAdvice("updates the index")
+}
+
+// lineAdvice returns the advice for the invalid line at start. Most get none, because
+// there can be millions of them.
+func (c *classifier) lineAdvice(start int64) string {
+	switch r := &c.recovery; {
+	case r.cuts || c.meta == nil:
+	case c.recoverable(start):
+		r.cuts, r.keeps = true, max(c.unindexed.Records, 1)-1
+		return c.whyHarmless() + "; " + nextWriter + "quarantines it and all later lines"
+	default:
+		r.refuses = true
+	}
+	return ""
+}
+
+// tailAdvice returns the advice for bytes after the last newline of a partition's segment.
+func (c *classifier) tailAdvice() string {
+	switch a := &c.align; {
+	case a.remaining() > 0 && a.entry(a.next) != 0:
+		return "an indexed record is truncated; " + c.repairAdvice()
+	case c.recoverable(c.pos):
+		return "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
+	}
+	return "the record is truncated; " + c.repairAdvice()
+}
+
+// recoverable reports whether the bytes from start on were never guaranteed to survive
+// a power loss, so that recovery may quarantine them.
+func (c *classifier) recoverable(start int64) bool {
+	if !c.active || c.meta == nil {
+		return c.active
+	}
+	if c.recovery.durable == nil {
+		durable, err := segment.Promised(c.h, c.size, c.h.IdxInfo.Size, c.meta)
+		c.fail(readError(c.h.Records, err))
+		c.recovery.durable = &durable
+	}
+	return start >= *c.recovery.durable
+}
+
+// whyHarmless says why losing recoverable bytes breaks no guarantee.
+func (c *classifier) whyHarmless() string {
+	switch {
+	case c.meta == nil:
+		return "no durability guarantee covers it"
+	case !c.syncsAlways():
+		return "it was never synced, so sync mode " + c.meta.Sync + " does not guarantee it"
+	case c.h.IdxInfo.Size == 0:
+		return "without the index it is unknown whether it was acknowledged"
+	}
+	return "it was never acknowledged"
+}

@@ -1,0 +1,185 @@
+package integrity
+
+// confirmations is the number of consecutive matches that confirms a hypothesis.
+const confirmations = 16
+
+// aligner compares the line ends of a segment with its index entries, in order. At
+// a mismatch it forms a hypothesis for each way in which one edit can cause it, and
+// follows them all until one is confirmed. One edit is therefore one mismatch,
+// however many lines it moved.
+//
+// Line ends are numbered like entries: 0 is the start of the file, and n+1 is the
+// end of line n.
+type aligner struct {
+	newCursor func() entryFunc
+	entry     entryFunc
+	count     uint64 // entries in the index
+	size      int64  // of the records file
+
+	next  uint64 // the entry that should match the next line end
+	shift int64  // how far edits have moved the current lines
+
+	open       *mismatch // not explained yet
+	hypotheses []hypothesis
+	abandoned  bool // nothing explains the entries, so they are no longer compared
+}
+
+// entryFunc returns an index entry. Its creator keeps track of read errors.
+type entryFunc func(i uint64) uint64
+
+// point pairs the line [start, end) with an entry.
+type point struct {
+	line, entry uint64
+	start, end  int64
+}
+
+// mismatch is a range in which line ends and entries disagree.
+type mismatch struct {
+	point        // the first line end that does not match
+	value uint64 // of its entry
+	zeros bool   // all wrong entries are zero
+
+	explained bool  // they agree again, and the following fields are set
+	to        point // the first line end that matches again
+	lines     int64 // lines added in between; negative if removed
+	bytes     int64 // bytes added in between
+
+	unindexed      uint64 // lines after the last entry that were consumed meanwhile
+	unindexedStart int64
+}
+
+// hypothesis assumes that, from some line on, line ends equal entries plus shift.
+type hypothesis struct {
+	entry   entryFunc
+	next    uint64
+	shift   int64
+	inPlace bool // pairs lines and entries one to one, instead of searching
+	nonzero bool // inPlace, and a wrong entry was not zero
+
+	run  uint64 // consecutive matches up to the current line
+	from point  // the first of them
+
+	unindexed      uint64
+	unindexedStart int64
+}
+
+// remaining returns the number of entries that are still to be matched.
+func (a *aligner) remaining() uint64 {
+	if a.open != nil || a.abandoned {
+		return 0
+	}
+	return a.count - a.next
+}
+
+// line consumes line end n, that of the line [start, end). It returns a mismatch once
+// that is explained or cannot be, and reports whether the index ends before the line.
+func (a *aligner) line(n uint64, start, end int64) (m *mismatch, unindexed bool) {
+	switch {
+	case a.abandoned:
+		return nil, false
+	case a.open != nil:
+		if n == a.open.line+1 {
+			a.assume(end-int64(a.open.value), false) // a line was inserted
+		}
+	case a.next == a.count:
+		return nil, true
+	case a.entry(a.next) == uint64(end-a.shift):
+		a.next++
+		return nil, false
+	default:
+		a.open = &mismatch{point: point{n, a.next, start, end}, value: a.entry(a.next)}
+		// If several hypotheses hold, the first one wins.
+		a.hypotheses = a.hypotheses[:0]
+		a.assume(a.shift, true)                           // only entries are wrong
+		a.assume(a.size-int64(a.entry(a.count-1)), false) // no later edit changed the size
+		a.assume(a.shift, false)                          // lines were split or joined
+		a.assume(end-int64(a.open.value), false)          // a line changed its length
+		if a.next+1 < a.count {
+			a.assume(end-int64(a.entry(a.next+1)), false) // a line was deleted
+		}
+	}
+	exhausted, confirmed := true, false
+	for i := range a.hypotheses {
+		h := &a.hypotheses[i]
+		a.test(h, n, start, end)
+		exhausted = exhausted && h.unindexed > 0
+		confirmed = confirmed || h.run >= confirmations
+	}
+	switch {
+	case exhausted:
+		return a.finish(), false
+	case confirmed:
+		// The right hypothesis may have started a line or two later than one that
+		// matches by chance, as many do if all lines have the same length.
+		return a.accept(func(h *hypothesis) bool { return h.run >= confirmations/2 }), false
+	}
+	return nil, false
+}
+
+func (a *aligner) assume(shift int64, inPlace bool) {
+	a.hypotheses = append(a.hypotheses, hypothesis{entry: a.newCursor(), next: a.next, shift: shift, inPlace: inPlace})
+}
+
+// test compares line end n with what h predicts.
+func (a *aligner) test(h *hypothesis, n uint64, start, end int64) {
+	var value uint64
+	for ; h.next < a.count; h.next++ {
+		value = h.entry(h.next)
+		if at := int64(value) + h.shift; h.inPlace || value < 1<<62 && end <= at && at <= a.size {
+			break
+		}
+		h.run = 0 // this entry matches no line
+	}
+	switch {
+	case h.next == a.count:
+		if h.unindexed++; h.unindexed == 1 {
+			h.unindexedStart = start
+		}
+	case value == uint64(end-h.shift):
+		if h.run++; h.run == 1 {
+			h.from = point{n, h.next, start, end}
+		}
+		h.next++
+	case h.inPlace:
+		h.run, h.nonzero = 0, h.nonzero || value != 0
+		h.next++
+	default:
+		h.run = 0
+	}
+}
+
+// finish decides an open mismatch when there are no more lines or entries.
+func (a *aligner) finish() *mismatch {
+	m := a.open
+	if m == nil {
+		return nil
+	}
+	// A hypothesis always matches the line end that it was derived from. One match
+	// counts only at the end of both files, if the size is unchanged or the last
+	// line directly follows a deletion.
+	usesAllEntries := func(h *hypothesis) bool {
+		return h.next == a.count && (h.run > 1 || h.run == 1 && h.unindexed == 0 &&
+			(h.shift == a.shift || h.from.line == m.line && h.from.entry == m.entry+1 && m.value == uint64(m.start-h.shift)))
+	}
+	if a.accept(usesAllEntries) == nil && a.accept(func(h *hypothesis) bool { return h.run > 1 }) == nil {
+		m.zeros = !a.hypotheses[0].nonzero
+		a.open, a.abandoned = nil, true
+	}
+	return m
+}
+
+// accept explains the open mismatch with the first hypothesis that holds, if any.
+func (a *aligner) accept(holds func(*hypothesis) bool) *mismatch {
+	for i := range a.hypotheses {
+		h, m := &a.hypotheses[i], a.open
+		if !holds(h) {
+			continue
+		}
+		m.explained, m.to, m.zeros = true, h.from, h.inPlace && !h.nonzero
+		m.lines, m.bytes = int64(m.to.line-m.to.entry)-int64(m.line-m.entry), h.shift-a.shift
+		m.unindexed, m.unindexedStart = h.unindexed, h.unindexedStart
+		a.open, a.next, a.shift = nil, h.next, h.shift
+		return m
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package integrity
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// joinBytes is the distance within which damaged ranges share a quarantine file. That
+// costs less than a file and two syncs for each.
+const joinBytes = 4 << 10
+
+// apply executes a plan. After a crash or an error at any step, the repair can be
+// planned and applied again:
+//
+//	interrupted step                what the next repair finds
+//	quarantine the damage           unchanged records; identical copies are reused
+//	newline, fill, truncate, sync   filled lines are known gaps; the rest is still damaged
+//	rewrite unsynced bytes, sync    the same bytes
+//	replace the index               the old index, which is rebuilt
+//	replace the checksums           the old checksums, which still report the change
+//
+// The caller updates partition.json after all segments are repaired.
+func (r *repairer) apply(p *plan) (err error) {
+	if p.path != p.Records {
+		return r.applyCompressed(p)
+	}
+	rec, err := r.FS.Open(p.Records, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, rec.Close()) }()
+	src := segment.Stepped(rec, r.step)
+	if err := p.unchanged(rec, p.info.Size); err != nil {
+		return err
+	}
+	if p.changesRecords() {
+		if err := r.quarantine(p, src); err != nil {
+			return err
+		}
+		if err := r.writeRecords(p, rec); err != nil {
+			return err
+		}
+	}
+	if p.rewriteFrom >= 0 {
+		if err := segment.RewriteUnsynced(r.FS, rec, src, p.rewriteFrom, p.end, r.limit()); err != nil {
+			return err
+		}
+	}
+	return r.writeSidecars(p, rec)
+}
+
+// writeSidecars replaces the index and the checksums, as far as the plan requires.
+func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
+	src := segment.Stepped(rec, r.step)
+	if p.indexReason != "" {
+		if err := r.writeIndex(p, rec, src); err != nil {
+			return err
+		}
+	}
+	if !p.newChecksums || p.awaitsRoot {
+		return nil
+	}
+	// An editor may not have synced its change, and checksums describe only durable bytes.
+	if plain, ok := rec.(vfs.File); ok {
+		if err := plain.Sync(); err != nil {
+			return err
+		}
+	}
+	blocks, err := segment.ComputeChecksums(src, p.end, r.limit())
+	if err != nil {
+		return err
+	}
+	if err := p.unchanged(rec, p.end); err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(vfs.Like(r.FS, p.path), p.Checksums(), blocks.Encode(), r.Perm)
+}
+
+// unchanged fails if another program has replaced or resized the file. Its bytes were
+// not checked, so this precedes every step that could truncate or overwrite them.
+func (p *plan) unchanged(f segment.Blob, size int64) error {
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return err
+	case !info.Same(p.info):
+		return &fs.PathError{Op: "repair", Path: p.path, Err: segment.ErrReplaced}
+	case info.Size != size:
+		return &fs.PathError{Op: "repair", Path: p.path, Err: segment.ErrForeignWrite}
+	}
+	return nil
+}
+
+// quarantineGroups returns the damaged ranges, grouped by quarantine file.
+func (p *plan) quarantineGroups() (groups [][]*damage) {
+	end := int64(0)
+	add := func(d *damage) {
+		if len(groups) == 0 || d.start-end > joinBytes {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1], end = append(groups[len(groups)-1], d), d.filledEnd()
+	}
+	for i := range p.damages {
+		add(&p.damages[i])
+	}
+	if p.tail != nil {
+		add(p.tail)
+	}
+	return groups
+}
+
+// quarantine makes a durable copy of every damaged range. Bytes past the end of the file
+// are saved as NUL, so that the blank lines written there are recognized as gaps.
+func (r *repairer) quarantine(p *plan, src io.ReaderAt) error {
+	for _, group := range p.quarantineGroups() {
+		name, err := segment.Quarantine(r.FS, p.Pair, zeroExtended{src, p.info.Size}, group[0].start, group[len(group)-1].filledEnd(), r.Perm)
+		if err != nil {
+			return err
+		}
+		for _, d := range group {
+			d.saved = name
+		}
+	}
+	return nil
+}
+
+// zeroExtended reads the first size bytes of r, followed by endless NUL bytes.
+type zeroExtended struct {
+	r    io.ReaderAt
+	size int64
+}
+
+// ReadAt implements [io.ReaderAt].
+func (z zeroExtended) ReadAt(p []byte, off int64) (int, error) {
+	want := int(min(max(z.size-off, 0), int64(len(p))))
+	clear(p[want:])
+	if want > 0 {
+		if n, err := z.r.ReadAt(p[:want], off); n < want {
+			return n, err
+		}
+	}
+	return len(p), nil
+}
+
+// writeRecords changes and syncs the records file.
+func (r *repairer) writeRecords(p *plan, rec vfs.File) error {
+	h, err := r.Open(p.Pair) // the old index determines the slots
+	if err != nil {
+		return err
+	}
+	defer h.Close() // it was only read
+	filler, size := r.newPlanner(p, &segment.Handle{Pair: p.Pair, Rec: rec, Idx: h.Idx}), p.info.Size
+	if h.Idx == nil && slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence == byEntries }) {
+		return &fs.PathError{Op: "repair", Path: p.Index, Err: fs.ErrNotExist}
+	}
+	if p.newline {
+		if err := p.unchanged(rec, size); err != nil {
+			return err
+		}
+		if _, err := rec.WriteAt([]byte{'\n'}, size); err != nil {
+			return err
+		}
+		size++
+	}
+	for _, d := range p.damages {
+		if err := p.unchanged(rec, size); err != nil {
+			return err
+		}
+		if err := filler.fill(rec, d); err != nil {
+			return err
+		}
+		size = max(size, d.filledEnd())
+	}
+	if p.tail != nil {
+		if err := p.unchanged(rec, size); err != nil {
+			return err
+		}
+		if err := rec.Truncate(p.end); err != nil {
+			return err
+		}
+	}
+	if err := p.unchanged(rec, p.end); err != nil {
+		return err
+	}
+	return rec.Sync()
+}
+
+var spaces = bytes.Repeat([]byte{' '}, 1<<10)
+
+// fill overwrites a damaged range. A surviving record gets its newline back. A lost one
+// becomes a blank line, which is not JSON and so cannot be mistaken for a record.
+func (p *planner) fill(rec vfs.File, d damage) error {
+	w := bufio.NewWriterSize(io.NewOffsetWriter(rec, d.start), int(min(d.filledEnd()-d.start, blockBytes)))
+	for s := range p.slots(d) {
+		w.Write(s.record) // w keeps the first error, and WriteByte returns it
+		for left := s.end - s.start - 1 - int64(len(s.record)); left > 0; left -= int64(len(spaces)) {
+			w.Write(spaces[:min(left, int64(len(spaces)))])
+		}
+		if err := w.WriteByte('\n'); err != nil {
+			return err
+		}
+	}
+	if p.err != nil {
+		return p.err
+	}
+	return w.Flush()
+}
+
+// writeIndex builds the index in a new file, because readers in other processes may
+// have cached entries of the old one.
+func (r *repairer) writeIndex(p *plan, rec segment.Blob, src io.ReaderAt) error {
+	if err := p.unchanged(rec, p.end); err != nil {
+		return err
+	}
+	return vfs.Replace(vfs.Like(r.FS, p.path), p.Index, r.Perm, func(w io.Writer) error {
+		b := index.NewBuilder(w, 0, true)
+		if _, err := io.CopyBuffer(b, io.NewSectionReader(src, 0, p.end), make([]byte, min(p.end+1, blockBytes))); err != nil {
+			return err
+		}
+		return b.Flush()
+	})
+}

@@ -1,0 +1,85 @@
+// Package integrity finds, classifies and repairs damage in a log.
+//
+// One classifier reads a segment. It validates the lines in parallel, aligns their
+// ends with the index entries, and compares the checksums. It reports one finding
+// for each cause, however many records that cause affects. It has three callers,
+// which therefore give the same diagnosis:
+//
+//	Log.Verify   reports every finding, with advice
+//	Log.Repair   turns the findings into a plan, and applies it
+//	Summarize    compares file sizes, and classifies only a segment where they disagree
+//
+// Memory use does not depend on the size of the log. Only Repair writes; see
+// repairer.apply for its behaviour in a crash.
+package integrity
+
+import (
+	"fmt"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Log is a log to check, and the settings for checking it.
+type Log struct {
+	segment.Store
+
+	MaxLine  int                     // longest line to validate, unless partition.json allows more
+	Strict   bool                    // whether Verify requires JSON if there is no partition.json
+	Perm     fs.FileMode             // mode of new files; 0 copies the mode of the records
+	Progress func(done, total int64) // receives byte counts; may be nil
+	Warn     func(message string)    // receives what is neither a problem nor an action
+
+	// Grace is how long Verify waits for a running writer to finish an append
+	// before it reports the incomplete append as damage.
+	Grace time.Duration
+
+	Observer *Observer // for Verify only; may be nil
+
+	// Repaired repairs the files that depend on the records, which end before offset next.
+	// applied is false if the records are as they were, and it must then change nothing.
+	// It may be nil.
+	Repaired func(next uint64, applied bool) error
+
+	block int64 // bytes per scan task; 0 means blockBytes
+}
+
+// Problem is documented as partition.Problem, to which it converts.
+type Problem struct {
+	Kind             string
+	Path             string
+	Offset, Records  uint64
+	Position, Length int64
+	Reason           string
+	Note             bool
+	Saved            string
+}
+
+// Values of Problem.Kind, documented in package partition.
+const (
+	kindRecord   = "record"
+	kindNUL      = "nul"
+	kindTail     = "tail"
+	kindGap      = "gap"
+	kindEntry    = "entry"
+	kindSplit    = "split"
+	kindShift    = "shift"
+	kindBehind   = "behind"
+	kindAhead    = "ahead"
+	kindIndex    = "index"
+	kindSegment  = "segment"
+	kindMeta     = "meta"
+	kindBOM      = "bom"
+	kindChecksum = "checksum"
+)
+
+// RecordRange formats n > 0 records that start at offset: "records 3 to 5".
+func RecordRange(offset, n uint64) string {
+	if n == 1 {
+		return fmt.Sprintf("record %d", offset)
+	}
+	return fmt.Sprintf("records %d to %d", offset, offset+n-1)
+}
+
+func bytesText(n int64) string { return segment.Plural(uint64(n), "byte") }

@@ -1,0 +1,304 @@
+package integrity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"sync"
+	"time"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// maxPending bounds the findings that wait for an earlier mismatch to be explained.
+const maxPending = 1024
+
+// finding is a Problem whose Reason is only the diagnosis.
+type finding struct {
+	Problem
+	advice string
+	line   uint64 // number of the line end, for a problem within a line
+
+	// These describe a disagreement between the index and the lines.
+	index     bool
+	renumbers bool   // later lines may no longer have their original numbers
+	earlier   uint64 // how many records before Offset the cause may be
+	deleted   uint64 // how many lines an edit deleted
+	exact     bool   // the edit deleted only the line at Offset
+}
+
+// classifier finds the problems of one segment.
+type classifier struct {
+	*layout
+	ctx     context.Context
+	h       *segment.Handle
+	active  bool // this is the last segment
+	locked  bool // the caller holds the writer's lock
+	anyLine bool // every line without a NUL byte is a record
+
+	onFinding  func(finding) error
+	onLine     func(start, end int64, bad *flaggedLine) // optional; bad is nil for a record or gap
+	onProgress func(position int64)                     // optional
+
+	// The workers read these and the fields above.
+	size, block int64
+	limit       int
+	known       byteRange // lines that need no parsing; see Observer.Segment
+	quarantined func() (segment.Asides, error)
+
+	_ [64]byte // keeps what changes with every line out of the workers' cache lines
+
+	// err is the first error. It suppresses all later findings, so that a failed
+	// read is never reported as damage.
+	err error
+
+	indexed   uint64            // records in the index
+	watermark int64             // durable position, or 0
+	sums      *checksum.Checker // nil for a plain file
+	align     aligner
+	lines     uint64    // complete lines so far
+	pos       int64     // start of the next line
+	extra     int64     // lines gained by splits: offsets follow the entries while positions agree
+	pending   []finding // waiting for align.open
+	unindexed Problem   // complete lines after the last entry
+	recovery  recovery
+
+	hiddenEdit bool // only the checksums show that lines were inserted or deleted
+}
+
+// newClassifier returns a classifier for h. The caller sets the callbacks.
+func (ly *layout) newClassifier(ctx context.Context, h *segment.Handle, active bool) *classifier {
+	c := &classifier{layout: ly, ctx: ctx, h: h, active: active, block: cmp.Or(ly.block, blockBytes), limit: ly.limit(),
+		indexed: index.Count(h.IdxInfo.Size), watermark: ly.synced(h.Base)}
+	c.quarantined = sync.OnceValues(func() (segment.Asides, error) {
+		saved, err := segment.FindAsides(ly.FS, h.Pair)
+		if errors.Is(err, fs.ErrPermission) && !c.locked {
+			return nil, nil // a file can be verified in a directory that cannot be listed
+		}
+		return saved, err
+	})
+	return c
+}
+
+// run classifies the segment. Afterwards c.sums holds the checksum mismatches.
+func (c *classifier) run() error {
+	// The size of the index was taken first, so these bytes include all its records.
+	info, err := c.h.Rec.Stat()
+	if err != nil {
+		return err
+	}
+	c.size = info.Size
+	if !c.Place.Bare {
+		if c.sums, err = c.h.OpenChecker(c.FS, func(int64) error { return context.Cause(c.ctx) }); err != nil {
+			return err
+		}
+		defer c.sums.Close() // it was only read
+	}
+	if c.startIndex(); c.err != nil {
+		return c.err
+	}
+	if err := c.scanLines(); err != nil {
+		return err
+	}
+	c.explain(c.align.finish())
+	c.compareChecksums(math.MaxInt64)
+	c.compareEnds()
+	return c.err
+}
+
+// startIndex checks the size of the index and its first entry.
+func (c *classifier) startIndex() {
+	size, reason := c.h.IdxInfo.Size, ""
+	c.align = aligner{newCursor: c.newCursor, entry: c.newCursor(), count: uint64(size / index.EntrySize), size: c.size}
+	switch {
+	case c.h.Idx == nil:
+		if c.align.abandoned = true; !c.Place.Bare {
+			reason = "the index is missing"
+		}
+	case size > 0 && size < index.EntrySize:
+		c.align.abandoned, reason = true, "the index has "+bytesText(size)+", less than one entry"
+	case size%index.EntrySize != 0 && !c.await(c.Grace, c.resized):
+		reason = "the index ends in a partial entry of " + bytesText(size%index.EntrySize)
+	}
+	if reason != "" {
+		c.report(finding{Problem: Problem{Kind: kindIndex, Path: c.h.Index, Offset: c.h.Base, Reason: reason},
+			index: true, advice: c.indexAdvice("repairs it")})
+	}
+	m, _ := c.align.line(0, 0, 0)
+	c.explain(m)
+}
+
+// takeBatch classifies the next lines.
+func (c *classifier) takeBatch(b *batch) {
+	if c.Observer != nil {
+		c.fail(c.Observer.Leaves(b.hashes))
+	}
+	flagged := b.flagged
+	for i, end := range b.ends {
+		start := c.pos
+		c.lines, c.pos = c.lines+1, end
+		if m, unindexed := c.align.line(c.lines, start, end); unindexed {
+			c.addUnindexed(1, start)
+		} else if m != nil {
+			c.explain(m)
+		}
+		var bad *flaggedLine
+		for ; len(flagged) > 0 && flagged[0].i == i; flagged = flagged[1:] {
+			advice := ""
+			if !flagged[0].Note {
+				bad, advice = &flagged[0], c.lineAdvice(start)
+			}
+			c.reportLine(c.lines, flagged[0].Problem, advice)
+		}
+		// An edit that moved the lines explains a misplaced watermark.
+		if start < c.watermark && c.watermark < end && c.align.shift == 0 {
+			c.reportLine(c.lines, Problem{Kind: kindMeta, Records: 1, Position: start, Length: end - start,
+				Reason: fmt.Sprintf("the synced position in partition.json (%d) is inside a line", c.watermark)}, c.repairAdvice())
+		}
+		if c.onLine != nil && c.err == nil {
+			c.onLine(start, end, bad)
+		}
+	}
+	for i := range flagged {
+		if l := &flagged[i]; l.Kind == kindBOM {
+			c.reportLine(1, l.Problem, "")
+		} else {
+			c.takeTail(l)
+		}
+	}
+}
+
+// takeTail classifies the bytes after the last newline.
+func (c *classifier) takeTail(l *flaggedLine) {
+	c.explain(c.align.finish())
+	if c.await(c.Grace, c.resized) {
+		return // a writer was in the middle of a batch
+	}
+	advice := ""
+	switch {
+	case !c.Place.Bare:
+		advice = c.tailAdvice()
+	case l.complete:
+		l.Note, advice = true, "it is complete and counts as a record"
+	case l.Kind == kindTail:
+		l.Reason += " and is incomplete"
+	}
+	c.reportLine(c.lines+1, l.Problem, advice)
+	if c.onLine != nil && c.err == nil {
+		c.onLine(c.pos, c.size, l)
+	}
+}
+
+// addUnindexed counts the last n lines, which begin at start, as not indexed.
+func (c *classifier) addUnindexed(n uint64, start int64) {
+	if c.unindexed.Records == 0 {
+		c.unindexed = Problem{Kind: kindBehind, Path: c.h.Index, Offset: c.offset(c.lines - n + 1), Position: start}
+	}
+	c.unindexed.Records += n
+	c.unindexed.Length = c.pos - c.unindexed.Position
+}
+
+// offset returns the offset of the record that ends at line end n.
+func (c *classifier) offset(n uint64) uint64 { return c.h.Base + max(n, 1) - 1 - uint64(c.extra) }
+
+// reportLine reports a problem in the line with end n. While a mismatch is open the
+// line's offset is unknown, so the problem waits.
+func (c *classifier) reportLine(n uint64, p Problem, advice string) {
+	p.Path, p.Offset = c.h.Path(), c.offset(n)
+	c.pending = append(c.pending, finding{Problem: p, advice: advice, line: n})
+	if c.align.open == nil || len(c.pending) == maxPending {
+		c.reportPending()
+	}
+}
+
+func (c *classifier) reportPending() {
+	for _, f := range c.pending {
+		c.report(f)
+	}
+	c.pending = c.pending[:0]
+}
+
+func (c *classifier) report(f finding) {
+	if c.err == nil {
+		c.fail(c.onFinding(f))
+	}
+}
+
+// fail records err if it is the first error.
+func (c *classifier) fail(err error) {
+	if c.err == nil {
+		c.err = err
+	}
+}
+
+// newCursor returns a reader of entries whose errors go to c.err.
+func (c *classifier) newCursor() entryFunc {
+	cursor := index.NewCursor(c.h.Idx)
+	return func(i uint64) uint64 {
+		if c.err != nil {
+			return 0
+		}
+		value, err := cursor.At(i)
+		if err != nil {
+			c.err = readError(c.h.Index, err)
+		}
+		return value
+	}
+}
+
+// compareChecksums compares the remaining blocks that start before position.
+func (c *classifier) compareChecksums(position int64) {
+	if c.sums != nil && c.err == nil {
+		c.err = c.sums.Advance(position)
+	}
+}
+
+// changedRanges returns the ranges that fail their checksums and contain no other
+// damage. For the remaining mismatches it logs a warning.
+func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum.Blocks {
+	damaged, changed := c.sums.Changed.Ranges(isDamaged)
+	for _, b := range damaged {
+		c.Warn("checksum mismatch in " + RecordRange(c.h.Base+b.First, b.Next-b.First) + ", which include a damaged record; repair accepts any other change in that range")
+	}
+	return changed
+}
+
+// await reports whether a running writer makes done true within the grace period.
+func (c *classifier) await(grace time.Duration, done func() bool) bool {
+	const poll = 2 * time.Millisecond
+	if c.locked {
+		return false
+	}
+	for ; !done(); grace -= poll {
+		if grace <= 0 || c.ctx.Err() != nil {
+			return false
+		}
+		time.Sleep(poll)
+	}
+	return true
+}
+
+// resized reports whether either file has changed its size since run started.
+func (c *classifier) resized() bool {
+	rec, err := c.h.Rec.Stat()
+	idx := c.h.IdxInfo
+	if err == nil && c.h.Idx != nil {
+		idx, err = c.h.Idx.Stat()
+	}
+	c.fail(err)
+	return rec.Size != c.size || idx.Size != c.h.IdxInfo.Size
+}
+
+// readError explains an unexpected end of file.
+func readError(path string, err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+		return fmt.Errorf("%s was truncated while it was being checked: %w", path, io.ErrUnexpectedEOF)
+	}
+	return err
+}

@@ -1,0 +1,210 @@
+package integrity
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/seekable"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// tableError returns the damage of h's seek table, or nil.
+func tableError(h *segment.Handle) *segment.CorruptError {
+	if !h.IsCompressed || h.Frames != nil {
+		return nil
+	}
+	_, err := h.Rec.ReadAt(nil, 0)
+	return segment.Undecodable(err)
+}
+
+// checkTable returns an error if the seek table of a segment cannot be used.
+func (ly *layout) checkTable(base uint64) error {
+	h, err := ly.Open(ly.Pair(base))
+	if err != nil {
+		return err
+	}
+	defer h.Close() // it was only read
+	if e := tableError(h); e != nil {
+		return e
+	}
+	return nil
+}
+
+// badCompressed returns the path at which a damaged compressed file is kept. It must not
+// match *.jsonl*, the pattern with which users read a log.
+func badCompressed(p segment.Pair) string {
+	return strings.TrimSuffix(p.Records, ".jsonl") + ".zst" + badSuffix
+}
+
+// tableAdvice says how to recover from a damaged seek table. A stream decoder does not
+// need the table, but may fail when it gets there.
+func tableAdvice(p segment.Pair) string {
+	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && zstd -dc < %[2]s > %s",
+		human.ShellQuote(p.Compressed()), human.ShellQuote(badCompressed(p)), human.ShellQuote(p.Records))
+}
+
+// damagedFrames reports every part of h that cannot be decoded. first is the damage that
+// stopped the classifier.
+func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError) error {
+	advice := "restore the file from a copy, or " + v.repairAdvice()
+	if h.Frames == nil {
+		advice = tableAdvice(h.Pair)
+	}
+	rec := segment.Stepped(h.Rec, func(int64) error { return context.Cause(v.ctx) })
+	for e := first; !v.stopped; {
+		v.report(Problem{Kind: kindChecksum, Path: e.Path, Offset: e.Offset, Records: e.Records, Position: e.Position, Length: e.End - e.Position,
+			Reason: e.Err.Error() + "; " + advice})
+		_, err := io.Copy(io.Discard, io.NewSectionReader(rec, e.End, h.RecInfo.Size-e.End))
+		if e = segment.Undecodable(err); e == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareCopies returns a problem if the plain segment h also has a compressed file with
+// other content. Readers ignore that file, but zstdcat does not. stale means that the
+// compressed file is intact and continues the plain one, as when a backup kept the plain
+// file from a time when the segment was active.
+func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (_ *Problem, stale bool, _ error) {
+	if i, ok := segment.FindBase(ly.files, h.Base); !ok || !ly.files[i].HasCompressed || h.IsCompressed {
+		return nil, false, nil
+	}
+	z, err := ly.OpenCompressed(h.Pair)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, nil // a conversion has finished
+	} else if err != nil {
+		return nil, false, err
+	}
+	defer z.Close() // it was only read
+	if e := tableError(z); e != nil && seekable.LacksTable(e) {
+		// A user's archive is harmless, unless it could pass for signed records.
+		signed := ly.Observer != nil || ly.meta != nil && ly.meta.Audit
+		return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Note: !signed,
+			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, false, nil
+	}
+	size := z.RecInfo.Size
+	same := z.Frames != nil && h.RecInfo.Size <= size
+	a, b := make([]byte, blockBytes), make([]byte, blockBytes)
+	for at := int64(0); same && at < size; at += blockBytes {
+		n := min(blockBytes, size-at)
+		plain := a[:min(n, max(h.RecInfo.Size-at, 0))]
+		_, plainErr := io.ReadFull(io.NewSectionReader(h.Rec, at, n), plain)
+		_, err := z.Rec.ReadAt(b[:n], at)
+		if err = cmp.Or(context.Cause(ctx), plainErr, err); err != nil && segment.Undecodable(err) == nil {
+			return nil, false, readError(h.Records, err)
+		}
+		same = err == nil && bytes.HasPrefix(b[:n], plain)
+	}
+	if same && h.RecInfo.Size == size {
+		return nil, false, nil
+	} else if same {
+		return &Problem{Kind: kindSegment, Path: h.Records, Offset: h.Base, Position: h.RecInfo.Size, Length: size - h.RecInfo.Size,
+			Reason: stalePlainReason(h.Pair) + "; " + ly.repairAdvice()}, true, nil
+	}
+	return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Reason: fmt.Sprintf(
+		"%s differs from %s, which jlq reads; move the wrong one out of the directory", filepath.Base(z.Path()), filepath.Base(h.Records))}, false, nil
+}
+
+func stalePlainReason(p segment.Pair) string {
+	return "the file holds only the beginning of " + filepath.Base(p.Compressed()) + ", and hides it from readers"
+}
+
+// removeStalePlain removes a plain file that the compressed one supersedes.
+func (r *repairer) removeStalePlain(p *plan) error {
+	if err := r.locks.Take(r.FS, p.Records); err != nil {
+		return err
+	}
+	// The program that made the copy may not have synced the compressed file.
+	z, err := r.FS.Open(p.path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(z.Sync(), z.Close(), r.FS.SyncDir(r.Place.Path)); err != nil {
+		return err
+	}
+	if now, err := r.FS.Stat(p.Records); err != nil {
+		return err
+	} else if !now.Same(*p.stalePlain) || now.Size != p.stalePlain.Size {
+		return &fs.PathError{Op: "repair", Path: p.Records, Err: segment.ErrForeignWrite}
+	}
+	if err := r.FS.Remove(p.Records); err != nil {
+		return err
+	}
+	return r.FS.SyncDir(r.Place.Path)
+}
+
+// salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.
+type salvaged struct{ segment.Blob }
+
+// ReadAt implements [io.ReaderAt].
+func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
+	for n < len(p) {
+		got, err := s.Blob.ReadAt(p[n:], position+int64(n))
+		n += got
+		damage, ok := errors.AsType[*seekable.DamageError](err)
+		if !ok || damage.Table {
+			return n, err
+		}
+		end := int(min(damage.End-position, int64(len(p))))
+		clear(p[n:end])
+		n = end
+	}
+	return n, nil
+}
+
+// applyCompressed is apply for a compressed segment. If the records must change, it
+// decompresses the segment first:
+//
+//	interrupted step             what the next repair finds
+//	sync the compressed file     both files, unchanged
+//	remove a stale plain file    the same, or only the compressed file
+//	write the plain file         the compressed file, unchanged
+//	rename the compressed file   both files; it stops if they differ, and either can be moved away
+//	apply                        a plain segment with holes
+func (r *repairer) applyCompressed(p *plan) error {
+	if p.stalePlain != nil {
+		if err := r.removeStalePlain(p); err != nil {
+			return err
+		}
+	}
+	h, err := r.Open(p.Pair)
+	if err != nil {
+		return err
+	}
+	if !p.changesRecords() {
+		return errors.Join(r.writeSidecars(p, h.Rec), h.Close())
+	}
+	if err = p.unchanged(h.Rec, p.info.Size); err == nil {
+		err = vfs.Replace(vfs.Like(r.FS, p.path), p.Records, r.Perm, func(w io.Writer) error {
+			_, err := io.Copy(w, io.NewSectionReader(segment.Stepped(salvaged{h.Rec}, r.step), 0, p.info.Size))
+			return err
+		})
+	}
+	if err := errors.Join(err, h.Close()); err != nil {
+		return err
+	}
+	if err := r.locks.Take(r.FS, p.Records); err != nil {
+		return err
+	}
+	kept, err := r.keepBad(p.path, badCompressed(p.Pair))
+	if err != nil {
+		return err
+	}
+	r.Warn(fmt.Sprintf("decompressed segment %d to repair it; the original is kept as %s", p.Base, kept))
+	p.path = p.Records
+	if p.info, err = r.Stat(p.Pair); err != nil {
+		return err
+	}
+	return r.apply(p)
+}

@@ -1,0 +1,158 @@
+package integrity
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"runtime"
+	"sync"
+
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+)
+
+const (
+	blockBytes = 256 << 10
+
+	// maxFlagged bounds the memory of a batch, however many lines are invalid.
+	maxFlagged = 256
+)
+
+var scanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
+
+// batch holds the validated lines that start in one block of a records file.
+type batch struct {
+	ends    []int64 // position after each complete line
+	hashes  []byte  // leaf hash of each complete line, for the Observer
+	flagged []flaggedLine
+	rest    *segment.Scanner // the remaining lines, if flagged is full
+	err     error
+}
+
+// flaggedLine is a line with a problem or a note.
+type flaggedLine struct {
+	Problem
+	i        int   // index into batch.ends; len(ends) for a line without a newline
+	intact   int64 // position after the line's last NUL byte, or else its start
+	complete bool  // the line lacks a newline, but is a complete object or array
+}
+
+// scanLines validates the blocks of the segment in parallel, and classifies their
+// lines in order.
+func (c *classifier) scanLines() error {
+	starts := func(yield func(int64) bool) {
+		for from := int64(0); from < c.size && yield(from); from += c.block {
+		}
+	}
+	work := func(ctx context.Context, from int64, b *batch) {
+		// Every read checks ctx, so that even the longest line can be interrupted.
+		rec := segment.Stepped(c.h.Rec, func(int64) error { return context.Cause(ctx) })
+		b.rest = scanners.Get().(*segment.Scanner)
+		if b.err = b.rest.Reset(rec, from, min(from+c.block, c.size), c.size, c.limit); b.err == nil {
+			b.err = c.fillBatch(b)
+		}
+	}
+	workers := min(int64(runtime.GOMAXPROCS(0)), c.size/c.block+1)
+	done := int64(0)
+	for b := range inorder.EachN(c.ctx, int(workers), starts, work) {
+		for ; ; b.err = c.fillBatch(b) {
+			if b.err != nil {
+				return readError(c.h.Records, b.err)
+			}
+			if c.takeBatch(b); c.err != nil || b.rest == nil {
+				break
+			}
+		}
+		done = min(done+c.block, c.size)
+		c.compareChecksums(done) // while these bytes are in the page cache
+		if c.err != nil {
+			return c.err
+		}
+		if c.onProgress != nil {
+			c.onProgress(done)
+		}
+	}
+	return context.Cause(c.ctx)
+}
+
+// fillBatch replaces the lines in b with the next ones from b.rest.
+func (c *classifier) fillBatch(b *batch) error {
+	b.ends, b.hashes, b.flagged = b.ends[:0], b.hashes[:0], b.flagged[:0]
+	var l segment.Line
+	for len(b.flagged) < maxFlagged {
+		if err := b.rest.Scan(&l); err == io.EOF {
+			scanners.Put(b.rest)
+			b.rest = nil
+			return nil
+		} else if err != nil {
+			return err
+		}
+		data := l.Data
+		if l.Start == 0 && c.Place.Bare && bytes.HasPrefix(data, []byte(jsonl.BOM)) {
+			data = data[len(jsonl.BOM):]
+			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{
+				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})
+		}
+		known := l.Start < c.known.end && l.Start >= c.known.start
+		// Nearly every line is valid and cannot be blank.
+		if !l.Whole || len(data) == 0 || data[0] == ' ' || !known && c.validate(l.Start, data) != nil {
+			p, err := c.lineProblem(&l, data)
+			if err != nil {
+				return err
+			}
+			if p.Kind != "" {
+				b.flagged = append(b.flagged, flaggedLine{p, len(b.ends), max(l.Start, l.AfterNUL), p.Kind == kindTail && jsonl.Complete(data)})
+			}
+		}
+		if l.Whole {
+			b.ends = append(b.ends, l.End)
+			if c.Observer != nil {
+				if err := c.hashLine(b, &l); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// lineProblem classifies the line l, whose record is data. The Kind is empty if
+// there is nothing to report. It may be called concurrently.
+func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) {
+	p := Problem{Records: 1, Position: l.Start, Length: l.End - l.Start}
+	switch {
+	case l.NUL():
+		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
+		p.Reason = segment.Plural(uint64(p.Length), "NUL byte")
+	case !l.Whole:
+		p.Kind, p.Reason = kindTail, "the last line has no newline"
+	case data == nil && c.anyLine:
+	case data == nil:
+		p.Kind, p.Reason = kindRecord, fmt.Sprintf("the line is longer than %d bytes and was not validated", c.limit)
+	case len(bytes.TrimLeft(data, " ")) == 0:
+		saved, err := c.quarantined()
+		if p.Saved = saved.Gap(l.Data, l.Start, l.End-1); err != nil || p.Saved != "" {
+			p.Kind, p.Note = kindGap, true
+			return p, err
+		}
+		fallthrough
+	default:
+		if err := c.validate(l.Start, data); err != nil {
+			p.Kind, p.Reason = kindRecord, err.Error()
+		}
+	}
+	return p, nil
+}
+
+// validate checks the record at position in the way that its writer did.
+func (c *classifier) validate(position int64, data []byte) error {
+	switch {
+	case c.anyLine && bytes.IndexByte(data, 0) < 0:
+		return nil
+	case c.meta == nil && c.Strict, c.meta != nil && c.meta.Strict(c.h.Base, position):
+		return jsonl.CheckStrict(data, c.limit)
+	}
+	return jsonl.CheckFrame(data, c.limit)
+}

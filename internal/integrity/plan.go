@@ -1,0 +1,396 @@
+package integrity
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// maxDamages bounds the memory of a plan.
+const maxDamages = 100_000
+
+var errTooDamaged = errors.New("too many damaged ranges to repair; check that jlq wrote the file with this validation mode, or restore it from a copy")
+
+// evidence is how the number of records in a damaged range is known.
+type evidence int
+
+const (
+	byEntries  evidence = iota // the index has every boundary of the range
+	byCount                    // the base of the next segment implies it
+	byNewlines                 // it is unknown, so the remaining newlines are counted
+)
+
+// damage is a range of a records file that no longer holds valid records.
+type damage struct {
+	start, end int64
+	reason     string
+	evidence   evidence
+	first      uint64 // number of its first record within the segment
+	slots      uint64 // lines that it has after the repair
+	kept, lost uint64 // records that survive, and that are known to be lost
+	saved      string // the quarantine file
+}
+
+// filledEnd returns the end of the range after the repair. A range at the end of a
+// truncated file grows to one byte per record.
+func (d *damage) filledEnd() int64 { return max(d.end, d.start+int64(d.slots)) }
+
+// plan is the repair of one segment. Each lost record is overwritten with a blank line,
+// so that later records keep their positions. Damage at the end of the log is truncated.
+type plan struct {
+	segment.Pair
+	path string   // the records file, which may be compressed
+	info vfs.Info // of the records file when the plan was made
+
+	stalePlain *vfs.Info // of an incomplete plain file beside the compressed one, to remove
+
+	damages     []damage
+	tail        *damage // to truncate
+	lostTail    uint64  // indexed records after the new end
+	newline     bool    // the last record lacks only its newline
+	indexReason string  // why the index is rebuilt; empty if it is kept
+	endReason   string  // why the index is longer than the file
+
+	changed       checksum.Blocks // checksum mismatches without other damage
+	unchecksummed int64           // bytes that get their first checksum
+	edited        checksum.Blocks // mismatches that the end of the file does not explain
+	newChecksums  bool
+	awaitsRoot    bool // the new checksums are written only if the audit log then verifies
+
+	records      uint64 // after the repair
+	end          int64  // size after the repair
+	longest      int64  // bytes of the longest line
+	watermarkHit bool   // a record ends at the durable watermark
+	rewriteFrom  int64  // start of the bytes that may not be durable; -1 for none
+
+	renumber     string // why offsets may change; empty if none does
+	renumberFrom uint64 // within the segment
+	ambiguous    string // warns that what looks like a truncation may be a deleted line
+	unrepairable string // if set, the segment is left unchanged
+	missingNext  uint64 // base of a missing segment that would explain unrepairable, or 0
+}
+
+func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
+
+// restoresRecords reports whether the plan gives a record its newline back.
+func (p *plan) restoresRecords() bool {
+	return p.newline || slices.ContainsFunc(p.damages, func(d damage) bool { return d.kept > 0 })
+}
+
+func (p *plan) needed() bool {
+	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil
+}
+
+// planner builds a plan from the output of a classifier, and applies it.
+type planner struct {
+	*plan
+	*classifier
+	rec   io.ReaderAt // checks for cancellation
+	entry entryFunc
+	buf   []byte
+
+	// The old index is evidence of record boundaries only as far as it increases.
+	claimed uint64 // its records, without trailing zeros
+	ordered uint64 // leading entries that increase from 0
+	breaks  uint64 // entries that do not exceed their predecessor
+	found   uint64 // result of the last search
+
+	open        *damage // the range that the next invalid line extends
+	cause       finding // the main finding about the index
+	edits       int     // findings that changed the size of a line
+	moved       bool    // a finding shows that lines changed their numbers
+	stale       bool    // a record does not end at its entry
+	staleFrom   uint64  // the first such record
+	staleAtLast bool    // so does the last indexed one
+}
+
+// planSegment plans the repair of a segment. next is the base of the following segment,
+// or 0 for the last one.
+func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
+	h, err := r.OpenForRepair(pair)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close() // it was only read
+	blank := &plan{Pair: pair, path: h.Path(), info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}
+	if e := tableError(h); e != nil {
+		blank.unrepairable = e.Err.Error() + "; " + tableAdvice(pair)
+		return blank, nil
+	}
+	if differ, stale, err := r.compareCopies(r.ctx, h); err != nil {
+		return nil, err
+	} else if stale {
+		blank.stalePlain = &h.RecInfo
+		if h, err = r.OpenCompressed(pair); err != nil {
+			return nil, err
+		}
+		defer h.Close() // it was only read
+		blank.path, blank.info, blank.end = h.Path(), h.RecInfo, h.RecInfo.Size
+	} else if differ != nil && !differ.Note {
+		blank.unrepairable = differ.Reason // the other copy may be intact
+		return blank, nil
+	}
+	if h.IsCompressed {
+		h.Rec = salvaged{h.Rec}
+	}
+	use := foreign.Truncate
+	if !r.Place.Bare {
+		use = foreign.AppendText // in a segment, any other text is a record or damage
+	}
+	if err := foreign.CheckOpen(r.ctx, pair.Records, h.Rec, h.RecInfo.Size, h.Idx, use); err != nil {
+		return nil, err
+	}
+	p := r.newPlanner(blank, h)
+	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
+	p.readIndex()
+	if err := p.run(); err != nil {
+		return nil, err
+	}
+	if next > 0 {
+		p.finishSealed(next - p.Base)
+	} else if p.finishActive(); r.meta != nil || r.replacesMeta() {
+		p.rewriteFrom = p.watermark
+	}
+	p.planIndex()
+	p.planChecksums(r.opts.AddChecksums)
+	// Checksums of a changed record would reject the original when it is restored.
+	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && !p.newline
+	for _, group := range p.quarantineGroups() {
+		for _, d := range group {
+			if h.IsCompressed && strings.Contains(d.reason, "NUL byte") {
+				d.reason = "the compressed data is damaged"
+			}
+			d.saved = pair.QuarantinePath(group[0].start)
+		}
+	}
+	return p.plan, p.err
+}
+
+func (r *repairer) newPlanner(p *plan, h *segment.Handle) *planner {
+	c := r.newClassifier(r.ctx, h, false)
+	// Without partition.json it is unknown how lines were validated, so all are kept.
+	c.locked, c.anyLine = true, r.meta == nil
+	return &planner{plan: p, classifier: c, rec: segment.Stepped(h.Rec, r.step), entry: c.newCursor()}
+}
+
+// readIndex measures how far the old index can be trusted.
+func (p *planner) readIndex() {
+	if p.h.IdxInfo.Size < index.EntrySize {
+		return
+	}
+	for p.claimed = p.indexed; p.claimed > 0 && p.entry(p.claimed) == 0; {
+		p.claimed--
+	}
+	previous := p.entry(0)
+	if previous == 0 {
+		p.ordered = 1
+	}
+	for i := uint64(1); i <= p.claimed; i++ {
+		value := p.entry(i)
+		if value <= previous {
+			p.breaks++
+		} else if p.ordered == i {
+			p.ordered++
+		}
+		previous = value
+	}
+}
+
+// search returns the first ordered entry at or after position, and whether it equals
+// position. It moves linearly, because searches follow the scan through the file.
+func (p *planner) search(position int64) (i uint64, exact bool) {
+	for p.found > 0 && p.entry(p.found-1) >= uint64(position) {
+		p.found--
+	}
+	for p.found < p.ordered && p.entry(p.found) < uint64(position) {
+		p.found++
+	}
+	return p.found, p.found < p.ordered && p.entry(p.found) == uint64(position)
+}
+
+// anchored reports whether the index confirms which record d starts with.
+func (p *planner) anchored(d *damage) bool {
+	return d.first < p.ordered && p.entry(d.first) == uint64(d.start)
+}
+
+func (p *planner) takeFinding(f finding) error {
+	switch {
+	case f.Kind == kindShift, f.Kind == kindEntry && p.align.abandoned:
+		p.edits++
+	case f.Kind == kindEntry && f.Records > 1 && p.breaks == 0:
+		f.renumbers = true // the index looks intact, so it is the lines that changed
+	case f.Kind == kindAhead, f.Kind == kindMeta && f.index:
+		if p.endReason = f.Reason; f.earlier > 0 {
+			p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", f.Offset-f.earlier, p.Base)
+		}
+	}
+	// Two lines with new lengths cannot be told from a deletion and an insertion.
+	p.moved = p.moved || f.renumbers || p.edits > 1
+	if f.index && (p.cause.Records == 0 || f.Kind == kindShift && p.cause.Kind != kindShift) {
+		p.cause = f
+	}
+	return nil
+}
+
+// takeLine adds the line [start, end) to the records or to the open damaged range.
+func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
+	p.longest = max(p.longest, end-start)
+	if bad == nil {
+		p.addRecord(start, end)
+		return
+	}
+	extend := func(to int64) {
+		if p.open == nil && to > start {
+			p.open = &damage{start: start, reason: bad.Reason, first: p.records}
+		}
+		if p.open != nil {
+			p.open.end = to
+		}
+	}
+	// The bytes after the last NUL, or after the last newline, may still be a record.
+	extend(bad.intact)
+	switch from, whole := bad.intact, end == p.pos; {
+	case !whole:
+		data := p.read(from, end)
+		complete := p.Place.Bare && jsonl.Complete(data)
+		if p.Place.Bare && !complete && from == start {
+			// A value that is too large to validate, or that another program wrote, need not be torn.
+			var err error
+			complete, err = foreign.Closed(p.ctx, p.h.Rec, from, end)
+			p.fail(readError(p.Records, err))
+			// Of the valid values, only a number can be the start of a longer one.
+			if n, ok := jsonl.FirstValue(data); ok && jsonl.SkipSpace(data, n) == len(data) && (data[n-1] < '0' || data[n-1] > '9') {
+				complete = true
+			}
+		}
+		if complete {
+			p.closeDamage(from) // its writer may still add the newline
+			return
+		}
+		if _, indexed := p.search(end + 1); indexed && len(data) > 0 && p.validate(from, data) == nil {
+			p.newline, p.end = true, end+1
+			p.addRecord(from, end+1)
+			return
+		}
+	case from > start:
+		// Where the index cannot tell, accept an object or array: part of one is rarely another.
+		l := segment.Line{Data: p.read(from, end-1), Start: from, End: end, Whole: true}
+		if i, indexed := p.search(from); indexed || (i == p.ordered || !p.anchored(p.open)) && jsonl.Complete(l.Data) {
+			problem, err := p.lineProblem(&l, l.Data)
+			if p.fail(err); problem.Kind == "" || problem.Note {
+				p.addRecord(from, end)
+				return
+			}
+		}
+	}
+	extend(end)
+}
+
+// read returns the bytes [start, end), which are valid until the next call. It returns
+// nil if they are too long for a record.
+func (p *planner) read(start, end int64) []byte {
+	if end-start > int64(p.limit) {
+		return nil
+	}
+	p.buf = slices.Grow(p.buf[:0], int(end-start)+1)[:end-start]
+	if n, err := p.rec.ReadAt(p.buf, start); n < len(p.buf) {
+		p.fail(readError(p.Records, err))
+	}
+	return p.buf
+}
+
+func (p *planner) addRecord(start, end int64) {
+	p.closeDamage(start)
+	p.records++
+	p.watermarkHit = p.watermarkHit || end == p.watermark
+	if p.records <= p.claimed {
+		if p.staleAtLast = p.entry(p.records) != uint64(end); p.staleAtLast && !p.stale {
+			p.stale, p.staleFrom = true, p.records-1
+		}
+	}
+}
+
+// closeDamage ends the open range, if there is one, at the start of a record.
+func (p *planner) closeDamage(end int64) {
+	d := p.open
+	if d == nil {
+		return
+	}
+	p.open, d.evidence = nil, byNewlines
+	if last, exact := p.search(end); exact && p.anchored(d) {
+		d.evidence, d.slots = byEntries, last-d.first
+	}
+	p.addDamage(*d)
+}
+
+// addDamage counts the records of a range and adds it to the plan.
+func (p *planner) addDamage(d damage) {
+	if len(p.damages) == maxDamages {
+		p.fail(fmt.Errorf("%s: %w", p.Records, errTooDamaged))
+		return
+	}
+	slots := p.slots(d)
+	d.slots = 0
+	for s := range slots {
+		if d.slots++; s.record != nil {
+			d.kept++
+		} else if !s.continued {
+			d.lost++
+		}
+	}
+	p.records += d.slots
+	p.damages = append(p.damages, d)
+	if d.evidence == byNewlines && p.renumber == "" {
+		p.renumberFrom, p.renumber = p.records, fmt.Sprintf("the number of records in the damaged bytes %d to %d is unknown", d.start, d.end)
+	}
+}
+
+// planIndex decides whether the index is rebuilt, and whether that may change offsets.
+func (p *planner) planIndex() {
+	size := p.h.IdxInfo.Size
+	switch {
+	case p.h.Idx == nil && p.Place.Bare, p.h.Idx != nil && size == 0 && p.records == 0:
+	case p.stale, p.ordered != p.records+1, size != int64(p.ordered)*index.EntrySize,
+		slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence != byEntries }):
+		p.indexReason = cmp.Or(p.cause.Reason, "the index does not match the repaired records")
+	}
+	if !p.staleAtLast && !p.hiddenEdit && p.ordered > p.claimed && p.claimed > p.records {
+		p.lostTail = p.claimed - p.records
+	}
+	plausible := p.ordered > 0 && p.breaks <= 1+p.claimed/100 // garbage says nothing about offsets
+	if p.renumber == "" && plausible && (p.hiddenEdit || p.stale && (p.moved || p.claimed != p.records)) {
+		p.renumber, p.renumberFrom = p.indexReason, p.staleFrom
+		if from := p.cause.Offset - p.cause.earlier - p.Base; p.cause.Kind == kindShift && (!p.stale || from < p.staleFrom) {
+			p.renumberFrom = from
+		}
+	}
+}
+
+// planChecksums decides whether the checksum file is replaced.
+func (p *planner) planChecksums(add bool) {
+	if p.Place.Bare {
+		return
+	}
+	if add || p.sums.Damaged {
+		p.unchecksummed = p.sums.Uncovered(p.end)
+	}
+	// Repaired lines always get checksums, or a shared writer would save the old ones.
+	p.newChecksums = len(p.sums.Changed) > 0 || p.unchecksummed > 0 || len(p.damages) > 0
+	p.edited = slices.DeleteFunc(slices.Clone(p.sums.Changed), func(b checksum.Block) bool { return b.End > min(p.end, p.size) })
+	truncated := p.tail != nil || p.newline || p.lostTail > 0 || p.indexReason == "" && p.rewriteFrom > p.end
+	p.changed = p.changedRanges(func(b checksum.Block) bool {
+		return truncated && b.End > min(p.end, p.size) || slices.ContainsFunc(p.damages, func(d damage) bool {
+			return d.start < b.End && (b.Start < d.end || d.end == p.size)
+		})
+	})
+}

@@ -1,0 +1,319 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// badSuffix marks a damaged file that was replaced. If the name is taken, "-n" is appended.
+const badSuffix = ".bad"
+
+// BadStart begins the Reason of an action that changes the start offset.
+const BadStart = "no segment begins at the start offset"
+
+// LostEnd begins the Reason of an action that gives up the last segments of a log.
+const LostEnd = "the last synced segment"
+
+// RepairOptions is documented as partition.RepairOptions, to which it converts.
+type RepairOptions struct {
+	Execute, Renumber, AddChecksums, Rewind bool
+	Checkpoint                              string
+}
+
+// repairer is one run of Repair.
+type repairer struct {
+	*layout
+	ctx   context.Context
+	opts  RepairOptions
+	locks segment.Locks
+
+	audited bool
+	saved   []*merkle.Checkpoint // from opts.Checkpoint
+	audit   auditPlan
+
+	missing     []uint64 // bases of the missing segments
+	givesUpEnd  bool     // see endsBeforeSynced
+	plans       []*plan
+	badMetaPath string // new name of a damaged partition.json
+	begun       bool
+	done, total int64 // bytes, for Progress
+}
+
+// Repair takes the writer's locks, plans the repair of the log and, with opts.Execute,
+// applies it. It is safe to interrupt and to run again. If no damage remains in a
+// partition, Repair then calls l.Repaired with the locks still held.
+func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, err error) {
+	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + badSuffix}
+	defer func() { report.Begun, err = r.begun, errors.Join(err, r.locks.Release()) }()
+	if opts.Checkpoint != "" {
+		if !opts.Rewind {
+			return report, fmt.Errorf("%w: saved checkpoints are used only to rewind a log", fs.ErrInvalid)
+		}
+		if r.saved, err = merkle.SplitCheckpoints([]byte(opts.Checkpoint)); err != nil {
+			return report, err
+		}
+	}
+	if err := r.locks.Take(l.FS, l.Place.Path); err != nil {
+		return report, err
+	}
+	if l.Place.Bare {
+		if err := r.locks.Take(l.FS, l.Pair(0).Index); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return report, err
+		}
+	}
+	if r.layout, err = l.readLayout(); err != nil {
+		return report, err
+	}
+	if r.audited, err = r.isAudited(); err != nil {
+		return report, err
+	}
+	if opts.Rewind && !r.audited {
+		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)
+	}
+	if err := r.planLog(); err != nil {
+		return report, err
+	}
+	report = r.report(false)
+	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
+	if apply {
+		if err := r.execute(); err != nil {
+			return report, err
+		}
+	}
+	if r.audited {
+		if r.audit, err = r.planAudit(apply); err == nil && apply {
+			err = r.applyAudit(r.audit)
+		}
+		if err != nil {
+			return report, err
+		}
+	}
+	report = r.report(apply) // the names of the quarantine files are final only now
+	if n := len(r.plans); l.Repaired != nil && !l.Place.Bare && n > 0 && len(report.Left) == 0 {
+		err = l.Repaired(r.plans[n-1].Base+r.plans[n-1].records, apply)
+	}
+	return report, err
+}
+
+// planLog finds the missing segments and plans the repair of the others.
+func (r *repairer) planLog() error {
+	// An empty segment of an unfinished roll counts only if it starts after the end of
+	// the log, which proves that records are lost.
+	for _, f := range r.unfinished {
+		if !f.HasRecords || len(r.pairs) == 0 {
+			continue
+		}
+		last := r.pairs[len(r.pairs)-1]
+		if info, err := r.StatIndex(last); err == nil && f.Base > last.Base+index.Count(info.Size) {
+			r.pairs = append(r.pairs, f.Pair)
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	for _, o := range r.orphans {
+		r.missing = append(r.missing, o.base)
+	}
+	if m := r.meta; m != nil {
+		if len(r.pairs) > 0 && r.pairs[0].Base > m.Start {
+			r.missing = append(r.missing, m.Start)
+		}
+		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
+			var err error
+			if r.givesUpEnd, err = r.endsBeforeSynced(); err != nil {
+				return err
+			} else if !r.givesUpEnd {
+				r.missing = append(r.missing, m.Synced.Base)
+			}
+		}
+	} else if len(r.pairs) == 0 && len(r.missing) == 0 && r.badMeta == nil {
+		return &fs.PathError{Op: "repair", Path: r.Place.Path, Err: segment.ErrNotLog}
+	}
+	slices.Sort(r.missing)
+	r.missing, r.total = slices.Compact(r.missing), r.bytes
+	for i, pair := range r.pairs {
+		next := uint64(0)
+		if i+1 < len(r.pairs) {
+			next = r.pairs[i+1].Base
+		}
+		if j, _ := slices.BinarySearch(r.missing, pair.Base); j < len(r.missing) && (next == 0 || r.missing[j] < next) {
+			next = r.missing[j]
+		}
+		p, err := r.planSegment(pair, next)
+		if err != nil {
+			return err
+		}
+		if p.ambiguous != "" && p.unrepairable == "" {
+			r.Warn(p.ambiguous)
+		}
+		r.plans, r.done = append(r.plans, p), r.done+p.info.Size
+	}
+	// Only a sealed segment is compressed, so a later one existed.
+	if n := len(r.plans); n > 0 && len(r.unfinished) == 0 {
+		if p := r.plans[n-1]; p.path != p.Records && p.unrepairable == "" && (len(r.missing) == 0 || slices.Max(r.missing) < p.Base) {
+			r.missing = append(r.missing, p.Base+p.records)
+		}
+	}
+	return nil
+}
+
+// endsBeforeSynced reports whether the segment that partition.json names lies after all
+// others, and no segment after the last one has left a file. That is how a copy looks whose
+// files were listed before a roll, and whose partition.json was read after it. A log whose
+// last segments were deleted looks the same, so the repair reports the records as lost.
+func (r *repairer) endsBeforeSynced() (bool, error) {
+	if len(r.pairs) == 0 {
+		return false, nil
+	}
+	last, synced := r.pairs[len(r.pairs)-1], r.Pair(r.meta.Synced.Base)
+	if i, _ := segment.FindBase(r.files, last.Base); last.Base > synced.Base || !r.files[i].HasPlain {
+		return false, nil
+	}
+	names, err := r.FS.List(r.Place.Path)
+	return !slices.ContainsFunc(names, func(name string) bool {
+		stem, _, _ := strings.Cut(name, ".")
+		base, _, ok := segment.ParseName(stem + ".index")
+		return ok && base > last.Base
+	}), err
+}
+
+// execute applies the plans. It writes partition.json last, because that file may
+// describe only durable records.
+func (r *repairer) execute() error {
+	for i, p := range r.plans {
+		mustSync := r.replacesMeta() && i == len(r.plans)-1
+		if p.unrepairable != "" || !p.needed() && !mustSync {
+			continue
+		}
+		if err := context.Cause(r.ctx); err != nil {
+			return err
+		}
+		if !r.Place.Bare { // exclude a writer that opened the file under another name
+			if err := r.locks.Take(r.FS, p.path); err != nil {
+				return err
+			}
+		}
+		r.done, r.total, r.begun = 0, p.info.Size, true
+		discardSearch := func() error {
+			// A wrong index or checksum may be the trace of an edit that the repair accepts.
+			if p.changesRecords() || p.indexReason != "" || len(p.changed) > 0 {
+				return segment.DiscardSearch(r.FS, p.Pair)
+			}
+			return nil
+		}
+		if err := discardSearch(); err != nil {
+			return err
+		}
+		if err := r.apply(p); err != nil {
+			return err
+		}
+		// The writer's lock does not stop another process from indexing the old records.
+		if err := discardSearch(); err != nil {
+			return err
+		}
+	}
+	return r.writeMeta()
+}
+
+// replacesMeta reports whether partition.json is written from scratch. An ordinary log
+// can do without the file, but an audit log does not verify without it.
+func (r *repairer) replacesMeta() bool { return r.badMeta != nil || r.meta == nil && r.audited }
+
+// writeMeta replaces partition.json if it is damaged or no longer true.
+func (r *repairer) writeMeta() (err error) {
+	var m segment.Meta
+	switch {
+	case r.replacesMeta():
+		if r.begun = true; r.badMeta != nil {
+			// A crash after this leaves a log without partition.json, which is valid.
+			if r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath); err != nil {
+				return err
+			}
+		}
+		// The modes of the last writer are unknown, so the new file claims the weakest.
+		m = segment.Meta{Sync: "os", Validate: "frame", Batch: int64(r.MaxLine) + 1, Audit: r.audited}
+		for _, p := range r.plans {
+			m.Batch = min(max(m.Batch, p.longest), segment.MaxBatch) // every line must stay readable
+			m.Start, m.Synced.Base = r.plans[0].Base, p.Base
+			if p.unrepairable == "" {
+				m.Synced.Position = p.end
+			}
+		}
+	case r.meta == nil:
+		return nil
+	default:
+		if m, _ = r.newMeta(); m == *r.meta {
+			return nil
+		}
+		r.begun = true
+	}
+	return segment.WriteMeta(r.FS, r.Place.Path, m, r.Perm)
+}
+
+// newMeta returns partition.json as it is after the repair, and what was wrong with it.
+// A watermark that merely advances needs no reason.
+func (r *repairer) newMeta() (m segment.Meta, reason string) {
+	m = *r.meta
+	if len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable != "" {
+		return m, ""
+	}
+	last, synced := r.plans[len(r.plans)-1], m.Synced
+	if len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
+		return m, "" // the watermark is how readers and writers know that the end is missing
+	}
+	switch {
+	case !r.has(synced.Base):
+		reason = fmt.Sprintf("%s, %d, does not exist", LostEnd, synced.Base)
+	case synced.Base == last.Base && synced.Position > last.end:
+		reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
+	case synced.Base == last.Base && synced.Position > 0 && !last.watermarkHit && !last.needed():
+		reason = fmt.Sprintf("the synced position in partition.json (%d) is inside a line", synced.Position)
+	}
+	if reason != "" || last.needed() {
+		m.Synced = segment.Mark{Base: last.Base, Position: last.end}
+		if m.Unchecked = m.Unchecked.UpTo(m.Synced); m.Unchecked.Base > last.Base {
+			m.Unchecked = m.Synced
+		}
+	}
+	if m.Start > last.Base {
+		reason = fmt.Sprintf("%s, %d", BadStart, m.Start)
+		m.Start = r.plans[0].Base
+	}
+	return m, reason
+}
+
+// keepBad durably renames a damaged file without replacing another, and returns its new path.
+func (r *repairer) keepBad(path, to string) (string, error) {
+	kept := to
+	for i := 1; ; i++ {
+		if _, err := r.FS.Lstat(kept); errors.Is(err, fs.ErrNotExist) {
+			break
+		} else if err != nil {
+			return "", err
+		}
+		kept = fmt.Sprintf("%s-%d", to, i)
+	}
+	if err := r.FS.Rename(path, kept); err != nil {
+		return "", err
+	}
+	return kept, r.FS.SyncDir(r.Place.Path)
+}
+
+// step precedes each read of the records.
+func (r *repairer) step(position int64) error {
+	r.progress(position)
+	return context.Cause(r.ctx)
+}
+
+func (r *repairer) progress(position int64) {
+	if r.Progress != nil {
+		r.Progress(min(r.done+position, r.total), r.total)
+	}
+}

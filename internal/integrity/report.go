@@ -1,0 +1,129 @@
+package integrity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Report is documented as partition.RepairReport.
+type Report struct {
+	Actions      []Action
+	Shifts, Left []string
+	Missing      []uint64
+	Begun, Done  bool
+}
+
+// Action is documented as partition.RepairAction, to which it converts.
+type Action struct {
+	Action, Path                string
+	Offset, Records, Kept, Lost uint64
+	Position, Length            int64
+	Reason, Saved               string
+	Done                        bool
+}
+
+// report describes the plans, before or after they are applied.
+func (r *repairer) report(done bool) Report {
+	report, change := Report{Done: done, Missing: slices.Clone(r.missing)}, "change"
+	if done {
+		change = "have changed"
+	}
+	add := func(a Action) {
+		a.Done = done
+		report.Actions = append(report.Actions, a)
+	}
+	for _, base := range r.missing {
+		report.Left = append(report.Left, r.missingError(base).Error())
+	}
+	for _, p := range r.plans {
+		if p.unrepairable != "" {
+			report.Left = append(report.Left, p.path+": "+p.unrepairable)
+			if p.missingNext > 0 {
+				report.Missing = append(report.Missing, p.missingNext)
+			}
+			continue
+		}
+		if p.actions(add); !p.awaitsRoot || r.audit.left == "" {
+			p.checksumActions(add)
+		}
+		if p.renumber != "" {
+			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
+		}
+	}
+	slices.Sort(report.Missing)
+	if r.badMeta != nil {
+		add(Action{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()})
+	} else if r.replacesMeta() {
+		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
+	} else if r.meta != nil {
+		if m, reason := r.newMeta(); reason != "" {
+			if last := r.plans[len(r.plans)-1]; r.givesUpEnd && r.meta.Synced.Base >= last.Base+last.records {
+				add(r.lostSegments())
+			}
+			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
+				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
+		}
+	}
+	for _, f := range r.audit.damaged {
+		add(Action{Action: "hashes", Path: f.Path, Offset: f.Offset, Records: f.Records, Reason: "hashes are damaged or missing, but the records lead to the signed root"})
+	}
+	if ahead := r.audit.ahead; ahead != nil {
+		last, to := r.plans[len(r.plans)-1], r.audit.rebuild.Head
+		end := last.Base + last.records
+		add(Action{Action: "rewind", Path: r.checkpointPath(), Offset: to.Next(), Records: end - to.Next(), Lost: ahead.Next() - end, Saved: r.aheadPath(ahead),
+			Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
+	}
+	if r.audit.left != "" {
+		report.Left = append(report.Left, r.audit.left)
+	}
+	return report
+}
+
+// lostSegments describes the records between the last segment and the durable watermark.
+// Its count is a lower bound, and omits the records that the last segment's plan reports.
+func (r *repairer) lostSegments() Action {
+	last, synced := r.plans[len(r.plans)-1], r.meta.Synced
+	end := last.Base + last.records
+	lost := synced.Base - min(synced.Base, end+last.lostTail)
+	if synced.Position > 0 {
+		lost++
+	}
+	return Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end,
+		Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEnd, synced.Base)}
+}
+
+func (p *plan) actions(add func(Action)) {
+	if p.stalePlain != nil {
+		add(Action{Action: "remove", Path: p.Records, Offset: p.Base, Length: p.stalePlain.Size, Reason: stalePlainReason(p.Pair)})
+	}
+	for _, d := range p.damages {
+		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
+			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
+	}
+	if p.newline {
+		add(Action{Action: "newline", Path: p.Records, Offset: p.Base + p.records - 1, Position: p.end - 1})
+	}
+	end := Action{Path: p.Records, Offset: p.Base + p.records, Records: p.lostTail, Lost: p.lostTail, Position: p.end}
+	if d := p.tail; d != nil {
+		end.Action, end.Length, end.Reason, end.Saved = "cut", d.end-d.start, d.reason, d.saved
+		add(end)
+	} else if p.lostTail > 0 {
+		end.Action, end.Reason = "lost", cmp.Or(p.endReason, p.indexReason)
+		add(end)
+	}
+	if p.indexReason != "" {
+		add(Action{Action: "index", Path: p.Index, Offset: p.Base, Records: p.records, Reason: p.indexReason})
+	}
+}
+
+func (p *plan) checksumActions(add func(Action)) {
+	for _, b := range p.changed {
+		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
+			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
+	}
+	if p.unchecksummed > 0 {
+		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
+			Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum"})
+	}
+}

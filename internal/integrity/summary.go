@@ -1,0 +1,217 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
+)
+
+// IndexForeign is the Summary.Index of a plain file whose index readers do not use.
+const IndexForeign = "unreadable, or not that of this file"
+
+// maxScans limits the sealed segments that Summarize reads for a diagnosis.
+const maxScans = 3
+
+// Summary is the state of a log's files. Its strings appear in JSON output.
+type Summary struct {
+	Index    string // complete, incomplete, behind, damaged, none or IndexForeign
+	Behind   uint64 // lines of the last segment that have no entry
+	Ahead    uint64 // entries of the last segment that have no line
+	Meta     *segment.Meta
+	MetaErr  error
+	Outside  segment.Outside
+	Segments []SegmentSummary // including the missing ones
+	Problems []error          // *segment.CorruptError, *segment.SegmentAwayError or I/O errors
+
+	// Diagnosis is why the index of the last segment does not match, if that is known.
+	Diagnosis string
+
+	scans int // of sealed segments
+}
+
+// SegmentSummary is the state of one segment.
+type SegmentSummary struct {
+	reader.SegmentInfo
+	Offsets    uint64 // number of offsets that it spans
+	State      string // sealed, active or away
+	IndexState string // ok, missing, behind, damaged or unknown
+}
+
+// Summarize describes a log that ends at offset next and whose files are listed in
+// info. It reads a whole segment only to diagnose an index that does not match. The
+// result is incomplete if ctx is done.
+//
+// measure returns entry n > 0 of a segment's index. If it finds invalid entries on the
+// way, its error wraps [segment.ErrIndexMismatch].
+func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint64, measure func(seg reader.SegmentInfo, n uint64) (end int64, err error)) *Summary {
+	s := new(Summary)
+	ly := &layout{Log: &Log{Store: log.Place().Store(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
+	activeIndex := s.readActiveIndex(log, info, next)
+	if !info.Bare {
+		s.readMeta(ly)
+	} else if s.Index == IndexForeign {
+		// Readers do without this index, so neither a mismatch nor a read error is a problem.
+		if f, err := ly.diagnose(ctx, 0); err == nil && f.index {
+			s.Diagnosis = f.Reason
+		}
+	}
+	addMissing := func(base, offsets uint64) {
+		s.add(ly.missingError(base))
+		s.Segments = append(s.Segments, SegmentSummary{reader.SegmentInfo{Base: base, Records: ly.Pair(base).Records}, offsets, "away", "unknown"})
+	}
+	covered := info.Start
+	for i, seg := range info.Segments {
+		if ctx.Err() != nil {
+			return s
+		}
+		if covered < seg.Base && !info.Bare {
+			addMissing(covered, seg.Base-covered)
+		}
+		row, n := SegmentSummary{seg, next - min(next, seg.Base), "active", activeIndex}, seg.Count
+		sealed := i+1 < len(info.Segments)
+		if sealed {
+			row = SegmentSummary{seg, info.Segments[i+1].Base - seg.Base, "sealed", "ok"}
+			n = min(index.Count(seg.IndexBytes), row.Offsets)
+		}
+		if seg.Compressed {
+			s.add(ly.checkTable(seg.Base))
+		}
+		var end int64
+		var err error
+		if n > 0 {
+			end, err = measure(seg, n)
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			row.IndexState = "missing"
+		case err != nil && !errors.Is(err, segment.ErrIndexMismatch):
+			row.IndexState = "unknown"
+		case err != nil, !sealed && s.Ahead > 0, sealed && (index.Count(seg.IndexBytes) > n || end > seg.Bytes):
+			row.IndexState, err = "damaged", s.mismatch(ctx, ly, seg, sealed)
+		case sealed && end < seg.Bytes:
+			if row.IndexState, err = "behind", s.mismatch(ctx, ly, seg, sealed); seg.IndexBytes < index.EntrySize {
+				row.IndexState = "missing"
+			}
+		case sealed:
+			row.Offsets = n // any others belong to a missing segment
+		}
+		if s.add(err); err != nil && sealed && s.Index == "complete" {
+			s.Index = "incomplete"
+		}
+		s.Segments, covered = append(s.Segments, row), seg.Base+row.Offsets
+	}
+	// partition.json may refer to a segment after all that exist.
+	if m, n := s.Meta, len(s.Segments); m != nil {
+		if base := max(m.Synced.Base, m.Start); n > 0 && s.Segments[n-1].Base < base {
+			s.Segments[n-1].State = "sealed"
+			addMissing(base, 0)
+		} else if n == 0 && (base > 0 || m.Synced.Position > 0) {
+			addMissing(base, 0)
+		}
+	}
+	return s
+}
+
+// readActiveIndex sets Index, Behind and Ahead, and returns the last segment's IndexState.
+func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64) string {
+	if s.Index = "none"; len(info.Segments) == 0 {
+		return ""
+	}
+	seg, state := info.Segments[len(info.Segments)-1], "missing"
+	if !info.Bare {
+		var err error
+		s.Behind, _, err = log.Behind()
+		s.add(err)
+		s.Ahead, err = log.Ahead()
+		s.add(err)
+		if err := log.CheckEnd(); errors.Is(err, reader.ErrTruncated) {
+			s.add(err)
+		}
+	} else if info.HasIndex {
+		s.Behind = next - min(next, seg.Count)
+	}
+	switch {
+	case s.Ahead > 0:
+		s.Index, state = "damaged", "damaged"
+	case s.Behind > 0:
+		s.Index, state = "behind", "behind"
+	case !info.Bare || info.HasIndex:
+		s.Index, state = "complete", "ok"
+	case seg.IndexBytes > 0:
+		s.Index, state = IndexForeign, "damaged"
+	}
+	switch unread, failed := errors.AsType[*fs.PathError](info.Err); {
+	case failed && (unread.Path == seg.Index || unread.Path == seg.Records && state != "ok"):
+		return "unknown"
+	case !info.Bare && seg.IndexBytes < index.EntrySize && seg.Bytes > 0:
+		return "missing"
+	}
+	return state
+}
+
+func (s *Summary) readMeta(ly *layout) {
+	meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
+	if s.MetaErr = err; ok {
+		s.Meta, ly.meta = &meta, &meta
+		if ly.files, err = ly.List(); err == nil {
+			s.Outside, err = segment.FindOutside(ly.FS, &meta, ly.files)
+		}
+	}
+	s.add(err)
+}
+
+func (s *Summary) add(err error) {
+	if err != nil {
+		s.Problems = append(s.Problems, err)
+	}
+}
+
+// mismatch returns the error for a segment whose index does not match.
+func (s *Summary) mismatch(ctx context.Context, ly *layout, seg reader.SegmentInfo, sealed bool) error {
+	if sealed && seg.IndexBytes >= index.EntrySize { // a missing index needs no scan
+		if s.scans++; s.scans > maxScans {
+			return &segment.CorruptError{Path: seg.Index, Offset: seg.Base, Records: index.Count(seg.IndexBytes), End: seg.Bytes,
+				Err: errors.New("the index does not match the records; run 'jlq verify " + ly.Place.Path + "' for the cause")}
+		}
+	}
+	f, err := ly.diagnose(ctx, seg.Base)
+	if err != nil {
+		return err
+	}
+	if !sealed {
+		s.Diagnosis = f.Reason
+	}
+	return &segment.CorruptError{Path: f.Path, Offset: f.Offset, Records: f.Records, Position: f.Position, End: f.Position + f.Length, Err: errors.New(f.Reason)}
+}
+
+// diagnose returns the reason why the index of the segment at base does not match: the
+// first finding about the index, or else the last damaged line.
+func (ly *layout) diagnose(ctx context.Context, base uint64) (cause finding, err error) {
+	h, err := ly.Open(ly.Pair(base))
+	if err != nil {
+		return cause, err
+	}
+	defer h.Close() // it was only read
+	// If the two files agree, they disagree with the name of the next segment.
+	cause.Problem = Problem{Path: h.Index, Offset: base, Reason: "the number of records does not match the offsets of the segment"}
+	c := ly.newClassifier(ctx, h, false)
+	c.onFinding = func(f finding) error {
+		if !f.Note {
+			cause = f
+		}
+		if f.index {
+			return errStopped
+		}
+		return nil
+	}
+	if err := c.run(); err != nil && err != errStopped {
+		return cause, err
+	}
+	return cause, nil
+}

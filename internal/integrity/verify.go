@@ -1,0 +1,301 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Totals is documented as partition.Verified, to which it converts.
+type Totals struct {
+	Records              uint64
+	Bytes, Unchecksummed int64
+}
+
+// errStopped ends a check whose caller wants no more findings.
+var errStopped = errors.New("stopped")
+
+// verifier is one run of Verify.
+type verifier struct {
+	*layout
+	ctx     context.Context
+	totals  *Totals
+	yield   func(Problem) bool
+	stopped bool
+	gap     Problem // held back, because the next gap may extend it
+
+	// The offset after the previous segment, according to its lines and to its index.
+	// If they differ, that has been reported, and either may be right.
+	byLines, byIndex uint64
+}
+
+// Verify reads the whole log and passes each problem to yield, until that returns
+// false. It takes no lock, and a writer may append, roll and trim meanwhile.
+func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bool) error {
+	*totals = Totals{}
+	if pair := l.Pair(0); l.Place.Bare {
+		if err := foreign.Check(ctx, l.FS, pair.Records, pair.Index, foreign.Verify); err != nil {
+			return err
+		}
+	}
+	v := &verifier{ctx: ctx, totals: totals, yield: yield}
+	if err := v.start(l); err != nil {
+		return err
+	}
+	if err := v.segments(); !v.stopped {
+		return err
+	}
+	return nil
+}
+
+// start reads the layout and reports its problems. A trim updates partition.json before
+// it removes files, so a problem counts only if that file has not changed meanwhile.
+func (v *verifier) start(l *Log) (err error) {
+	for v.ctx.Err() == nil {
+		var problems []Problem
+		if v.layout, err = l.readLayout(); err == nil && !l.Place.Bare {
+			problems, err = v.layoutProblems()
+		}
+		if m := v.meta; m != nil && (err != nil || len(problems) > 0 || v.pairs[0].Base > m.Start) {
+			if now := v.currentMeta(); now.Start != m.Start || now.Synced.Base != m.Synced.Base {
+				continue
+			}
+		}
+		for _, p := range problems {
+			v.report(p)
+		}
+		return err
+	}
+	return context.Cause(v.ctx)
+}
+
+// currentMeta reads partition.json again. If that fails, the first reading stands.
+func (v *verifier) currentMeta() segment.Meta {
+	if now, ok, err := segment.ReadMeta(v.FS, v.Place.Path); ok && err == nil {
+		return now
+	}
+	return *v.meta
+}
+
+// layoutProblems returns the problems that show without reading any segment.
+func (v *verifier) layoutProblems() (problems []Problem, err error) {
+	m := v.meta
+	switch {
+	case v.badMeta != nil:
+		problems = []Problem{{Kind: kindMeta, Path: v.metaPath(), Reason: v.badMeta.Error() + "; " + v.repairAdvice()}}
+	case m == nil:
+		problems = []Problem{{Kind: kindMeta, Path: v.metaPath(), Note: true, Reason: "the file is missing, so it is unknown which records were synced"}}
+	default:
+		outside, err := segment.FindOutside(v.FS, m, v.files)
+		if err != nil {
+			return nil, err
+		}
+		if outside.Segments > 0 {
+			problems = []Problem{{Kind: kindSegment, Path: v.Place.Path, Offset: m.Start, Note: true, Reason: outside.Text(bytesText)}}
+		}
+		if !v.has(m.Synced.Base) {
+			p := v.missing(m.Synced.Base, 0, "partition.json refers to it")
+			if p.Length = m.Synced.Position; p.Length == 0 && len(v.pairs) == 0 {
+				p.Reason = fmt.Sprintf("segment %d is missing; it was empty, and %screates it again", p.Offset, nextWriter)
+			}
+			problems = append(problems, p)
+		}
+		if m.Start > m.Synced.Base && (len(v.pairs) == 0 || v.pairs[len(v.pairs)-1].Base < m.Start) {
+			problems = append(problems, v.missing(m.Start, 0, "the log starts there according to partition.json"))
+		}
+	}
+	for _, o := range v.orphans {
+		if m == nil || o.base != m.Synced.Base {
+			problems = append(problems, v.missing(o.base, o.records, "only its index exists"))
+		}
+	}
+	return problems, nil
+}
+
+func (v *verifier) missing(base, records uint64, evidence string) Problem {
+	return Problem{Kind: kindSegment, Path: v.Pair(base).Records, Offset: base, Records: records,
+		Reason: fmt.Sprintf("segment %d is missing (%s); restore its .jsonl and .index files", base, evidence)}
+}
+
+// segments verifies each segment, and that their offsets are contiguous.
+func (v *verifier) segments() error {
+	trimmed := Problem{Kind: kindSegment, Note: true, Reason: "these records were trimmed before they could be verified"}
+	for i, pair := range v.pairs {
+		if v.stopped {
+			return nil
+		}
+		next := uint64(math.MaxUint64)
+		if i+1 < len(v.pairs) {
+			next = v.pairs[i+1].Base
+		}
+		h, err := v.Open(pair)
+		if err != nil && (v.Place.Bare || !errors.Is(err, fs.ErrNotExist)) {
+			return err
+		}
+		start := uint64(0)
+		if v.meta != nil && (h == nil || h.Idx == nil) {
+			start = v.currentMeta().Start
+		}
+		switch {
+		case start > pair.Base && start > v.meta.Start:
+			if trimmed.Records == 0 {
+				trimmed.Path, trimmed.Offset = pair.Records, pair.Base
+			}
+			trimmed.Records += min(start, next) - pair.Base
+			v.byLines, v.byIndex = next, next
+			if h != nil {
+				h.Close() // it was only read
+			}
+		case h == nil:
+			v.report(v.missing(pair.Base, 0, "it disappeared during verification"))
+			v.byLines, v.byIndex = next, next
+		default:
+			v.checkBase(pair, i == 0)
+			if p, _, err := v.compareCopies(v.ctx, h); err != nil {
+				return errors.Join(err, h.Close())
+			} else if p != nil {
+				v.report(*p)
+			}
+			if err := v.segment(h, i == len(v.pairs)-1); err != nil {
+				return err
+			}
+		}
+	}
+	if trimmed.Records > 0 {
+		v.report(trimmed)
+	}
+	for _, f := range v.unfinished {
+		p := Problem{Kind: kindSegment, Path: f.Records, Offset: f.Base, Note: true,
+			Reason: "this empty segment belongs to an unfinished roll; " + nextWriter + "finishes the roll or removes the segment"}
+		// A roll creates its files only after the preceding records are durable.
+		if next := max(v.byLines, v.byIndex); f.Base > next {
+			p.Offset, p.Records, p.Note = next, f.Base-next, false
+			p.Reason = fmt.Sprintf("an empty segment starts at offset %d instead of %d: a segment is missing, or the previous one is truncated; %s", f.Base, next, v.repairAdvice())
+		}
+		v.report(p)
+	}
+	v.flushGap()
+	return nil
+}
+
+// checkBase reports a segment that does not start where the previous one ends.
+func (v *verifier) checkBase(pair segment.Pair, first bool) {
+	want, alternative := v.byLines, "; the previous one may be truncated instead"
+	if first {
+		if want, alternative = pair.Base, ""; v.meta != nil {
+			want = min(want, v.meta.Start)
+		}
+	}
+	switch {
+	case pair.Base == want, pair.Base == v.byIndex:
+	case pair.Base < want:
+		v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base,
+			Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice", pair.Base, want)})
+	case !slices.Contains(v.orphans, orphan{want, pair.Base - want}):
+		v.report(v.missing(want, pair.Base-want, fmt.Sprintf("the next segment starts at offset %d%s", pair.Base, alternative)))
+	}
+}
+
+// segment verifies and closes one segment.
+func (v *verifier) segment(h *segment.Handle, active bool) error {
+	defer h.Close() // it was only read
+	var damaged byteRanges
+	c, before := v.newClassifier(v.ctx, h, active), v.totals.Bytes
+	if v.Observer != nil {
+		var err error
+		if c.known.start, c.known.end, err = v.Observer.Segment(h, active); err != nil {
+			return err
+		}
+	}
+	c.onProgress = func(position int64) {
+		if v.totals.Bytes = before + position; v.Progress != nil {
+			v.Progress(v.totals.Bytes, max(v.bytes, v.totals.Bytes))
+		}
+	}
+	c.onFinding = func(f finding) error {
+		switch {
+		case f.Note && f.Kind == kindTail:
+			v.totals.Records++
+		case f.Note, f.Kind == kindEntry, f.Kind == kindIndex, f.Kind == kindBehind:
+		case f.Kind == kindAhead:
+			damaged.add(f.Position, math.MaxInt64)
+		default:
+			damaged.add(f.Position, f.Position+max(f.Length, 1))
+		}
+		if f.advice != "" {
+			f.Reason += "; " + f.advice
+		}
+		if v.report(f.Problem); v.stopped {
+			return errStopped
+		}
+		return nil
+	}
+	if err := c.run(); err != nil {
+		e := segment.Undecodable(err)
+		if e == nil {
+			return err
+		}
+		v.byLines, v.byIndex = h.Base+c.indexed, h.Base+c.indexed
+		v.totals.Records, v.totals.Bytes = v.totals.Records+c.indexed, before+c.size
+		return v.damagedFrames(h, e)
+	}
+	v.byLines, v.byIndex = c.offset(c.lines+1), h.Base+c.indexed
+	v.totals.Records += v.byLines - h.Base
+	if v.Place.Bare {
+		return nil
+	}
+	v.totals.Unchecksummed += c.sums.Uncovered(c.size)
+	for _, b := range c.changedRanges(damaged.overlap) {
+		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
+			Reason: "checksum mismatch: this range was changed after it was written; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
+	}
+	return nil
+}
+
+// report yields p. Adjacent gaps are joined.
+func (v *verifier) report(p Problem) {
+	if g := &v.gap; p.Kind == kindGap && p.Saved == g.Saved && p.Position == g.Position+g.Length {
+		g.Records += p.Records
+		g.Length += p.Length
+	} else if v.flushGap(); p.Kind == kindGap {
+		v.gap = p
+	} else {
+		v.stopped = v.stopped || !v.yield(p)
+	}
+}
+
+func (v *verifier) flushGap() {
+	if g := &v.gap; g.Kind != "" {
+		g.Reason = fmt.Sprintf("repair replaced lost %s with %s; the damaged bytes are in %s",
+			RecordRange(g.Offset, g.Records), segment.Plural(g.Records, "blank line"), filepath.Base(g.Saved))
+		v.stopped = v.stopped || !v.yield(*g)
+		*g = Problem{}
+	}
+}
+
+// byteRanges holds the positions of reported damage, so that it is not reported again
+// as a checksum mismatch.
+type byteRanges []byteRange
+
+type byteRange struct{ start, end int64 }
+
+// add joins ranges that are less than a block apart, which bounds their number.
+func (rs *byteRanges) add(start, end int64) {
+	if n := len(*rs) - 1; n >= 0 && start >= (*rs)[n].start && start-(*rs)[n].end < checksum.BlockBytes {
+		(*rs)[n].end = max((*rs)[n].end, end)
+	} else {
+		*rs = append(*rs, byteRange{start, end})
+	}
+}
+
+func (rs *byteRanges) overlap(b checksum.Block) bool {
+	return slices.ContainsFunc(*rs, func(r byteRange) bool { return r.start < b.End && b.Start < r.end })
+}

@@ -1,0 +1,153 @@
+// Package compress detects and decompresses gzip, zstd, bzip2 and xz streams.
+package compress
+
+import (
+	"bufio"
+	"compress/bzip2"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"example.com/jlq/internal/record/frame"
+)
+
+// maxWindow bounds the history, in bytes, that a stream can make its decoder allocate.
+// The highest presets need 64 MiB (xz -9) and 128 MiB (zstd --ultra -22).
+const maxWindow = 512 << 20
+
+var (
+	errWindow   = errors.New("window too large")
+	errTrailing = errors.New("other data follows the last member")
+)
+
+// NewReader returns a reader that decompresses r if it is compressed, and passes it
+// through otherwise. Concatenated members are read as one stream.
+//
+// Damaged data yields what was decoded and then an error that matches
+// [frame.ErrMalformed]. For truncated data it also matches [io.ErrUnexpectedEOF].
+// Errors of r are returned unchanged.
+//
+// The format is detected by the first Read. The reader starts no goroutine and
+// needs no Close.
+func NewReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}} }
+
+type reader struct {
+	raw     source
+	format  string
+	decoded io.Reader
+	err     error
+}
+
+func (r *reader) Read(p []byte) (n int, err error) {
+	if r.err != nil {
+		return 0, r.err
+	}
+	if r.decoded == nil {
+		if r.decoded, err = r.open(); err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	if err == nil {
+		n, err = r.decoded.Read(p)
+	}
+	switch {
+	case err == nil:
+	case r.raw.err != nil && r.raw.err != io.EOF:
+		r.err = r.raw.err
+	case err == io.EOF:
+		r.err = err
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		r.err = fmt.Errorf("%w: the %s data is truncated (%w)", frame.ErrMalformed, r.format, err)
+	case errors.Is(err, errWindow), errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		r.err = fmt.Errorf("%w: the %s data needs more than %d MiB of memory; decompress it with %[2]s first", frame.ErrMalformed, r.format, maxWindow>>20)
+	default:
+		r.err = fmt.Errorf("%w: the %s data is corrupt (%w)", frame.ErrMalformed, r.format, err)
+	}
+	return n, r.err
+}
+
+// open reads only while the input could still become a magic number, so that a pipe
+// whose first line is "1" does not block.
+func (r *reader) open() (io.Reader, error) {
+	in := bufio.NewReader(&r.raw)
+	for n, more := 1, true; more; n++ {
+		head, err := in.Peek(n)
+		if err != nil {
+			break // the source repeats it
+		}
+		r.format, more = frame.Compression(head)
+	}
+	switch r.format {
+	case "gzip":
+		member, err := gzip.NewReader(in)
+		return &gzipReader{in: in, member: member}, err
+	case "zstd":
+		return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
+	case "bzip2":
+		return bzip2.NewReader(in), nil
+	case "xz":
+		return newXZReader(in)
+	}
+	return in, nil
+}
+
+// source keeps the first error of r. That distinguishes a failed read from damaged
+// data, and a terminal reports its end only once.
+type source struct {
+	r   io.Reader
+	err error
+}
+
+func (s *source) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(p)
+	}
+	return n, s.err
+}
+
+// gzipReader joins members. Unlike the library's multistream mode, it skips zero padding
+// and delivers the end of one member without waiting for the next.
+type gzipReader struct {
+	in     *bufio.Reader
+	member *gzip.Reader
+	ended  bool
+}
+
+func (g *gzipReader) Read(p []byte) (n int, err error) {
+	for n == 0 && err == nil && len(p) > 0 {
+		if g.ended {
+			if err := g.nextMember(); err != nil {
+				return 0, err
+			}
+		}
+		g.member.Multistream(false)
+		n, err = g.member.Read(p)
+		if g.ended = err == io.EOF; g.ended {
+			err = nil
+		}
+	}
+	return n, err
+}
+
+func (g *gzipReader) nextMember() error {
+	c, err := g.in.ReadByte()
+	for err == nil && c == 0 {
+		c, err = g.in.ReadByte()
+	}
+	if err != nil {
+		return err
+	}
+	if c != 0x1f {
+		return errTrailing
+	}
+	if err := g.in.UnreadByte(); err != nil {
+		return err
+	}
+	if err := g.member.Reset(g.in); err != io.EOF {
+		return err
+	}
+	return io.ErrUnexpectedEOF
+}

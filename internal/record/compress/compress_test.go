@@ -1,0 +1,155 @@
+package compress
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"hash/crc32"
+	"io"
+	"slices"
+	"testing"
+	"testing/iotest"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+	"github.com/ulikunitz/xz"
+
+	"example.com/jlq/internal/record/frame"
+)
+
+func gzipped(t testing.TB, text string) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write([]byte(text))
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	return b.Bytes()
+}
+
+func zstded(t testing.TB, text string) []byte {
+	w, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+	return w.EncodeAll([]byte(text), nil)
+}
+
+func TestReader(t *testing.T) {
+	for name, test := range map[string]struct {
+		in   []byte
+		want string
+	}{
+		"empty":             {nil, ""},
+		"short":             {[]byte("1"), "1"},
+		"plain":             {[]byte(`{"a":1}`), `{"a":1}`},
+		"begins like gzip":  {[]byte("\x1f"), "\x1f"},
+		"begins like bzip2": {[]byte("BZh9 is text"), "BZh9 is text"},
+		"padded gzip":       {slices.Concat(gzipped(t, "a"), make([]byte, 3), gzipped(t, ""), gzipped(t, "b"), make([]byte, 9000)), "ab"},
+		"padded xz":         {append(archives(t)["xz"], 0, 0, 0, 0), sample},
+		"pzstd":             {append([]byte("\x50\x2a\x4d\x18\x04\x00\x00\x00size"), zstded(t, "a")...), "a"},
+		"begins like zstd":  {[]byte("\x28\xb5"), "\x28\xb5"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(test.in))))
+			require.NoError(t, err)
+			require.Equal(t, test.want, string(got))
+		})
+	}
+}
+
+// Detection must not wait for input after a short first line.
+func TestReaderDoesNotWait(t *testing.T) {
+	r := io.MultiReader(bytes.NewReader([]byte("1\n")), iotest.ErrReader(io.ErrNoProgress))
+	line := make([]byte, 2)
+	_, err := io.ReadFull(NewReader(r), line)
+	require.NoError(t, err)
+	require.Equal(t, "1\n", string(line))
+}
+
+const sample = "abc\ndef\n"
+
+// archives returns sample in every format.
+func archives(t testing.TB) map[string][]byte {
+	var b bytes.Buffer
+	w, err := xz.WriterConfig{DictCap: 4096}.NewWriter(&b)
+	require.NoError(t, err)
+	_, err = io.WriteString(w, sample)
+	require.NoError(t, errors.Join(err, w.Close()))
+	bz, err := hex.DecodeString("425a68313141592653590fb6f614000001410000103f002000221802180aca665c2ee48a70a1201f6dec28")
+	require.NoError(t, err)
+	return map[string][]byte{"gzip": gzipped(t, sample), "zstd": zstded(t, sample), "xz": b.Bytes(), "bzip2": bz}
+}
+
+func decode(parts ...[]byte) (string, error) {
+	text, err := io.ReadAll(NewReader(bytes.NewReader(slices.Concat(parts...))))
+	return string(text), err
+}
+
+func TestMembersAndDamage(t *testing.T) {
+	for name, whole := range archives(t) {
+		t.Run(name, func(t *testing.T) {
+			got, err := decode(whole, whole)
+			require.NoError(t, err)
+			require.Equal(t, sample+sample, got)
+
+			got, err = decode(whole, []byte("a line that was appended\n"))
+			require.ErrorIs(t, err, frame.ErrMalformed)
+			require.ErrorContains(t, err, name+" data is corrupt")
+			require.Equal(t, sample, got)
+
+			for cut := 1; cut < len(whole); cut++ {
+				got, err = decode(whole, whole[:cut])
+				require.ErrorIs(t, err, frame.ErrMalformed, cut)
+				require.ErrorIs(t, err, io.ErrUnexpectedEOF, cut)
+				require.ErrorContains(t, err, name+" data is truncated")
+				require.Contains(t, got, sample)
+
+				_, err = io.ReadAll(NewReader(io.MultiReader(bytes.NewReader(whole[:cut]), iotest.ErrReader(io.ErrClosedPipe))))
+				require.Same(t, io.ErrClosedPipe, err)
+			}
+		})
+	}
+}
+
+func TestWindowLimit(t *testing.T) {
+	greedy := archives(t)["xz"]
+	header := greedy[12:24]
+	header[4] = 36 // 1 GiB
+	binary.LittleEndian.PutUint32(header[8:], crc32.ChecksumIEEE(header[:8]))
+	_, err := decode(archives(t)["xz"], greedy)
+	require.ErrorContains(t, err, "xz data needs more than 512 MiB")
+	_, err = decode([]byte("\x28\xb5\x2f\xfd\x00\xa0\x01\x00\x00"))
+	require.ErrorContains(t, err, "zstd data needs more than 512 MiB")
+}
+
+// The buffer reports its end to a reader that looks ahead, which fails the next read.
+func TestGzipIsDeliveredAsItArrives(t *testing.T) {
+	var pipe bytes.Buffer
+	w, r := gzip.NewWriter(nil), NewReader(&pipe)
+	for range 2 {
+		w.Reset(&pipe)
+		for _, flush := range []func() error{w.Flush, w.Flush, w.Close} {
+			_, err := io.WriteString(w, sample)
+			require.NoError(t, errors.Join(err, flush()))
+			got := make([]byte, 100)
+			n, err := r.Read(got)
+			require.NoError(t, err)
+			require.Equal(t, sample, string(got[:n]))
+		}
+	}
+}
+
+func FuzzReader(f *testing.F) {
+	for _, data := range archives(f) {
+		f.Add(data)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		got, err := io.ReadAll(io.LimitReader(NewReader(bytes.NewReader(data)), int64(len(data))+1<<20))
+		if name, _ := frame.Compression(data); name == "" {
+			require.NoError(t, err)
+			require.Equal(t, string(data), string(got))
+		} else if err != nil {
+			require.ErrorIs(t, err, frame.ErrMalformed)
+		}
+	})
+}

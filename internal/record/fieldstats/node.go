@@ -1,0 +1,290 @@
+package fieldstats
+
+import (
+	"bytes"
+	"time"
+
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Type is the type of a JSON value. An integer has no fraction or exponent.
+type Type int
+
+// The types of values.
+const (
+	Null Type = iota
+	Boolean
+	Integer
+	Number
+	String
+	Object
+	Array
+	types
+)
+
+// String is the name of the type.
+func (t Type) String() string {
+	return [types]string{"null", "boolean", "integer", "number", "string", "object", "array"}[t]
+}
+
+const (
+	// commonValues is the maximum number of distinct values with exact counts.
+	commonValues = 12
+	// maxStringBytes is the length at which stored strings are truncated.
+	maxStringBytes = 64
+	// maxNumberBytes is the length of the longest number that is stored.
+	maxNumberBytes = 1 << 10
+)
+
+// node holds the statistics of one path.
+type node struct {
+	key      []byte // without escapes
+	pathLen  int    // bytes in the path, as Fields spells it
+	records  uint64
+	last     uint64 // the record it was seen in last
+	values   uint64
+	types    [types]uint64
+	children []*node // in the order in which they were seen first
+	named    map[string]*node
+	elements *node // of arrays
+
+	common []counted // exact counts of the first values
+	many   bool      // some values are not in common
+	sketch sketch    // estimates the distinct values if many is set
+
+	least, most       extreme   // of numbers
+	first, final      extreme   // of strings
+	shortest, longest uint64    // arrays
+	arrays            bool      // there was one
+	early, late       timeBound // strings, as long as all are times
+	untimed           bool      // some string is not a timestamp
+}
+
+// counted is a value and its count.
+type counted struct {
+	raw   []byte
+	count uint64
+}
+
+// extreme is the smallest or the largest value; nil raw where there is none.
+type extreme struct {
+	raw []byte // a number as it is spelt, a string without quotes and escapes
+	cut bool   // raw is only the beginning
+}
+
+// timeBound is the first or the last time; nil raw where there is none.
+type timeBound struct {
+	raw []byte // as it is spelt, without quotes
+	at  time.Time
+}
+
+// reset clears the statistics of n and its descendants.
+func (n *node) reset() {
+	if n.values == 0 {
+		return
+	}
+	for _, c := range n.children {
+		c.reset()
+	}
+	if n.elements != nil {
+		n.elements.reset()
+	}
+	n.sketch.reset()
+	*n = node{key: n.key, pathLen: n.pathLen, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch}
+}
+
+// total is how many values it and those below it have.
+func (n *node) total() uint64 {
+	sum := n.values
+	for _, c := range n.children {
+		sum += c.total()
+	}
+	if n.elements != nil {
+		sum += n.elements.total()
+	}
+	return sum
+}
+
+// child returns the node for an unescaped key, or nil if it would exceed a limit.
+// Most records have the same key order, so it tries the child at ordinal first.
+func (n *node) child(p *Profile, key []byte, ordinal int) *node {
+	if ordinal < len(n.children) && bytes.Equal(n.children[ordinal].key, key) {
+		return n.children[ordinal].withinLimit(p)
+	}
+	if c := n.named[string(key)]; c != nil {
+		return c.withinLimit(p)
+	}
+	if !p.room() || len(key) > MaxPathBytes {
+		return nil
+	}
+	pathLen := n.pathLen + len(step(key))
+	if pathLen > MaxPathBytes {
+		return nil
+	}
+	c := &node{key: bytes.Clone(key), pathLen: pathLen}
+	if n.named == nil {
+		n.named = map[string]*node{}
+	}
+	n.named[string(key)] = c
+	n.children = append(n.children, c)
+	p.kept++
+	return c
+}
+
+// each returns the path of the elements, or nil if it would exceed a limit.
+func (n *node) each(p *Profile) *node {
+	if n.elements == nil {
+		pathLen := n.pathLen + len("[]")
+		if !p.room() || pathLen > MaxPathBytes {
+			return nil
+		}
+		n.elements = &node{pathLen: pathLen}
+		p.kept++
+	}
+	return n.elements.withinLimit(p)
+}
+
+// withinLimit returns n, or nil if using it would exceed the path limit.
+func (n *node) withinLimit(p *Profile) *node {
+	if n.values == 0 && !p.room() {
+		return nil
+	}
+	return n
+}
+
+// scalar takes a value that is neither object nor array.
+func (n *node) scalar(p *Profile, raw []byte) {
+	t := typeOf(raw)
+	n.types[t]++
+	for i := range n.common {
+		if bytes.Equal(n.common[i].raw, raw) {
+			n.common[i].count++
+			return
+		}
+	}
+	switch t {
+	case Null:
+		return
+	case Integer, Number:
+		n.number(raw)
+	case String:
+		p.text = unquote(p.text, raw)
+		n.text(p.text, raw)
+	}
+	n.count(raw, 1)
+}
+
+// typeOf tells what a value is by its bytes.
+func typeOf(raw []byte) Type {
+	switch raw[0] {
+	case '"':
+		return String
+	case 't', 'f':
+		return Boolean
+	case 'n':
+		return Null
+	}
+	if bytes.ContainsAny(raw, ".eE") {
+		return Number
+	}
+	return Integer
+}
+
+// unquote is a string without quotes and escapes.
+func unquote(dst, raw []byte) []byte {
+	raw = raw[1:max(len(raw)-1, 1)]
+	if bytes.IndexByte(raw, '\\') < 0 {
+		return append(dst[:0], raw...)
+	}
+	return jsonl.AppendUnescaped(dst[:0], raw)
+}
+
+// count adds occurrences of a value that is not in n.common.
+func (n *node) count(raw []byte, times uint64) {
+	if !n.many && len(n.common) < commonValues && len(raw) <= maxStringBytes+2 {
+		n.common = append(n.common, counted{bytes.Clone(raw), times})
+		return
+	}
+	if !n.many {
+		n.many = true
+		for _, c := range n.common {
+			n.sketch.add(hash(c.raw))
+		}
+	}
+	n.sketch.add(hash(raw))
+}
+
+func (n *node) number(raw []byte) {
+	if len(raw) > maxNumberBytes {
+		return // counted, but excluded from the range
+	}
+	if n.least.raw == nil || filter.CompareNumbers(raw, n.least.raw) < 0 {
+		n.least.raw = append(n.least.raw[:0], raw...)
+	}
+	if n.most.raw == nil || filter.CompareNumbers(raw, n.most.raw) > 0 {
+		n.most.raw = append(n.most.raw[:0], raw...)
+	}
+}
+
+// text adds a string, given decoded and raw.
+func (n *node) text(text, raw []byte) {
+	n.between(text, false)
+	if n.untimed {
+		return
+	}
+	// Digits alone need not be a time. A time is kept whole, so its length is limited.
+	if at, timed := jsonl.ValueTime(raw); timed && len(text) <= maxStringBytes && bytes.ContainsAny(text, "-:/") {
+		n.timeBound(text, at)
+	} else {
+		n.untimed = true
+	}
+}
+
+// timeBound widens the bounds of times to at.
+func (n *node) timeBound(raw []byte, at time.Time) {
+	if n.early.raw == nil || at.Before(n.early.at) {
+		n.early = timeBound{append(n.early.raw[:0], raw...), at}
+	}
+	if n.late.raw == nil || at.After(n.late.at) {
+		n.late = timeBound{append(n.late.raw[:0], raw...), at}
+	}
+}
+
+// between widens the bounds of strings to text, which may be cut.
+func (n *node) between(text []byte, cut bool) {
+	if n.first.raw == nil || bytes.Compare(text, n.first.raw) < 0 {
+		n.first.set(text, cut)
+	}
+	if n.final.raw == nil || bytes.Compare(text, n.final.raw) > 0 {
+		n.final.set(text, cut)
+	}
+}
+
+func (e *extreme) set(text []byte, cut bool) {
+	short := prefix(text)
+	e.raw, e.cut = append(e.raw[:0], short...), cut || len(short) < len(text)
+	if e.raw == nil {
+		e.raw = []byte{}
+	}
+}
+
+// prefix truncates text to maxStringBytes at a character boundary.
+func prefix(text []byte) []byte {
+	if len(text) <= maxStringBytes {
+		return text
+	}
+	end := maxStringBytes
+	for end > maxStringBytes-4 && text[end]&0xC0 == 0x80 {
+		end--
+	}
+	return text[:end]
+}
+
+// length adds the length of an array.
+func (n *node) length(count uint64) {
+	if !n.arrays {
+		n.arrays, n.shortest = true, count
+	}
+	n.shortest, n.longest = min(n.shortest, count), max(n.longest, count)
+}

@@ -1,0 +1,273 @@
+package filter
+
+import (
+	"bytes"
+	"regexp"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// op is what an expression does.
+type op uint8
+
+const (
+	opTrue op = iota
+	opFalse
+	opTruthy // left is neither false nor null
+	opAnd
+	opOr
+	opNot // of a
+	opEqual
+	opNotEqual
+	opLess
+	opLessEqual
+	opGreater
+	opGreaterEqual
+	opIn
+	opMatch
+	opExists
+	opPrefix
+	opSuffix
+	opContains
+)
+
+// expr is a condition.
+type expr struct {
+	op          op
+	a, b        *expr // of opAnd, opOr and opNot
+	left, right operand
+	list        []operand      // of opIn
+	pattern     *regexp.Regexp // of opMatch
+	text        []byte         // of opPrefix, opSuffix and opContains
+	start       int            // of a comparison, its position in the source
+	indirect    bool           // an operand has [] or is level()
+	numeric     bool           // the field is compared only with number literals
+}
+
+// operand is a path or a literal. level() counts as a path without steps.
+type operand struct {
+	isPath     bool
+	path       []step
+	slot       int    // holds the value of path up to its first []
+	rest       []step // path from its first [] on
+	convert    conversion
+	start, end int // the path or literal in the source
+
+	field    fieldSet // the field that path names
+	belowAll bool     // the comparison is true if this operand is null, probably by accident
+
+	raw    []byte // a literal as it is spelt
+	kind   kind
+	text   string // of a string, what it stands for
+	number number
+	small  bool // the number is in number
+	isTime bool
+	time   time.Time
+}
+
+// value is the operand's value in a record, or nil where it is missing.
+func (o *operand) value(d *doc) []byte {
+	if o.isPath {
+		return d.slots[o.slot]
+	}
+	return o.raw
+}
+
+func (e *expr) eval(d *doc) bool {
+	switch e.op {
+	case opTrue:
+		return true
+	case opFalse:
+		return false
+	case opAnd:
+		return e.a.eval(d) && e.b.eval(d)
+	case opOr:
+		return e.a.eval(d) || e.b.eval(d)
+	case opNot:
+		return !e.a.eval(d)
+	}
+	switch {
+	case !e.indirect:
+		return e.test(d, e.left.value(d), e.right.value(d))
+	case e.left.convert == toLevel:
+		return e.test(d, d.line(), e.right.raw)
+	}
+	return e.testAny(d, [2][]byte{e.left.value(d), e.right.value(d)}, [2][]step{e.left.rest, e.right.rest})
+}
+
+// testAny follows the remaining steps from the values of both operands. It reports
+// whether the condition holds for any choice of elements.
+func (e *expr) testAny(d *doc, values [2][]byte, steps [2][]step) bool {
+	for side := range steps {
+		for len(steps[side]) > 0 {
+			s := steps[side][0]
+			if steps[side] = steps[side][1:]; !s.any {
+				values[side] = s.child(values[side])
+				continue
+			}
+			if kindOf(values[side]) == kindArray {
+				for element := range jsonl.Elements(values[side]) {
+					if values[side] = element; e.testAny(d, values, steps) {
+						return true
+					}
+				}
+			}
+			return false
+		}
+	}
+	return e.test(d, values[0], values[1])
+}
+
+// test applies a single condition to the values of its operands.
+func (e *expr) test(d *doc, left, right []byte) bool {
+	if c := e.left.convert; c != asIs {
+		if left = c.apply(left); e.right.isPath {
+			right = c.apply(right)
+		}
+		if (left == nil || right == nil) && (e.op.orders() || e.right.isPath) {
+			return e.op == opNotEqual
+		}
+	}
+	switch e.op {
+	case opTruthy:
+		return kindOf(left) > kindFalse
+	case opExists:
+		return left != nil
+	case opMatch, opPrefix, opSuffix, opContains:
+		return e.searches(left)
+	}
+	switch {
+	case e.right.isTime:
+		return e.comparesTime(left)
+	case e.op.orders():
+		if (kindOf(left) != kindNumber || e.right.kind != kindNumber) && e.doubtOrder(d, left, right) {
+			return false
+		}
+		return e.op.holds(d.order(left, right, &e.right))
+	case e.numeric && kindOf(left) == kindString && e.doubtEqual(d, left):
+		return false
+	case e.op == opIn:
+		return e.among(d, left)
+	}
+	return d.equal(left, right, &e.right) == (e.op == opEqual)
+}
+
+func (o op) orders() bool { return opLess <= o && o <= opGreaterEqual }
+
+// holds reports whether the comparison is true of values in that order.
+func (o op) holds(order int) bool {
+	switch o {
+	case opEqual:
+		return order == 0
+	case opNotEqual:
+		return order != 0
+	case opLess:
+		return order < 0
+	case opLessEqual:
+		return order <= 0
+	case opGreater:
+		return order > 0
+	}
+	return order >= 0
+}
+
+// equal compares left with right, which is the value of o.
+func (d *doc) equal(left, right []byte, o *operand) bool {
+	if o.isPath || o.kind != kindString {
+		return d.order(left, right, o) == 0
+	}
+	return kindOf(left) == kindString && jsonl.StringIs(inside(left), o.text)
+}
+
+// order compares left with right, which is the value of o.
+func (d *doc) order(left, right []byte, o *operand) int {
+	if o.small && kindOf(left) == kindNumber {
+		if n, ok := parseNumber(left); ok {
+			return n.compare(o.number)
+		}
+	}
+	if !d.whole(left) || o.isPath && !d.whole(right) {
+		return 0
+	}
+	return compareValues(left, right)
+}
+
+// whole checks what compareValues relies on: that a value is JSON. Words and
+// numbers are where a walk over tokens takes anything for one, and nesting is
+// what it does not bound. It allocates nothing.
+func (d *doc) whole(raw []byte) bool {
+	if len(raw) == 0 || raw[0] == '"' || jsonl.CheckStrict(raw, -1) == nil {
+		return true
+	}
+	d.broken = true
+	return false
+}
+
+func (e *expr) among(d *doc, left []byte) bool {
+	for i := range e.list {
+		if o := &e.list[i]; d.equal(left, o.raw, o) {
+			return true
+		}
+	}
+	return false
+}
+
+func (e *expr) comparesTime(left []byte) bool {
+	// Against @20260303, the number 20260302 is a date too, not Unix time.
+	if len(left) == len(e.right.raw) && kindOf(left) == kindNumber {
+		return e.op.holds(CompareNumbers(left, e.right.raw))
+	}
+	t, ok := jsonl.ValueTime(left)
+	if !ok {
+		return e.op == opNotEqual
+	}
+	return e.op.holds(t.Compare(e.right.time))
+}
+
+// searches looks into a string, or for one in an array.
+func (e *expr) searches(value []byte) bool {
+	switch kindOf(value) {
+	case kindString:
+		if e.op == opMatch {
+			return e.matches(inside(value))
+		}
+		return e.holds(inside(value))
+	case kindArray:
+		return e.op == opContains && e.hasElement(value)
+	}
+	return false
+}
+
+func (e *expr) matches(text []byte) bool {
+	if bytes.IndexByte(text, '\\') >= 0 {
+		text = jsonl.AppendUnescaped(nil, text)
+	}
+	return e.pattern.Match(text)
+}
+
+// holds reports whether the string spelt text begins with, ends with or
+// contains e.text.
+func (e *expr) holds(text []byte) bool {
+	var room [256]byte
+	if bytes.IndexByte(text, '\\') >= 0 {
+		text = jsonl.AppendUnescaped(room[:0], text)
+	}
+	switch e.op {
+	case opPrefix:
+		return bytes.HasPrefix(text, e.text)
+	case opSuffix:
+		return bytes.HasSuffix(text, e.text)
+	}
+	return bytes.Contains(text, e.text)
+}
+
+// hasElement reports whether an element of the array is the string text.
+func (e *expr) hasElement(array []byte) bool {
+	for v := range jsonl.Elements(array) {
+		if v[0] == '"' && jsonl.StringIs(inside(v), string(e.text)) {
+			return true
+		}
+	}
+	return false
+}

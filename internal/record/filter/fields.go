@@ -1,0 +1,152 @@
+package filter
+
+import (
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Fields extracts several fields of a record in one pass. It is not safe for
+// concurrent use.
+type Fields struct {
+	paths [][]step
+	tree  node
+	doc   doc
+	takes []take
+	found [][]byte
+	texts []string
+	met   []bool // for each field, whether any record had it
+	unmet int    // the number of fields that no record had
+
+	structure jsonl.Structure
+}
+
+// take holds the slots of a field read as a key and as a path, or -1. The key wins.
+type take struct{ literal, path int }
+
+// Add adds a field and returns its index. If text begins with a dot, it is a
+// filter path: .user.id, ."odd key", .a[0]. Otherwise it is a key or, in records
+// without that key, a dotted path such as user.id or user-info.id. An invalid
+// path is an [*Error].
+func (f *Fields) Add(text string) (int, error) {
+	t := take{literal: -1, path: -1}
+	path, err := ParsePath(text)
+	switch {
+	case strings.HasPrefix(text, "."):
+		if err != nil {
+			return 0, err
+		}
+		t.path = f.slot(path)
+	case text == "":
+		return 0, &Error{Expr: text, Reason: "expected a field name"}
+	default:
+		t.literal = f.slot([]step{{key: text}})
+		if path := loosePath(text); len(path) > 1 {
+			t.path = f.slot(path)
+		}
+	}
+	f.takes, f.texts, f.met = append(f.takes, t), append(f.texts, text), append(f.met, false)
+	f.unmet++
+	f.found = make([][]byte, len(f.takes))
+	f.doc.slots = make([][]byte, len(f.paths))
+	return len(f.takes) - 1, nil
+}
+
+func (f *Fields) slot(path []step) int {
+	p := parser{paths: f.paths}
+	slot := p.intern(path)
+	f.paths = p.paths
+	f.tree.add(path, slot)
+	return slot
+}
+
+// Find returns the raw value of each field, or nil for a missing one. It
+// validates rec unless checked is set. The values are valid until the next call.
+func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
+	rec = jsonl.SkipBOM(rec)
+	switch {
+	case !checked:
+		if err := f.structure.Check(rec); err != nil {
+			return nil, err
+		}
+	case f.tree.expected > 1:
+		f.structure.Scan(rec)
+	default:
+		f.structure.Reset() // the skipping scanner can stop after the one key
+	}
+	if len(f.paths) == 0 {
+		return nil, nil
+	}
+	clear(f.doc.slots)
+	if !f.doc.read(&f.tree, rec, &f.structure) {
+		return nil, broken(rec)
+	}
+	for i, t := range f.takes {
+		f.found[i] = nil
+		if t.literal >= 0 {
+			f.found[i] = f.doc.slots[t.literal]
+		}
+		if f.found[i] == nil && t.path >= 0 {
+			f.found[i] = f.doc.slots[t.path]
+		}
+	}
+	if f.unmet > 0 {
+		f.note()
+	}
+	return f.found, nil
+}
+
+// note marks the fields of the current record as met.
+func (f *Fields) note() {
+	for i, value := range f.found {
+		if value != nil && !f.met[i] {
+			f.met[i] = true
+			f.unmet--
+		}
+	}
+}
+
+// Unmet returns the fields that no record had so far, as they were given to Add.
+func (f *Fields) Unmet() (texts []string) {
+	for i, met := range f.met {
+		if !met {
+			texts = append(texts, f.texts[i])
+		}
+	}
+	return texts
+}
+
+// path is a path that was read on its own.
+type path []step
+
+// ParsePath parses a filter path such as .a.b[0]. The error is an [*Error].
+func ParsePath(text string) (path, error) {
+	p := &parser{src: text, now: time.Time{}}
+	if !strings.HasPrefix(text, ".") {
+		return nil, p.fail(0, "a path must begin with a dot")
+	}
+	o, err := p.path()
+	if err == nil && p.pos < len(text) {
+		err = p.fail(p.pos, "unexpected %s after the path", quoted(text[p.pos:]))
+	}
+	if err == nil && len(o.rest) > 0 {
+		err = p.fail(max(0, strings.Index(text, "[]")), "[] works only in a filter; use [0] for the first element")
+	}
+	return o.path, err
+}
+
+// loosePath reads a path that has no dot in front.
+func loosePath(text string) path {
+	if p, err := ParsePath("." + text); err == nil {
+		return p
+	}
+	var p path
+	for key := range strings.SplitSeq(text, ".") {
+		if key == "" {
+			return nil // it can only be a name
+		}
+		p = append(p, step{key: key})
+	}
+	return p
+}

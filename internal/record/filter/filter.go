@@ -1,0 +1,105 @@
+package filter
+
+import (
+	"errors"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Filter is a compiled expression. It is immutable.
+type Filter struct {
+	text     string
+	root     *expr
+	tree     node // all paths that the filter reads
+	slots    int
+	required []literal // required literals; nil disables the prefilter
+	fields   []field   // the distinct paths, for a Watch
+}
+
+// Compile compiles an expression. Times such as @-3h are relative to now. The
+// error is an [*Error].
+func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now().UTC()) }
+
+// CompileAt is like Compile with a given current time. Times without a zone use
+// its zone.
+func CompileAt(text string, now time.Time) (*Filter, error) {
+	p := &parser{src: text, now: now}
+	root, err := p.parse()
+	if err != nil {
+		return nil, err
+	}
+	f := &Filter{text: text, root: root, slots: len(p.paths), required: root.requiredLiterals()}
+	for slot, path := range p.paths {
+		f.tree.add(path, slot)
+	}
+	f.collectFields()
+	return f, nil
+}
+
+// String returns the source text of the expression.
+func (f *Filter) String() string { return f.text }
+
+// OnlyValidates reports whether the expression is true, which every valid record matches.
+func (f *Filter) OnlyValidates() bool { return f.root.op == opTrue }
+
+// Match reports whether line matches the filter. line has no newline and is not
+// modified. If it is not one JSON value, Match returns an error, usually a
+// [*jsonl.SyntaxError].
+func (f *Filter) Match(line []byte) (bool, error) { return f.match(line, false, nil) }
+
+// MatchChecked is Match for a line that is known to be valid JSON. It reports
+// invalid JSON only in the part of the line that it reads.
+func (f *Filter) MatchChecked(line []byte) (bool, error) { return f.match(line, true, nil) }
+
+func (f *Filter) match(line []byte, checked bool, notes *Notes) (bool, error) {
+	line = jsonl.SkipBOM(line)
+	var structure jsonl.Structure
+	if !checked {
+		if err := structure.Check(line); err != nil {
+			return false, err
+		}
+	}
+	if !f.May(line) {
+		return false, nil
+	}
+	return f.decide(line, &structure, notes)
+}
+
+// errBroken means that the skipping scanner rejected a valid line, which is a
+// bug.
+var errBroken = errors.New("record cannot be read")
+
+// inlineSlots is how many paths a filter may have before matching allocates.
+const inlineSlots = 8
+
+// decide evaluates the filter on line. If notes is not nil, it receives the doubts that
+// decided the result.
+func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bool, error) {
+	var inline [inlineSlots + 1][]byte
+	slots := inline[:]
+	if f.slots > inlineSlots {
+		slots = make([][]byte, f.slots+1)
+	}
+	slots[len(slots)-1] = line
+	d := doc{slots: slots}
+	if f.slots > 0 && !d.read(&f.tree, line, scanned) {
+		return false, broken(line)
+	}
+	ok := f.root.eval(&d)
+	if d.broken {
+		return false, broken(line)
+	}
+	if notes != nil && d.doubts.beyond(&notes.known) {
+		notes.addDoubts(f.root, &d)
+	}
+	return ok, nil
+}
+
+// broken returns the error for a line that could not be parsed.
+func broken(line []byte) error {
+	if err := jsonl.CheckStrict(line, -1); err != nil {
+		return err
+	}
+	return errBroken
+}

@@ -1,0 +1,144 @@
+package filter
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// step is one step of a path: to the member that is called key, or to an
+// element.
+type step struct {
+	key     string
+	index   int // from the end where negative
+	element bool
+	any     bool // with element: [] instead of an index
+}
+
+// child returns the member or indexed element of value that s selects, or nil.
+func (s step) child(value []byte) (found []byte) {
+	if !s.element {
+		jsonl.Members(value, func(key, v []byte) {
+			if jsonl.StringIs(key, s.key) {
+				found = v
+			}
+		})
+		return found
+	}
+	if kindOf(value) != kindArray {
+		return nil
+	}
+	if s.index < 0 {
+		for range jsonl.Elements(value) {
+			s.index++
+		}
+	}
+	for v := range jsonl.Elements(value) {
+		if s.index == 0 {
+			return v
+		}
+		s.index--
+	}
+	return nil
+}
+
+// formatPath returns a path in the syntax of an expression.
+func formatPath(path []step) string {
+	var b strings.Builder
+	for _, s := range path {
+		switch {
+		case s.any:
+			b.WriteString("[]")
+		case s.element:
+			fmt.Fprintf(&b, "[%d]", s.index)
+		case s.key != "" && wordEnd(s.key) == len(s.key):
+			b.WriteString("." + s.key)
+		default:
+			key, _ := json.Marshal(s.key) // a string always encodes
+			fmt.Fprintf(&b, ".%s", key)
+		}
+	}
+	return "." + strings.TrimPrefix(b.String(), ".")
+}
+
+// node is a place in a record that paths lead to or through. The nodes of all
+// paths of a filter make a tree, so that one walk over a record finds them all.
+type node struct {
+	slot    int // where the value is put
+	wanted  bool
+	keys    []keyNode
+	indexes []indexNode
+	negates bool // some index counts from the end
+
+	// expected counts the keys without a dot. A key with one is usually absent, because
+	// Fields adds it only as an alternative to a path.
+	expected int
+}
+
+type keyNode struct {
+	key    string
+	quoted anchored // the key as it is spelt without escapes; no text where it cannot be
+	node   *node
+}
+
+type indexNode struct {
+	index int
+	node  *node
+}
+
+// add makes path lead to slot. Equal paths have the same slot.
+func (n *node) add(path []step, slot int) {
+	for _, s := range path {
+		n = n.child(s)
+	}
+	n.slot, n.wanted = slot, true
+}
+
+// leaf reports whether no path continues below n.
+func (n *node) leaf() bool { return len(n.keys)+len(n.indexes) == 0 }
+
+func (n *node) child(s step) *node {
+	if s.element {
+		for _, c := range n.indexes {
+			if c.index == s.index {
+				return c.node
+			}
+		}
+		c := indexNode{s.index, new(node)}
+		n.indexes = append(n.indexes, c)
+		n.negates = n.negates || s.index < 0
+		return c.node
+	}
+	for _, c := range n.keys {
+		if c.key == s.key {
+			return c.node
+		}
+	}
+	c := keyNode{s.key, anchor(quotedKey(s.key)), new(node)}
+	n.keys = append(n.keys, c)
+	if !strings.Contains(s.key, ".") {
+		n.expected++
+	}
+	return c.node
+}
+
+// quotedKey is what a line holds that has the key and no escapes.
+func quotedKey(key string) string {
+	if text := unescapedLiteral(`"`, key, `"`); text != nil {
+		return text[0].text
+	}
+	return ""
+}
+
+// occursIn reports whether text may contain a key of n. plain reports that text has no escapes.
+func (n *node) occursIn(text []byte, plain bool) bool {
+	for i := range n.keys {
+		key := &n.keys[i].quoted
+		if key.text != "" && key.index(text, 0) < len(text) || !plain && (key.text == "" || key.indexEscape(text, 0) < len(text)) {
+			return true
+		}
+	}
+	return false
+}

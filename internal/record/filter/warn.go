@@ -1,0 +1,174 @@
+package filter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// absence is a field that no record had, and the field that the user may have meant.
+type absence struct {
+	*field
+	meant []step
+}
+
+// excused returns the absent fields that are only tested with exists and resemble no
+// other field. The result of the query already says that they are absent.
+func (w *Watch) excused(known *facts) (set fieldSet) {
+	for _, f := range w.filter.fields {
+		if known[present]&f.bit == 0 && f.always((*expr).isExists) {
+			if meant, _ := suggest(f.path, w.samples); meant == nil {
+				set |= f.bit
+			}
+		}
+	}
+	return set
+}
+
+// absences returns the absent fields that deserve a warning. Before the end of the
+// input a field may just be rare, so the records must have an obvious replacement.
+func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
+	const fairSample = 128 // records
+	settled := known[present] | w.warnedAbsent | w.excused(known)
+	for i := range w.filter.fields {
+		f := &w.filter.fields[i]
+		if settled&f.bit != 0 {
+			continue
+		}
+		meant, how := suggest(f.path, w.samples)
+		fair := len(w.samples) >= fairSample || w.budget.spent()
+		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled || f.name == LevelField) {
+			all = append(all, absence{f, meant})
+		}
+	}
+	return all
+}
+
+// report gives the warnings that were not given yet. Each shows the expression with
+// all corrections. when qualifies the claim that a field is absent.
+func (w *Watch) report(known facts, absent []absence, when string) {
+	var unknown fieldSet
+	replaced := false
+	for _, a := range absent {
+		if w.warnedAbsent |= a.bit; a.name == LevelField {
+			w.warn(fmt.Errorf("no record%s has a recognized level; compare the field itself, or run 'jlq help loggers' for the known formats", when))
+		} else if unknown |= a.bit; a.meant != nil {
+			replaced = true
+		}
+	}
+	known[missingBelow] &^= w.warnedAbsent // the name is wrong, so a guard would not help
+	if unknown == 0 && known == (facts{present: known[present]}) {
+		return
+	}
+	try := "; try " + human.ShellQuote(w.corrected(&known, absent))
+	names := func(set fieldSet) string {
+		var all []string
+		for _, f := range w.filter.fields {
+			if set&f.bit != 0 {
+				all = append(all, f.name)
+			}
+		}
+		return strings.Join(all, " or ")
+	}
+	once := func(f fact, text string) {
+		if known[f] != 0 && !w.warned[f] {
+			w.warned[f] = true
+			w.warn(errors.New(text + try))
+		}
+	}
+
+	if replaced {
+		w.warn(fmt.Errorf("no record%s has the field %s%s", when, names(unknown), try))
+	} else if unknown != 0 {
+		w.warn(fmt.Errorf("no record%s has the field %s; use 'jlq stat --fields' to list the fields", when, names(unknown)))
+	}
+	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.example))
+	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
+	once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
+	once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case")
+	matched := "some records matched only because " + names(known[missingBelow]|known[nullBelow])
+	switch {
+	case known[nullBelow] == 0:
+		once(missingBelow, matched+" is missing")
+	case known[missingBelow] == 0:
+		once(nullBelow, matched+" is null")
+	default:
+		once(nullBelow, matched+" is missing or null")
+	}
+}
+
+// corrected returns the user's expression with the known problems corrected.
+func (w *Watch) corrected(known *facts, absent []absence) string {
+	f := w.filter
+	// number() cannot read a timestamp, but @ reads the number as Unix time.
+	_, isTime := jsonl.ValueTime([]byte(w.example))
+	isTime = isTime && Number([]byte(w.example)) == nil
+	type edit struct {
+		start, end int
+		text       string
+	}
+	var edits []edit
+	for _, field := range f.fields {
+		is := func(f fact) bool { return known[f]&field.bit != 0 }
+		for _, u := range field.uses {
+			e, text := u.in, f.text[u.start:u.end]
+			for _, a := range absent {
+				if a.bit == field.bit && a.meant != nil {
+					text = formatPath(a.meant)
+				}
+			}
+			if is(arrayAsScalar) {
+				text += "[]"
+			}
+			below := u.belowAll && (is(missingBelow) || is(nullBelow))
+			switch {
+			case e.left.convert != asIs:
+			case is(otherLevels):
+				text = LevelField
+			case isTime && known[stringAsNumber] == field.bit && isMoment(e.right.raw):
+				edits = append(edits, edit{e.right.start, e.right.start, "@"})
+			case is(numberAsString):
+				for _, o := range e.others() {
+					edits = append(edits, edit{o.start, o.end, string(Number(o.raw))})
+				}
+				fallthrough
+			case is(stringAsNumber) && (e.numeric || e.right.isPath && e.op.orders()), below && len(u.rest) > 0:
+				text = "number(" + text + ")"
+			case below && is(nullBelow):
+				edits = append(edits, edit{e.start, e.start, text + " != null && "})
+			case below:
+				edits = append(edits, edit{e.start, e.start, "exists(" + text + ") && "})
+			}
+			edits = append(edits, edit{u.start, u.end, text})
+		}
+	}
+	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(a.start-b.start, a.end-b.end) })
+	var b strings.Builder
+	done := 0
+	for _, e := range edits {
+		b.WriteString(f.text[done:e.start] + e.text)
+		done = e.end
+	}
+	// Strings cannot contain these characters, so they are white space.
+	return strings.NewReplacer("\n", " ", "\r", " ", "\t", " ").Replace(b.String() + f.text[done:])
+}
+
+func isMoment(literal []byte) bool {
+	_, err := jsonl.ParseMoment(string(literal), time.Time{})
+	return err == nil && kindOf(literal) == kindNumber
+}
+
+// abbreviate shortens a raw JSON string for a message.
+func abbreviate(raw []byte) string {
+	const limit = 40 // bytes
+	if len(raw) <= limit {
+		return string(raw)
+	}
+	return strings.ToValidUTF8(string(raw[:limit]), "") + `..."`
+}

@@ -1,0 +1,248 @@
+package filter
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"unicode"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Watch runs a filter for one query and warns if the filter does not fit the records.
+// It is safe for concurrent use.
+//
+// Workers that read ahead write what they find to [Notes], which the query passes to
+// [Watch.Observe] in reading order. The warnings therefore do not depend on scheduling.
+type Watch struct {
+	filter *Filter
+	probes []*Filter // exists(field), for each field
+	all    fieldSet
+	live   bool
+	warn   func(error)
+
+	// These let workers skip the search for what is already known.
+	known   atomic.Pointer[facts]
+	sampled atomic.Bool
+
+	mu           sync.Mutex
+	samples      [][]byte // the first records, kept for suggestions while a field is absent
+	budget       sampleBudget
+	example      string // the first string that was compared with a number
+	warned       [factCount]bool
+	warnedAbsent fieldSet
+}
+
+// sampleBudget counts sample records and their bytes.
+type sampleBudget struct{ records, bytes int }
+
+func (b *sampleBudget) add(line []byte) { b.records, b.bytes = b.records+1, b.bytes+len(line) }
+func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >= 256<<10 }
+
+// Notes holds one worker's findings about consecutive records. The zero value is empty.
+type Notes struct {
+	list     []note
+	known    facts
+	budget   sampleBudget
+	position int // of the current line in its block
+}
+
+type note struct {
+	position int
+	facts    facts
+	example  string
+	sample   []byte
+}
+
+// Watch returns a Watch that calls warn once for each kind of problem. If live is set,
+// the input may never end, so it warns as soon as it can instead of in [Watch.Finish].
+// Calls of warn do not overlap.
+func (f *Filter) Watch(live bool, warn func(error)) *Watch {
+	w := &Watch{filter: f, live: live, warn: warn}
+	known := new(facts)
+	for _, field := range f.fields {
+		o := *field.uses[0].operand
+		if o.slot = 0; o.convert == toNumber {
+			o.convert = asIs
+		}
+		probe := &Filter{root: &expr{op: opExists, left: o, indirect: true}, slots: 1}
+		probe.tree.add(o.path[:len(o.path)-len(o.rest)], 0)
+		probe.required = probe.root.requiredLiterals()
+		w.probes, w.all = append(w.probes, probe), w.all|field.bit
+		if field.optional {
+			known[present] |= field.bit
+		}
+	}
+	w.known.Store(known)
+	return w
+}
+
+// Scan is [Filter.Scan], and adds its findings to notes.
+func (w *Watch) Scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
+	first := len(notes.list)
+	if notes.known.add(w.known.Load()); notes.known[present] != w.all {
+		w.findFields(block, notes)
+	}
+	w.filter.scan(block, checked, notes, yield)
+	slices.SortStableFunc(notes.list[first:], func(a, b note) int { return a.position - b.position })
+}
+
+// Match is [Filter.Match] or, if checked is set, [Filter.MatchChecked]. It adds its
+// findings to notes. If notes is nil, it observes them at once.
+func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
+	if notes == nil {
+		notes = &Notes{known: *w.known.Load()}
+		defer w.Observe(notes)
+	} else if notes.known[present] != w.all {
+		notes.known.add(w.known.Load())
+	}
+	if notes.known[present] != w.all {
+		w.findFields(jsonl.SkipBOM(line), notes)
+	}
+	return w.filter.match(line, checked, notes)
+}
+
+// findFields searches block for the fields that no record had so far. The filter's own
+// pass cannot do this, because its prefilter skips most lines.
+func (w *Watch) findFields(block []byte, notes *Notes) {
+	sampleEnd := 0
+	for i, probe := range w.probes {
+		field := &w.filter.fields[i]
+		if notes.known[present]&field.bit != 0 {
+			continue
+		}
+		found := len(block)
+		if field.word.text == "" || field.word.occursIn(block) {
+			probe.Scan(block, true, func(start, end int, err error) bool {
+				line := jsonl.SkipBOM(block[start:end])
+				if err != nil || jsonl.CheckStrict(line, -1) != nil {
+					return true
+				}
+				found = start
+				notes.add(note{position: start, facts: field.firstValue(line)})
+				return false
+			})
+		}
+		sampleEnd = max(sampleEnd, found)
+	}
+	for start := 0; start < sampleEnd && !notes.budget.spent() && !w.sampled.Load(); {
+		end := orEnd(bytes.IndexByte(block[start:], '\n'), start, block)
+		if line := jsonl.SkipBOM(block[start:end]); jsonl.CheckStrict(line, -1) == nil {
+			notes.budget.add(line)
+			notes.add(note{position: start, sample: bytes.Clone(line)})
+		}
+		start = end + 1
+	}
+}
+
+// firstValue returns what the first record with the field shows. Later records are not
+// checked for these types, because that would rule out the prefilter.
+func (f *field) firstValue(line []byte) facts {
+	found := facts{present: f.bit}
+	value := bytes.TrimSpace(line)
+	for _, s := range f.path {
+		value = s.child(value) // takes [] as [0]
+	}
+	quotesNumber := func(e *expr) bool {
+		return e.comparesWith(func(o *operand) bool { return o.kind == kindString && Number(o.raw) != nil })
+	}
+	wantsScalar := func(e *expr) bool {
+		return e.op == opMatch || e.op == opPrefix || e.op == opSuffix || e.left.convert == toNumber ||
+			e.comparesWith(func(o *operand) bool { return o.kind == kindString || o.kind == kindNumber })
+	}
+	switch k := kindOf(value); {
+	case k == kindNumber && f.always(quotesNumber):
+		found[numberAsString] = f.bit
+	case k == kindArray && !f.parent && f.always(wantsScalar):
+		found[arrayAsScalar] = f.bit
+	case f.misspellsLevels(line, value):
+		found[otherLevels] = f.bit
+	}
+	return found
+}
+
+// misspellsLevels reports whether value is the level of line, and the field is compared
+// only with level names in another letter case. A number differs from every name.
+func (f *field) misspellsLevels(line, value []byte) bool {
+	entry := jsonl.Detect(line)
+	if len(value) == 0 || len(entry.RawLevel) == 0 || &value[0] != &entry.RawLevel[0] {
+		return false
+	}
+	letterCase := func(s []byte) [2]bool {
+		return [2]bool{bytes.ContainsFunc(s, unicode.IsLower), bytes.ContainsFunc(s, unicode.IsUpper)}
+	}
+	return f.always(func(e *expr) bool {
+		return e.comparesWith(func(o *operand) bool {
+			_, err := jsonl.ParseLevel(o.text)
+			return err == nil && letterCase([]byte(o.text)) != letterCase(jsonl.AppendUnescaped(nil, value))
+		})
+	})
+}
+
+func (n *Notes) add(found note) {
+	n.known.add(&found.facts)
+	n.list = append(n.list, found)
+}
+
+// addDoubts notes those doubts of an evaluated record on which its result depends.
+func (n *Notes) addDoubts(root *expr, d *doc) {
+	met := [...]fieldSet{stringDoubts: d.doubts[stringAsNumber], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow]}
+	for class, fields := range met {
+		if d.without = doubtClass(class); fields == 0 {
+			continue
+		}
+		if v := root.judge(d); v.doubts.beyond(&n.known) {
+			n.add(note{position: n.position, facts: v.doubts, example: abbreviate(v.example)})
+		}
+	}
+}
+
+// Observe takes the findings out of notes.
+func (w *Watch) Observe(notes *Notes) {
+	if len(notes.list) == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	known := *w.known.Load()
+	for _, n := range notes.list {
+		if n.facts[present]&known[present] != 0 {
+			continue // an earlier worker had the first value
+		}
+		if known.add(&n.facts); w.example == "" {
+			w.example = n.example
+		}
+		var absent []absence
+		if n.sample != nil && !w.budget.spent() {
+			w.samples = append(w.samples, n.sample)
+			w.budget.add(n.sample)
+			// Comparing names is slow, so it is repeated only when the sample has doubled.
+			if count := len(w.samples); w.live && (count&(count-1) == 0 || w.budget.spent()) {
+				absent = w.absences(&known, false)
+			}
+			if w.budget.spent() {
+				known[present] |= w.excused(&known) // ends the search for them
+			}
+		}
+		if w.live && (n.sample == nil || absent != nil) {
+			w.report(known, absent, " so far")
+		}
+	}
+	notes.list = nil
+	w.known.Store(&known)
+	w.sampled.Store(w.budget.spent())
+}
+
+// Finish gives the remaining warnings. complete reports that the query read its whole
+// range. Otherwise a field that it did not see may be in the other records.
+func (w *Watch) Finish(complete bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	known := w.known.Load()
+	var absent []absence
+	if complete && len(w.samples) > 0 {
+		absent = w.absences(known, true)
+	}
+	w.report(*known, absent, "")
+}

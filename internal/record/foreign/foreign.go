@@ -1,0 +1,314 @@
+// Package foreign recognizes files that must not be modified as JSON lines.
+//
+// Content alone cannot decide, because unvalidated records can look like any text
+// format. But a writer makes the index durable before it appends, and never stores a
+// NUL byte. A file whose index does not contradict it is therefore accepted, unless it
+// has both the signature of another format and NUL bytes. Earlier versions indexed any file,
+// so validated appends and repairs also refuse indexed JSON that is not one value per line.
+// A repair also refuses indexed text whose last line it would cut.
+//
+// The package only reads, so it adds no state that a crash could leave.
+package foreign
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// sampleBytes is the size of one read.
+const sampleBytes = 64 << 10
+
+// ErrFormat matches every [*Error].
+var ErrFormat = errors.New("not a JSON-lines file")
+
+// Error names the format of a refused file.
+type Error struct {
+	Path   string
+	Format frame.Format // plain for text without JSON
+}
+
+func (e *Error) Error() string {
+	what := e.Format.String()
+	if e.Format.Plain() {
+		what = "text without JSON records, such as CSV"
+	}
+	return fmt.Sprintf("%s: %v: it is %s", e.Path, ErrFormat, what)
+}
+
+func (e *Error) Unwrap() error { return ErrFormat }
+
+// Use is what the caller will do with a file. Each one refuses more than the one before.
+type Use int
+
+// The uses, and what each of them begins to refuse.
+const (
+	AppendText  Use = iota // compression, UTF-16 and known binary formats
+	Verify                 // JSON that is not one value per line, unless it has an index
+	AppendLines            // one array on one line, and other binary data
+	ReadLines              // prefixed JSON
+	AppendJSON             // text without JSON unless it is named like a log; what Verify refuses, even with an index
+	Truncate               // several values after the last newline; text without JSON or a final newline
+)
+
+// LinesName reports whether the extension of path denotes JSON lines.
+func LinesName(path string) bool {
+	return slices.Contains([]string{".jsonl", ".ndjson", ".records"}, filepath.Ext(path))
+}
+
+// Check returns an [*Error] if the regular file at path has a format that use refuses.
+// indexPath need not exist. Check reads at most a few MiB and the last two lines.
+func Check(ctx context.Context, fsys vfs.FS, path, indexPath string, use Use) error {
+	r, info, err := vfs.OpenRegular(fsys, path)
+	if err != nil {
+		return err
+	}
+	defer r.Close() // it was only read
+	idx, _, err := vfs.OpenRegular(fsys, indexPath)
+	if err == nil {
+		defer idx.Close()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return CheckOpen(ctx, path, r, info.Size, idx, use)
+}
+
+// CheckOpen is like [Check] for an open file of size bytes. idx is nil if there is no index.
+func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx io.ReaderAt, use Use) error {
+	f := &file{ctx: ctx, r: r, size: size}
+	format, err := frame.Detect(r, f.size)
+	if err != nil {
+		return err
+	}
+	encoded := format.Compression != "" || format.Encoding != "" || format.Binary != ""
+	if encoded && bytes.IndexByte(f.sample(0), 0) >= 0 {
+		return &Error{path, format}
+	}
+	if use == AppendText {
+		return f.err
+	}
+
+	// An index does not make the last line of a text a torn record: any text can be indexed.
+	if idx != nil && use == Truncate && f.endsInText() {
+		return &Error{path, format}
+	}
+
+	text := false
+	if idx != nil && !format.Plain() && f.fits(idx) {
+		notLines := !encoded && format.Kind != frame.Prefixed && format.Kind != frame.CRI
+		if use < AppendJSON || !notLines || f.resemblesLog() {
+			format = frame.Format{}
+		}
+	} else if idx == nil && format.Plain() && use > Verify { // with an index, this could be garbage from a power loss
+		switch head := bytes.Clone(jsonl.SkipBOM(f.sample(0))); {
+		case !LinesName(path) && format.Maybe == frame.Array, filepath.Ext(path) == ".json" && f.size <= sampleBytes && oneArray(head):
+			format.Kind = frame.Array
+		case nulDelimited(head):
+			format.Binary = "NUL-delimited JSON"
+		case bytes.IndexByte(head, '\n') < 0 && f.severalValues(0), indented(head) && !hasRecord(head):
+			format.Kind = frame.Values
+		case beginsJSON(head), hasRecord(head), hasRecord(f.sample(max(0, f.size-sampleBytes))):
+		case format.Maybe == frame.Prefixed:
+			format.Kind = frame.Prefixed
+		case bytes.IndexByte(head, 0) < 0:
+			// A text log may get JSON lines, but its last line is no torn record.
+			isLog := LinesName(path) || filepath.Ext(path) == ".log"
+			text = use >= AppendJSON && !isLog || use == Truncate && string(f.sample(size-1)) != "\n"
+		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"), !utf8.Valid(head): // NUL bytes alone are a hole
+			format.Binary = "an unknown binary"
+		}
+	}
+	if use < ReadLines && (format.Kind == frame.Prefixed || format.Kind == frame.CRI) {
+		format.Kind = frame.Lines
+	}
+	if format.Plain() && !text && use == Truncate && f.severalValues(f.lineStart(size)) {
+		format.Kind = frame.Values
+	}
+	if f.err == nil && (!format.Plain() || text) {
+		return &Error{path, format}
+	}
+	return f.err
+}
+
+// Closed reports whether the bytes [start, end) of r begin with an object or array whose
+// brackets close, as those of a torn record do not. Its memory is bounded.
+func Closed(ctx context.Context, r io.ReaderAt, start, end int64) (bool, error) {
+	f := &file{ctx: ctx, r: r, size: end}
+	closed := f.valueEnd(start) > 0
+	return closed, f.err
+}
+
+// file reads samples. After an error, which it keeps, they are empty.
+type file struct {
+	ctx  context.Context
+	r    io.ReaderAt
+	size int64
+	buf  []byte
+	err  error
+}
+
+// sample returns the bytes at position. They are valid until the next call.
+func (f *file) sample(position int64) []byte { return f.read(position, sampleBytes) }
+
+func (f *file) read(position, length int64) []byte {
+	if f.err == nil {
+		f.err = context.Cause(f.ctx)
+	}
+	n := int(min(length, f.size-position))
+	if f.err != nil || n == 0 {
+		return nil
+	}
+	f.buf = slices.Grow(f.buf[:0], n)[:n]
+	// The caller's own scan reports a file that has shrunk.
+	n, err := f.r.ReadAt(f.buf, position)
+	if err != nil && err != io.EOF {
+		f.err, n = err, 0
+	}
+	return f.buf[:n]
+}
+
+// fits reports whether the index may belong to f. After a crash, the end of the first
+// record can be missing from either file, or be zero.
+func (f *file) fits(idx io.ReaderAt) bool {
+	var entry [8]byte
+	_, err := idx.ReadAt(entry[:], int64(len(entry)))
+	if err != nil && err != io.EOF {
+		f.err = err
+	}
+	end := binary.BigEndian.Uint64(entry[:])
+	if err != nil || end == 0 || end > uint64(f.size) {
+		return true
+	}
+	length := int64(min(end, sampleBytes))
+	line := f.read(int64(end)-length, length)
+	return bytes.IndexByte(line, '\n') == len(line)-1 || bytes.IndexByte(line, 0) >= 0
+}
+
+// lineStart returns the position after the last newline before end, or 0 if there is none.
+// It returns -1 if it meets a NUL byte first, because a hole can be too large to read.
+func (f *file) lineStart(end int64) int64 {
+	for step := int64(1); end > 0 && f.err == nil; step = min(end, sampleBytes) {
+		end -= step
+		data := f.read(end, step)
+		i := bytes.LastIndexByte(data, '\n')
+		if bytes.IndexByte(data[i+1:], 0) >= 0 {
+			return -1
+		}
+		if i >= 0 {
+			return end + int64(i) + 1
+		}
+	}
+	return 0
+}
+
+// resemblesLog reports whether f shows signs of a writer: a hole left by a crash, or a
+// record on its last complete line, followed at most by the start of another.
+func (f *file) resemblesLog() bool {
+	tail := f.lineStart(f.size)
+	if tail < 0 || bytes.IndexByte(f.sample(0), 0) >= 0 {
+		return true
+	}
+	if tail == 0 || tail < f.size && opens(f.read(tail, 1)) < 0 {
+		return false
+	}
+	start := f.lineStart(tail - 1)
+	return start < 0 || opens(f.read(start, 1)) == 0 && f.valueEnd(start) == tail-1
+}
+
+// endsInText reports whether f has no JSON record at either end, and a last line without a
+// newline. NUL bytes are a sign of a crash instead.
+func (f *file) endsInText() bool {
+	if tail := f.lineStart(f.size); tail < 0 || tail == f.size {
+		return false
+	}
+	head := jsonl.SkipBOM(f.sample(0))
+	if bytes.IndexByte(head, 0) >= 0 || beginsJSON(head) || hasRecord(head) {
+		return false
+	}
+	return !hasRecord(f.sample(max(0, f.size-sampleBytes))) && f.err == nil
+}
+
+// severalValues reports whether the line at start, which may be -1, holds several values or
+// only the end of an indented one. A torn record does neither.
+func (f *file) severalValues(start int64) bool {
+	if start < 0 {
+		return false
+	}
+	if last := string(f.read(start, 2)); last == "}" || last == "]" {
+		return true
+	}
+	end := f.valueEnd(start)
+	return end > 0 && opens(f.sample(end)) >= 0
+}
+
+// valueEnd returns the end of the object or array at position, or 0 if there is none.
+func (f *file) valueEnd(position int64) int64 {
+	i := opens(f.sample(position))
+	if i < 0 {
+		return 0
+	}
+	var brackets jsonl.Brackets
+	for position += int64(i); position < f.size && f.err == nil; position += sampleBytes {
+		for i, c := range f.sample(position) {
+			if brackets.Step(c); brackets.Closed() {
+				return position + int64(i) + 1
+			}
+		}
+	}
+	return 0
+}
+
+// opens returns the position of an opening bracket that only separators precede, or -1.
+func opens(data []byte) int {
+	rest := bytes.TrimLeft(jsonl.SkipBOM(data), " \t\r\x1e,")
+	if len(rest) == 0 || rest[0] != '{' && rest[0] != '[' {
+		return -1
+	}
+	return len(data) - len(rest)
+}
+
+func oneArray(data []byte) bool {
+	data = bytes.TrimSpace(data)
+	return jsonl.Complete(data) && data[0] == '['
+}
+
+// nulDelimited recognizes records that end in a NUL byte, as in GELF.
+func nulDelimited(data []byte) bool {
+	first, _, found := bytes.Cut(data, []byte("\x00{"))
+	return found && bytes.IndexByte(data, '\n') < 0 && jsonl.Complete(first)
+}
+
+// indented reports whether data begins like an indented object, which may be invalid, as in JSON5.
+func indented(data []byte) bool {
+	first, rest, _ := bytes.Cut(data, []byte("\n"))
+	return string(bytes.TrimSpace(first)) == "{" && bytes.IndexAny(rest, " \t") == 0
+}
+
+// beginsJSON reports whether the first line, if any, is a value or the start of one.
+func beginsJSON(data []byte) bool {
+	line, _, _ := bytes.Cut(bytes.TrimSpace(data), []byte("\n"))
+	line = bytes.TrimSpace(line)
+	n, _ := jsonl.FirstValue(line)
+	return n == len(line) || line[0] == '{'
+}
+
+// hasRecord reports whether a line, or the rest of one after a hole, looks like a record.
+func hasRecord(data []byte) bool {
+	for line := range bytes.SplitSeq(data, []byte("\n")) {
+		if line = bytes.TrimLeft(line, "\x00"); bytes.HasPrefix(line, []byte(`{"`)) || jsonl.Complete(line) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,118 @@
+package frame
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+const blanks = " \t\r"
+
+var newline = []byte{'\n'}
+
+// skip returns the first position from i on whose byte is not in set.
+func skip(data []byte, i int, set string) int {
+	for i < len(data) && strings.IndexByte(set, data[i]) >= 0 {
+		i++
+	}
+	return i
+}
+
+// crLines converts CR and CRLF line ends to newlines.
+type crLines struct{ afterCR bool }
+
+func (l *crLines) convert(dst, data []byte, _ bool) ([]byte, int, error) {
+	for _, c := range data {
+		if c == '\r' {
+			dst = append(dst, '\n')
+		} else if c != '\n' || !l.afterCR {
+			dst = append(dst, c)
+		}
+		l.afterCR = c == '\r'
+	}
+	return dst, len(data), nil
+}
+
+// prefixedLines removes the text before each line's JSON object. Other lines keep their
+// prefix, which shows where they came from.
+type prefixedLines struct {
+	anyText bool   // not only known prefixes
+	midLine bool   // in a line longer than the window
+	last    []byte // the latest known prefix with the start of its object, to avoid the regexp
+}
+
+func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
+	line, _, ended := bytes.Cut(data, newline)
+	if !ended && canGrow(data, atEOF) {
+		return dst, 0, nil
+	}
+	n, start := min(len(line)+1, len(data)), 0
+	switch {
+	case l.midLine:
+	case l.last != nil && bytes.HasPrefix(line, l.last):
+		start = len(l.last) - len(`{"`)
+	default:
+		if start = knownPrefix(line); start > 0 {
+			l.last = append(append(l.last[:0], line[:start]...), `{"`...)
+		} else if l.anyText {
+			start = anyPrefix(trimLineEnd(line))
+		}
+	}
+	stripped := start > 0 || l.midLine
+	if l.midLine = !ended && !atEOF; stripped && !l.midLine {
+		return append(append(dst, trimLineEnd(line[start:])...), '\n'), n, nil
+	}
+	return append(dst, data[start:n]...), n, nil
+}
+
+// trimLineEnd removes trailing blanks and a color reset.
+func trimLineEnd(line []byte) []byte {
+	return bytes.TrimSuffix(bytes.TrimRight(line, blanks), []byte("\x1b[0m"))
+}
+
+var prefixPattern = sync.OnceValue(func() *regexp.Regexp {
+	const (
+		gap     = `(?:[ \r]|\x1b\[[0-9;]*[mK])*`
+		compose = `[\w][\w.@-]* ` + gap + `\|` // also docker service logs
+		kubectl = `\[pod/[\w.-]+/[\w.-]+\]`
+		stamp   = `(?:\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d) ` + gap + `)?`
+	)
+	return regexp.MustCompile(`^` + gap + stamp + `(?:(?:` + compose + `|` + kubectl + `)` + gap + stamp + `)?$`)
+})
+
+// knownPrefix returns the length of a Docker or kubectl prefix before an object, or 0.
+func knownPrefix(line []byte) int {
+	i := bytes.IndexByte(line, '{')
+	if i > skip(line, 0, blanks) && beginsObject(line[i:]) && prefixPattern().Match(line[:i]) {
+		return i
+	}
+	return 0
+}
+
+// anyPrefix returns the position of the object that ends line, or 0. It stops at an
+// invalid object, so that an object nested in that one is not taken for the record.
+func anyPrefix(line []byte) int {
+	for i := 0; i < len(line); i++ {
+		if beginsObject(line[i:]) {
+			n, ok := jsonl.FirstValue(line[i:])
+			if !ok || i+n == len(line) {
+				return i
+			}
+			if i += n - 1; line[i+1] == '{' || line[i+1] == '"' {
+				break // concatenated records are not a prefix, nor is the start of a string
+			}
+		}
+	}
+	return 0
+}
+
+func beginsObject(data []byte) bool {
+	if !hasPrefix(data, "{") {
+		return false
+	}
+	i := jsonl.SkipSpace(data, 1)
+	return i < len(data) && (data[i] == '"' || data[i] == '}')
+}

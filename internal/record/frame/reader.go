@@ -1,0 +1,139 @@
+package frame
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// grace is how long detection may hold back a complete record of a live stream. Only
+// the input after {…}{…} shows whether that is the framing or one damaged line, and
+// without a wait the answer would depend on where a read happens to end. JSON lines
+// and text are never held back.
+const grace = 100 * time.Millisecond
+
+// Options configure a [Reader].
+type Options struct {
+	Kind         Kind // Auto or another of the constants; the encoding is always detected
+	KeepPrefixes bool // Auto reads Prefixed and CRI input as Lines
+	Detected     bool // Kind comes from Detect, so Prefixed strips only the prefixes that Auto would
+	Stored       bool // the input never pauses, so a slow read must not cut detection short
+	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
+}
+
+// Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
+// on the size of a record. It is not safe for concurrent use.
+//
+// Lines are copied unchanged, including a UTF-8 byte order mark. In the other kinds, text
+// stays on its own line, and an invalid value becomes one invalid line.
+type Reader struct {
+	pump     pump
+	opts     Options
+	encoding string
+	detector detector
+	deadline <-chan time.Time // the end of the grace period, once it has begun
+
+	started, decided bool
+	released         int  // bytes of input that were delivered before the decision
+	addedNewline     bool // those bytes end in a record whose delimiter had not arrived
+}
+
+// NewReader returns a Reader for r, which must already be decompressed. It needs no Close.
+// With Auto, one read of r may still be blocked after Read has returned the first records.
+func NewReader(r io.Reader, opts Options) *Reader {
+	return &Reader{pump: pump{src: r}, opts: opts, detector: detector{keepPrefixes: opts.KeepPrefixes}}
+}
+
+// Format returns what is known about the input. Kind is Lines until the input shows
+// otherwise. The result is final after Read has returned an error or io.EOF.
+func (r *Reader) Format() Format {
+	f := r.detector.format
+	if f.Plain() {
+		f.Kind = cmp.Or(r.opts.Kind, Lines)
+	}
+	f.Encoding = r.encoding
+	return f
+}
+
+// Read returns an error of the source unchanged, after all complete records. An incomplete
+// record before the error gets no newline. Other errors match [ErrMalformed].
+func (r *Reader) Read(b []byte) (int, error) {
+	p := &r.pump
+	if !r.started {
+		r.started, r.encoding = true, p.decodeText(r.opts.Text)
+		for p.err == nil && len(p.in) < len(jsonl.BOM) && string(p.in) == jsonl.BOM[:len(p.in)] {
+			p.fill(nil)
+		}
+		if r.opts.Kind != Auto {
+			r.begin()
+		}
+	}
+	for !r.decided && p.sent == len(p.out) {
+		r.detect()
+	}
+	return p.Read(b)
+}
+
+// detect takes one step: it decides, releases input that every kind treats alike, or reads.
+func (r *Reader) detect() {
+	p, d := &r.pump, &r.detector
+	data, atEOF := p.peek()
+	decided := d.scan(data, atEOF)
+	if d.text > r.released && !r.addedNewline {
+		p.out, r.released = append(p.out, data[r.released:d.text]...), d.text
+		if !decided {
+			return
+		}
+	}
+	if decided {
+		r.begin()
+		return
+	}
+	guess := d.guess()
+	holding := guess != Auto || d.lone > r.released
+	if !holding || r.opts.Stored {
+		r.deadline = nil
+	} else if r.deadline == nil {
+		r.deadline = time.After(grace)
+	}
+	if p.err == nil && p.fill(r.deadline) {
+		return
+	}
+	if holding && guess == Auto {
+		p.out = append(append(p.out, data[r.released:d.lone]...), '\n')
+		r.released, r.addedNewline, r.deadline = d.lone, true, nil
+		return
+	}
+	d.format = Format{Kind: guess}
+	r.begin()
+}
+
+// begin installs the converter for the input that has not been released.
+func (r *Reader) begin() {
+	p, f := &r.pump, r.Format()
+	r.decided = true
+	if p.in = p.in[r.released:]; f.Kind != Lines {
+		p.in = jsonl.SkipBOM(p.in)
+	}
+	if r.addedNewline {
+		p.in = p.in[skip(p.in, 0, blanks):]
+		if hasPrefix(p.in, "\n") {
+			p.in = p.in[1:]
+		}
+	}
+	switch f.Kind {
+	case Auto:
+		p.in, p.err = nil, fmt.Errorf("%w: the data is %v; extract or convert it to JSON first", ErrMalformed, f)
+	case CR:
+		p.convert = new(crLines).convert
+	case Values, Array:
+		p.convert = (&values{unwrap: f.Kind == Array}).convert
+	case Prefixed:
+		p.convert = (&prefixedLines{anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
+	case CRI:
+		p.convert = new(criLines).convert
+	}
+}

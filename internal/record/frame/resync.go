@@ -1,0 +1,112 @@
+package frame
+
+import (
+	"bytes"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// nextRecord returns where another record starts inside the torn value that begins data,
+// or 0. The syntax error is at bad, which can be well after the tear, because the next
+// record may be a valid continuation. indent is that of the value's first line.
+func nextRecord(data []byte, bad, indent int) int {
+	valid := data[:bad]
+	for i, c := range valid {
+		if c == '\n' {
+			if j := skip(valid, i+1, " \t"); j-i-1 <= indent && hasPrefix(valid[j:], "{") {
+				return i
+			}
+		}
+	}
+	if bad == len(data) || data[bad] == '{' {
+		// A record that follows a colon is read as a member. Its first key gives it away.
+		if colon := bytes.IndexByte(valid, ':'); colon > 0 {
+			if i := bytes.LastIndex(valid, valid[:colon]); i > 0 {
+				if n, ok := jsonl.FirstValue(valid[i:]); ok && skip(valid, i+n, blanks+"\n,") == bad {
+					return i
+				}
+			}
+		}
+		if bad == len(data) {
+			return 0
+		}
+		return bad
+	}
+	// A torn string extends to the first quote of the next record.
+	if before, ok := bytes.CutSuffix(valid, []byte(`"`)); ok && data[bad] > ' ' {
+		if before = bytes.TrimRight(before, " "); bytes.HasSuffix(before, []byte("{")) {
+			return len(before) - 1
+		}
+	}
+	return 0
+}
+
+// roughValue compacts a value that is invalid or too large to validate. It never makes
+// an invalid value valid. The value ends where its brackets close or another record starts.
+type roughValue struct {
+	indent  int  // of its first line
+	invalid bool // known to be, so that indentation is a better guide than brackets
+
+	brackets jsonl.Brackets
+	arrays   int  // open ones; only they allow an object after a comma
+	last     byte // the latest that was copied
+	spaced   bool // whitespace was dropped after last
+}
+
+// copy consumes n bytes of data and reports whether the value ends there.
+func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done bool) {
+	for i, c := range data {
+		quoted, more := r.brackets.Quoted, canGrow(data[i:], atEOF)
+		switch {
+		case c == jsonl.RS:
+			return dst, i, true
+		case c == '[' && !quoted:
+			r.arrays++
+		case c == ']' && !quoted:
+			r.arrays--
+		case c == '{' && !quoted:
+			if r.last != 0 && r.last != ':' && r.last != '[' && (r.last != ',' || r.arrays <= 0) {
+				return dst, i, true
+			}
+		case c == '{':
+			if len(data)-i < len(`{"a`) && more {
+				return dst, i, false
+			}
+			// In valid JSON, no string spans lines, and no letter follows a closing quote.
+			if i+2 < len(data) && (data[i+1] == '\n' || data[i+1] == '\r' || data[i+1] == '"' && data[i+2] > ' ' && isWord(data[i+2])) {
+				return dst, i, true
+			}
+		case c == '\n' && (r.invalid || quoted):
+			j := skip(data, i+1, " \t")
+			if j == len(data) && more {
+				return dst, i, false
+			}
+			if j == len(data) {
+				return dst, i, true
+			}
+			indent := j - i - 1
+			if !jsonl.IsSpace(data[j]) && (indent < r.indent || indent == r.indent && data[j] != '}' && data[j] != '"') {
+				return dst, i, true
+			}
+			r.invalid = true
+		}
+
+		r.brackets.Step(c)
+		switch {
+		case !quoted && jsonl.IsSpace(c):
+			r.spaced = true
+			continue
+		case c == '\n':
+			c = '\t' // equally invalid in a string
+		case r.spaced && isWord(r.last) && isWord(c):
+			dst = append(dst, ' ')
+		}
+		if dst, r.last, r.spaced = append(dst, c), c, false; r.brackets.Closed() {
+			return dst, i + 1, true
+		}
+	}
+	return dst, len(data), false
+}
+
+func isWord(c byte) bool { return strings.IndexByte(`{}[]:,"`, c) < 0 }

@@ -1,0 +1,144 @@
+package frame
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// values puts each JSON value on its own line.
+type values struct {
+	unwrap     bool // the elements of top-level arrays are the records
+	inArray    bool
+	inEnvelope bool // in the object around such an array
+	bare       bool // an array had no envelope, so later objects are records
+
+	midLine bool // past the indentation
+	indent  int  // of the current line, in bytes
+
+	textEnds string      // while text is being copied, the bytes that end it
+	rough    *roughValue // the invalid or oversized value that is being copied
+}
+
+func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
+	more := canGrow(data, atEOF)
+	switch {
+	case len(data) == 0 && atEOF && (v.inArray || v.inEnvelope):
+		return dst, 0, fmt.Errorf("%w: the JSON array is truncated (%w)", ErrMalformed, io.ErrUnexpectedEOF)
+	case v.rough != nil:
+		dst, n, done := v.rough.copy(dst, data, atEOF)
+		if done || len(data) == 0 && atEOF {
+			dst, v.rough = append(dst, '\n'), nil
+		}
+		return dst, n, nil
+	case v.textEnds != "":
+		dst, n := v.copyText(dst, data, atEOF)
+		return dst, n, nil
+	}
+
+	start := skip(data, 0, " \t")
+	if start == len(data) {
+		if more {
+			return dst, 0, nil
+		}
+		return dst, start, nil
+	}
+	if !v.midLine {
+		v.indent = start
+	}
+	rest := data[start:]
+	c := rest[0]
+	switch {
+	case c == '\n' || c == '\r' || c == jsonl.RS:
+		v.midLine = false
+		return dst, start + 1, nil
+	case v.inEnvelope && !v.inArray:
+		if c != '}' {
+			return dst, 0, fmt.Errorf("%w: the object around the JSON array has other members; extract the array first, as with jq -c '.KEY[]'", ErrMalformed)
+		}
+		v.midLine, v.inEnvelope = true, false
+		return dst, start + 1, nil
+	case c == ',' || c == ']' && v.inArray:
+		v.midLine, v.inArray = true, v.inArray && c == ','
+		return dst, start + 1, nil
+	case hasPrefix(rest, jsonl.BOM):
+		return dst, start + len(jsonl.BOM), nil
+	case c == jsonl.BOM[0] && len(rest) < len(jsonl.BOM) && more:
+		return dst, 0, nil
+	case v.unwrap && !v.inArray && !v.bare:
+		if _, array := envelope(rest); array > 0 {
+			v.midLine, v.inArray, v.inEnvelope = true, true, true
+			return dst, start + array + 1, nil
+		}
+	}
+
+	n, ok := jsonl.FirstValue(rest)
+	// Text such as "[INFO] up" or "200 OK" also begins like a value. Unless the start
+	// is unmistakable, what follows the value decides.
+	isJSON := beginsObject(rest) || beginsObjectArray(rest) || bytes.IndexByte(rest[:n], '\n') >= 0
+	if !isJSON {
+		after := skip(rest, n, " \t")
+		if after == len(rest) && more {
+			return dst, 0, nil
+		}
+		isJSON = after == len(rest) || ok && strings.IndexByte("\r\n\x1e,]{", rest[after]) >= 0 ||
+			c == '[' && (v.inArray || rest[after] == '[') || c == '{' && (v.midLine || !isWord(rest[after]))
+	}
+	switch {
+	case isJSON && c == '[' && v.unwrap && !v.inArray:
+		v.midLine, v.inArray, v.bare = true, true, true
+		return dst, start + 1, nil
+	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
+		v.midLine = true
+		return append(jsonl.AppendCompact(dst, rest[:n]), '\n'), start + n, nil
+	case n == len(rest) && more:
+		return dst, 0, nil
+	case isJSON && (c == '{' || c == '[' || c == '"'):
+		v.midLine = true
+		rough := &roughValue{indent: v.indent, invalid: n < len(rest) || atEOF}
+		if rough.invalid {
+			if cut := nextRecord(rest, n, v.indent); cut > 0 {
+				dst, n, _ = rough.copy(dst, rest[:cut], true)
+				return append(dst, '\n'), start + n, nil
+			}
+		}
+		if v.inArray && atEOF && n == len(rest) {
+			return dst, len(data), nil // the truncation is reported instead
+		}
+		v.rough = rough
+		dst, n, _ = rough.copy(dst, rest[:1], true)
+		return dst, start + n, nil
+	}
+	if v.textEnds = "\n\x1e"; v.midLine && v.inArray {
+		v.textEnds = "\n\x1e{,]"
+	} else if v.midLine || c == 0 {
+		v.textEnds = "\n\x1e{"
+	}
+	return append(dst, data[:start+1]...), start + 1, nil
+}
+
+// copyText continues a line that is not JSON. The line also ends between } and {,
+// because input that starts in the middle of a record may have no newline at all.
+func (v *values) copyText(dst, data []byte, atEOF bool) ([]byte, int) {
+	n, done := 0, atEOF && !v.inArray
+	for ; n < len(data); n++ {
+		if strings.IndexByte(v.textEnds, data[n]) >= 0 {
+			done = true
+			break
+		}
+		if hasPrefix(data[n:], "}{") {
+			n, done = n+1, true
+			break
+		}
+		if data[n] == '}' && n+1 == len(data) && !atEOF {
+			break
+		}
+	}
+	if dst = append(dst, data[:n]...); done {
+		dst, v.textEnds, v.midLine = append(dst, '\n'), "", true
+	}
+	return dst, n
+}

@@ -1,0 +1,195 @@
+package grep
+
+import (
+	"bytes"
+	"iter"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/record/rare"
+)
+
+// search is the state of one goroutine's search.
+type search struct {
+	m         *Matcher
+	dfa       *dfa      // nil means use the literal set or package regexp
+	literals  []literal // for the prefilter; empty disables it
+	chosen    bool
+	since     int // bytes that were searched since they were chosen
+	prefilter prefilter
+	common    rare.Tally
+	scan      setScan // of the block
+	folded    []byte  // buffer for one line
+}
+
+func (m *Matcher) newSearch() *search {
+	s := &search{m: m}
+	if m.nfa != nil {
+		s.dfa = newDFA(m.nfa)
+	}
+	return s
+}
+
+func (m *Matcher) acquire() *search  { return m.idle.Get().(*search) }
+func (m *Matcher) release(s *search) { s.prefilter.block, s.scan.text = nil, nil; m.idle.Put(s) }
+
+// Selects reports whether a line, without its newline, is selected.
+func (m *Matcher) Selects(line []byte) bool { return m.Matches(line) != m.invert }
+
+// Matches reports whether any pattern matches line, which has no newline. It
+// ignores Options.Invert.
+func (m *Matcher) Matches(line []byte) bool {
+	if m.never {
+		return false
+	}
+	s := m.acquire()
+	defer m.release(s)
+	return s.matches(line)
+}
+
+// Runs yields the byte range of each selected line of block, including its
+// newline. The last line may lack one. With Options.Invert, a range may span
+// several lines.
+func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
+	return func(yield func(start, end int) bool) {
+		s := m.acquire()
+		defer m.release(s)
+		s.begin(block)
+		for at := 0; at < len(block); {
+			start, end := s.next(block, at)
+			from, to := start, end
+			if m.invert {
+				from, to = at, start
+			}
+			if from < to && !yield(from, to) {
+				return
+			}
+			at = end
+		}
+	}
+}
+
+// Count returns how many lines of a block are selected.
+func (m *Matcher) Count(block []byte) (n int) {
+	for start, end := range m.Runs(block) {
+		if !m.invert {
+			n++
+			continue
+		}
+		n += bytes.Count(block[start:end], newline)
+		if block[end-1] != '\n' {
+			n++
+		}
+	}
+	return n
+}
+
+var newline = []byte{'\n'}
+
+func (s *search) begin(block []byte) {
+	s.scan = setScan{set: s.m.set, text: block}
+	if s.m.required == nil {
+		return
+	}
+	if s.since += len(block); !s.chosen || s.since > resampleBytes {
+		s.choose(block)
+		s.since = 0
+	}
+	s.prefilter.begin(s.literals, block)
+}
+
+// next returns the byte range of the first matching line at or after at. If there
+// is none, both results are len(block).
+func (s *search) next(block []byte, at int) (start, end int) {
+	if s.m.never {
+		return len(block), len(block)
+	}
+	for len(s.literals) > 0 && (s.m.whole || !s.common.Most()) {
+		hit, sure := s.prefilter.from(at)
+		if hit >= len(block) {
+			return len(block), len(block)
+		}
+		start, end = lineAround(block, at, hit)
+		if s.m.whole && sure || s.matches(withoutNewline(block[start:end])) {
+			return start, end
+		}
+		s.common.Add(start-at, end-start)
+		if at = end; at >= len(block) {
+			return at, at
+		}
+	}
+	return s.walk(block, at)
+}
+
+// walk is next without the prefilter.
+func (s *search) walk(block []byte, at int) (start, end int) {
+	if set := s.m.set; set != nil && set.spansLines() {
+		hit, _ := s.scan.next(at)
+		return lineAround(block, at, hit)
+	}
+	if s.useDFA() {
+		if hit, ok := s.dfa.find(block, at); ok {
+			return lineAround(block, at, hit)
+		}
+	}
+	for at < len(block) {
+		end = lineEnd(block, at)
+		if s.matches(withoutNewline(block[at:end])) {
+			return at, end
+		}
+		at = end
+	}
+	return at, at
+}
+
+func (s *search) matches(line []byte) bool {
+	if set := s.m.set; set != nil {
+		if set.line && len(line) > utf8.UTFMax*set.longest {
+			return false // too long even if folding shortens every character
+		}
+		scan := setScan{set: set, text: s.fold(line)}
+		start, _ := scan.next(0)
+		return start >= 0
+	}
+	if s.useDFA() {
+		if hit, ok := s.dfa.find(line, 0); ok {
+			return hit >= 0
+		}
+	}
+	return s.m.re.Match(line)
+}
+
+// fold returns line as the literal set compares it. The result is valid until the
+// next call.
+func (s *search) fold(line []byte) []byte {
+	if s.m.set.folder == nil {
+		return line
+	}
+	s.folded = s.m.set.folder.fold(s.folded, line)
+	return s.folded
+}
+
+func (s *search) useDFA() bool { return s.dfa != nil && !s.dfa.disabled }
+
+// lineAround returns the range of the line that contains hit and starts at or
+// after from. If hit is negative, both results are len(block).
+func lineAround(block []byte, from, hit int) (start, end int) {
+	if hit < 0 {
+		return len(block), len(block)
+	}
+	return from + bytes.LastIndexByte(block[from:hit], '\n') + 1, lineEnd(block, hit)
+}
+
+// lineEnd returns the position after the next newline, or len(block).
+func lineEnd(block []byte, at int) int {
+	if i := bytes.IndexByte(block[at:], '\n'); i >= 0 {
+		return at + i + 1
+	}
+	return len(block)
+}
+
+func withoutNewline(line []byte) []byte {
+	if n := len(line); n > 0 && line[n-1] == '\n' {
+		return line[: n-1 : n-1]
+	}
+	return line[:len(line):len(line)]
+}

@@ -1,0 +1,13 @@
+//go:build !purego
+
+package rare
+
+import "golang.org/x/sys/cpu"
+
+var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
+
+// indexPairAVX2 returns the first i below size with p[i] == a and q[i] == b, or else size,
+// which must be at least 64. internal/dev/tools/avx2 generates it.
+//
+//go:noescape
+func indexPairAVX2(p, q *byte, size int, a, b byte) int

@@ -1,0 +1,32 @@
+package rare_test
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/rare"
+)
+
+// The data is long enough for vector instructions, and ends where memory does.
+func TestIndexStaysInItsBuffer(t *testing.T) {
+	page, random := testplan.Fenced(t), rand.New(rand.NewPCG(1, 2))
+	for i := range page {
+		page[i] = "abcdefgh"[random.IntN(8)]
+	}
+	for size := 8; size < 400; size++ {
+		for _, data := range [][]byte{page[:size], page[len(page)-size:]} {
+			n, from := 1+random.IntN(8), random.IntN(size/4)
+			for _, text := range []string{string(data[size-n:]), string(data[random.IntN(size-n+1):][:n]), "absent"} {
+				want := size
+				if i := bytes.Index(data[from:], []byte(text)); i >= 0 {
+					want = from + i
+				}
+				require.Equal(t, want, rare.Index(data, text, random.IntN(len(text)), from), "%q in %q from %d", text, data, from)
+			}
+		}
+	}
+}

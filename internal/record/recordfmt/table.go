@@ -1,0 +1,282 @@
+package recordfmt
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// table is csv and tsv.
+type table struct {
+	opts    *Options
+	comma   byte
+	columns []column
+	given   bool // the columns were asked for
+	fields  filter.Fields
+
+	walker  walker
+	visitor func(key, value []byte) // of the members of a record
+	places  map[string]int          // of the columns that are members
+	next    int                     // the column that the next member probably has
+	values  [][]byte
+	others  []string // members that have no column
+	told    bool
+	row     []byte // before escapeRow
+	cell    []byte
+	safe    []byte // a cell that was changed for spreadsheets
+}
+
+func newTable(o *Options, columns []column) (*table, error) {
+	t := &table{opts: o, comma: ',', columns: columns, given: len(columns) > 0, places: map[string]int{}}
+	if o.Format == "tsv" {
+		t.comma = '\t'
+	}
+	t.visitor = t.visit
+	for _, c := range columns {
+		if _, err := t.fields.Add(c.text); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// heading appends the names of the columns. Where none were asked for they are
+// the members of rec, the first record.
+func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
+	if !t.given {
+		if err := t.learn(rec); err != nil {
+			return dst, err
+		}
+	}
+	begin := len(dst)
+	if t.opts.Prefix != NoPrefix {
+		name := map[Prefix]string{OffsetPrefix: "offset", IDPrefix: "id"}[t.opts.Prefix]
+		dst = append(append(dst, name...), t.comma)
+	}
+	for i, c := range t.columns {
+		if i > 0 {
+			dst = append(dst, t.comma)
+		}
+		dst = t.appendText(dst, []byte(c.name))
+	}
+	return t.escapeRow(dst, begin), nil
+}
+
+// escapeRow escapes the row dst[begin:] for a terminal, if Options.Visible is set. Tabs
+// in a tsv row only separate columns, so they stay.
+func (t *table) escapeRow(dst []byte, begin int) []byte {
+	if !t.opts.Visible {
+		return dst
+	}
+	t.row = append(t.row[:0], dst[begin:]...)
+	dst, rest := dst[:begin], t.row
+	for i := bytes.IndexByte(rest, '\t'); i >= 0 && t.comma == '\t'; i = bytes.IndexByte(rest, '\t') {
+		dst = append(AppendVisible(dst, rest[:i]), '\t')
+		rest = rest[i+1:]
+	}
+	return AppendVisible(dst, rest)
+}
+
+var (
+	errNoObject = errors.New("is not an object, so it has no column names")
+	errNoMember = errors.New("is an empty object, so it has no columns")
+)
+
+// learn makes columns of the members of rec.
+func (t *table) learn(rec *Record) error {
+	if err := t.walker.load(rec); err != nil {
+		return err
+	}
+	var columns []column
+	clear(t.places)
+	whole := t.walker.members(func(key, _ []byte) {
+		name := string(jsonl.AppendUnescaped(nil, key))
+		if _, there := t.places[name]; !there {
+			t.places[name] = len(columns)
+			columns = append(columns, column{name: name})
+		}
+	})
+	switch {
+	case !whole:
+		return errNoObject
+	case len(columns) == 0:
+		return errNoMember
+	}
+	t.columns, t.values = columns, make([][]byte, len(columns))
+	return nil
+}
+
+func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
+	values, err := t.find(rec)
+	if err != nil {
+		return dst, err
+	}
+	begin := len(dst)
+	if t.opts.Prefix != NoPrefix {
+		dst = append(rec.appendPrefix(dst, t.opts.Prefix), t.comma)
+	}
+	for i, raw := range values {
+		if i > 0 {
+			dst = append(dst, t.comma)
+		}
+		dst = t.appendValue(dst, raw)
+	}
+	if len(dst) == begin && t.comma == ',' {
+		dst = append(dst, `""`...) // many readers skip an empty line
+	}
+	return t.escapeRow(dst, begin), nil
+}
+
+// find returns the values of the columns, nil where one is missing.
+func (t *table) find(rec *Record) ([][]byte, error) {
+	if t.given {
+		return t.fields.Find(rec.json(), rec.Checked)
+	}
+	if err := t.walker.load(rec); err != nil {
+		return nil, err
+	}
+	clear(t.values)
+	t.next = 0
+	if !t.walker.members(t.visitor) {
+		return nil, cmp.Or(jsonl.CheckStrict(rec.json(), -1), errNoObject)
+	}
+	if len(t.others) > 0 && !t.told {
+		t.told = true
+		t.tell(rec)
+	}
+	return t.values, nil
+}
+
+// visit takes a member. Most records have theirs in the order of the columns.
+func (t *table) visit(key, value []byte) {
+	if t.next < len(t.columns) && string(key) == t.columns[t.next].name {
+		t.values[t.next] = value
+		t.next++
+		return
+	}
+	if bytes.IndexByte(key, '\\') >= 0 {
+		t.cell = jsonl.AppendUnescaped(t.cell[:0], key)
+		key = t.cell
+	}
+	i, there := t.places[string(key)]
+	if there {
+		t.values[i] = value
+		t.next = i + 1
+	} else if !t.told {
+		t.others = append(t.others, string(key))
+	}
+}
+
+// tell says once that there are members without a column.
+func (t *table) tell(rec *Record) {
+	if t.opts.Extra == nil {
+		return
+	}
+	const shown = 5
+	names := distinct(t.others)
+	more, verb := "", "is"
+	if len(names) > 1 {
+		verb = "are"
+	}
+	if len(names) > shown {
+		names, more = names[:shown], fmt.Sprintf(" and %d more", len(names)-shown)
+	}
+	t.opts.Extra(fmt.Sprintf("%s%s of record %s %s omitted, because the first record determines the columns; use --fields to choose them",
+		strings.Join(names, ", "), more, rec.appendOffset(nil), verb))
+}
+
+// distinct drops names that are there already: a record may have a member twice.
+func distinct(names []string) (out []string) {
+	seen := make(map[string]bool, len(names))
+	for _, name := range names {
+		if !seen[name] {
+			seen[name] = true
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// appendValue appends the cell of a raw JSON value, which is nil if it is missing.
+func (t *table) appendValue(dst, raw []byte) []byte {
+	switch {
+	case len(raw) == 0 || raw[0] == 'n':
+		return dst
+	case raw[0] == '"' && len(raw) > 1:
+		raw = raw[1 : len(raw)-1]
+		if bytes.IndexByte(raw, '\\') >= 0 {
+			t.cell = jsonl.AppendUnescaped(t.cell[:0], raw)
+			return t.appendText(dst, t.cell)
+		}
+		// A string without escapes has no quotes or control characters. If it starts with a
+		// letter or digit, only a separator or a trailing space can need more than a copy.
+		if len(raw) > 0 && (raw[0] >= 'A' || raw[0]-'0' < 10) && raw[len(raw)-1] != ' ' && bytes.IndexByte(raw, t.comma) < 0 {
+			return append(dst, raw...)
+		}
+		return t.appendText(dst, raw)
+	case raw[0] == '{' || raw[0] == '[':
+		t.cell = jsonl.AppendCompact(t.cell[:0], raw)
+		return t.appendText(dst, t.cell)
+	}
+	return append(dst, raw...)
+}
+
+// appendText appends the cell of a decoded string.
+func (t *table) appendText(dst, text []byte) []byte {
+	if !t.opts.RawCells && isFormula(text) {
+		t.safe = append(append(t.safe[:0], '\''), text...)
+		text = t.safe
+	}
+	switch {
+	case t.comma == ',':
+		return appendCSV(dst, text)
+	case !t.opts.RawCells && len(text) > 0 && text[0] == '"':
+		// Spreadsheets read a leading quote in TSV as they do in CSV.
+		t.safe = AppendTSV(t.safe[:0], text)
+		return appendCSV(dst, t.safe)
+	}
+	return AppendTSV(dst, text)
+}
+
+// appendCSV appends text as RFC 4180 wants it; what is empty, or has space
+// around it, in quotes too.
+func appendCSV(dst, text []byte) []byte {
+	if !needsQuotes(text) {
+		return append(dst, text...)
+	}
+	dst = append(dst, '"')
+	for {
+		i := bytes.IndexByte(text, '"')
+		if i < 0 {
+			break
+		}
+		dst = append(append(dst, text[:i]...), `""`...)
+		text = text[i+1:]
+	}
+	return append(append(dst, text...), '"')
+}
+
+func needsQuotes(text []byte) bool {
+	if len(text) == 0 || jsonl.IsSpace(text[0]) || jsonl.IsSpace(text[len(text)-1]) {
+		return true
+	}
+	return indexAny(text, ',', '"', '\n', '\r') < len(text)
+}
+
+// AppendTSV appends text on one line and in one column.
+func AppendTSV(dst, text []byte) []byte {
+	for {
+		i := indexAny(text, '\t', '\n', '\r', '\\')
+		if dst = append(dst, text[:i]...); i == len(text) {
+			return dst
+		}
+		dst, text = append(dst, '\\', tsvEscapes[text[i]]), text[i+1:]
+	}
+}
+
+var tsvEscapes = [...]byte{'\t': 't', '\n': 'n', '\r': 'r', '\\': '\\'}

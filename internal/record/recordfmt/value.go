@@ -1,0 +1,95 @@
+package recordfmt
+
+import (
+	"bytes"
+	"strconv"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// style is how a JSON value is written.
+type style uint8
+
+const (
+	stored style = iota
+	compact
+	indented
+)
+
+// value is raw, json and pretty.
+type value struct {
+	opts  *Options
+	style style
+	log   *logView // decides by the first record; nil where that is not wanted
+	buf   []byte
+}
+
+func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
+	if v.log != nil {
+		decided := v.log.decide(rec)
+		if v.log.chosen {
+			return v.log.append(dst, rec)
+		}
+		if decided {
+			v.log = nil
+		}
+	}
+	switch {
+	case v.style == stored && !v.opts.Visible:
+		return append(dst, rec.Data...), nil
+	case v.style == stored && (v.opts.Palette == Palette{} || rec.check() != nil):
+		return AppendVisible(dst, rec.Data), nil
+	case v.style == stored:
+		return AppendColored(dst, rec.Data, v.opts.Palette), nil
+	case !v.opts.Visible:
+		return v.style.append(dst, rec)
+	}
+	var err error
+	if v.buf, err = v.style.append(v.buf[:0], rec); err != nil {
+		return dst, err
+	}
+	return AppendColored(dst, v.buf, v.opts.Palette), nil
+}
+
+// append appends rec in the style compact or indented.
+func (s style) append(dst []byte, rec *Record) ([]byte, error) {
+	src := rec.json()
+	// A filter accepts a byte order mark on any line, but the output must not have one.
+	valid := rec.Checked && !bytes.HasPrefix(src, []byte(jsonl.BOM))
+	switch {
+	case s == indented && valid:
+		return jsonl.AppendIndented(dst, src, indent)
+	case s == indented:
+		return jsonl.Indent(dst, src, indent)
+	case valid:
+		return jsonl.AppendCompact(dst, src), nil
+	}
+	return jsonl.Compact(dst, src)
+}
+
+// indent is one level of the pretty format.
+const indent = "  "
+
+// appendShown appends text as the options want it.
+func (o *Options) appendShown(dst, text []byte) []byte {
+	if o.Visible {
+		return AppendVisible(dst, text)
+	}
+	return append(dst, text...)
+}
+
+func (r *Record) appendOffset(dst []byte) []byte {
+	if r.Offset == UnknownOffset {
+		return append(dst, '?')
+	}
+	return strconv.AppendUint(dst, r.Offset, 10)
+}
+
+// appendID appends the id of the record as package topic writes it.
+func (r *Record) appendID(dst []byte) []byte {
+	if r.Topic != "" {
+		dst = append(append(dst, r.Topic...), '-')
+	}
+	dst = append(strconv.AppendInt(dst, int64(r.Partition), 10), '@')
+	return r.appendOffset(dst)
+}

@@ -1,0 +1,32 @@
+package recordfmt
+
+import "example.com/jlq/internal/record/jsonl"
+
+// walker validates a record and then visits its members. One scan serves both where possible.
+type walker struct {
+	structure jsonl.Structure
+	text      []byte // of the record
+}
+
+// load starts on rec. It fails if rec is not JSON.
+func (w *walker) load(rec *Record) error {
+	if w.text = rec.json(); !rec.Checked {
+		return w.structure.Check(w.text)
+	}
+	w.structure.Scan(w.text)
+	return nil
+}
+
+// members calls visit for each member of the record. It reports whether the record is an object.
+func (w *walker) members(visit func(key, value []byte)) bool {
+	n := w.structure.Len()
+	if n == 0 {
+		raw, _ := jsonl.Field(w.text)
+		return jsonl.Members(raw, visit)
+	}
+	for i := range n {
+		start, end := w.structure.Value(w.text, i)
+		visit(w.structure.Key(w.text, i), w.text[start:end])
+	}
+	return true
+}

@@ -1,0 +1,94 @@
+// Package grammar parses the arguments that the command line and the HTTP API share,
+// so that both accept the same text.
+package grammar
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// Time parses a TIME, with or without the @ of the offset syntax. A duration without
+// a sign means that long before now, as in kubectl and docker.
+func Time(text string, now time.Time) (time.Time, error) {
+	if age, err := jsonl.ParseAge(text); err == nil && age > 0 {
+		return now.Add(-age), nil
+	}
+	return jsonl.ParseMoment(strings.TrimPrefix(text, "@"), now)
+}
+
+// Zone parses "local", the name of a time zone, or an offset from UTC.
+func Zone(text string) (*time.Location, error) {
+	if strings.EqualFold(text, "local") {
+		return time.Local, nil
+	}
+	if named, err := time.LoadLocation(text); err == nil && text != "" {
+		return named, nil
+	}
+	if t, err := time.Parse("Z07:00", text); err == nil {
+		_, offset := t.Zone()
+		return time.FixedZone(text, offset), nil
+	}
+	return nil, fmt.Errorf("%q is not a time zone; use UTC, local, a name such as Europe/Berlin or an offset such as +02:00", text)
+}
+
+// Where is the conditions that a record must all meet: filter expressions and a least
+// level. Either can be zero.
+type Where struct {
+	Exprs []string
+	Level jsonl.Level
+}
+
+// Given reports whether there is a condition.
+func (w Where) Given() bool { return len(w.Exprs) > 0 || w.Level != 0 }
+
+// Text returns one expression for all conditions.
+func (w Where) Text() string {
+	if len(w.Exprs) == 1 && w.Level == 0 {
+		return w.Exprs[0]
+	}
+	var terms []string
+	for _, expr := range w.Exprs {
+		terms = append(terms, "("+expr+")")
+	}
+	if w.Level != 0 {
+		terms = append(terms, fmt.Sprintf("level() >= %q", w.Level))
+	}
+	return strings.Join(terms, " && ")
+}
+
+// Compile compiles all conditions. The position of a syntax error refers to one of Exprs.
+func (w Where) Compile(now time.Time) (*query.Filter, error) {
+	text := w.Text()
+	for _, expr := range w.Exprs {
+		if compiled, err := query.CompileFilter(expr, now); err != nil || expr == text {
+			return compiled, err
+		}
+	}
+	return query.CompileFilter(text, now)
+}
+
+// GroupOffset converts a position that was parsed from text for package group. times
+// supplies the settings of a search by time.
+func GroupOffset(r query.Range, text string, times reader.TimeRange) (group.To, error) {
+	if !r.Single {
+		return group.To{}, fmt.Errorf("%s is a range; specify a single offset", text)
+	}
+	switch r.From.Kind {
+	case query.AtEnd:
+		return group.ToEnd(), nil
+	case query.AtOffset:
+		return group.ToOffset(r.From.N), nil
+	case query.BeforeEnd:
+		return group.ToLast(r.From.N), nil
+	case query.AtTime:
+		times.Since = r.From.Time
+		return group.ToSince(times), nil
+	}
+	return group.ToStart(), nil
+}

@@ -1,0 +1,103 @@
+package ingest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/partition"
+)
+
+// Open is like [partition.Open], but fails at once for an audit log without its key.
+func Open(path string, opts *partition.Options) (*partition.Partition, error) {
+	// Opening would record the modes of opts in partition.json. It reports any lasting error.
+	if opts.SigningKey == nil && !remote.IsURL(path) {
+		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
+			return nil, err
+		}
+	}
+	p, err := partition.Open(path, opts)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return nil, errors.Join(errors.Unwrap(err), p.Close())
+	}
+	return p, nil
+}
+
+// Reopen opens an existing partition directory for writing, with the options
+// that [Inherit] returns.
+func Reopen(path string, opts partition.Options) (*partition.Partition, error) {
+	place, err := segment.Locate(cmp.Or(opts.FS, vfs.OS), path)
+	if err != nil {
+		return nil, err
+	}
+	if place.Bare {
+		return nil, fmt.Errorf("%s: %w", path, partition.ErrNoSegments)
+	}
+	if opts, err = Inherit(path, opts); err != nil {
+		return nil, err
+	}
+	return partition.Open(path, &opts)
+}
+
+// Inherit returns opts with the sync mode, validation and record limit of the last
+// writer of the partition in dir, so that maintenance does not change the guarantees
+// recorded in partition.json. The result overrides the stored settings, so nothing is
+// dropped or compressed in the background.
+func Inherit(dir string, opts partition.Options) (partition.Options, error) {
+	opts.Override = partition.AllSettings
+	meta, known, err := segment.ReadMeta(cmp.Or(opts.FS, vfs.OS), dir)
+	if err != nil || !known {
+		return opts, err
+	}
+	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
+	if opts.Sync, err = partition.ParseSync(meta.Sync); err == nil {
+		opts.Validate, err = partition.ParseValidate(meta.Validate)
+	}
+	return opts, err
+}
+
+// CheckOutside returns an error if f, opened as name, is a file of one of logs.
+// Appending a log to itself would never end, and other output would corrupt it.
+func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	is := func(path string) bool {
+		other, err := os.Stat(path)
+		return err == nil && os.SameFile(other, info)
+	}
+	// A file with one link is in one directory. Knowing which saves a stat of every segment.
+	var home os.FileInfo
+	if links, err := vfs.OS.Stat(name); err == nil && links.Links == 1 && is(name) {
+		if path, err := filepath.EvalSymlinks(name); err == nil {
+			home, _ = os.Stat(filepath.Dir(path)) // nil selects the full comparison
+		}
+	}
+	for _, p := range logs {
+		if dir, err := os.Stat(p.Path()); err == nil && dir.IsDir() && home != nil && !os.SameFile(dir, home) {
+			continue
+		}
+		inside := is(filepath.Join(p.Path(), segment.MetaName))
+		for _, pair := range p.Log().Files() {
+			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
+		}
+		// The name identifies compressed segments and audit files.
+		inside = inside || segment.InPartition(info.Name()) && is(filepath.Join(p.Path(), info.Name()))
+		if inside {
+			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)
+		}
+	}
+	return nil
+}

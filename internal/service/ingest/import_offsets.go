@@ -1,0 +1,107 @@
+package ingest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+const maxOffsetsBytes = 64 << 20
+
+// ErrNotOffsets reports a file that [ImportOffsets] cannot parse.
+var ErrNotOffsets = errors.New("not a consumer offsets file")
+
+// SelectionError reports that no entry of an offsets file was selected for the log.
+type SelectionError struct {
+	Log     string
+	Choices []string // the names that would select entries
+}
+
+func (e *SelectionError) Error() string { return "no offsets in the file match " + e.Log }
+
+// GroupOffset is the next offset that a group reads from a partition, such as orders-3.
+type GroupOffset struct {
+	Group, Partition string
+	Next             uint64
+}
+
+// ImportOffsets registers the consumer groups of the EQueue offsets file from with
+// the log at to. It returns the imported offsets and the number of other entries.
+//
+// If the log is a topic or part of one, name selects a topic in the file and
+// defaults to the log's own. Otherwise it selects one partition, as in orders-3, and
+// may be empty if the file has only one. Only the Logger of opts is used.
+func ImportOffsets(from, to, name string, opts *partition.Options) (imported []GroupOffset, skipped int, err error) {
+	data, err := vfs.ReadFile(vfs.OS, from, maxOffsetsBytes)
+	if err != nil {
+		return nil, 0, err
+	}
+	all, err := offsets.DecodeFlat(data)
+	if err != nil {
+		return nil, 0, fmt.Errorf("import %s: %w: %w", from, ErrNotOffsets, err)
+	}
+	place, err := offsets.Locate(vfs.OS, to)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	name = cmp.Or(name, place.Topic)
+	var selected []offsets.Flat
+	choices := map[string]bool{}
+	for _, entry := range all {
+		key := entry.Topic
+		if place.Topic == "" {
+			key, entry.Partition = fmt.Sprintf("%s-%d", entry.Topic, entry.Partition), place.Partition
+		}
+		choices[key] = true
+		if (name == "" || strings.EqualFold(key, name)) && (place.Partition < 0 || place.Partition == entry.Partition) {
+			selected = append(selected, entry)
+			imported = append(imported, GroupOffset{strings.ToLower(entry.Group), place.Key(entry.Partition), entry.Next()})
+		}
+	}
+	if len(selected) == 0 || name == "" && len(choices) > 1 {
+		return nil, 0, fmt.Errorf("import %s: %w", from, &SelectionError{cmp.Or(name, to), slices.Sorted(maps.Keys(choices))})
+	}
+
+	fallback, err := offsets.Import(vfs.OS, place, 0, selected, func(number int, next uint64) (string, error) {
+		if place.Topic == "" {
+			return checksumBefore(place.Path, next)
+		}
+		return checksumBefore(topic.PartitionPath(place.Path, number), next)
+	})
+	if fallback != nil {
+		notice(opts, "%v", fallback)
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("import %s: %w", from, err)
+	}
+	return imported, len(all) - len(selected), nil
+}
+
+// checksumBefore returns the checksum of record next-1, or "" if it is not retained.
+func checksumBefore(path string, next uint64) (string, error) {
+	p, err := partition.OpenReader(path, nil)
+	if err != nil {
+		return "", err
+	}
+	defer p.Close()
+	switch start, end := p.Bounds(); {
+	case next > end:
+		return "", fmt.Errorf("%s ends at offset %d, before %d; import the records first", path, end, next)
+	case next <= start:
+		return "", nil
+	}
+	record, err := p.Get(next - 1)
+	if err != nil {
+		return "", err
+	}
+	return offsets.Check(record), nil
+}

@@ -1,0 +1,75 @@
+package ingest
+
+import (
+	"bytes"
+	"io"
+	"sync/atomic"
+
+	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/partition"
+)
+
+// decoder converts an input to UTF-8 lines. The read-ahead goroutine calls Read.
+type decoder struct {
+	r      *frame.Reader
+	format atomic.Pointer[frame.Format]
+}
+
+func (a *Appender) newDecoder(r io.Reader, stored bool) *decoder {
+	kind := a.Input
+	// These modes define a result for every line, which a guess must not change.
+	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || a.Options.Validate == partition.Frame) {
+		kind = frame.Lines
+	}
+	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored, Text: a.WrapText})}
+	d.format.Store(new(frame.Format))
+	return d
+}
+
+func (d *decoder) Read(p []byte) (int, error) {
+	n, err := d.r.Read(p)
+	if f := d.r.Format(); f != *d.format.Load() {
+		d.format.Store(new(f))
+	}
+	return n, err
+}
+
+// reframed reports whether the lines that Read returns differ in number from those of the input.
+func (d *decoder) reframed() bool {
+	kind := d.format.Load().Kind
+	return kind == frame.Values || kind == frame.Array || kind == frame.CRI
+}
+
+func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, " \t\r")) == 0 }
+
+// maxBlankBytes bounds the blank lines that are held back. More of them are invalid records.
+const maxBlankBytes = 64 << 10
+
+// blankLines holds back invalid blank lines until a record follows them, because they
+// are not an error at the end of an input.
+type blankLines struct {
+	validate partition.Validate
+	held     []item
+	size     int
+}
+
+// filter returns the items that are now known not to be trailing blank lines.
+func (b *blankLines) filter(items []item) []item {
+	n := len(items)
+	for ; n > 0; n-- {
+		if it := &items[n-1]; it.err != nil || !isBlank(it.data) || b.validate.Check(it.data, 0) == nil {
+			break
+		}
+	}
+	ready := items[:n]
+	if len(b.held) > 0 && (n > 0 || b.size > maxBlankBytes) {
+		ready, b.held, b.size = append(b.held, ready...), nil, 0
+	}
+	for _, it := range items[n:] {
+		it.raw = bytes.Clone(it.raw)
+		it.data = it.raw[:len(it.data)]
+		b.held, b.size = append(b.held, it), b.size+len(it.raw)
+	}
+	return ready
+}

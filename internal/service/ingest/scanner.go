@@ -1,0 +1,159 @@
+package ingest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math"
+
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+)
+
+const (
+	batchBytes = 1 << 20 // input that arrives without a pause is stored in batches of about this size
+	readAhead  = 4       // blocks
+	blockBytes = batchBytes / readAhead
+)
+
+var newline = []byte{'\n'}
+
+// item is one record of the input, or one fragment of a record that is too large.
+type item struct {
+	data      []byte // the record to store
+	raw       []byte // the input bytes, including a newline
+	line      int    // where raw begins, from 1
+	err       error  // why the record is invalid, if that is known; set in every fragment that is not wrapped
+	continued bool   // a fragment other than the first
+	more      bool   // a fragment other than the last
+	wrapped   bool   // data holds the text of raw, or of a part of it; see wrapText
+	cut       bool   // the input failed before the end of the line
+}
+
+// block is the result of one Read.
+type block struct {
+	data []byte
+	err  error
+}
+
+// scanner splits a stream into batches of items. It buffers at most one batch
+// and one record.
+type scanner struct {
+	split       jsonl.Splitter
+	limit       int  // most input bytes buffered for one record
+	fullBatches bool // the input never pauses, so waiting for more delays nothing
+
+	blocks chan block
+	free   chan []byte
+
+	buf       []byte
+	pos       int // buf[:pos] is consumed
+	line      int // of buf[pos]
+	compacted []byte
+	items     []item
+	oversized bool  // inside a record that exceeds limit
+	err       error // why no more input will arrive
+}
+
+// newScanner reads r ahead in a goroutine, so that next can detect a pause and
+// can be canceled. The goroutine ends with the input, or when ctx is done and
+// the Read in progress has returned.
+func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit int) *scanner {
+	if limit <= 0 {
+		limit = jsonl.DefaultMaxBytes
+	}
+	if split.Values {
+		limit = 4 * min(limit, math.MaxInt/4) // Whitespace is not stored, but it must be bounded.
+	}
+	s := &scanner{split: split, limit: limit, line: 1, blocks: make(chan block, readAhead), free: make(chan []byte, readAhead)}
+	for range readAhead {
+		s.free <- make([]byte, blockBytes)
+	}
+	go func() {
+		for ctx.Err() == nil {
+			select {
+			case buf := <-s.free:
+				n, err := r.Read(buf)
+				s.blocks <- block{buf[:n], err} // The channel has room for every block.
+				if err != nil {
+					return
+				}
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return s
+}
+
+// next returns at least one item. The items are valid until the next call. At the
+// end the error is io.EOF. After any other error, buf[pos:] is an incomplete record.
+func (s *scanner) next(ctx context.Context) ([]item, error) {
+	s.items, s.compacted = s.items[:0], s.compacted[:0]
+	for {
+		data := s.buf[s.pos:]
+		start, end, ok := s.split.Next(data, s.err == io.EOF)
+		if start > 0 {
+			s.line += bytes.Count(data[:start], newline)
+			s.pos += start
+		}
+		switch pending := len(data) - start; {
+		case ok:
+			s.add(data[start:end], false)
+		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit):
+			s.split.Discard()
+			s.add(data[start:], true)
+		case len(s.items) > 0:
+			return s.items, nil
+		case s.err != nil:
+			return nil, s.err
+		default:
+			s.fill(ctx)
+		}
+	}
+}
+
+// add consumes raw as one item.
+func (s *scanner) add(raw []byte, more bool) {
+	data, terminated := bytes.CutSuffix(raw, newline)
+	s.items = append(s.items, item{data: data, raw: raw, line: s.line, continued: s.oversized, more: more})
+	it := &s.items[len(s.items)-1]
+	if more || s.oversized {
+		it.err = fmt.Errorf("%w: longer than %s", jsonl.ErrTooLarge, segment.Plural(uint64(s.limit), "byte"))
+	} else if s.split.Values {
+		var out []byte
+		if out, it.err = jsonl.Compact(s.compacted, raw); it.err == nil {
+			// If the buffer grew, earlier items keep the old one.
+			it.data, s.compacted = out[len(s.compacted):], out
+		}
+	}
+	s.oversized = more
+	s.pos += len(raw)
+	if s.split.Values {
+		s.line += bytes.Count(raw, newline)
+	} else if terminated {
+		s.line++
+	}
+}
+
+// fill waits for one block and adds any others that are ready, up to a batch.
+func (s *scanner) fill(ctx context.Context) {
+	if s.pos > 0 {
+		s.buf, s.pos = append(s.buf[:0], s.buf[s.pos:]...), 0
+	}
+	for {
+		select {
+		case b := <-s.blocks:
+			s.buf, s.err = append(s.buf, b.data...), b.err
+			s.free <- b.data[:blockBytes]
+		case <-ctx.Done():
+			if len(s.blocks) > 0 {
+				continue // Input that was already read is still stored.
+			}
+			s.err = context.Cause(ctx)
+		}
+		if s.err != nil || len(s.buf) >= batchBytes || !s.fullBatches && len(s.blocks) == 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package ingest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/topic"
+)
+
+const (
+	wrapTime      = "2006-01-02T15:04:05.000000Z"
+	wrapEnd       = `"}`
+	wrapPartial   = `","partial":true}`
+	longestEscape = len(`\u0000`)
+)
+
+// splitKey keeps the records of a split line in one partition of a topic, and so in order.
+var splitKey = []byte("partial")
+
+// wrapText replaces the items that are not JSON by records that hold their text. The result
+// is valid until the next call.
+func (a *Appender) wrapText(name string, items []item) []item {
+	limit := remote.MaxBytes(a.path())
+	if a.Options.MaxRecordBytes >= 0 {
+		limit = min(limit, cmp.Or(a.Options.MaxRecordBytes, jsonl.DefaultMaxBytes))
+	}
+	start := []byte(`{"time":"` + time.Now().UTC().Format(wrapTime) + `","msg":"`)
+	room := limit - len(start) - len(wrapPartial)
+
+	out := a.wrapped[:0]
+	for _, it := range items {
+		invalid := it.err
+		if invalid == nil {
+			invalid = jsonl.CheckStrict(it.data, limit)
+		}
+		if invalid == nil && !it.cut || a.Skip != nil && errors.Is(invalid, jsonl.ErrTooLarge) || room < longestEscape {
+			out = append(out, it)
+			continue
+		}
+		if kind := jsonl.SuggestInput(invalid); kind != "" && a.Input == frame.Auto && !slices.Contains(a.suggested, kind) {
+			a.suggested = append(a.suggested, kind)
+			notice(&a.Options, "%s: storing the line as text (%s); --input %s reads such lines as JSON", location(name, it.line, false), jsonl.Cause(invalid), kind)
+		}
+		text := it.data
+		if len(a.splitRune) > 0 {
+			text, a.splitRune = append(a.splitRune, text...), nil
+		}
+		if !it.more {
+			text = bytes.TrimSuffix(text, []byte("\r"))
+		} else if n := incompleteRune(text); n > 0 {
+			text, a.splitRune = text[:len(text)-n], bytes.Clone(text[len(text)-n:])
+		}
+		for more := true; more; it.continued = true {
+			piece := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
+			piece.data, text = appendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
+			more = len(text) > 0
+			if piece.more = more || it.more; piece.more || it.cut {
+				piece.data = append(piece.data, wrapPartial...)
+			} else {
+				piece.data = append(piece.data, wrapEnd...)
+			}
+			out = append(out, piece)
+		}
+	}
+	a.wrapped = out
+	return out
+}
+
+// idsOfLines reduces a.ids, which belong to items, to one ID for each line, and counts the
+// wrapped lines. A partition stores a prefix of its batch, so a line whose last record is
+// stored is complete.
+func (a *Appender) idsOfLines(items []item) []topic.ID {
+	ids := a.ids[:0]
+	for i, id := range a.ids {
+		it := &items[i]
+		if it.more {
+			continue
+		}
+		if ids = append(ids, id); it.wrapped && id != NotStored {
+			if a.Result.Wrapped++; it.continued {
+				a.Result.Split++
+			}
+		}
+	}
+	return ids
+}
+
+// appendEscaped appends as much of text as fits in room bytes, as the content of a JSON
+// string, and returns the rest. A byte that is not UTF-8 becomes the four characters \xNN,
+// which unlike U+FFFD preserve its value.
+func appendEscaped(dst, text []byte, room int) (out, rest []byte) {
+	for start := len(dst); len(text) > 0; {
+		before := len(dst)
+		c, size := utf8.DecodeRune(text)
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', byte(c))
+		case c == '\t':
+			dst = append(dst, `\t`...)
+		case c < ' ':
+			dst = fmt.Appendf(dst, `\u%04x`, c)
+		case c == utf8.RuneError && size == 1:
+			dst = fmt.Appendf(dst, `\\x%02x`, text[0])
+		default:
+			dst = append(dst, text[:size]...)
+		}
+		if len(dst)-start > room {
+			return dst[:before], text
+		}
+		text = text[size:]
+	}
+	return dst, nil
+}
+
+// incompleteRune returns the length of the unfinished UTF-8 sequence at the end of text.
+func incompleteRune(text []byte) int {
+	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {
+		if end := text[len(text)-n:]; utf8.RuneStart(end[0]) && !utf8.FullRune(end) {
+			return n
+		}
+	}
+	return 0
+}

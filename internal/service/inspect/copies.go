@@ -1,0 +1,117 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/partition"
+)
+
+// Values of [Copy.Kind].
+const (
+	CopyDeadLetters = "dead_letters"
+	CopyQuarantine  = "quarantine"
+	CopySegment     = "segment"
+)
+
+// Copy is a place that keeps the content of records after a trim. Its JSON keys are stable.
+type Copy struct {
+	Kind    string `json:"kind"`
+	Path    string `json:"path"`              // the dead-letter partition, the quarantine file or the records file
+	Group   string `json:"group,omitempty"`   // the owner of the dead letters
+	Records uint64 `json:"records,omitempty"` // dead letters that hold a dropped record, pending or not
+	Others  uint64 `json:"others,omitempty"`  // the other dead letters there, which Remove also deletes
+	Remove  string `json:"remove"`            // a shell command that deletes the copies
+}
+
+// Copies lists the dead letters, quarantine files and restored segments that hold records from
+// below offset start of the partition at path. After an error, it returns what it could read.
+func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err error) {
+	if start == 0 {
+		return nil, nil
+	}
+	names, listErr := vfs.OS.List(path)
+	for _, name := range names {
+		if base, ok := segment.ParseQuarantineName(name); ok && base < start {
+			file := filepath.Join(path, name)
+			copies = append(copies, Copy{Kind: CopyQuarantine, Path: file, Remove: "rm " + human.ShellQuote(file)})
+		}
+	}
+	restored, err := restoredSegments(path, names)
+	copies, listErr = append(copies, restored...), errors.Join(listErr, err)
+	place, err := offsets.Locate(vfs.OS, path)
+	if err != nil {
+		return copies, errors.Join(listErr, err)
+	}
+	groups, err := DeadLetterGroups(path)
+	for _, name := range groups {
+		c := Copy{Kind: CopyDeadLetters, Path: place.DeadDir(name, place.Partition), Group: name}
+		c.Remove = "jlq trim --keep-records 0 --execute " + human.ShellQuote(c.Path)
+		if err = errors.Join(err, c.countDeadLetters(ctx, start)); c.Records > 0 {
+			copies = append(copies, c)
+		}
+	}
+	return copies, errors.Join(listErr, err)
+}
+
+// restoredSegments lists the trimmed segments that are in the directory again, as after the
+// restore of a backup. No trim removes them. names is the listing of the directory.
+func restoredSegments(path string, names []string) (copies []Copy, err error) {
+	meta, _, err := segment.ReadMeta(vfs.OS, path)
+	if err != nil {
+		return nil, err
+	}
+	pairs, err := segment.Place{Path: path}.Store(vfs.OS).Pairs()
+	for _, pair := range pairs[:len(pairs)-len(segment.Kept(pairs, meta.Start))] {
+		if meta.Dropping.Begins(pair.Base) {
+			continue // the next writer finishes that trim
+		}
+		// The hashes stay, because an audit log may still need them.
+		c := Copy{Kind: CopySegment, Remove: "rm"}
+		for _, file := range []string{pair.Records, pair.Compressed(), pair.Index, pair.Checksums(), pair.Search()} {
+			if _, found := slices.BinarySearch(names, filepath.Base(file)); found {
+				c.Path, c.Remove = cmp.Or(c.Path, file), c.Remove+" "+human.ShellQuote(file)
+			}
+		}
+		if c.Path != "" {
+			copies = append(copies, c)
+		}
+	}
+	return copies, err
+}
+
+// countDeadLetters sets c.Records and c.Others.
+func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
+	p, err := partition.OpenReader(c.Path, nil)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
+		return nil // the group has no dead letters in this partition
+	}
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	for rec, err := range p.Records(partition.Earliest) {
+		var letter group.Letter
+		if err == nil {
+			err = errors.Join(rec.Decode(&letter), context.Cause(ctx))
+		}
+		if err != nil {
+			return err
+		}
+		if letter.Offset < start && letter.Data() != nil {
+			c.Records++
+		} else {
+			c.Others++
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package inspect
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/topic"
+)
+
+// DirKind returns KindTopic or KindPartition, or "" if dir is another directory or the root of
+// a cluster.
+func DirKind(dir string) (string, error) {
+	if remote.IsURL(dir) {
+		return kindOfURL(dir)
+	}
+	if topic.IsTopic(dir, nil) {
+		return KindTopic, nil
+	}
+	if _, err := os.Lstat(filepath.Join(dir, segment.MetaName)); err == nil {
+		return KindPartition, nil
+	}
+	// A partition is readable without partition.json.
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if _, _, ok := segment.ParseName(entry.Name()); ok {
+			return KindPartition, nil
+		}
+	}
+	return "", err
+}
+
+// Names returns the sorted names in a directory, or those of the logs and topics of a cluster.
+func Names(dir string) ([]string, error) { return vfs.OS.List(dir) }
+
+// FindSymlink returns the path of a symbolic link among the files of the log at path,
+// including those of its groups, or "" if there is none. The log need not exist.
+func FindSymlink(path string) (link string, err error) {
+	if remote.IsURL(path) {
+		return "", nil
+	}
+	roots := []string{path}
+	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
+		roots = append(roots, segment.BarePair(path).Index)
+		if p, err := offsets.Locate(vfs.OS, path); err == nil { // otherwise the groups cannot be opened either
+			roots = append(roots, p.File, p.Prev(), p.Lock, p.Groups, p.Dead)
+		}
+	}
+	for i := 0; i < len(roots) && link == "" && err == nil; i++ {
+		err = filepath.WalkDir(roots[i], func(path string, entry fs.DirEntry, err error) error {
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+				return nil // a reader may lack access to the files of groups
+			}
+			if err == nil && entry.Type()&fs.ModeSymlink != 0 {
+				link, err = path, fs.SkipAll
+			}
+			return err
+		})
+	}
+	return link, err
+}

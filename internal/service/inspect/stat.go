@@ -1,0 +1,318 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// The values of Status.Kind and Log.Kind.
+const (
+	KindTopic     = "topic"
+	KindPartition = "partition"
+	KindFile      = "file"
+)
+
+// Status describes a topic, or a partition or plain file as a list of one partition.
+type Status struct {
+	Path       string      `json:"log"`
+	Kind       string      `json:"kind"`
+	Name       string      `json:"name"` // of a topic
+	Records    uint64      `json:"records"`
+	Bytes      int64       `json:"bytes"`
+	IndexBytes int64       `json:"index_bytes"`
+	Deleted    []int       `json:"deleted,omitempty"`
+	Partitions []Partition `json:"partitions"`
+	Groups     []GroupLag  `json:"groups,omitempty"`
+	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
+
+	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
+	Compression
+}
+
+// Compression summarizes compressed segments. It is zero if there are none.
+type Compression struct {
+	CompressedSegments int   `json:"compressed_segments,omitempty"`
+	StoredBytes        int64 `json:"stored_bytes,omitempty"` // size of all records files on disk
+}
+
+func compressionOf(partitions ...Partition) (c Compression) {
+	for _, p := range partitions {
+		for _, s := range p.Segments {
+			if c.StoredBytes += cmp.Or(s.StoredBytes, s.Bytes); s.Compressed {
+				c.CompressedSegments++
+			}
+		}
+	}
+	if c.CompressedSegments == 0 {
+		return Compression{}
+	}
+	return c
+}
+
+// MarshalJSON encodes a topic as its Status, and anything else as its only Log.
+func (s *Status) MarshalJSON() ([]byte, error) {
+	if s.Kind != KindTopic {
+		return json.Marshal(s.Partitions[0].Log)
+	}
+	type fields Status
+	return json.Marshal((*fields)(s))
+}
+
+// Partition is one partition of a Status.
+type Partition struct {
+	Number int    `json:"partition"`
+	Hidden string `json:"hidden,omitempty"` // "from producers", "from consumers" or "from all"
+	*Log
+}
+
+// Log describes one partition or plain file.
+type Log struct {
+	Path       string        `json:"log"`
+	Kind       string        `json:"kind"`
+	Start      uint64        `json:"start"`
+	Next       uint64        `json:"next"`
+	Records    uint64        `json:"records"`
+	Bytes      int64         `json:"bytes"`
+	IndexBytes int64         `json:"index_bytes"`
+	BOM        bool          `json:"bom,omitempty"`
+	Sizes      *Sizes        `json:"sizes,omitempty"`   // nil if no record was measured
+	Index      string        `json:"index"`             // see [integrity.Summary]
+	Behind     uint64        `json:"behind,omitempty"`  // complete lines without an index entry
+	Ahead      uint64        `json:"ahead,omitempty"`   // trailing index entries without a line
+	Meta       *segment.Meta `json:"promise,omitempty"` // partition.json
+	Segments   []Segment     `json:"segments"`
+	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
+	Problems   []Problem     `json:"problems,omitempty"`
+	Audit      *Audit        `json:"audit,omitempty"`  // nil unless this is an audit log
+	Stream     *Stream       `json:"stream,omitempty"` // nil unless the log is on a cluster
+
+	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
+	Compression
+
+	LastAppend time.Time       `json:"-"` // zero if the log is empty
+	Diagnosis  string          `json:"-"` // see [integrity.Summary]
+	MetaErr    error           `json:"-"` // why partition.json is unusable
+	Outside    segment.Outside `json:"-"` // segments restored below Start
+}
+
+// Audit is what the checkpoint of an audit log states. Its signature is not checked.
+type Audit struct {
+	Origin string    `json:"origin"`
+	First  uint64    `json:"first"` // first signed offset, which may be trimmed
+	Next   uint64    `json:"next"`  // first unsigned offset
+	Time   time.Time `json:"time"`
+}
+
+// readAudit returns nil for an ordinary partition.
+func readAudit(dir string) (*Audit, error) {
+	switch c, err := merkle.ReadCheckpoint(vfs.OS, dir); {
+	case err == nil:
+		return &Audit{c.Origin, c.First, c.Next(), c.Time}, nil
+	case errors.Is(err, merkle.ErrNotAudit):
+		return nil, nil
+	default:
+		return nil, err
+	}
+}
+
+// Segment describes one segment.
+type Segment struct {
+	Base       uint64    `json:"base"`
+	Records    uint64    `json:"records"`
+	Bytes      int64     `json:"bytes"`
+	IndexBytes int64     `json:"index_bytes"`
+	LastAppend time.Time `json:"last_append,omitzero"` // modification time of File, in UTC
+	State      string    `json:"state"`                // sealed, active or away
+	Index      string    `json:"index"`                // ok, missing, behind, damaged or unknown
+	File       string    `json:"file"`                 // the records file
+
+	Compressed  bool  `json:"compressed,omitempty"`
+	StoredBytes int64 `json:"stored_bytes,omitempty"` // size of File if it is compressed
+}
+
+// Missing reports whether the segment's records file does not exist.
+func (s Segment) Missing() bool { return s.State == "away" }
+
+// Problem is damage, a missing segment or an I/O error.
+type Problem struct{ Err error }
+
+// MarshalText returns the error message.
+func (p Problem) MarshalText() ([]byte, error) { return []byte(p.Err.Error()), nil }
+
+// addProblems records the errors that are not nil, without duplicates.
+func (l *Log) addProblems(errs ...error) {
+	seen := map[string]bool{}
+	for _, err := range errs {
+		if err != nil && !seen[err.Error()] {
+			seen[err.Error()] = true
+			l.Problems = append(l.Problems, Problem{err})
+		}
+	}
+}
+
+// Stat returns the status of the topic, partition or plain file at path. It fails
+// only if path cannot be opened, its cluster is unavailable or ctx is done. Other errors
+// are part of the result, in Log.Problems and Status.Errors.
+func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
+	o := opts.withDefaults()
+	meta, err := readTopic(o.fs, path)
+	if err != nil {
+		return nil, err
+	}
+	s := &Status{Path: path, Partitions: []Partition{}}
+	var groupErr error
+	if s.Groups, groupErr = Lag(ctx, path, o.Logger); errors.Is(groupErr, remote.ErrUnavailable) {
+		return nil, groupErr
+	}
+	if meta == nil {
+		l, err := statLog(ctx, path, &o)
+		if err != nil {
+			return nil, err
+		}
+		l.addProblems(groupErr)
+		s.Kind, s.Partitions, l.Groups = l.Kind, []Partition{{Log: l}}, s.Groups
+	} else {
+		s.Kind, s.Name, s.Deleted = KindTopic, meta.Name, meta.Deleted
+		for _, n := range meta.All() {
+			l, err := statLog(ctx, topic.PartitionPath(path, n), &o)
+			switch {
+			case ctx.Err() != nil:
+				return nil, context.Cause(ctx)
+			case errors.Is(err, remote.ErrUnavailable): // each further partition would wait as long
+				return nil, err
+			case err != nil:
+				s.Errors = append(s.Errors, fmt.Errorf("partition %d: %w", n, err))
+			default:
+				s.Partitions = append(s.Partitions, Partition{n, hiddenFrom(meta, n), l})
+			}
+		}
+		if groupErr != nil {
+			s.Errors = append(s.Errors, groupErr)
+		}
+	}
+	for _, p := range s.Partitions {
+		s.Records += p.Records
+		s.Bytes += p.Bytes
+		s.IndexBytes += p.IndexBytes
+		s.SearchBytes += p.SearchBytes
+	}
+	s.Compression = compressionOf(s.Partitions...)
+	return s, nil
+}
+
+// hiddenFrom returns the value of Partition.Hidden for partition n of a topic.
+func hiddenFrom(m *topic.Meta, n int) string {
+	switch producers, consumers := slices.Contains(m.Hidden.Producers, n), slices.Contains(m.Hidden.Consumers, n); {
+	case producers && consumers:
+		return "from all"
+	case producers:
+		return "from producers"
+	case consumers:
+		return "from consumers"
+	}
+	return ""
+}
+
+// retryFor limits the retries on a log that keeps changing. It is a duration rather
+// than a count because, on a busy machine, many passes can each overlap a roll.
+const retryFor = 10 * time.Second
+
+// statLog describes one log. A concurrent roll or trim can look like damage, so it
+// retries if it finds problems and the list of segments has changed.
+func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
+	log, err := o.open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // read-only
+	if stream := log.Remote(); stream != nil {
+		return statStream(ctx, path, stream)
+	}
+	info := log.Info()
+	for deadline := time.Now().Add(retryFor); ; {
+		l := describe(ctx, path, log, info)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if len(l.Problems) == 0 || time.Now().After(deadline) {
+			return l, nil
+		}
+		before := info
+		if info = log.Info(); info.Start == before.Start && slices.Equal(info.Paths, before.Paths) {
+			return l, nil
+		}
+	}
+}
+
+// describe makes one pass over the segments in info.
+func describe(ctx context.Context, path string, log *reader.Log, info reader.Info) *Log {
+	start, next, boundsErr := log.Bounds(ctx)
+	if n := len(info.Segments); n > 0 && !info.Bare {
+		// Take the offsets from the same snapshot as the segments.
+		last := info.Segments[n-1]
+		start, next = info.Start, max(info.Start, last.Base+last.Count)
+	}
+	sizes := newMeasurer(ctx, log.Place().Store(vfs.OS), next-start)
+	sum := integrity.Summarize(ctx, log, info, next, sizes.addIndex)
+	l := &Log{
+		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
+		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
+		Diagnosis: sum.Diagnosis,
+	}
+	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
+	if info.Bare {
+		l.Kind = KindFile
+		if len(sum.Problems) == 0 && len(info.Segments) > 0 {
+			problems = append(problems, sizes.addUnindexed(info.Segments[0]))
+		}
+	} else if sum.Meta == nil || sum.Meta.Audit {
+		var err error
+		l.Audit, err = readAudit(path)
+		problems = append(problems, err)
+	}
+	l.addProblems(problems...)
+	l.Sizes = sizes.result()
+	for _, s := range sum.Segments {
+		l.Segments = append(l.Segments, Segment{
+			Base: s.Base, Records: s.Offsets, Bytes: s.Bytes, IndexBytes: s.IndexBytes,
+			LastAppend: appendTime(s.LastAppend), State: s.State, Index: s.IndexState, File: s.Records,
+			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
+		})
+	}
+	for _, pair := range log.Files() {
+		// Queries report a search index that cannot be read, and work without it.
+		if file, err := vfs.OS.Stat(pair.Search()); err == nil {
+			l.SearchBytes += file.Size
+		}
+	}
+	l.Bytes, l.IndexBytes, l.LastAppend = totalOf(info.Segments)
+	l.Compression = compressionOf(Partition{Log: l})
+	return l
+}
+
+// totalOf adds up the sizes of segments. lastAppend is zero if all are empty.
+func totalOf(segments []reader.SegmentInfo) (bytes, indexBytes int64, lastAppend time.Time) {
+	for _, s := range segments {
+		bytes, indexBytes = bytes+s.Bytes, indexBytes+s.IndexBytes
+		if s.Bytes > 0 && s.LastAppend.After(lastAppend) {
+			lastAppend = s.LastAppend
+		}
+	}
+	return bytes, indexBytes, appendTime(lastAppend)
+}
+
+// appendTime returns t as the results show it.
+func appendTime(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }

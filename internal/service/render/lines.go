@@ -1,0 +1,86 @@
+package render
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// Lines maps records to files and line numbers. It is safe for concurrent use, and
+// stays correct while a log rolls.
+type Lines map[logKey]*logFiles
+
+type logKey struct{ source, partition int }
+
+// logFiles holds the files of one log.
+type logFiles struct {
+	ctx context.Context
+	log *reader.Log
+
+	mu    sync.Mutex
+	files []segment.Pair
+	known uint64 // files covers every offset below this one
+
+	named segment.Pair // the segment of the previous record
+	name  string       // its file, which may be compressed
+}
+
+// NewLines returns a map for the records of inputs.
+func NewLines(ctx context.Context, inputs []query.Input) Lines {
+	lines := Lines{}
+	for _, in := range inputs {
+		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
+		if in.Log != nil && in.Log.Remote() != nil {
+			f.log = nil // like a stream, it counts as one file
+		}
+		if f.log != nil {
+			f.files = f.log.Files()
+		}
+		if f.log == nil || f.log.Place().Bare {
+			f.known = math.MaxUint64
+		}
+		lines[logKey{in.Source, in.ID.Partition}] = f
+	}
+	return lines
+}
+
+// Find returns the file that holds a record, and the record's line in
+// that file, counted from 1.
+func (l Lines) Find(rec *query.Record) (file string, line uint64) {
+	f, offset := l[logKey{rec.Source, rec.ID.Partition}], rec.ID.Offset
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if offset >= f.known {
+		// Knowing the end of the log only saves later reloads. If the end is
+		// damaged, the scan reports that when it gets there.
+		f.known = offset + 1
+		if _, next, err := f.log.Bounds(f.ctx); err == nil {
+			f.known = next
+		}
+		// Trimmed segments stay in the list: their records may have been read already.
+		if now := f.log.Files(); len(now) > 0 {
+			f.files = append(slices.DeleteFunc(f.files, func(p segment.Pair) bool { return p.Base >= now[0].Base }), now...)
+		}
+	}
+	i := sort.Search(len(f.files), func(i int) bool { return f.files[i].Base > offset })
+	if i == 0 {
+		return f.log.Path(), 0 // its segment is no longer part of the log
+	}
+	if pair := f.files[i-1]; pair != f.named {
+		f.named, f.name = pair, pair.Records
+		if f.log != nil && !f.log.Place().Bare {
+			// A segment that has been trimmed keeps its plain name.
+			if _, compressed, err := f.log.Place().Store(vfs.OS).StatStored(pair); err == nil && compressed {
+				f.name = pair.Compressed()
+			}
+		}
+	}
+	return f.name, offset - f.named.Base + 1
+}

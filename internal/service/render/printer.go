@@ -1,0 +1,240 @@
+// Package render turns the results and events of a query into text for the
+// command line: formatted records, grep output, field statistics and summaries of
+// skipped records.
+package render
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// maxReports is the number of bad records that are reported individually.
+const maxReports = 20
+
+// Printer writes records to stdout in a layout. Except for Fork, it is not safe for
+// concurrent use.
+type Printer struct {
+	Console *ui.Console
+	Layout  *recordfmt.Layout
+	Path    string                    // names the log in messages
+	Valid   bool                      // all matches are known to be valid JSON
+	RawText bool                      // records are raw jq strings, which may span lines
+	Prefix  func(query.Record) []byte // if not nil, starts each line
+
+	own      scratch
+	buf      []byte
+	rejected int
+	printed  bool
+	fields   *fieldstats.Profile // of the first records, while a requested field is absent
+
+	settled atomic.Bool // later records do not affect the layout or fields
+	mu      sync.Mutex  // guards forks
+	forks   []*recordfmt.Layout
+}
+
+// FormatError reports a record that the layout cannot show.
+type FormatError struct{ Err error }
+
+// Error returns the cause as text.
+func (e *FormatError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *FormatError) Unwrap() error { return e.Err }
+
+// Print writes one record. valid reports that it is known to be valid JSON. The error is a
+// [*FormatError] or comes from stdout.
+func (p *Printer) Print(rec *query.Record, valid bool) error {
+	if !p.RawText || !p.Console.Out.Terminal {
+		return p.print(rec, rec.Data, valid)
+	}
+	// On a terminal the layout would escape the newlines.
+	for line := range bytes.SplitSeq(rec.Data, []byte{'\n'}) {
+		if err := p.print(rec, line, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) {
+	if p.buf, err = p.own.append(p.buf[:0], p, p.Layout, rec, data, valid); err != nil {
+		return &FormatError{err}
+	}
+
+	const sampleRecords, samplePaths = 100, 1000
+	if !p.printed && len(p.Layout.Unmet()) > 0 {
+		p.fields = fieldstats.New(samplePaths)
+	}
+	if p.printed = true; p.fields != nil && p.fields.Records() < sampleRecords {
+		p.fields.Add(data)
+	} else if !p.settled.Load() && p.Layout.Settled() {
+		p.settled.Store(true)
+	}
+	return p.Console.Out.WriteLine(p.buf, "")
+}
+
+// scratch holds the buffers that one goroutine needs to format records.
+type scratch struct {
+	rec  recordfmt.Record // the layout makes it escape to the heap
+	text []byte
+}
+
+// append appends data, which stands for rec, in a layout and with the prefixes of p.
+func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *query.Record, data []byte, valid bool) (_ []byte, err error) {
+	s.rec = recordfmt.Record{
+		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset, Position: rec.Position,
+		Data: data, Checked: valid || p.Valid && !rec.Context,
+	}
+	if p.Prefix == nil {
+		return layout.Append(dst, &s.rec)
+	}
+	if s.text, err = layout.Append(s.text[:0], &s.rec); err != nil {
+		return dst, err
+	}
+	prefix := p.Prefix(*rec)
+	for line := range bytes.Lines(s.text) {
+		dst = append(append(append(dst, prefix...), bytes.TrimSuffix(line, []byte{'\n'})...), '\n')
+	}
+	return dst, nil
+}
+
+// Fork returns a formatter for a worker of [query.Source.Print], or nil while the first
+// records still have to pass through Print. The formatter declines every record that needs
+// a message, so that Print alone reports problems, in order. Fork may be called
+// concurrently with itself and with Print.
+func (p *Printer) Fork() query.Formatter {
+	if !p.settled.Load() {
+		return nil
+	}
+	var extra bool
+	layout, err := p.Layout.Fork(func(string) { extra = true })
+	if err != nil {
+		return nil // Print still formats every record
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forks = append(p.forks, layout)
+	var s scratch
+	return func(dst []byte, rec *query.Record, valid bool) ([]byte, bool) {
+		extra = false
+		dst, err := s.append(dst, p, layout, rec, rec.Data, valid)
+		return dst, err == nil && !extra
+	}
+}
+
+// unmet returns the requested fields that no printed record had. The workers must have stopped.
+func (p *Printer) unmet() []string {
+	fields := p.Layout.Unmet()
+	for _, fork := range p.forks {
+		theirs := fork.Unmet()
+		fields = slices.DeleteFunc(fields, func(field string) bool { return !slices.Contains(theirs, field) })
+	}
+	return fields
+}
+
+// PrintJQ runs a jq program on one record that did not come from a query, and prints
+// the results. A nil runner prints the record itself. The error comes from the runner or
+// from Print.
+func (p *Printer) PrintJQ(ctx context.Context, runner *jq.Runner, stored *query.Record) error {
+	if runner == nil {
+		return p.Print(stored, false)
+	}
+	rec := *stored
+	runner.Note = func(kind, text string) { p.Console.Report("%s: %s: %s: %s", p.Path, RecordName(rec.ID), kind, text) }
+	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
+	if in.Offset != reader.UnknownOffset {
+		in.ID = rec.ID.String()
+	}
+	p.RawText = runner.Raw
+	var printErr error
+	err := runner.Run(ctx, in, func(result []byte) bool {
+		rec.Data = result
+		printErr = p.Print(&rec, false)
+		return printErr == nil
+	})
+	return cmp.Or(printErr, err)
+}
+
+// Reject reports a record that Print refused.
+func (p *Printer) Reject(rec *query.Record, err error) {
+	if p.rejected++; p.rejected <= maxReports {
+		p.Console.Report("%s: %s: not shown: %v", p.Path, RecordName(rec.ID), err)
+	}
+}
+
+// Separate marks omitted records on a terminal. A pipe gets only records.
+func (p *Printer) Separate() error {
+	if !p.Console.Out.Terminal {
+		return nil
+	}
+	return p.Console.Out.WriteLine(nil, "--\n")
+}
+
+// Finish prints the header of a table without rows and the final warnings. It returns
+// [query.ErrSkipped] if a record was rejected.
+func (p *Printer) Finish() error {
+	err := p.Console.Out.WriteLine(p.Layout.Heading(nil), "")
+	p.ReportMissingFields()
+	if p.rejected > maxReports {
+		p.Console.Report("%s: %d records were not shown", p.Path, p.rejected)
+	}
+	if err == nil && p.rejected > 0 {
+		return query.ErrSkipped
+	}
+	return err
+}
+
+// ReportMissingFields warns of requested fields that no printed record had, and
+// suggests similar ones.
+func (p *Printer) ReportMissingFields() {
+	if p.fields == nil {
+		return
+	}
+	var names []string
+	for _, f := range p.fields.Fields() {
+		if name := strings.TrimPrefix(f.Path, "."); name != "" && !strings.Contains(name, "[]") {
+			names = append(names, name)
+		}
+	}
+	const maxFields = 5
+	for i, field := range p.unmet() {
+		if i == maxFields {
+			p.Console.Report("%s: more of the requested fields are missing", p.Path)
+			return
+		}
+		given, dotted := strings.CutPrefix(field, ".")
+		similar := human.Nearest(given, names)
+		if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {
+			similar = names[i]
+		}
+		if similar != "" && dotted {
+			similar = "." + similar
+		}
+		p.Console.Report("%s: no printed record has the field %s%s", p.Path, ui.Visible(field), human.DidYouMean(similar))
+	}
+}
+
+// RecordName identifies a record in a message.
+func RecordName(id topic.ID) string {
+	switch {
+	case id.Offset == reader.UnknownOffset:
+		return "offset unknown"
+	case id.Topic != "":
+		return id.String()
+	}
+	return "offset " + ui.Int(id.Offset)
+}

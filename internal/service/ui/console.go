@@ -1,0 +1,72 @@
+// Package ui writes the output of the jlq command: buffered and paged data on
+// stdout, messages and progress bars on stderr, and tables and numbers as text.
+//
+// Paths and records are untrusted, so characters that could control a terminal
+// are escaped.
+package ui
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/record/recordfmt"
+)
+
+// Console coordinates stdout and stderr, which may share a screen. It is safe for
+// concurrent use.
+type Console struct {
+	Out    *Output
+	Stderr io.Writer // for child processes; messages go through Report
+
+	bar    atomic.Pointer[Progress] // the active bar, or nil
+	warned sync.Map                 // log messages that were already printed
+
+	mu       sync.Mutex
+	deferred []byte // messages held until the pager exits
+}
+
+// New returns a console. When done, the caller closes Out and then calls
+// [Console.FlushReports].
+func New(stdout, stderr io.Writer) *Console {
+	return &Console{Out: newOutput(stdout), Stderr: stderr}
+}
+
+// Report prints a message to stderr with the prefix "jlq: ".
+func (c *Console) Report(layout string, args ...any) {
+	b := []byte("jlq: ")
+	for line := range strings.SplitSeq(strings.TrimRight(fmt.Sprintf(layout, args...), "\n"), "\n") {
+		b = append(recordfmt.AppendVisible(b, []byte(line)), '\n')
+	}
+	c.ClearProgress()
+	if c.Out.Terminal {
+		_ = c.Out.Show() // keeps the screen in order; the error is sticky
+		if c.Out.Paged() && IsTerminal(c.Stderr) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.deferred = append(c.deferred, b...)
+			return
+		}
+	}
+	_, _ = c.Stderr.Write(b) // a failure of stderr cannot be reported
+}
+
+// Hint reports a suggested action, unless text is empty.
+func (c *Console) Hint(text string) {
+	if text != "" {
+		c.Report("hint: %s", text)
+	}
+}
+
+// FlushReports prints the messages that were held while a pager used the screen.
+func (c *Console) FlushReports() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, _ = c.Stderr.Write(c.deferred) // a failure of stderr cannot be reported
+	c.deferred = nil
+}
+
+// ClearProgress erases the active progress bar until its next update.
+func (c *Console) ClearProgress() { c.bar.Load().clear() }

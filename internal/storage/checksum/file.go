@@ -1,0 +1,154 @@
+package checksum
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// pageEntries is the number of entries read at once. They cover about 64 MiB.
+const pageEntries = 1024
+
+// File is an open checksum file. It belongs to one goroutine, which closes it.
+type File struct {
+	f       vfs.File // nil if the file does not exist
+	entries int64
+}
+
+// Open opens a checksum file for reading. A missing file reads as an empty one.
+func Open(fsys vfs.FS, path string) (*File, error) {
+	f, info, err := vfs.OpenRegular(fsys, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &File{}, nil
+	}
+	return &File{f, info.Size / entrySize}, err
+}
+
+// Create opens a checksum file for appending, and creates it with the default
+// mode of fsys if necessary; see [vfs.Like]. The caller holds the writer's lock.
+func Create(fsys vfs.FS, path string) (*File, error) {
+	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, 0)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &File{f, info.Size / entrySize}, nil
+}
+
+// Close closes the file.
+func (f *File) Close() error {
+	if f.f == nil {
+		return nil
+	}
+	return f.f.Close()
+}
+
+// Sync makes the entries of a file from [Create] durable.
+func (f *File) Sync() error { return f.f.Sync() }
+
+// read returns the valid blocks among n entries, starting with entry i.
+func (f *File) read(i, n int64) (Blocks, error) {
+	if n = min(n, f.entries-i); n <= 0 {
+		return nil, nil
+	}
+	buf := make([]byte, n*entrySize)
+	got, err := f.f.ReadAt(buf, i*entrySize)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return decode(buf[:got]), nil
+}
+
+// Last returns the last valid block, or the zero Block if there is none.
+// Invalid entries after it are ignored from then on, and Append overwrites them.
+func (f *File) Last() (Block, error) {
+	for ; f.entries > 0; f.entries-- {
+		blocks, err := f.read(f.entries-1, 1)
+		if err != nil {
+			return Block{}, err
+		}
+		if len(blocks) > 0 {
+			return blocks[0], nil
+		}
+	}
+	return Block{}, nil
+}
+
+// Append stores blocks after last, the result of [File.Last]. Their records must
+// be durable.
+func (f *File) Append(last Block, blocks Blocks) error {
+	if len(blocks) == 0 {
+		return nil
+	}
+	var tail Blocks
+	if f.entries > 0 {
+		tail = Blocks{last}
+	}
+	at := f.entries - int64(len(tail))
+	for _, b := range blocks {
+		tail.merge(b)
+	}
+	f.entries = at + int64(len(tail))
+	_, err := f.f.WriteAt(tail.Encode(), at*entrySize)
+	return err
+}
+
+// Page returns a bounded number of consecutive blocks, which include the first
+// one that ends after record n. In a damaged file the search can miss that block.
+func (f *File) Page(n uint64) (Blocks, error) {
+	i, err := f.search(n)
+	if err != nil {
+		return nil, err
+	}
+	return f.read(i, pageEntries)
+}
+
+// From yields the blocks that end after record n. Unlike [File.Page], it misses none
+// because of a damaged entry, or because a writer is overwriting the last one.
+func (f *File) From(n uint64) iter.Seq2[Block, error] {
+	return func(yield func(Block, error) bool) {
+		i, err := f.search(n)
+		for ; err == nil && i < f.entries; i += pageEntries {
+			var blocks Blocks
+			// A read that overlaps a write can return a mix of the old and the new entry.
+			for range 3 {
+				if blocks, err = f.read(i, pageEntries); err != nil || int64(len(blocks)) == min(pageEntries, f.entries-i) {
+					break
+				}
+			}
+			for _, b := range blocks {
+				if b.Next > n && !yield(b, nil) {
+					return
+				}
+			}
+		}
+		if err != nil {
+			yield(Block{}, err)
+		}
+	}
+}
+
+// search returns the number of an entry at or before the first that ends after record n.
+func (f *File) search(n uint64) (int64, error) {
+	low, high := int64(0), f.entries
+	for high-low > pageEntries/2 {
+		mid := low + (high-low)/2
+		blocks, err := f.read(mid, 1)
+		if err != nil {
+			return 0, err
+		}
+		if len(blocks) > 0 && blocks[0].Next <= n {
+			low = mid
+		} else {
+			high = mid
+		}
+	}
+	return low, nil
+}

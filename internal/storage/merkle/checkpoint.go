@@ -1,0 +1,180 @@
+package merkle
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/sumdb/note"
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+const (
+	maxCheckpointBytes = 1 << 20
+	maxSize            = 1 << 56 // keeps tlog's indexes and file positions from overflowing
+)
+
+// Checkpoint is a tree head in the C2SP tlog-checkpoint format. Its fields can be
+// trusted only after [Checkpoint.Verify].
+type Checkpoint struct {
+	Origin string // identifies the log
+	Size   int64  // number of leaves
+	Root   tlog.Hash
+	Note   []byte // the encoded checkpoint with its signatures
+
+	// The remaining fields are extension lines.
+	Time         time.Time // of signing, by the writer's clock
+	First        uint64    // offset of leaf 0
+	TileRoot     tlog.Hash // root of the full tiles, which can be checked after any trim; zero if there are none
+	Member       Member
+	HistoryBytes int       // signed length of the history
+	HistoryHash  tlog.Hash // SHA-256 of those bytes
+	Adopted      Adopted
+}
+
+// Member identifies a partition of a topic. It is zero outside a topic.
+type Member struct {
+	Topic      string
+	Partition  int
+	Partitions int // the highest partition count that a writer has seen
+}
+
+// Adopted summarizes the adopt events of the history, for a verifier that has only
+// a proof. All adopted offsets are in [From, To), which may include others too.
+type Adopted struct{ Records, From, To uint64 }
+
+// Next returns the offset of the first record that c does not cover.
+func (c *Checkpoint) Next() uint64 { return c.First + uint64(c.Size) }
+
+// text returns the part of the checkpoint that is signed.
+func (c *Checkpoint) text() string {
+	text := fmt.Sprintf("%s\n%d\n%s\ntime %s\nhistory %d %s\n",
+		c.Origin, c.Size, c.Root, c.Time.Format(time.RFC3339), c.HistoryBytes, c.HistoryHash)
+	if c.Size >= TileWidth {
+		text += fmt.Sprintf("tiles %s\n", c.TileRoot)
+	}
+	if c.First > 0 {
+		text += fmt.Sprintf("first %d\n", c.First)
+	}
+	if m := c.Member; m.Topic != "" {
+		text += fmt.Sprintf("topic %s %d %d\n", m.Topic, m.Partition, m.Partitions)
+	}
+	if a := c.Adopted; a.Records > 0 {
+		text += fmt.Sprintf("adopted %d %d %d\n", a.Records, a.From, a.To)
+	}
+	return text
+}
+
+// openUnverified splits a signed note into its text and signatures.
+func openUnverified(data []byte) (*note.Note, error) {
+	_, err := note.Open(data, nil)
+	if unverified, ok := errors.AsType[*note.UnverifiedNoteError](err); ok {
+		return unverified.Note, nil
+	}
+	return nil, mismatch("", "not a signed checkpoint")
+}
+
+// ParseCheckpoint parses a checkpoint without verifying its signatures. It retains
+// data and ignores unknown extension lines. Errors match [ErrMismatch].
+func ParseCheckpoint(data []byte) (*Checkpoint, error) {
+	n, err := openUnverified(data)
+	if err != nil {
+		return nil, err
+	}
+	c := &Checkpoint{Note: data}
+	lines := strings.Split(strings.TrimSuffix(n.Text, "\n"), "\n")
+	if len(lines) < 3 {
+		return nil, mismatch("", "the checkpoint lacks a size or a root hash")
+	}
+	for i, line := range lines {
+		var hash string
+		valid := line != ""
+		switch key, value, _ := strings.Cut(line, " "); {
+		case i == 0:
+			c.Origin = line
+		case i == 1:
+			c.Size, err = strconv.ParseInt(line, 10, 64)
+			valid = 0 <= c.Size && c.Size <= maxSize && line == strconv.FormatInt(c.Size, 10)
+		case i == 2:
+			c.Root, err = tlog.ParseHash(line)
+		case key == "time":
+			c.Time, err = time.Parse(time.RFC3339, value)
+		case key == "history":
+			if _, err = fmt.Sscanf(value, "%d %s", &c.HistoryBytes, &hash); err == nil {
+				c.HistoryHash, err = tlog.ParseHash(hash)
+			}
+			valid = c.HistoryBytes >= 0
+		case key == "tiles":
+			c.TileRoot, err = tlog.ParseHash(value)
+		case key == "first":
+			c.First, err = strconv.ParseUint(value, 10, 63)
+		case key == "topic":
+			_, err = fmt.Sscanf(value, "%s %d %d", &c.Member.Topic, &c.Member.Partition, &c.Member.Partitions)
+			valid = c.Member.Partition >= 0 && c.Member.Partitions >= 0
+		case key == "adopted":
+			_, err = fmt.Sscanf(value, "%d %d %d", &c.Adopted.Records, &c.Adopted.From, &c.Adopted.To)
+		}
+		if err != nil || !valid {
+			return nil, mismatch("", "line %d of the checkpoint is invalid", i+1)
+		}
+	}
+	return c, nil
+}
+
+// Verify checks that one of keys signed c. The error matches [ErrWrongKey] if only
+// other keys did, and [ErrMismatch] if the checkpoint was changed after signing.
+func (c *Checkpoint) Verify(keys ...*PublicKey) error {
+	var given, signers []string
+	for _, key := range keys {
+		_, err := note.Open(c.Note, note.VerifierList(key.verifier))
+		if err == nil {
+			return nil
+		}
+		if _, ok := errors.AsType[*note.InvalidSignatureError](err); ok {
+			return fmt.Errorf("%w: the checkpoint does not match its signature by %s", ErrMismatch, key.ID())
+		}
+		given = append(given, key.ID())
+	}
+	n, err := openUnverified(c.Note)
+	if err != nil {
+		return err
+	}
+	for _, sig := range n.UnverifiedSigs {
+		signers = append(signers, keyID(sig.Name, sig.Hash))
+	}
+	return fmt.Errorf("%w: the checkpoint is signed by %s, not by %s", ErrWrongKey, strings.Join(signers, " and "), strings.Join(given, " or "))
+}
+
+// ReadCheckpoint reads the latest checkpoint of a partition without verifying it. If
+// there is none, the error matches [ErrMismatch] if partition.json marks the log as an
+// audit log, and [ErrNotAudit] otherwise.
+func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
+	path := filepath.Join(dir, segment.CheckpointName)
+	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		meta, _, metaErr := segment.ReadMeta(fsys, dir)
+		if _, corrupt := errors.AsType[*segment.CorruptError](metaErr); metaErr != nil && !corrupt {
+			return nil, metaErr
+		}
+		if !meta.Audit {
+			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
+		}
+		// The log may have become an audit log between the two reads.
+		data, err = vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	}
+	if err != nil {
+		return nil, required(path, err)
+	}
+	c, err := ParseCheckpoint(data)
+	if err != nil {
+		return nil, mismatch(path, "%v", err)
+	}
+	return c, nil
+}

@@ -1,0 +1,67 @@
+package merkle
+
+import (
+	"io/fs"
+	"path/filepath"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// HistoryText returns the part of the history file that c signs, and checks the signature
+// of c with the last key in it. That finds damage, but does not prove who signed. If either
+// file is damaged, the error matches [ErrMismatch].
+func HistoryText(fsys vfs.FS, dir string, c *Checkpoint) ([]byte, error) {
+	events, text, err := readHistory(fsys, dir, c)
+	if err != nil {
+		return nil, err
+	}
+	if key, err := ParsePublicKey(currentKey(events)); err != nil || c.Verify(key) != nil {
+		return nil, mismatch(filepath.Join(dir, segment.CheckpointName), "the checkpoint has no valid signature by the key in its history")
+	}
+	return text, nil
+}
+
+// LoadCopy returns a Signer without a key for a copy of the log that has the checkpoint c.
+// Add the records up to the end of c, and call [Signer.Accept]. old is the checkpoint of
+// the copy. If it is nil, the copy must hold the hashes of the records below start.
+func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, start uint64) (*Signer, error) {
+	head := old
+	if head == nil {
+		if start < c.First || start > c.Next() {
+			return nil, mismatch(dir, "the log starts at offset %d, outside the signed records", start)
+		}
+		head = &Checkpoint{First: c.First, Size: int64(start - c.First)}
+	}
+	s, err := loadEdge(fsys, dir, perm, head)
+	if err == nil {
+		s.signed = old
+	}
+	return s, err
+}
+
+// Accept durably stores a checkpoint that another writer signed, with its history. The
+// records must be durable and their index synced. If they do not have the root of c, the
+// error matches [ErrMismatch]. The steps are those of [Signer.Sign].
+func (s *Signer) Accept(c *Checkpoint, history []byte) error {
+	if err := s.Flush(); err != nil {
+		return err
+	}
+	root, err := s.root(s.head.Size)
+	if err != nil {
+		return err
+	}
+	if root != c.Root || s.Next() != c.Next() {
+		return mismatch(s.dir, "the records below offset %d do not match the checkpoint of their source", c.Next())
+	}
+	fsys := inherit(s.fs, s.dir)
+	if s.signed == nil || s.signed.HistoryHash != c.HistoryHash {
+		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.HistoryName), history, s.perm); err != nil {
+			return err
+		}
+	}
+	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm); err != nil {
+		return err
+	}
+	return writeSpare(fsys, s.dir, c.Note, s.perm)
+}

@@ -1,0 +1,66 @@
+package merkle
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"path/filepath"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// maxHistoryBytes has room for about 800,000 adoptions.
+const maxHistoryBytes = 64 << 20
+
+// Values of [Event.Kind].
+const (
+	EventInit   = "init"   // the log became an audit log; the range is its existing records
+	EventAdopt  = "adopt"  // a writer found the range unsigned and signed it
+	EventRotate = "rotate" // the key changed; the range is empty and at the end of the log
+)
+
+// Event is one line of the history.
+type Event struct {
+	Time time.Time `json:"time"`
+	Kind string    `json:"event"`
+	From uint64    `json:"from"`          // first offset
+	To   uint64    `json:"to"`            // end offset, exclusive
+	Key  string    `json:"key,omitempty"` // the public key from this event on
+}
+
+// currentKey returns the public key that is in use after events.
+func currentKey(events []Event) (key string) {
+	for _, e := range events {
+		key = cmp.Or(e.Key, key)
+	}
+	return key
+}
+
+// ReadHistory returns the events that c signs, oldest first. c may be an earlier
+// checkpoint of the log. If the file contradicts c, the error matches [ErrMismatch].
+func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
+	events, _, err := readHistory(fsys, dir, c)
+	return events, err
+}
+
+func readHistory(fsys vfs.FS, dir string, c *Checkpoint) (events []Event, data []byte, err error) {
+	path := filepath.Join(dir, segment.HistoryName)
+	if data, err = vfs.ReadFile(fsys, path, maxHistoryBytes); err != nil {
+		return nil, nil, required(path, err)
+	}
+	data = data[:min(len(data), c.HistoryBytes)]
+	if sha256.Sum256(data) != c.HistoryHash {
+		return nil, nil, mismatch(path, "the history does not match the checkpoint")
+	}
+	for line := range bytes.Lines(data) {
+		var e Event
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, nil, mismatch(path, "line %d is invalid: %v", len(events)+1, err)
+		}
+		events = append(events, e)
+	}
+	return events, data, nil
+}

@@ -1,0 +1,299 @@
+package merkle
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/sumdb/note"
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Signer extends the tree of one partition and signs it. It computes each root from
+// hashes in memory that were checked against the last signature, so a change to the
+// files cannot make it sign an inconsistent tree.
+//
+// The caller holds the writer's lock. A Signer holds no open files and is not safe for
+// concurrent use. Flush and Sign may be retried after a write fails on a full disk.
+// After any other error, discard the Signer.
+type Signer struct {
+	fs   vfs.FS
+	dir  string
+	perm fs.FileMode
+	key  *Key
+
+	signed  *Checkpoint // on disk; nil before the first
+	head    Checkpoint  // the next to be signed
+	history []byte
+
+	base    uint64 // of the segment that has the unflushed leaves
+	flushed int64  // number of leaves on disk
+	// levels holds each level's hashes, from the start of the tile that was incomplete
+	// at the last flush.
+	levels [64 / TileHeight][]byte
+}
+
+// Create returns the Signer of a new tree whose first leaf has offset first. The log
+// becomes an audit log at the first call to Adopt. A perm of 0 means the log's mode.
+func Create(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, first uint64) *Signer {
+	// Logs that share a key need distinct origins, or one would be a fork of the other.
+	origin := key.signer.Name() + "/" + strings.ToLower(rand.Text()[:12])
+	return &Signer{fs: fsys, dir: dir, perm: perm, key: key, head: Checkpoint{Origin: origin, First: first}}
+}
+
+// Load returns a Signer that continues from the log's checkpoint c. The error matches
+// [ErrWrongKey] unless key is the log's current key, and [ErrMismatch] if the audit
+// files contradict c.
+func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*Signer, error) {
+	if err := c.Verify(key.public); err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	events, history, err := readHistory(fsys, dir, c)
+	if err != nil {
+		return nil, err
+	}
+	if currentKey(events) != key.public.text { // both keys sign the checkpoint of a rotation
+		return nil, fmt.Errorf("%s: %w: %s was replaced by a key rotation", dir, ErrWrongKey, key)
+	}
+	s, err := loadEdge(fsys, dir, perm, c)
+	if err != nil {
+		return nil, err
+	}
+	s.key, s.signed, s.history = key, c, history
+	if root, err := s.root(c.Size); err != nil || root != c.Root {
+		return nil, cmp.Or(err, wrongHashes(dir))
+	}
+	return s, nil
+}
+
+// loadEdge returns a Signer with the right edge of the stored tree of c, unauthenticated.
+func loadEdge(fsys vfs.FS, dir string, perm fs.FileMode, c *Checkpoint) (*Signer, error) {
+	tree, err := OpenTree(fsys, dir, c)
+	if err != nil {
+		return nil, err
+	}
+	s := &Signer{fs: fsys, dir: dir, perm: perm, head: *c, flushed: c.Size}
+	for level := range s.levels {
+		n := c.Size >> (level * TileHeight)
+		s.levels[level] = make([]byte, n%TileWidth*tlog.HashSize)
+		if err := tree.Read(level, n-n%TileWidth, s.levels[level]); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// Signed returns the last checkpoint, or nil before the first. It must not be modified.
+func (s *Signer) Signed() *Checkpoint { return s.signed }
+
+// Next returns the offset of the next record to add.
+func (s *Signer) Next() uint64 { return s.head.Next() }
+
+// Full reports whether the caller should call Flush or Sign to bound memory use.
+func (s *Signer) Full() bool { return len(s.levels[0]) >= 8<<20 }
+
+// Add hashes the next records, which must be durable and in the segment at base. Each
+// line ends in a newline. Call Flush or Sign before moving on to another segment.
+func (s *Signer) Add(base uint64, lines []byte) {
+	s.base = base
+	for line := range bytes.Lines(lines) {
+		s.head.Size++
+		s.push(0, tlog.RecordHash(line[:len(line)-1]))
+	}
+}
+
+// push appends a hash to a level, and the root of each tile that it completes to the next.
+func (s *Signer) push(level int, hash tlog.Hash) {
+	for ; ; level++ {
+		hashes := append(s.levels[level], hash[:]...)
+		s.levels[level] = hashes
+		if len(hashes)%tileBytes != 0 {
+			return
+		}
+		hash = TileRoot(hashes[len(hashes)-tileBytes:])
+	}
+}
+
+// Join records the log's place in a topic in the next checkpoint.
+func (s *Signer) Join(m Member) { s.head.Member = m }
+
+// Adopt signs records that the writer found in the log instead of appending them, and
+// lists them in the history.
+func (s *Signer) Adopt() error {
+	if s.signed == nil {
+		return s.signEvent(Event{Kind: EventInit, From: s.head.First, Key: s.key.public.text})
+	}
+	from, a := s.signed.Next(), &s.head.Adopted
+	if from == s.Next() {
+		return s.Sign()
+	}
+	if a.Records == 0 {
+		a.From = from
+	}
+	a.Records, a.To = a.Records+s.Next()-from, s.Next()
+	return s.signEvent(Event{Kind: EventAdopt, From: from})
+}
+
+// Rotate makes next the log's key. Both keys sign the checkpoint that records this.
+func (s *Signer) Rotate(next *Key) error {
+	old := s.key
+	if next.public.text == old.public.text {
+		return s.Sign()
+	}
+	s.key = next
+	return s.signEvent(Event{Kind: EventRotate, From: s.Next(), Key: next.public.text}, old.signer)
+}
+
+func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
+	e.Time, e.To = now(), s.Next()
+	line, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	s.history = append(append(s.history, line...), '\n')
+	if len(s.history) > maxHistoryBytes {
+		return fmt.Errorf("%s: the audit history is full; continue in a new log", s.dir)
+	}
+	s.head.HistoryBytes, s.head.HistoryHash = len(s.history), sha256.Sum256(s.history)
+	return s.sign(cosigners...)
+}
+
+func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
+
+// Sign durably replaces the checkpoint, unless nothing has changed.
+//
+// The effect of a power loss before each step:
+//
+//	sync the index             the records are unsigned, and the next writer adopts them
+//	write and sync the hashes  the same
+//	replace the history        the same; the new hashes are ignored
+//	replace the checkpoint     the same; the new event is ignored
+//	overwrite the spare        the spare is the previous checkpoint, or invalid
+func (s *Signer) Sign() error {
+	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
+		return nil
+	}
+	return s.sign()
+}
+
+func (s *Signer) sign(cosigners ...note.Signer) (err error) {
+	// Sync the index, or a power loss could hide signed records from readers, which looks
+	// like tampering. Adopted records are flushed already, and recovery synced their index.
+	if s.head.Size > s.flushed {
+		f, err := s.fs.Open(segment.PairAt(s.dir, s.base).Index, os.O_RDWR, 0)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a removed index is rebuilt
+			return err
+		}
+	}
+	if err := s.Flush(); err != nil {
+		return err
+	}
+	c, fsys := s.head, inherit(s.fs, s.dir)
+	if s.signed == nil || s.signed.HistoryBytes != c.HistoryBytes {
+		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.HistoryName), s.history, s.perm); err != nil {
+			return err
+		}
+	}
+	c.Time = now()
+	if c.Root, err = s.root(c.Size); err != nil {
+		return err
+	}
+	if c.Size >= TileWidth {
+		if c.TileRoot, err = s.root(c.Size - c.Size%TileWidth); err != nil {
+			return err
+		}
+	}
+	if c.Note, err = note.Sign(&note.Note{Text: c.text()}, append(cosigners, s.key.signer)...); err != nil {
+		return err
+	}
+	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm); err != nil {
+		if pe, ok := errors.AsType[*fs.PathError](err); ok && pe.Path == filepath.Clean(s.dir) {
+			// The checkpoint is already replaced, so this must not pass for a retryable write.
+			return &fs.PathError{Op: "sync", Path: pe.Path, Err: pe.Err}
+		}
+		return err
+	}
+	s.signed = &c
+	return writeSpare(fsys, s.dir, c.Note, s.perm)
+}
+
+// root returns the root of the first size leaves. All leaves must be flushed, and size
+// must be within the incomplete tile.
+func (s *Signer) root(size int64) (tlog.Hash, error) {
+	return tlog.TreeHash(size, tlog.HashReaderFunc(func(indexes []int64) (hashes []tlog.Hash, err error) {
+		hashes = make([]tlog.Hash, len(indexes))
+		for i, index := range indexes {
+			tile := tlog.TileForIndex(TileHeight, index)
+			if hashes[i], err = tlog.HashFromTile(tile, s.levels[tile.L], index); err != nil {
+				return nil, err
+			}
+		}
+		return hashes, nil
+	}))
+}
+
+// Flush makes the added hashes durable without signing them.
+func (s *Signer) Flush() error {
+	// Files are opened by path, and the path may name another log by now.
+	if s.signed != nil {
+		c, err := ReadCheckpoint(s.fs, s.dir)
+		if err != nil {
+			return err
+		}
+		if c.text() != s.signed.text() {
+			return mismatch(s.dir, "another program replaced the checkpoint while the log was open")
+		}
+	}
+	created := false
+	for level, hashes := range s.levels {
+		index := s.flushed >> (level * TileHeight)
+		added := hashes[index%TileWidth*tlog.HashSize:]
+		if len(added) == 0 {
+			break
+		}
+		path := tilesPath(s.dir, level)
+		if level == 0 {
+			path, index = leavesPath(s.dir, s.base), int64(s.head.First+uint64(s.flushed)-s.base)
+		}
+		created = created || index == 0 || s.flushed == 0
+		f, err := inherit(s.fs, s.dir).Open(path, os.O_RDWR|os.O_CREATE, s.perm)
+		if err != nil {
+			return err
+		}
+		if _, err = f.WriteAt(added, index*tlog.HashSize); err == nil {
+			err = f.Sync()
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	if created { // or a power loss could keep the checkpoint and lose the file
+		if err := s.fs.SyncDir(s.dir); err != nil {
+			return err
+		}
+	}
+	s.flushed = s.head.Size
+	s.dropFullTiles()
+	return nil
+}
+
+func (s *Signer) dropFullTiles() {
+	for level, hashes := range s.levels {
+		s.levels[level] = append(hashes[:0], hashes[len(hashes)-len(hashes)%tileBytes:]...)
+	}
+}

@@ -1,0 +1,53 @@
+package merkle
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// CheckSigner returns nil if key can sign the partition in dir. It takes no lock and
+// writes nothing. Its errors are those of [ReadCheckpoint] and [Load], and [ErrNoKey]
+// if the partition is an audit log and key is nil.
+func CheckSigner(fsys vfs.FS, dir string, key *Key) error {
+	c, err := ReadCheckpoint(fsys, dir)
+	if err != nil {
+		return err
+	}
+	if key == nil {
+		return fmt.Errorf("%s: %w", dir, ErrNoKey)
+	}
+	_, err = Load(fsys, dir, 0, key, c)
+	return err
+}
+
+// Extends reports whether the tree and the history of c, the checkpoint of the partition
+// in dir, continue those of old. If the log's start offset is past the end of old, only
+// the full tiles of old are compared, because its last leaves may be gone.
+func Extends(fsys vfs.FS, dir string, c, old *Checkpoint, start uint64) (bool, error) {
+	if c.Origin != old.Origin || c.Size < old.Size || c.HistoryBytes < old.HistoryBytes {
+		return false, nil
+	}
+	if c.HistoryHash != old.HistoryHash {
+		_, history, err := readHistory(fsys, dir, c)
+		if err != nil || sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash {
+			return false, err
+		}
+	}
+	size, want := old.Size, old.Root
+	if start > old.Next() {
+		size, want = old.Size-old.Size%TileWidth, old.TileRoot
+	}
+	if size == 0 {
+		return true, nil
+	}
+	tree, err := OpenTree(fsys, dir, c)
+	if err != nil {
+		return false, err
+	}
+	root, err := tlog.TreeHash(size, tree)
+	return root == want, err
+}

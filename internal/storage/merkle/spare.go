@@ -1,0 +1,51 @@
+package merkle
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// writeSpare stores the committed checkpoint again, under a name that sorts before the
+// segments. A program that copies a live log in name order reads it before the records,
+// so the copy holds a checkpoint that its records reach.
+//
+// Only the latest checkpoint is kept, because an older one would let an attacker truncate
+// the log unnoticed. The file is not synced: nothing depends on it after a crash. It is
+// optional, so if it cannot be written, it is removed instead. EIO is still returned, because
+// it may be the first sign of a failing disk.
+func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
+	path := filepath.Join(dir, segment.SpareName)
+	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, perm)
+	if err == nil {
+		if _, err = f.WriteAt(note, 0); err == nil {
+			err = f.Truncate(int64(len(note)))
+		}
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		if stale := fsys.Remove(path); stale != nil && !errors.Is(stale, fs.ErrNotExist) {
+			return errors.Join(err, stale)
+		}
+	}
+	if errors.Is(err, syscall.EIO) {
+		return err
+	}
+	return nil
+}
+
+// ReadSpare reads the spare checkpoint of a partition without verifying it. The error
+// matches [ErrMismatch] if the file is missing or invalid.
+func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
+	path := filepath.Join(dir, segment.SpareName)
+	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	if err != nil {
+		return nil, required(path, err)
+	}
+	return ParseCheckpoint(data)
+}

@@ -1,0 +1,237 @@
+package merkle
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// A tile is a subtree. The roots of the tiles of one level are the hashes of the next.
+const (
+	TileHeight = 8
+	TileWidth  = 1 << TileHeight // hashes in a full tile
+	tileBytes  = TileWidth * tlog.HashSize
+)
+
+// TileRoot returns the root of concatenated hashes, whose number is a power of two.
+func TileRoot(hashes []byte) tlog.Hash {
+	if len(hashes) == tlog.HashSize {
+		return tlog.Hash(hashes)
+	}
+	half := len(hashes) / 2
+	return tlog.NodeHash(TileRoot(hashes[:half]), TileRoot(hashes[half:]))
+}
+
+// Tree reads the stored hashes that a checkpoint covers. It holds no open files and
+// is safe for concurrent use. Errors about missing or wrong hashes match [ErrMismatch].
+type Tree struct {
+	fs           vfs.FS
+	dir          string
+	head         *Checkpoint
+	bases, edges []uint64 // the first offsets of the leaf files and edge files
+}
+
+// OpenTree lists the hash files of a partition. c must have been read before the call.
+func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
+	names, err := fsys.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	t := &Tree{fs: fsys, dir: dir, head: c}
+	for _, name := range names {
+		if digits, ok := strings.CutPrefix(name, segment.EdgePrefix); ok {
+			if offset, err := strconv.ParseUint(digits, 10, 63); err == nil {
+				t.edges = append(t.edges, offset)
+			}
+		} else if stem, ok := strings.CutSuffix(name, segment.HashesExt); ok {
+			if base, _, ok := segment.ParseName(stem + ".index"); ok {
+				t.bases = append(t.bases, base)
+			}
+		}
+	}
+	return t, nil
+}
+
+// Read fills dst with consecutive hashes of a tile level, starting at index. Level 0
+// holds the leaves. The hashes are not authenticated.
+func (t *Tree) Read(level int, index int64, dst []byte) error {
+	if len(dst) == 0 {
+		return nil
+	}
+	if level > 0 {
+		path := tilesPath(t.dir, level)
+		n, err := t.readFile(path, uint64(index), dst)
+		if err == nil && n < len(dst) {
+			return ofHashes(mismatch(path, "the file is truncated"))
+		}
+		return ofHashes(required(path, err))
+	}
+	for {
+		err := t.readLeaves(t.head.First+uint64(index), dst)
+		if !errors.Is(err, ErrMismatch) {
+			return err
+		}
+		// A concurrent trim may have moved the leaves to an edge file.
+		now, listErr := OpenTree(t.fs, t.dir, t.head)
+		if listErr != nil {
+			return listErr
+		}
+		trimmed := len(t.bases) > 0 && !slices.Contains(now.bases, t.bases[0])
+		if !trimmed && slices.Equal(now.edges, t.edges) {
+			return ofHashes(err)
+		}
+		t = now
+	}
+}
+
+// readLeaves fills dst with the leaves of the records from offset on.
+func (t *Tree) readLeaves(offset uint64, dst []byte) error {
+	for len(dst) > 0 {
+		n, err := 0, error(nil)
+		if tile := t.tileStart(offset); slices.Contains(t.edges, tile) {
+			n, err = t.readFile(edgePath(t.dir, tile), offset-tile, dst)
+			err = required(edgePath(t.dir, tile), err)
+		}
+		if next, _ := slices.BinarySearch(t.bases, offset+1); err == nil && n == 0 && next > 0 {
+			base, count := t.bases[next-1], uint64(len(dst)/tlog.HashSize)
+			if next < len(t.bases) {
+				count = min(count, t.bases[next]-offset)
+			}
+			n, err = t.readFile(leavesPath(t.dir, base), offset-base, dst[:count*tlog.HashSize])
+			err = required(leavesPath(t.dir, base), err)
+		}
+		if err != nil {
+			return err
+		}
+		if n == 0 {
+			return mismatch(t.dir, "the hash of record %d is missing from its segment's %s file", offset, segment.HashesExt)
+		}
+		offset, dst = offset+uint64(n/tlog.HashSize), dst[n:]
+	}
+	return nil
+}
+
+// tileStart returns the offset of the first record in the tile that contains offset.
+func (t *Tree) tileStart(offset uint64) uint64 { return offset - (offset-t.head.First)%TileWidth }
+
+// readFile reads whole hashes until dst is full or the file ends, and returns their
+// length in bytes.
+func (t *Tree) readFile(path string, index uint64, dst []byte) (int, error) {
+	f, _, err := vfs.OpenRegular(t.fs, path)
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.ReadAt(dst, int64(min(index, maxSize))*tlog.HashSize)
+	if err == io.EOF {
+		err = nil
+	}
+	return n - n%tlog.HashSize, errors.Join(err, f.Close())
+}
+
+// ReadHashes implements [tlog.HashReader]. It authenticates the hashes against the
+// root of the checkpoint.
+func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
+	if len(indexes) == 0 {
+		return nil, nil
+	}
+	tiles := &tileReader{tree: t}
+	hashes, err := tlog.TileHashReader(tlog.Tree{N: t.head.Size, Hash: t.head.Root}, tiles).ReadHashes(indexes)
+	if err != nil && tiles.err == nil {
+		return nil, wrongHashes(t.dir)
+	}
+	return hashes, err
+}
+
+func wrongHashes(dir string) error {
+	return ofHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
+}
+
+// tileReader implements [tlog.TileReader].
+type tileReader struct {
+	tree *Tree
+	err  error // distinguishes a failed read from tlog's untyped errors
+}
+
+func (*tileReader) Height() int                     { return TileHeight }
+func (*tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
+
+func (r *tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
+	data := make([][]byte, len(tiles))
+	for i, tile := range tiles {
+		data[i] = make([]byte, tile.W*tlog.HashSize)
+		if r.err = r.tree.Read(tile.L, tile.N*TileWidth, data[i]); r.err != nil {
+			return nil, r.err
+		}
+	}
+	return data, nil
+}
+
+// CheckTrim authenticates the stored hashes that will stand in for the records [from, start)
+// once those are trimmed. They cannot be rebuilt after that. It writes nothing.
+func (t *Tree) CheckTrim(from, start uint64) error {
+	if start <= t.head.First {
+		return nil
+	}
+	// The root confirms the incomplete tile of each level, and each full tile has a parent.
+	top := TopLevel(uint64(t.head.Size))
+	f, err := LoadFrontier(t.Read, t.head, t.head.Next(), top)
+	if err != nil {
+		return err
+	} else if !f.Matches(t.head) {
+		return wrongHashes(t.dir)
+	}
+	first, last := int64(max(from, t.head.First)-t.head.First), int64(start-1-t.head.First)
+	tile := make([]byte, tileBytes)
+	for level := range top {
+		height := (level + 1) * TileHeight
+		n := first >> height
+		if level == 0 {
+			n = (last + 1) >> height // only the leaves of the edge are kept
+		}
+		for ; n <= last>>height && n < t.head.Size>>height; n++ {
+			var root tlog.Hash
+			if err := cmp.Or(t.Read(level, n*TileWidth, tile), t.Read(level+1, n, root[:])); err != nil {
+				return err
+			} else if TileRoot(tile) != root {
+				return wrongHashes(t.dir)
+			}
+		}
+	}
+	return nil
+}
+
+// SaveEdge prepares a trim to offset start. It durably copies the leaves below start
+// that share its tile, because proofs of the other records in that tile need them.
+// The caller holds the writer's lock.
+func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
+	if start <= t.head.First || t.tileStart(start) == start {
+		return nil
+	}
+	from := t.tileStart(start)
+	leaves := make([]byte, (start-from)*tlog.HashSize)
+	if err := t.readLeaves(from, leaves); err != nil {
+		return ofHashes(err)
+	}
+	return vfs.ReplaceFile(inherit(t.fs, t.dir), edgePath(t.dir, from), leaves, perm)
+}
+
+// RemoveEdges removes the edge files of tiles that end at or before start, which
+// must be the log's durable start offset.
+func (t *Tree) RemoveEdges(start uint64) error {
+	var errs []error
+	for _, from := range t.edges {
+		if from+TileWidth <= start {
+			errs = append(errs, t.fs.Remove(edgePath(t.dir, from)))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,188 @@
+package offsets
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// ErrRegistered reports that an imported group already exists with a different
+// offset.
+var ErrRegistered = errors.New("is already registered")
+
+// Flat is one entry of an EQueue offsets file. EQueue stores the last consumed
+// offset, or -1 for none, whereas jlq stores the next offset to read.
+type Flat struct {
+	Group     string // as spelled in the file
+	Topic     string
+	Partition int
+	Consumed  int64
+}
+
+// Next returns the next offset to read.
+func (f Flat) Next() uint64 { return uint64(f.Consumed + 1) }
+
+// DecodeFlat reads the offsets file of EQueue in either of its forms, by group:
+//
+//	{"G":{"topic1-3":89055}}
+//	{"G":{"topic1":{"3":89055}}}
+//
+// The result is sorted.
+func DecodeFlat(data []byte) ([]Flat, error) {
+	d := decoder{json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))}
+	d.UseNumber()
+	var all []Flat
+	err := d.object(func(group string) error {
+		return d.object(func(key string) error {
+			found, err := d.flat(key)
+			for i := range found {
+				found[i].Group = group
+			}
+			all = append(all, found...)
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("more than one JSON value")
+	}
+	slices.SortFunc(all, func(a, b Flat) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all, nil
+}
+
+// flat decodes the value of key: one offset, or an object of offsets by partition.
+func (d decoder) flat(key string) (found []Flat, err error) {
+	t, err := d.Token()
+	if err != nil {
+		return nil, err
+	}
+	if n, ok := t.(json.Number); ok {
+		i := strings.LastIndexByte(key, '-')
+		if i <= 0 {
+			return nil, errors.New("key does not have the form TOPIC-NUMBER")
+		}
+		one, err := flatOf(key[:i], key[i+1:], n)
+		return []Flat{one}, err
+	}
+	if t != json.Delim('{') {
+		return nil, fmt.Errorf("%v is neither an offset nor an object of offsets", t)
+	}
+	err = d.members(func(number string) error {
+		n, err := value[json.Number](d)
+		if err != nil {
+			return err
+		}
+		one, err := flatOf(key, number, n)
+		found = append(found, one)
+		return err
+	})
+	return found, err
+}
+
+func flatOf(topic, number string, n json.Number) (Flat, error) {
+	partition, ok := ParsePartition(number)
+	if !ok {
+		return Flat{}, fmt.Errorf("%w for a partition: %.80q", ErrName, number)
+	}
+	consumed, err := strconv.ParseInt(n.String(), 10, 64)
+	if err != nil || consumed < -1 || consumed == math.MaxInt64 {
+		return Flat{}, fmt.Errorf("%.80s is not a valid offset", n)
+	}
+	return Flat{Topic: topic, Partition: partition, Consumed: consumed}, nil
+}
+
+// EncodeFlat is the inverse of [DecodeFlat] and writes the first form. It uses
+// topic for entries whose key has no topic name.
+func EncodeFlat(f *File, topic string) ([]byte, error) {
+	flat := map[string]map[string]int64{}
+	for group, entries := range f.Groups {
+		flat[group] = map[string]int64{}
+		for key, e := range entries {
+			if !strings.Contains(key, "-") {
+				key = topic + "-" + key
+			}
+			flat[group][key] = int64(e.Next) - 1
+		}
+	}
+	data, err := json.Marshal(flat)
+	return append(data, '\n'), err
+}
+
+// LocalName converts an imported group or topic name to lower case and validates
+// it.
+func LocalName(name string) (string, error) {
+	local := strings.ToLower(name)
+	return local, CheckName(local)
+}
+
+// Import registers the groups in all on the log at p, ignoring their topic
+// names. check returns the [Entry.Check] of the record before next, or an error
+// if the log is too short.
+//
+// Import is idempotent. If an existing entry has a different offset, nothing is
+// imported and the error matches [ErrRegistered].
+func Import(fsys vfs.FS, p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
+	entries, err := importable(p, all, check)
+	if err != nil {
+		return nil, err
+	}
+	return Update(fsys, p, perm, func(f *File) error {
+		for _, group := range slices.Sorted(maps.Keys(entries)) {
+			f.Register(group)
+			for _, key := range slices.Sorted(maps.Keys(entries[group])) {
+				e := entries[group][key]
+				switch old, there := f.Lookup(group, key); {
+				case !there:
+					f.Set(group, key, e)
+				case old.Next != e.Next:
+					return fmt.Errorf("group %s %w: its offset is %d in %s, but the imported offset is %d", group, ErrRegistered, old.Next, key, e.Next)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// importable converts imported offsets to entries, by local group name and partition
+// key.
+func importable(p Place, all []Flat, check func(partition int, next uint64) (string, error)) (map[string]map[string]Entry, error) {
+	entries, was := map[string]map[string]Entry{}, map[string]string{}
+	for _, one := range all {
+		group, err := LocalName(one.Group)
+		if err != nil {
+			return nil, fmt.Errorf("group: %w", err)
+		}
+		if old, known := was[group]; known && old != one.Group {
+			return nil, fmt.Errorf("groups %q and %q would both be imported as %s", old, one.Group, group)
+		}
+		was[group] = one.Group
+		if entries[group] == nil {
+			entries[group] = map[string]Entry{}
+		}
+		key := p.Key(one.Partition)
+		if _, twice := entries[group][key]; twice {
+			return nil, fmt.Errorf("group %s: two offsets for %s", group, key)
+		}
+		e := Entry{Next: one.Next()}
+		if e.Check, err = check(one.Partition, e.Next); err != nil {
+			return nil, fmt.Errorf("group %s: %w", group, err)
+		}
+		entries[group][key] = e
+	}
+	return entries, nil
+}

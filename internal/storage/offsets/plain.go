@@ -1,0 +1,39 @@
+package offsets
+
+import (
+	"encoding/json"
+	"errors"
+
+	"example.com/jlq/internal/storage/rotation"
+)
+
+// PlainFile identifies the file of a rotated set to which an entry refers. Without it,
+// [Entry.Check] identifies the file.
+type PlainFile struct {
+	rotation.Mark
+	Rotations uint64   `json:"rotations,omitempty"` // files that the group has left
+	Left      LeftFile `json:"left,omitzero"`
+}
+
+// LeftFile is the file that a group finished last, to which a program may still write.
+type LeftFile struct {
+	rotation.Mark
+	Size int64  `json:"size"` // bytes that were consumed or reported as missed
+	Next uint64 `json:"next"` // offset of the first record that was not consumed
+}
+
+func (d decoder) plainFile() (f PlainFile, err error) {
+	var raw json.RawMessage
+	if err := d.Decode(&raw); err != nil {
+		return f, err
+	}
+	if err := json.Unmarshal(raw, &f); err != nil {
+		return f, err
+	}
+	for _, m := range []rotation.Mark{f.Mark, f.Left.Mark} {
+		if m.HeadBytes < 0 || m.HeadBytes > rotation.MaxHeadBytes {
+			return f, errors.New("head_bytes is out of range")
+		}
+	}
+	return f, nil
+}

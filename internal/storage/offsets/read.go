@@ -1,0 +1,122 @@
+package offsets
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/remote"
+)
+
+// Fallback reports that offsets.json was unusable and its previous version was
+// read instead. Records committed since that version are delivered again.
+type Fallback struct {
+	File string // the unusable file
+	Prev string // the previous version
+	Bad  string // where File was quarantined; "" if it was not moved
+	Err  error  // why File is unusable
+}
+
+// String returns a one-line warning.
+func (f *Fallback) String() string {
+	moved := ""
+	if f.Bad != "" {
+		moved = "; moved it to " + f.Bad
+	}
+	return fmt.Sprintf("%s: %v%s; using the previous version, %s", f.File, f.Err, moved, f.Prev)
+}
+
+// Read reads the offsets file without locking or writing. If the file never
+// existed, the result has no groups. The [Fallback] is non-nil if the previous
+// version was used. Errors name the file, and match [ErrDamaged] if both
+// versions are unusable.
+func Read(fsys vfs.FS, p Place) (File, *Fallback, error) {
+	if remote.IsURL(p.File) {
+		f, err := readRemote(p)
+		return f, nil, err
+	}
+	s, err := load(fsys, p)
+	return s.file, s.fallback, err
+}
+
+// state is what was found on the disk.
+type state struct {
+	file     File
+	fallback *Fallback
+	data     []byte // bytes of offsets.json, where these count
+}
+
+// load returns what counts. What seems lost is looked for again: it may have
+// been made for the first time, and what is beside it after that, since the
+// file was looked for.
+func load(fsys vfs.FS, p Place) (state, error) {
+	s, err := look(fsys, p)
+	if s.fallback != nil && errors.Is(s.fallback.Err, errNoFile) || errors.Is(err, errNoFile) {
+		return look(fsys, p)
+	}
+	return s, err
+}
+
+func look(fsys vfs.FS, p Place) (state, error) {
+	f, data, bad, err := readVersion(fsys, p.File)
+	if err != nil {
+		return state{}, err
+	}
+	if bad == nil {
+		return state{file: f, data: data}, nil
+	}
+	prev, _, badPrev, err := readVersion(fsys, p.Prev())
+	switch {
+	case err != nil:
+		return state{}, err
+	case badPrev == nil:
+		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}}, nil
+	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
+		return state{file: File{Format: Format, Groups: map[string]map[string]Entry{}}}, neverWas(fsys, p)
+	}
+	return state{}, damaged(p, bad, badPrev)
+}
+
+var errNoFile = errors.New("the file is missing")
+
+// readVersion reads one version. bad says why it cannot be used; err that it
+// is not known, because it could not be read or a newer jlq wrote it.
+func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error) {
+	data, err = vfs.ReadFile(fsys, path, maxFileBytes)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return f, nil, errNoFile, nil
+	case errors.Is(err, vfs.ErrTooLarge):
+		return f, nil, err, nil
+	case err != nil:
+		return f, nil, nil, err
+	case len(data) == 0:
+		return f, nil, errors.New("the file is empty"), nil
+	}
+	f, bad = decode(data)
+	if errors.Is(bad, ErrNewerFormat) {
+		return f, nil, nil, &fs.PathError{Op: "open", Path: path, Err: bad}
+	}
+	return f, data, bad, nil
+}
+
+// neverWas makes sure that the file is not there because it never was. Groups
+// are registered before they have a directory.
+func neverWas(fsys vfs.FS, p Place) error {
+	_, err := fsys.Lstat(p.Groups)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return damaged(p, errNoFile, errNoFile)
+}
+
+// damaged says what is wrong with both versions, and what a person can do.
+func damaged(p Place, bad, badPrev error) error {
+	return &fs.PathError{Op: "open", Path: p.File, Err: fmt.Errorf(
+		"%w: %w; %s: %w; restore one of them, or remove both and %s to delete all groups",
+		ErrDamaged, bad, p.Prev(), badPrev, p.Groups)}
+}

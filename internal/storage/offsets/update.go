@@ -1,0 +1,97 @@
+package offsets
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/remote"
+)
+
+// maxBad bounds the search for a free name for a file that is set aside.
+const maxBad = 10_000
+
+// Update applies change to the offsets file, durably and under its lock. If
+// change returns an error, Update returns it and writes nothing. An unchanged
+// file is not rewritten. New files get the permission perm, or that of the log
+// if perm is 0.
+//
+// After any other error the file holds the old version, with one exception. If
+// the directory sync failed, it holds the new version, which a power loss may
+// revert. On a cluster, change may be called again, even on its own result, and after an
+// error the file may hold either version.
+func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
+	if remote.IsURL(p.File) {
+		return nil, updateRemote(p, change)
+	}
+	fsys = p.inherit(fsys)
+	lock, err := takeLock(fsys, p, perm)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	s, err := load(fsys, p)
+	if err != nil {
+		return nil, err
+	}
+	if err := change(&s.file); err != nil {
+		return s.fallback, err
+	}
+	return s.fallback, store(fsys, p, &s, perm)
+}
+
+// store puts the new version in place; what was there before and is no good
+// is set aside first.
+func store(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
+	data, err := encode(&s.file)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.File, err)
+	}
+	switch {
+	case s.fallback != nil:
+		if err := quarantine(fsys, p, s.fallback); err != nil {
+			return err
+		}
+		// .prev is the only good version until this is done, and stays.
+		return vfs.ReplaceFile(fsys, p.File, data, perm)
+	case bytes.Equal(data, s.data):
+		// Whoever wrote it may have been killed, or have failed, before that
+		// was on the disk.
+		return fsys.SyncDir(p.Dir)
+	}
+	return vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
+}
+
+// quarantine moves the file that could not be used to a free name. Until the
+// new version has its name, the next one finds it missing and .prev in place.
+func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
+	if errors.Is(f.Err, errNoFile) {
+		return nil
+	}
+	bad, err := freeName(fsys, p.File+".bad")
+	if err != nil {
+		return err
+	}
+	if err := fsys.Rename(p.File, bad); err != nil {
+		return err
+	}
+	f.Bad = bad
+	return nil
+}
+
+func freeName(fsys vfs.FS, path string) (string, error) {
+	name := path
+	for n := 1; n <= maxBad; n++ {
+		_, err := fsys.Lstat(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return name, nil
+		}
+		if err != nil {
+			return "", err
+		}
+		name = fmt.Sprintf("%s-%d", path, n)
+	}
+	return "", &fs.PathError{Op: "rename", Path: path, Err: fs.ErrExist}
+}

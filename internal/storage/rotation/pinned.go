@@ -1,0 +1,57 @@
+package rotation
+
+import (
+	"io/fs"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// Pinned is a read-only view of a file system in which a log's path always names one [File].
+type Pinned struct {
+	vfs.FS
+	file *File
+}
+
+// Pin returns the view in which path names f. Closing a file of the view does not close f.
+func (f *File) Pin() *Pinned { return &Pinned{f.fsys, f} }
+
+// hides reports whether name belongs to another generation. That is true of the index, and
+// of any other file, once the log's path names another file.
+func (p *Pinned) hides(name string) error {
+	if info, err := p.FS.Stat(p.file.path); err == nil && info.Same(p.file.opened) && !p.file.State().Copied {
+		return nil
+	}
+	return &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+}
+
+// Open implements [vfs.FS].
+func (p *Pinned) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if name == p.file.path {
+		return pinnedFile{file: p.file}, nil
+	}
+	if err := p.hides(name); err != nil {
+		return nil, err
+	}
+	return p.FS.Open(name, flag, perm)
+}
+
+// Stat implements [vfs.FS].
+func (p *Pinned) Stat(name string) (vfs.Info, error) {
+	if name == p.file.path {
+		return p.file.Stat()
+	}
+	if err := p.hides(name); err != nil {
+		return vfs.Info{}, err
+	}
+	return p.FS.Stat(name)
+}
+
+type pinnedFile struct {
+	vfs.File // nil, because a reader calls no other method
+	file     *File
+}
+
+func (p pinnedFile) ReadAt(b []byte, off int64) (int, error) { return p.file.ReadAt(b, off) }
+func (p pinnedFile) Stat() (vfs.Info, error)                 { return p.file.Stat() }
+func (p pinnedFile) Name() string                            { return p.file.path }
+func (p pinnedFile) Close() error                            { return nil }

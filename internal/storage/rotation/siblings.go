@@ -1,0 +1,200 @@
+package rotation
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
+)
+
+// Sibling is one file of a rotated set, as it was when the set was listed.
+type Sibling struct {
+	Path       string
+	Info       vfs.Info
+	Compressed bool
+
+	tag    string // the number or date in its name
+	infix  bool   // the tag precedes the extension, as in app.1.log
+	series string // equal for the files of one series
+	stray  bool   // its series starts at a high number, so the name alone proves nothing
+	born   int64  // 0 if unknown
+}
+
+// Siblings returns the rotated files of the log at path, oldest first. If path is a
+// symbolic link, they include those of its target.
+func Siblings(fsys vfs.FS, path string) ([]Sibling, error) {
+	// A listing during a rotation can miss a file, so two listings must agree.
+	const tries = 20
+	last, err := list(fsys, path)
+	for i := 0; err == nil && i < tries; i++ {
+		var now []Sibling
+		now, err = list(fsys, path)
+		if err == nil && slices.EqualFunc(last, now, func(a, b Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
+			arrange(now)
+			return now, nil
+		}
+		last = now
+	}
+	return nil, cmp.Or(err, moved(path))
+}
+
+func list(fsys vfs.FS, path string) (all []Sibling, err error) {
+	paths := []string{path}
+	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
+		if target, err := filepath.EvalSymlinks(path); err == nil {
+			paths = append(paths, target)
+		}
+	}
+	for _, path := range paths {
+		dir := filepath.Dir(path)
+		names, err := fsys.List(dir)
+		if errors.Is(err, fs.ErrPermission) {
+			continue // callers report a file that they cannot find
+		} else if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			s, ok := parseName(filepath.Base(path), name)
+			if !ok {
+				continue
+			}
+			if _, both := slices.BinarySearch(names, strings.TrimSuffix(name, filepath.Ext(name))); both && s.Compressed {
+				continue // it is still being written
+			}
+			s.Path = filepath.Join(dir, name)
+			// A link is not followed, because it could lead to any file.
+			if s.Info, err = fsys.Lstat(s.Path); errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			s.setBorn(fsys)
+			if s.Info.Mode.IsRegular() && !slices.ContainsFunc(all, func(o Sibling) bool { return o.Info.Same(s.Info) }) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all, nil
+}
+
+func (s *Sibling) setBorn(fsys vfs.FS) {
+	if fsys == vfs.OS && !s.Compressed {
+		s.born = vfs.BirthTime(s.Path, s.Info.Ino)
+	}
+}
+
+// currentFile returns the file at the log's path.
+func currentFile(fsys vfs.FS, path string) (s Sibling, err error) {
+	s.Path = path
+	if s.Info, err = fsys.Stat(path); err == nil {
+		s.setBorn(fsys)
+	}
+	return s, err
+}
+
+// ErrMoved reports that files were renamed while they were being examined. The caller
+// can try again.
+var ErrMoved = errors.New("the file is being rotated")
+
+func moved(path string) error { return fmt.Errorf("%s: %w", path, ErrMoved) }
+
+// open opens the file that was listed, without decompressing it.
+func (s Sibling) open(fsys vfs.FS) (vfs.File, error) {
+	file, info, err := vfs.OpenRegular(fsys, s.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, moved(s.Path)
+	case err == nil && (!info.Same(s.Info) || info.Size < s.Info.Size):
+		return nil, errors.Join(moved(s.Path), file.Close())
+	}
+	return file, err
+}
+
+// head returns the bytes that identify the file.
+func (s Sibling) head(fsys vfs.FS) ([]byte, error) { return s.first(fsys, MaxHeadBytes) }
+
+// backs reports whether s is a backup of the current file, which then still begins with it.
+// Files that only share a header differ early, so the comparison is limited.
+func (s Sibling) backs(fsys vfs.FS, current Sibling) (bool, error) {
+	const limit = 64 << 10
+	backup, err := s.first(fsys, limit)
+	if err != nil {
+		return false, err
+	}
+	text, err := current.first(fsys, limit)
+	return bytes.HasPrefix(text, backup), err
+}
+
+// first returns up to n bytes of the file's text.
+func (s Sibling) first(fsys vfs.FS, n int64) ([]byte, error) {
+	file, err := s.open(fsys)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() // read-only
+	var text io.Reader = io.NewSectionReader(file, 0, s.Info.Size)
+	if s.Compressed {
+		text = compress.NewReader(text)
+	}
+	head, err := io.ReadAll(io.LimitReader(text, n))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Path, err)
+	}
+	return head, nil
+}
+
+// text opens the file for reading from position from on. It decompresses a compressed
+// file into a temporary one.
+func (s Sibling) text(fsys vfs.FS, from int64) (Blob, error) {
+	file, err := s.open(fsys)
+	if err != nil || !s.Compressed {
+		return file, err
+	}
+	defer file.Close() // read-only
+	temp, err := os.CreateTemp("", "jlq-rotated-")
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot decompress: %w", s.Path, err)
+	}
+	// Where an open file can be removed, a kill leaves nothing behind.
+	out := &spool{File: temp, info: s.Info, named: os.Remove(temp.Name()) != nil}
+	text := compress.NewReader(io.NewSectionReader(file, 0, s.Info.Size))
+	skipped, err := io.CopyN(io.Discard, text, from)
+	var n int64
+	if err == nil {
+		n, err = io.Copy(io.NewOffsetWriter(temp, from), text)
+	}
+	if err != nil && err != io.EOF {
+		return nil, errors.Join(fmt.Errorf("%s: cannot decompress: %w", s.Path, err), out.Close())
+	}
+	out.info.Size = skipped + n
+	if err := temp.Truncate(out.info.Size); err != nil {
+		return nil, errors.Join(err, out.Close())
+	}
+	return out, nil
+}
+
+// spool is the text of a compressed file.
+type spool struct {
+	*os.File
+	info  vfs.Info
+	named bool
+}
+
+func (s *spool) Stat() (vfs.Info, error) { return s.info, nil }
+
+func (s *spool) Close() error {
+	err := s.File.Close()
+	if s.named {
+		err = errors.Join(err, os.Remove(s.Name()))
+	}
+	return err
+}

@@ -1,0 +1,77 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// TakeIn adopts the records that other writers published while a did not hold the
+// locks, and returns their number. The caller holds the writer's locks.
+//
+// If the files were replaced, or the records do not end at the last index entry, ok is
+// false and a is unchanged. A writer then crashed, failed or wrote without the lock,
+// and the segment needs recovery.
+//
+// No lines are scanned. Entries are written after their records, so if the last entry
+// matches the end of the file, all entries were published.
+func (a *Active) TakeIn() (records uint64, ok bool, err error) {
+	rec, same, err := a.sameFile(a.Records, a.recInfo)
+	if err != nil || !same {
+		return 0, false, err
+	}
+	idx, same, err := a.sameFile(a.Index, a.idxInfo)
+	if err != nil || !same {
+		return 0, false, err
+	}
+	if rec.Size == a.end && idx.Size == a.idxEnd {
+		return 0, true, nil
+	}
+	if rec.Size <= a.end || idx.Size <= a.idxEnd || idx.Size%index.EntrySize != 0 {
+		return 0, false, nil
+	}
+	ok, err = a.joins(rec.Size, idx.Size)
+	if err != nil || !ok {
+		return 0, false, err
+	}
+	records = uint64(idx.Size-a.idxEnd) / index.EntrySize
+	a.end, a.idxEnd = rec.Size, idx.Size
+	return records, true, nil
+}
+
+// sameFile reports whether name still refers to the open file.
+func (a *Active) sameFile(name string, opened vfs.Info) (now vfs.Info, same bool, err error) {
+	now, err = a.fsys.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return now, false, nil
+	}
+	return now, err == nil && now.Same(opened), err
+}
+
+// joins reports whether files of these sizes continue from the end of a, and both end
+// at the same line.
+func (a *Active) joins(recSize, idxSize int64) (bool, error) {
+	for _, e := range []struct{ idxEnd, position int64 }{{a.idxEnd, a.end}, {idxSize, recSize}} {
+		var entry [index.EntrySize]byte
+		if err := readFull(a.idx, entry[:], e.idxEnd-index.EntrySize); err != nil {
+			return false, err
+		}
+		if binary.BigEndian.Uint64(entry[:]) != uint64(e.position) {
+			return false, nil
+		}
+	}
+	newline := make([]byte, 1)
+	if err := readFull(a.rec, newline, recSize-1); err != nil {
+		return false, err
+	}
+	return newline[0] == '\n', nil
+}
+
+// Begun reports whether an unfinished roll left files for the segment at offset next.
+// It checks the index, which a roll creates first and removes last.
+func (a *Active) Begun(dir string, next uint64) (bool, error) {
+	return exists(a.fsys, PairAt(dir, next).Index)
+}

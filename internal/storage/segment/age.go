@@ -1,0 +1,52 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// LastAppend returns the time from which the age of a segment counts. records is the result of
+// [Store.Stat], and idx that of [Store.StatIndex], or zero if the index is missing.
+//
+// That time is the modification time of the records, unless the index and the checksums are
+// both older. A writer changes those two after each append, so the records file has then been
+// saved, touched or copied since. One older file is not enough, because it may have been
+// rebuilt while the clock was wrong. For the same reason, later segments are not evidence: a
+// clock that was set back for one of them would expire all the segments before it.
+func (s Store) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
+	n := index.Count(idx.Size)
+	if s.Place.Bare || n == 0 || !idx.ModTime.Before(records.ModTime) {
+		return records.ModTime, nil
+	}
+	sums, err := s.FS.Stat(p.Checksums())
+	if err != nil || !sums.ModTime.Before(records.ModTime) {
+		return records.ModTime, ignoreMissing(err)
+	}
+	// An index that lacks records predates them, as in a copy of a live log.
+	if covers, err := s.IndexCovers(p, n, records.Size); !covers {
+		return records.ModTime, err
+	}
+	if sums.ModTime.After(idx.ModTime) {
+		return sums.ModTime, nil
+	}
+	return idx.ModTime, nil
+}
+
+// IndexCovers reports whether the first n records of a segment's index end at position size.
+// A missing or damaged index is not an error.
+func (s Store) IndexCovers(p Pair, n uint64, size int64) (bool, error) {
+	f, _, err := s.OpenIndex(p)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	defer f.Close() // read-only
+	end, err := index.Entry(f, n)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		return false, failed
+	}
+	return err == nil && end == size, nil
+}

@@ -1,0 +1,196 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"sync"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// checksumExt is the extension of a segment's checksum file; see package checksum.
+const checksumExt = ".crc"
+
+// maxUnsavedBlocks bounds the checksums held in memory. Only a shared writer with
+// many lock handoffs reaches it. The rest is then computed from the file.
+const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
+
+// Checksums returns the path of the checksum file of a partition's segment.
+func (p Pair) Checksums() string { return p.stem() + checksumExt }
+
+// IsChecksumName reports whether name is that of a segment's checksum file.
+func IsChecksumName(name string) bool {
+	stem, found := strings.CutSuffix(name, checksumExt)
+	_, _, ok := ParseName(stem + recordsExt)
+	return found && ok
+}
+
+// unsavedSums holds the checksums that are not in the checksum file yet. They are
+// computed from the writer's memory, so they also expose an edit that is made
+// before they are saved.
+type unsavedSums struct {
+	maxLine int             // bytes of the largest record
+	open    checksum.Blocks // since the last StageChecksums
+
+	mu       sync.Mutex
+	staged   checksum.Blocks
+	from, to mark // the range that the next SaveChecksums covers
+	unsynced bool
+}
+
+// AddChecksums checksums accepted lines. first is the offset of the first line,
+// ends holds the position after each, and json reports whether they passed strict
+// validation. A bare file has no checksums.
+func (a *Active) AddChecksums(first uint64, lines []byte, ends []int64, json bool) {
+	if s := a.sums; s != nil && len(s.open) < maxUnsavedBlocks {
+		s.open.Add(first-a.Base, lines, ends, json)
+	}
+}
+
+// StageChecksums selects all accepted records, which end at offset next, for the
+// next [Active.SaveChecksums].
+func (a *Active) StageChecksums(next uint64) {
+	s := a.sums
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.staged, s.open = append(s.staged, s.open...), s.open[:0]
+	s.to = mark{next - a.Base, a.end}
+}
+
+// SaveChecksums writes the checksums of the staged records, which must be durable,
+// and optionally syncs the checksum file. It may run concurrently with Write. After
+// an error those records have no checksum, and appending can continue.
+func (a *Active) SaveChecksums(sync bool) (err error) {
+	s := a.sums
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	staged, at := s.staged, s.from
+	if at == s.to && !(sync && s.unsynced) {
+		return nil
+	}
+	s.staged, s.from, s.unsynced = nil, s.to, !sync
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("cannot save checksums (run 'jlq repair --add-checksums' to add the missing ones): %w", err)
+		}
+	}()
+
+	// After a rename of the directory, the path could belong to another log.
+	if err := a.CheckIndexName(); err != nil {
+		return err
+	}
+	if err := ignoreMissing(plain(a.fsys, a.Checksums())); err != nil {
+		return err
+	}
+	f, err := checksum.Create(vfs.Like(a.fsys, a.Records, a.Index), a.Checksums())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	last, err := f.Last()
+	if err != nil {
+		return err
+	}
+	// Another writer may have covered a part of the range. If the index disagrees
+	// with the last block, the records were edited and that block is no guide.
+	if last.End > at.pos {
+		indexed, err := indexedAt(a.idx, last.Next)
+		if err != nil {
+			return err
+		}
+		if indexed == last.End {
+			at = mark{last.Next, last.End}
+		}
+	}
+	// Records between the staged blocks were appended by other writers.
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
+	var blocks checksum.Blocks
+	for _, b := range staged {
+		if b.Start < at.pos {
+			continue
+		}
+		if blocks, err = checksumRange(blocks, a.rec, at, b.Start, s.maxLine); err != nil {
+			return err
+		}
+		blocks, at = append(blocks, b), mark{b.Next, b.End}
+	}
+	if blocks, err = checksumRange(blocks, a.rec, at, s.to.pos, s.maxLine); err != nil {
+		return err
+	}
+	if err := f.Append(last, blocks); err != nil || !sync {
+		return err
+	}
+	return f.Sync()
+}
+
+// checksumRange adds the lines between from and end to blocks. A line longer than
+// maxLine gets no checksum.
+func checksumRange(blocks checksum.Blocks, rec io.ReaderAt, from mark, end int64, maxLine int) (checksum.Blocks, error) {
+	var (
+		lines []byte
+		ends  []int64
+		json  = true
+	)
+	scanner := NewScanner(rec, from.pos, end, maxLine)
+	for n := from.n; ; n++ {
+		l, err := scanner.Next()
+		if err != nil && err != io.EOF {
+			return nil, err
+		}
+		usable := l.Whole && l.Data != nil
+		if !usable || len(lines) >= checksum.BlockBytes {
+			blocks.Add(n-uint64(len(ends)), lines, ends, json)
+			lines, ends, json = lines[:0], ends[:0], true
+		}
+		if err == io.EOF {
+			return blocks, nil
+		}
+		if usable {
+			lines, ends = append(append(lines, l.Data...), '\n'), append(ends, l.End)
+			json = json && jsonl.CheckStrict(l.Data, maxLine) == nil
+		}
+	}
+}
+
+// indexedAt returns entry n of an index, or -1 if there is no such entry.
+func indexedAt(idx vfs.File, n uint64) (int64, error) {
+	if idx == nil {
+		return -1, nil
+	}
+	position, err := index.NewCursor(idx).At(n)
+	if errors.Is(err, io.EOF) || position > math.MaxInt64 {
+		return -1, nil
+	}
+	return int64(position), err
+}
+
+// OpenChecker returns a checker for the segment, which the caller closes. step is
+// called before each read of the records, and its error stops the check.
+func (h *Handle) OpenChecker(fsys vfs.FS, step func(position int64) error) (*checksum.Checker, error) {
+	locate := func(n uint64) (int64, error) { return indexedAt(h.Idx, n) }
+	return checksum.OpenChecker(fsys, h.Checksums(), &stepped{h.Rec, step}, h.RecInfo.Size, locate)
+}
+
+// removeChecksums removes the checksum file of a segment, if there is one. Before a
+// segment is created, it discards the checksums of a lost one with the same base.
+func removeChecksums(fsys vfs.FS, pair Pair) error { return removeIfExists(fsys, pair.Checksums()) }
+
+func removeIfExists(fsys vfs.FS, name string) error {
+	if found, err := exists(fsys, name); !found {
+		return err
+	}
+	return ignoreMissing(fsys.Remove(name))
+}

@@ -1,0 +1,247 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/seekable"
+)
+
+// Reasons why [Conversion.Run] leaves a segment unconverted.
+var (
+	ErrSymlink      = errors.New("the file is a symbolic link; move its target into the log first")
+	ErrEdited       = errors.New("another program changed the file during the conversion; run 'jlq verify' and try again")
+	ErrCopiesDiffer = errors.New("the .jsonl and .jsonl.zst files differ, or another program made the .jsonl.zst file; move one of them out of the log")
+)
+
+var errReadBack = errors.New("the new file does not read back as it was written; the original is unchanged; check the disk")
+
+// Conversion compresses or decompresses the records of one sealed segment.
+//
+// The effect of a power loss before each step:
+//
+//	create BASE.tmp           nothing has changed
+//	write, sync, compare it   BASE.tmp remains until the next conversion or a trim
+//	rename it                 the same
+//	sync the directory        the same, or both copies are complete and readers use the plain one
+//	remove the original       both copies remain until the next conversion
+//	sync the directory        the original may reappear
+//
+// A conversion locks the files of its segment, which excludes repair and other
+// conversions. It does not exclude a trim. A trim saves the start offset and then
+// removes BASE.tmp before the records. So if the segment is still retained once
+// BASE.tmp exists, either the rename fails or the trim removes the renamed file.
+type Conversion struct {
+	FS   vfs.FS
+	Pair Pair
+	Undo bool // decompress
+
+	// Check is called once BASE.tmp exists, with the uncompressed size. It must fail
+	// if the segment is trimmed.
+	Check func(size int64) error
+	// Step receives the number of bytes of records that were read, and may cancel
+	// the conversion. The records are read twice.
+	Step func(done int64) error
+}
+
+// Run converts the segment and returns the size of its compressed file, or 0 if it
+// already has the requested form. The error matches [vfs.ErrLocked] if the segment
+// is busy. It is a [*CorruptError] if the compressed file is damaged.
+func (c Conversion) Run() (compressedSize int64, err error) {
+	var locks Locks
+	defer func() { err = errors.Join(err, locks.Release()) }()
+	found, err := lockCopies(c.FS, c.Pair, &locks)
+	if err != nil {
+		return 0, err
+	}
+	from, to := c.Pair.Records, c.Pair.Compressed()
+	if c.Undo {
+		from, to = to, from
+	}
+	original, ok := found[from]
+	if !ok {
+		return 0, nil
+	}
+	for name, info := range found {
+		if info.Mode&fs.ModeSymlink != 0 {
+			return 0, &fs.PathError{Op: "convert", Path: name, Err: ErrSymlink}
+		}
+	}
+	src, err := c.openCopy(from, c.Undo)
+	if err != nil {
+		return 0, err
+	}
+	defer src.Close() // it was only read
+	if _, both := found[to]; both {
+		// An equal copy is still replaced: a user may have made it, without a sync.
+		if err := c.compare(src, to, ErrCopiesDiffer); err != nil {
+			return 0, err
+		}
+	}
+
+	temp, err := vfs.CreateLike(c.FS, c.Pair.temp(), original)
+	if err != nil {
+		return 0, err
+	}
+	// The lock follows the file to its new name. It keeps a conversion in the other
+	// direction from removing the new copy while this one removes the original.
+	if err = locks.Take(c.FS, temp.Name()); err == nil {
+		compressedSize, err = c.write(temp, src, original)
+	}
+	if err = errors.Join(err, temp.Close()); err == nil {
+		err = c.compare(src, temp.Name(), errReadBack)
+	}
+	// An edit also explains any damage or difference that was found.
+	if edited := c.unchanged(from, original); edited != nil {
+		err = edited
+	}
+	if err == nil {
+		err = c.FS.Rename(temp.Name(), to)
+	}
+	if err != nil {
+		return 0, errors.Join(err, ignoreMissing(c.FS.Remove(temp.Name())))
+	}
+	if err := c.FS.SyncDir(filepath.Dir(to)); err != nil {
+		return 0, err
+	}
+	if err := c.unchanged(from, original); err != nil {
+		return 0, err
+	}
+	if err := c.FS.Remove(from); err != nil {
+		return 0, err
+	}
+	return compressedSize, c.FS.SyncDir(filepath.Dir(from))
+}
+
+// lockCopies locks and describes each file that holds the records of a segment. It
+// removes the temporary file of an interrupted conversion.
+func lockCopies(fsys vfs.FS, p Pair, locks *Locks) (map[string]vfs.Info, error) {
+	names := []string{p.Records, p.Compressed(), p.temp()}
+	for _, name := range names {
+		if err := ignoreMissing(locks.Take(fsys, name)); err != nil && !errors.Is(err, ErrReplaced) {
+			return nil, err
+		}
+	}
+	found := map[string]vfs.Info{}
+	for _, name := range names {
+		switch info, err := fsys.Lstat(name); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
+		case info.Mode.IsRegular() && !locks.Holds(info):
+			return nil, &vfs.LockedError{Path: name} // another conversion has just created it
+		default:
+			found[name] = info
+		}
+	}
+	if _, ok := found[p.temp()]; ok {
+		return found, ignoreMissing(fsys.Remove(p.temp()))
+	}
+	return found, nil
+}
+
+// write fills temp with the other form of src and syncs it.
+func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compressedSize int64, err error) {
+	if err := c.Check(src.RecInfo.Size); err != nil {
+		return 0, err
+	}
+	r, w := io.NewSectionReader(Stepped(src.Rec, c.Step), 0, src.RecInfo.Size), io.NewOffsetWriter(temp, 0)
+	if c.Undo {
+		compressedSize = original.Size
+		_, err = io.CopyBuffer(w, r, make([]byte, min(src.RecInfo.Size+1, convertBuffer)))
+	} else if err = seekable.Compress(w, r); err == nil {
+		compressedSize, err = w.Seek(0, io.SeekCurrent)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return compressedSize, temp.SyncModTime(original.ModTime)
+}
+
+const convertBuffer = 1 << 20
+
+// compare fails with mismatch unless the named file holds the other form of src.
+func (c Conversion) compare(src *Handle, name string, mismatch error) error {
+	mismatch = &fs.PathError{Op: "convert", Path: name, Err: mismatch}
+	other, err := c.openCopy(name, !c.Undo)
+	if err != nil {
+		return err
+	}
+	defer other.Close() // it was only read
+	want := make([]byte, min(src.RecInfo.Size+1, convertBuffer))
+	got := make([]byte, len(want))
+	for position := int64(0); ; position += int64(len(want)) {
+		if err := c.Step(src.RecInfo.Size + position); err != nil {
+			return err
+		}
+		n, err := src.Rec.ReadAt(want, position)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		m, err := other.Rec.ReadAt(got, position)
+		if Undecodable(err) != nil {
+			return mismatch
+		} else if err != nil && err != io.EOF {
+			return err
+		}
+		if !bytes.Equal(want[:n], got[:m]) {
+			return mismatch
+		}
+		if n < len(want) {
+			return nil
+		}
+	}
+}
+
+func (c Conversion) openCopy(name string, compressed bool) (*Handle, error) {
+	s := Store{FS: c.FS}
+	if compressed {
+		return s.openCompressed(c.Pair, name)
+	}
+	return s.open(c.Pair, name)
+}
+
+// unchanged fails if the named file is no longer the one that before describes.
+func (c Conversion) unchanged(name string, before vfs.Info) error {
+	now, err := c.FS.Lstat(name)
+	if err == nil && (!now.Same(before) || now.Size != before.Size || !now.ModTime.Equal(before.ModTime)) {
+		return &fs.PathError{Op: "convert", Path: name, Err: ErrEdited}
+	}
+	return err
+}
+
+// RemoveInterrupted removes the temporary files of conversions that crashed.
+func (s Store) RemoveInterrupted() error {
+	names, err := s.FS.List(s.Place.Path)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if base, ok := parseTemp(name); ok {
+			var locks Locks
+			_, err := lockCopies(s.FS, s.Pair(base), &locks)
+			if err := errors.Join(err, locks.Release()); err != nil && !errors.Is(err, vfs.ErrLocked) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+const tempExt = ".tmp"
+
+// temp returns the path of the file that a conversion writes. The pattern *.jsonl*
+// does not match it.
+func (p Pair) temp() string { return p.stem() + tempExt }
+
+func parseTemp(name string) (base uint64, ok bool) {
+	if stem, found := strings.CutSuffix(name, tempExt); found {
+		base, _, ok = ParseName(stem + recordsExt)
+	}
+	return base, ok
+}

@@ -1,0 +1,59 @@
+package segment
+
+import (
+	"errors"
+	"io"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/seekable"
+)
+
+// Handle is a segment that is open for reading. It is immutable and safe for
+// concurrent use. Reads after Close fail with an error that matches [fs.ErrClosed].
+type Handle struct {
+	Pair
+	Rec     Blob
+	Idx     vfs.File // nil if there is no index file
+	RecInfo vfs.Info // as it was when opened
+	IdxInfo vfs.Info
+
+	IsCompressed bool
+	Frames       *seekable.Reader // nil unless the segment is compressed and its seek table is intact
+}
+
+// Path returns the path of the file that Rec reads.
+func (h *Handle) Path() string {
+	if h.IsCompressed {
+		return h.Compressed()
+	}
+	return h.Records
+}
+
+// Blob is read access to the records of an open segment, however they are stored.
+type Blob interface {
+	io.ReaderAt
+	io.Closer
+	Stat() (vfs.Info, error)
+}
+
+// Published returns the current number of indexed records, or 0 without an index.
+func (h *Handle) Published() (uint64, error) {
+	if h.Idx == nil {
+		return 0, nil
+	}
+	info, err := h.Idx.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return index.Count(info.Size), nil
+}
+
+// Close closes both files.
+func (h *Handle) Close() error {
+	err := h.Rec.Close()
+	if h.Idx != nil {
+		err = errors.Join(err, h.Idx.Close())
+	}
+	return err
+}

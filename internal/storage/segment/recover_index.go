@@ -1,0 +1,142 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// repairIndex makes the index match the valid records exactly. It never overwrites
+// wrong entries, because another process may have read them. A rebuilt index is renamed
+// into place, so it has a new inode.
+func (r *recovery) repairIndex() error {
+	f := &r.found
+	if f.rebuild != "" || !f.hasIdx {
+		return r.replaceIndex()
+	}
+	want := int64(f.end.n+1) * index.EntrySize
+	if f.idxSize != want || f.agreed.n != f.end.n {
+		if err := r.extendIndex(); err != nil {
+			return err
+		}
+	} else if synced, err := r.syncIndex(); synced || err != nil {
+		return err
+	}
+	return settleIndex(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
+}
+
+// syncIndex makes the index durable before partition.json marks its records as synced,
+// because the next recovery starts at that entry. It reports whether they were already
+// marked.
+func (r *recovery) syncIndex() (before bool, err error) {
+	m := r.opts.Meta
+	before = m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos})
+	// In the other modes the index can be ahead of the records, and a recovery
+	// that was killed may have truncated it without syncing.
+	if before && m.Sync == SyncAlwaysName {
+		return true, nil
+	}
+	idx, err := r.fsys.Open(r.pair.Index, os.O_RDWR, 0)
+	if err != nil {
+		return false, err
+	}
+	return before, errors.Join(idx.Sync(), idx.Close())
+}
+
+// extendIndex truncates the index after the last entry that matches the records, which
+// removes partial and excess entries. It then appends the missing ones.
+func (r *recovery) extendIndex() error {
+	f := &r.found
+	idx, _, err := openAppend(r.fsys, r.pair.Index)
+	if err != nil {
+		return err
+	}
+	defer idx.Close()
+	keep := int64(f.agreed.n+1) * index.EntrySize
+	if f.idxSize < index.EntrySize {
+		keep = 0
+	}
+	if f.idxSize > keep {
+		if err := idx.Truncate(keep); err != nil {
+			return err
+		}
+	}
+	if err := r.derive(idx, keep == 0); err != nil {
+		// The entries written so far are correct. The next recovery drops a partial one.
+		return err
+	}
+	return idx.Sync()
+}
+
+func (r *recovery) replaceIndex() error {
+	return vfs.Replace(vfs.Like(r.fsys, r.pair.Records), r.pair.Index, r.opts.Perm, func(w io.Writer) error {
+		if err := r.copyAgreed(w); err != nil {
+			return err
+		}
+		return r.derive(w, r.found.agreed.n == 0)
+	})
+}
+
+// copyAgreed copies to w the leading index entries that match the records.
+func (r *recovery) copyAgreed(w io.Writer) error {
+	if r.found.agreed.n == 0 {
+		return nil
+	}
+	idx, err := r.fsys.Open(r.pair.Index, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer idx.Close()
+	_, err = io.Copy(w, io.NewSectionReader(idx, 0, int64(r.found.agreed.n+1)*index.EntrySize))
+	return err
+}
+
+// derive writes entries for the valid records after the last matching entry.
+func (r *recovery) derive(w io.Writer, withFirst bool) error {
+	rec, err := r.openRecords(os.O_RDONLY, r.found.end.pos)
+	if err != nil {
+		return err
+	}
+	defer rec.Close()
+	f := &r.found
+	b := index.NewBuilder(w, f.agreed.pos, withFirst)
+	if _, err := io.Copy(b, io.NewSectionReader(rec, f.agreed.pos, f.end.pos-f.agreed.pos)); err != nil {
+		return err
+	}
+	return b.Flush()
+}
+
+// firstDifference returns the first position in [from, to) at which two files
+// differ, or the end of the range.
+func firstDifference(a, b io.ReaderAt, from, to int64) (int64, error) {
+	bufA, bufB := make([]byte, scanBlock), make([]byte, scanBlock)
+	for from < to {
+		n := min(scanBlock, to-from)
+		if err := errors.Join(readFull(a, bufA[:n], from), readFull(b, bufB[:n], from)); err != nil {
+			return from, err
+		}
+		if !bytes.Equal(bufA[:n], bufB[:n]) {
+			for i := 0; bufA[i] == bufB[i]; i++ {
+				from++
+			}
+			break
+		}
+		from += n
+	}
+	return from, nil
+}
+
+func readFull(r io.ReaderAt, p []byte, pos int64) error {
+	if len(p) == 0 {
+		return nil
+	}
+	n, err := r.ReadAt(p, pos)
+	if n == len(p) {
+		return nil
+	}
+	return err
+}

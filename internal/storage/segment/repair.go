@@ -1,0 +1,60 @@
+package segment
+
+import (
+	"errors"
+	"io"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// These are the steps of recovery that package check also needs for a repair.
+
+// OpenForRepair is like Open, but rejects links, which are never written through.
+func (s Store) OpenForRepair(p Pair) (*Handle, error) {
+	if err := plain(s.FS, p.Records); ignoreMissing(err) != nil {
+		return nil, err
+	}
+	h, err := s.Open(p)
+	if err == nil && h.Idx != nil {
+		if err := plain(s.FS, p.Index); err != nil {
+			return nil, errors.Join(err, h.Close())
+		}
+	}
+	return h, err
+}
+
+// RewriteUnsynced makes the bytes [synced, end) of rec durable, reading them through src.
+// After a failed fsync they may be only in the page cache and marked clean, so a sync
+// alone would not write them.
+func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int64, maxLine int) error {
+	from := max(min(synced, end), unsyncedFrom(end, maxLine))
+	if _, err := io.Copy(io.NewOffsetWriter(rec, from), io.NewSectionReader(src, from, end-from)); err != nil {
+		return err
+	}
+	if err := rec.Sync(); err != nil || from == end {
+		return err
+	}
+	return settle(fsys, rec, from, end)
+}
+
+// ComputeChecksums returns the checksums of the first size bytes of a records file.
+func ComputeChecksums(rec io.ReaderAt, size int64, maxLine int) (checksum.Blocks, error) {
+	return checksumRange(nil, rec, mark{}, size, maxLine)
+}
+
+// Stepped returns a reader that calls step before each read of r, and fails with its error.
+func Stepped(r io.ReaderAt, step func(position int64) error) io.ReaderAt { return &stepped{r, step} }
+
+type stepped struct {
+	r    io.ReaderAt
+	step func(position int64) error
+}
+
+// ReadAt implements [io.ReaderAt].
+func (s *stepped) ReadAt(p []byte, off int64) (int, error) {
+	if err := s.step(off); err != nil {
+		return 0, err
+	}
+	return s.r.ReadAt(p, off)
+}

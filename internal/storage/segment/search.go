@@ -1,0 +1,67 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// The extension and the first bytes of a segment's optional search index; see package skipindex.
+const (
+	SearchExt   = ".search"
+	SearchMagic = "JLQSRCH\n"
+)
+
+// Search returns the path of the segment's search index.
+func (p Pair) Search() string { return p.stem() + SearchExt }
+
+// ParseSearchName returns the base of the segment whose search index has the given name.
+func ParseSearchName(name string) (base uint64, ok bool) {
+	stem, found := strings.CutSuffix(name, SearchExt)
+	base, _, ok = ParseName(stem + recordsExt)
+	return base, found && ok
+}
+
+// IsSearchName reports whether name is that of a segment's search index.
+func IsSearchName(name string) bool {
+	_, ok := ParseSearchName(name)
+	return ok
+}
+
+// IsSearchFile reports whether a file begins like a search index. Beside a plain file, the
+// name of the index may belong to a file of the user.
+func IsSearchFile(fsys vfs.FS, name string) (bool, error) {
+	if info, err := fsys.Lstat(name); err != nil || !info.Mode.IsRegular() {
+		return false, err
+	}
+	f, _, err := vfs.OpenRegular(fsys, name)
+	if err != nil {
+		return false, err
+	}
+	head, err := io.ReadAll(io.NewSectionReader(f, 0, int64(len(SearchMagic))))
+	err = errors.Join(err, f.Close())
+	// A crash can leave zeros in place of all or part of the header.
+	return err == nil && strings.HasPrefix(SearchMagic, strings.TrimRight(string(head), "\x00")), err
+}
+
+// DiscardSearch durably removes the search index of a segment, if there is one. It must
+// precede any change to stored records: an index of the old records would make
+// queries skip the new ones.
+func DiscardSearch(fsys vfs.FS, p Pair) error {
+	name := p.Search()
+	if _, err := fsys.Lstat(name); err != nil {
+		return ignoreMissing(err)
+	}
+	if !IsSearchName(filepath.Base(name)) {
+		if ours, err := IsSearchFile(fsys, name); !ours {
+			return ignoreMissing(err)
+		}
+	}
+	if err := ignoreMissing(fsys.Remove(name)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(filepath.Dir(name))
+}

@@ -1,0 +1,132 @@
+// Package segment is the mechanism beneath reader, writer and partition: the
+// pair of files, how a log's files are found, what partition.json promises,
+// how a pair is appended to and recovered, and what a writer shares with the
+// readers of its own process. It decides nothing about policy.
+//
+// # Files
+//
+// A partition is a directory:
+//
+//	partition.json                 what was promised, see [Meta]
+//	00000000000000000000.jsonl     records, one JSON value a line
+//	00000000000000000000.index     big-endian uint64 positions, see package index
+//	00000000000000000000.crc       optional checksums, see package checksum
+//	00000000000000000000.hashes    leaf hashes of an audit log, see package merkle
+//	00000000000000000000.search    optional search index, see package skipindex
+//
+// The 20 digits are the segment's base offset. A partition that was rolled
+// has one pair for each segment; the last is active, the others sealed. A sealed
+// segment may have a .jsonl.zst file in place of its .jsonl file, see package seekable.
+//
+// A bare file is any other JSON-lines file: one segment with base 0, whose
+// index, if there is one, lies beside it under its full name plus ".index".
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// File names within a partition directory.
+const (
+	MetaName      = "partition.json"
+	TopicName     = "topic.json"
+	TopicLock     = "topic.json.lock" // is made before topic.json, and stays
+	ConfigName    = "jlq-config.json" // users may keep their own config.json with a log
+	HashesExt     = ".hashes"
+	zstdExt       = ".zst"
+	compressedExt = recordsExt + zstdExt
+	recordsExt    = ".jsonl"
+	indexExt      = ".index"
+	baseDigits    = 20
+	tornInfix     = ".torn-"
+	maxBaseText   = "09223372036854775807"
+)
+
+// Names of the files of an audit log; see package merkle. A number follows each prefix.
+const (
+	CheckpointName = "audit.checkpoint"
+	SpareName      = "00000000000000000000.checkpoint" // sorts first, and older releases take it for their own
+	HistoryName    = "audit.history"
+	TilesPrefix    = "audit.tiles"
+	EdgePrefix     = "audit.edge-"
+)
+
+// MaxOffset bounds the offsets that files may name. No log comes near it, and
+// records that are counted from there do not wrap around.
+const MaxOffset = math.MaxInt64
+
+// Pair names the two files of one segment.
+type Pair struct {
+	Base    uint64
+	Records string
+	Index   string
+}
+
+// PairAt names the segment of the partition directory dir that begins at
+// base.
+func PairAt(dir string, base uint64) Pair {
+	return pairOf(stemOf(dir), base)
+}
+
+// BarePair names the two files of a bare file.
+func BarePair(records string) Pair {
+	return Pair{Records: records, Index: index.Path(records)}
+}
+
+// InPartition reports whether a file of that name is one of a partition, or a
+// file whose index would be: 00000000000000000000.records has the index of the
+// segment.
+func InPartition(name string) bool {
+	_, _, own := ParseName(name)
+	_, _, shared := ParseName(filepath.Base(index.Path(name)))
+	return own || shared || IsSearchName(name) || IsChecksumName(name) || isAuditName(name) || name == MetaName
+}
+
+// OwnedByPartition reports whether the file at path belongs to a partition. A plain log
+// may have the name of an audit file, so those names count only beside partition.json.
+func OwnedByPartition(fsys vfs.FS, path string) bool {
+	name := filepath.Base(path)
+	if !isAuditName(name) {
+		return InPartition(name)
+	}
+	_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), MetaName))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// isAuditName reports whether name is that of a file that only audit logs have. Other
+// names with the same prefix, such as audit.jsonl, are the user's.
+func isAuditName(name string) bool {
+	if stem, found := strings.CutSuffix(name, HashesExt); found {
+		_, _, ok := ParseName(stem + recordsExt)
+		return ok
+	}
+	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
+		return prefix == TilesPrefix || prefix == EdgePrefix
+	}
+	return name == CheckpointName || name == HistoryName || name == SpareName
+}
+
+// Hashes returns the path of the leaf hashes of an audit log's segment.
+func (p Pair) Hashes() string { return p.stem() + HashesExt }
+
+// ParseName is the inverse of the names that [PairAt] gives: it splits a file
+// name into base and extension, which may be ".jsonl.zst". ok is false for every other name.
+func ParseName(name string) (base uint64, ext string, ok bool) {
+	stem := name[:min(len(name), baseDigits)]
+	if ext = name[len(stem):]; ext != recordsExt && ext != indexExt && ext != compressedExt {
+		return 0, "", false
+	}
+	if strings.Trim(stem, "0123456789") != "" || stem > maxBaseText {
+		return 0, "", false
+	}
+	base, err := strconv.ParseUint(stem, 10, 64)
+	return base, ext, err == nil
+}

@@ -1,0 +1,260 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// Store lists, opens, stats and removes the segments of one log. Only code that
+// writes segment files (append, roll, recovery and repair) bypasses it, so no
+// other code depends on how records are stored. Sizes and positions always count
+// the bytes of the JSON lines. If a segment is both plain and compressed, the plain
+// file is used.
+//
+// A Store holds no resources and is safe for concurrent use. Methods that are
+// given a segment need only FS. Errors about missing files match [fs.ErrNotExist].
+type Store struct {
+	FS    vfs.FS
+	Place Place
+}
+
+// Store returns the store of the log at p.
+func (p Place) Store(fsys vfs.FS) Store { return Store{fsys, p} }
+
+// Pair returns the file names of the segment with the given base offset.
+func (s Store) Pair(base uint64) Pair {
+	if s.Place.Bare {
+		return BarePair(s.Place.Path)
+	}
+	return PairAt(s.Place.Path, base)
+}
+
+// List returns the segments of a partition in order, including those that lack
+// one of their two files. It reads the directory once and ignores other files.
+func (s Store) List() ([]Files, error) {
+	names, err := s.FS.List(s.Place.Path)
+	if err != nil {
+		return nil, err
+	}
+	stem := stemOf(s.Place.Path)
+	// The names are sorted, so the files of a segment are adjacent.
+	found := make([]Files, 0, len(names)/2)
+	for _, name := range names {
+		base, ext, ok := ParseName(name)
+		if !ok {
+			if base, ok := parseTemp(name); ok && len(found) > 0 && found[len(found)-1].Base == base {
+				found[len(found)-1].HasTemp = true
+			}
+			continue
+		}
+		if n := len(found); n == 0 || found[n-1].Base != base {
+			found = append(found, Files{Pair: pairOf(stem, base)})
+		}
+		f := &found[len(found)-1]
+		f.HasPlain = f.HasPlain || ext == recordsExt
+		f.HasCompressed = f.HasCompressed || ext == compressedExt
+		f.HasIndex = f.HasIndex || ext == indexExt
+	}
+	for i := range found {
+		f := &found[i]
+		if !f.HasPlain && !f.HasCompressed {
+			// A listing is not atomic, so it can miss both names during a conversion.
+			_, compressed, err := s.statEither(f.Pair, s.FS.Lstat)
+			if ignoreMissing(err) != nil {
+				return nil, err
+			}
+			f.HasPlain, f.HasCompressed = err == nil && !compressed, err == nil && compressed
+		}
+		f.HasRecords = f.HasPlain || f.HasCompressed
+	}
+	return found, nil
+}
+
+// eitherForm calls try for the plain and the compressed file in turn until one exists. A
+// conversion creates one name before it removes the other, so every miss after the
+// first takes another whole conversion. The error for a missing segment names the plain file.
+func (s Store) eitherForm(try func(compressed bool) error) error {
+	const tries = 5
+	for i := 1; ; i++ {
+		if err := try(i%2 == 0); !errors.Is(err, fs.ErrNotExist) || s.Place.Bare || i == tries {
+			return err
+		}
+	}
+}
+
+func (s Store) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.Info, compressed bool, err error) {
+	err = s.eitherForm(func(z bool) (err error) {
+		if compressed = z; z {
+			info, err = stat(p.Compressed())
+		} else {
+			info, err = stat(p.Records)
+		}
+		return err
+	})
+	return info, compressed, err
+}
+
+// Pairs returns the segments that have a records file, in order. A plain file is
+// one segment.
+func (s Store) Pairs() ([]Pair, error) {
+	if s.Place.Bare {
+		return []Pair{s.Pair(0)}, nil
+	}
+	found, err := s.List()
+	return WithRecords(found), err
+}
+
+// Stat returns the size, modification time and identity of a segment's records.
+// It reads the seek table of a compressed segment. A conversion changes the identity.
+func (s Store) Stat(p Pair) (vfs.Info, error) {
+	info, compressed, err := s.StatStored(p)
+	if err != nil || !compressed {
+		return info, err
+	}
+	h, err := s.Open(p)
+	if err != nil {
+		return vfs.Info{}, err
+	}
+	return h.RecInfo, h.Close()
+}
+
+// StatStored describes the file that holds a segment's records, with its size on disk.
+func (s Store) StatStored(p Pair) (info vfs.Info, compressed bool, err error) {
+	return s.statEither(p, s.FS.Stat)
+}
+
+// StatActive is like Stat for a segment that cannot be compressed yet. It is cheaper if
+// the segment does not exist.
+func (s Store) StatActive(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Records) }
+
+// Lstat is like StatStored but does not follow a symbolic link.
+func (s Store) Lstat(p Pair) (vfs.Info, error) {
+	info, _, err := s.statEither(p, s.FS.Lstat)
+	return info, err
+}
+
+// StatIndex describes a segment's index file.
+func (s Store) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
+
+// OrphanRecords returns the number of records in an index whose records file is
+// missing, in a log that starts at offset start. It returns 0 if f shows no loss: a
+// crash during a trim leaves an index below start, and one during a roll an empty index.
+func (s Store) OrphanRecords(f Files, start uint64) (uint64, error) {
+	if f.HasRecords || f.Base < start {
+		return 0, nil
+	}
+	info, err := s.StatIndex(f.Pair)
+	if err != nil {
+		return 0, ignoreMissing(err)
+	}
+	return index.Count(info.Size), nil
+}
+
+// Open opens a segment for reading. A missing index is not an error.
+func (s Store) Open(p Pair) (h *Handle, err error) {
+	err = s.eitherForm(func(compressed bool) (err error) {
+		if compressed {
+			h, err = s.OpenCompressed(p)
+		} else {
+			h, err = s.open(p, p.Records)
+		}
+		return err
+	})
+	return h, err
+}
+
+func (s Store) open(p Pair, records string) (*Handle, error) {
+	h := &Handle{Pair: p}
+	var err error
+	if h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, records); err != nil {
+		return nil, err
+	}
+	if h.Idx, h.IdxInfo, err = s.OpenIndex(p); ignoreMissing(err) != nil {
+		return nil, errors.Join(err, h.Rec.Close())
+	}
+	return h, nil
+}
+
+// OpenIndex opens only the index of a segment for reading.
+func (s Store) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegular(s.FS, p.Index) }
+
+// Fresh reports whether h still has the segment's current files open. It does not
+// after an index rebuild, an editor's save, a conversion or a trim.
+func (s Store) Fresh(h *Handle) (bool, error) {
+	now, _, err := s.StatStored(h.Pair)
+	if err != nil || !now.Same(h.RecInfo) {
+		return false, ignoreMissing(err)
+	}
+	now, err = s.StatIndex(h.Pair)
+	if errors.Is(err, fs.ErrNotExist) {
+		return h.Idx == nil, nil
+	}
+	return err == nil && h.Idx != nil && now.Same(h.IdxInfo), err
+}
+
+// Map maps the files of h into memory. It reports false if they cannot be mapped
+// or were replaced; the caller then reads through h.
+func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
+	mapper, ok := s.FS.(vfs.Mapper)
+	if !ok || h.IsCompressed {
+		return idx, rec, false
+	}
+	// The index comes first, so that every record it describes is mapped too.
+	idx, err := mapper.Map(h.Index)
+	if err != nil || !idx.Info().Same(h.IdxInfo) {
+		return idx, rec, false
+	}
+	rec, err = mapper.Map(h.Records)
+	return idx, rec, err == nil && rec.Info().Same(h.RecInfo)
+}
+
+// Remove removes the files of a segment, in an order that is safe to interrupt: no
+// listing would find a checksum or search file alone, and readers ignore an index without
+// records. It leaves the hashes of an audit log. Missing files are not an error.
+func (s Store) Remove(f Files) error {
+	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
+		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
+			return err
+		}
+		f.HasCompressed = true // it may have just done so
+	}
+	if err := s.RemoveOptional(f.Pair); err != nil {
+		return err
+	}
+	if f.HasRecords {
+		// A missing plain file may have been compressed since f was listed.
+		err := s.FS.Remove(f.Records)
+		if err == nil && f.HasCompressed || errors.Is(err, fs.ErrNotExist) {
+			err = s.removeCompressed(f.Pair)
+		}
+		if ignoreMissing(err) != nil {
+			return err
+		}
+	}
+	if !f.HasIndex {
+		return nil
+	}
+	return ignoreMissing(s.FS.Remove(f.Index))
+}
+
+// RemoveOptional removes the checksums and the search index of a segment, which stays
+// readable without them. Missing files are not an error.
+func (s Store) RemoveOptional(p Pair) error {
+	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
+}
+
+// RemoveHashes removes the hash files of the segments that begin within dropped.
+func (s Store) RemoveHashes(dropped Span) error {
+	names, err := s.FS.List(s.Place.Path)
+	for _, name := range names {
+		stem, isHashes := strings.CutSuffix(name, HashesExt)
+		if base, _, ok := ParseName(stem + indexExt); isHashes && ok && dropped.Begins(base) {
+			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(base).Hashes())))
+		}
+	}
+	return err
+}

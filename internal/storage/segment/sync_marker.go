@@ -1,0 +1,93 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// A plain file has no partition.json to record how far it is synced. Its index does
+// not show that either, because entries are published before a sync and may reach
+// the disk without their records. So after each sync the writer sets a marker on the
+// index ([vfs.Labeler]): the inode of the records file, a position, and a checksum
+// of the bytes before it. A lost or invalid marker only costs time: recovery then
+// checks as much as a writer can have left unsynced. Many file systems have no such
+// attributes, so recovery reports only EIO.
+
+// markerTail is the number of bytes before the position that the checksum covers. The
+// checksum detects a file that was truncated and has grown again.
+const markerTail = 4096
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Vouch marks the records of a plain file up to position, and their entries, as
+// synced. It may run concurrently with Write. A failure only slows the next recovery.
+func (a *Active) Vouch(position int64) error {
+	labeler, ok := a.idx.(vfs.Labeler)
+	if !ok {
+		return nil
+	}
+	a.recMu.RLock()
+	defer a.recMu.RUnlock()
+	text, err := markerText(a.rec, a.recInfo, position)
+	if err != nil {
+		return err
+	}
+	return labeler.SetLabel(text)
+}
+
+func markerText(rec vfs.File, info vfs.Info, position int64) (string, error) {
+	tail := make([]byte, min(position, markerTail))
+	if err := readFull(rec, tail, position-int64(len(tail))); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("synced %d of %d, %08x", position, info.Ino, crc32.Checksum(tail, castagnoli)), nil
+}
+
+// markedPosition returns the position in a plain file's sync marker, or 0 if the marker is
+// missing or belongs to another file.
+func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) (int64, error) {
+	idx, _, err := vfs.OpenRegular(fsys, indexPath)
+	if err != nil {
+		return 0, err
+	}
+	defer idx.Close()
+	labeler, ok := idx.(vfs.Labeler)
+	if !ok {
+		return 0, nil
+	}
+	info, statErr := rec.Stat()
+	text, err := labeler.Label()
+	if err := errors.Join(statErr, err); err != nil {
+		return 0, err
+	}
+	var position int64
+	if _, err := fmt.Sscanf(text, "synced %d", &position); err != nil || position < 0 || position > info.Size {
+		return 0, nil
+	}
+	if want, err := markerText(rec, info, position); err != nil || want != text {
+		return 0, err
+	}
+	return position, nil
+}
+
+// recheckFrom returns the position from which recovery checks a plain file on disk: at
+// least the page that the next record shares, at most what a writer can leave
+// unsynced.
+func recheckFrom(marked, end int64, maxLine int) int64 {
+	return max(min(marked, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
+}
+
+// firstEntry returns the number of the first of n+1 entries that is at least position,
+// or n+1 if there is none.
+func firstEntry(fsys vfs.FS, name string, n uint64, position int64) (uint64, error) {
+	f, _, err := vfs.OpenRegular(fsys, name)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return searchEntries(index.NewCursor(f).At, 0, n+1, func(v uint64) bool { return v >= uint64(position) })
+}

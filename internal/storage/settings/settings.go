@@ -1,0 +1,123 @@
+// Package settings converts a log's settings to and from flag values and jlq-config.json.
+package settings
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+)
+
+// Values is convertible to and from partition.Config, which documents the fields.
+type Values struct {
+	SegmentBytes   int64
+	SegmentRecords uint64
+	SegmentAge     time.Duration
+	MaxBytes       int64
+	MaxRecords     uint64
+	MaxSegments    int
+	MaxAge         time.Duration
+	MaxHeldBytes   int64
+	MaxHeldAge     time.Duration
+	Compress       bool
+	SearchIndex    bool
+}
+
+// Mask is a set of settings. Bit i stands for field i of [Values].
+type Mask uint32
+
+const all = ^Mask(0)
+
+// field is a setting's flag name and a pointer to its value.
+type field struct {
+	name  string
+	value any
+}
+
+// fields returns the fields of c that are in set.
+func (c *Values) fields(set Mask) iter.Seq2[Mask, field] {
+	return func(yield func(Mask, field) bool) {
+		for i, f := range []field{ // in the order of the struct
+			{"segment-bytes", &c.SegmentBytes}, {"segment-records", &c.SegmentRecords}, {"segment-age", &c.SegmentAge},
+			{"keep-bytes", &c.MaxBytes}, {"keep-records", &c.MaxRecords}, {"keep-segments", &c.MaxSegments}, {"max-age", &c.MaxAge},
+			{"max-held-bytes", &c.MaxHeldBytes}, {"max-held-age", &c.MaxHeldAge}, {"compress", &c.Compress},
+			{"search-index", &c.SearchIndex},
+		} {
+			if s := Mask(1) << i; set&s != 0 && !yield(s, f) {
+				return
+			}
+		}
+	}
+}
+
+// String returns the flag names of the settings in s, such as "keep-bytes,max-age".
+func (s Mask) String() string {
+	var names []string
+	for _, f := range new(Values).fields(s) {
+		names = append(names, f.name)
+	}
+	return strings.Join(names, ",")
+}
+
+// Set parses text as the value of the settings in s. The syntax is that of the
+// flags, such as "64M", "1000", "7d" or "true". "0" unsets any setting. After an
+// error, c is unchanged.
+func (c *Values) Set(s Mask, text string) (err error) {
+	next := *c
+	for _, f := range next.fields(s) {
+		switch v := f.value.(type) {
+		case *int64:
+			*v, err = human.ParseSize(text, 0, math.MaxInt64)
+		case *time.Duration:
+			*v, err = human.ParseAge(text)
+		case *uint64:
+			if *v, err = strconv.ParseUint(text, 10, 64); err != nil {
+				err = fmt.Errorf("%q is not a number of records", text)
+			}
+		case *int:
+			if *v, err = strconv.Atoi(text); err != nil || *v < 0 {
+				err = fmt.Errorf("%q is not a number of segments", text)
+			}
+		case *bool:
+			if *v, err = strconv.ParseBool(text); err != nil {
+				err = fmt.Errorf("%q is not true or false", text)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	*c = next
+	return nil
+}
+
+// Get returns the first nonzero setting in s, in the syntax of [Values.Set]. It
+// returns "" if there is none.
+func (c Values) Get(s Mask) string {
+	for _, f := range c.fields(s) {
+		var text string
+		switch v := f.value.(type) {
+		case *int64:
+			text = human.Size(*v)
+		case *time.Duration:
+			text = human.Age(*v)
+		case *uint64:
+			text = strconv.FormatUint(*v, 10)
+		case *int:
+			text = strconv.Itoa(*v)
+		case *bool:
+			text = strconv.FormatBool(*v)
+		}
+		if text != "0" && text != "false" {
+			return text
+		}
+	}
+	return ""
+}
+
+// Has reports whether any setting in s is nonzero.
+func (c Values) Has(s Mask) bool { return c.Get(s) != "" }
