@@ -13,9 +13,9 @@ import (
 // ErrNotConnected reports a URL that no mounted store serves.
 var ErrNotConnected = errors.New("not connected to this cluster; call cluster.Connect, and use the result of Cluster.Path")
 
-// split divides a URL into the address of its store and a name. It also accepts what
+// Split divides a URL into the address of its store and a name. It also accepts what
 // filepath.Join and filepath.Dir make of a URL, so callers can treat URLs as paths.
-func split(path string) (address, name string, ok bool) {
+func Split(path string) (address, name string, ok bool) {
 	path = strings.TrimPrefix(path, `.\`)
 	if !strings.HasPrefix(path, "nats:") && !strings.HasPrefix(path, "tls:") {
 		return "", "", false
@@ -30,14 +30,14 @@ func split(path string) (address, name string, ok bool) {
 
 // IsURL reports whether path starts with nats:// or tls://.
 func IsURL(path string) bool {
-	_, _, ok := split(path)
+	_, _, ok := Split(path)
 	return ok
 }
 
 // Join is like filepath.Join, but keeps the form of a URL.
 func Join(elem ...string) string {
 	path := filepath.Join(elem...)
-	if address, name, ok := split(path); ok && IsURL(elem[0]) {
+	if address, name, ok := Split(path); ok && IsURL(elem[0]) {
 		return strings.TrimSuffix(address+"/"+name, "/")
 	}
 	return path
@@ -79,7 +79,7 @@ func Mount(address string, s Store) (prefix string, unmount func()) {
 
 // Find returns the store of a URL and the name within it.
 func Find(url string) (s Store, name string, err error) {
-	address, name, _ := split(url)
+	address, name, _ := Split(url)
 	mounts.RLock()
 	defer mounts.RUnlock()
 	if s = mounts.stores[address]; s == nil {
@@ -100,7 +100,7 @@ func Error(op, url string, err error) error {
 		return nil
 	}
 	url = Join(Redact(url))
-	if _, name, _ := split(url); errors.Is(err, ErrUnavailable) && IsFile(name) {
+	if _, name, _ := Split(url); errors.Is(err, ErrUnavailable) && IsFile(name) {
 		url = Dir(url) // the user named the log, which may not have this file
 	}
 	return &fs.PathError{Op: op, Path: url, Err: err}

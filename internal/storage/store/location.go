@@ -1,0 +1,175 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/remote"
+)
+
+// Location is a name in a backend. It holds no resources, and is safe for concurrent use.
+// Its methods return errors that name the path.
+type Location struct {
+	backend Backend
+	address string // the URL of the backend; "" for local files
+	name    string // a local path, or a name with slashes
+}
+
+// Resolve returns the location of a path or URL. It does no I/O. fsys holds the local
+// files; nil means the operating system's. If no backend is mounted for a URL, every
+// operation fails with [ErrNotConnected].
+//
+// Only public entry points call Resolve.
+func Resolve(fsys vfs.FS, path string) Location {
+	if address, name, ok := remote.Split(path); ok {
+		return Location{backend: mounted(address), address: address, name: name}
+	}
+	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: path}
+}
+
+// Path returns the path or URL from which [Resolve] finds l again.
+func (l Location) Path() string {
+	if l.address == "" {
+		return l.name
+	}
+	return strings.TrimSuffix(l.address+"/"+l.name, "/")
+}
+
+// String returns the path or URL for messages. It never contains credentials.
+func (l Location) String() string { return remote.Redact(l.Path()) }
+
+// Name returns the name within the backend. It is "" for the root of a URL.
+func (l Location) Name() string { return l.name }
+
+// Join returns the location of a name beneath l.
+func (l Location) Join(elem ...string) Location {
+	if l.address == "" {
+		l.name = filepath.Join(l.name, filepath.Join(elem...))
+	} else {
+		l.name = strings.Trim(path.Join("/", l.name, path.Join(elem...)), "/")
+	}
+	return l
+}
+
+// Dir returns the location that contains l.
+func (l Location) Dir() Location {
+	if l.address == "" {
+		l.name = filepath.Dir(l.name)
+		return l
+	}
+	return l.Join("..")
+}
+
+// Can reports whether the backend has all of the capabilities c.
+func (l Location) Can(c Capability) bool { return l.backend.Capabilities()&c == c }
+
+// Need returns an error that matches [ErrNeedsFiles] unless the backend has the
+// capabilities c. op names the operation that needs them.
+func (l Location) Need(op string, c Capability) error {
+	switch {
+	case l.Can(c):
+		return nil
+	case c == Positions:
+		return l.Error(op, ErrNoPositions)
+	}
+	return l.Error(op, ErrNeedsFiles)
+}
+
+// MaxBytes returns the size of the largest record or small file that the backend accepts.
+func (l Location) MaxBytes() int { return l.backend.MaxBytes() }
+
+// FS returns the file system of a backend with [Segments]. With any other backend, its
+// operations fail with [ErrNeedsFiles].
+func (l Location) FS() vfs.FS {
+	if b, ok := l.backend.(local); ok {
+		return b.fs
+	}
+	return vfs.OS
+}
+
+// Error returns err as a *fs.PathError for l, or nil if err is nil.
+func (l Location) Error(op string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, ErrUnavailable) && remote.IsFile(l.name) {
+		l = l.Dir() // the user named the log, which may not have this file
+	}
+	return &fs.PathError{Op: op, Path: l.String(), Err: err}
+}
+
+// wrap adds the URL to an error of the backend. Local errors already name their path.
+func (l Location) wrap(op string, err error) error {
+	if l.address == "" {
+		return err
+	}
+	return l.Error(op, err)
+}
+
+// Stat calls [Meta.Stat].
+func (l Location) Stat() (Info, error) {
+	info, err := l.backend.Stat(l.name)
+	return info, l.wrap("stat", err)
+}
+
+// Read calls [Meta.Read].
+func (l Location) Read(limit int64) ([]byte, error) {
+	data, err := l.backend.Read(l.name, limit)
+	return data, l.wrap("read", err)
+}
+
+// List calls [Meta.List].
+func (l Location) List() ([]string, error) {
+	names, err := l.backend.List(l.name)
+	return names, l.wrap("list", err)
+}
+
+// Update calls [Meta.Update]. It returns an error of change as it is.
+func (l Location) Update(perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
+	var refused error
+	err := l.backend.Update(l.name, perm, func(old []byte) (data []byte, _ error) {
+		data, refused = change(old)
+		return data, refused
+	})
+	if refused != nil && errors.Is(err, refused) && l.address != "" {
+		return refused
+	}
+	return l.wrap("write", err)
+}
+
+// Lock calls [Locker.Lock].
+func (l Location) Lock(perm fs.FileMode, data []byte) (Lock, error) {
+	lock, err := l.backend.Lock(l.name, perm, data)
+	return lock, l.wrap("lock", err)
+}
+
+// OpenLog opens a log of a backend without [Segments].
+func (l Location) OpenLog(ctx context.Context) (Log, error) {
+	logs, ok := l.backend.(Logs)
+	if !ok {
+		return nil, l.Error("open", errors.ErrUnsupported)
+	}
+	log, err := logs.OpenLog(ctx, l.name)
+	return log, l.Error("open", err)
+}
+
+// OpenOrCreateLog is like [Location.OpenLog], but creates a missing log with the first offset first.
+func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error) {
+	logs, ok := l.backend.(Logs)
+	if !ok {
+		return nil, l.Error("create", errors.ErrUnsupported)
+	}
+	log, err := logs.OpenLog(ctx, l.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = logs.CreateLog(l.name, first); err == nil {
+			log, err = logs.OpenLog(ctx, l.name)
+		}
+	}
+	return log, l.Error("create", err)
+}

@@ -1,0 +1,115 @@
+// Package store is the seam between a log and where it is stored.
+//
+// A public entry point calls [Resolve] once, and passes the [Location] down. Code above this
+// package uses the methods of Location, and asks it for a [Capability] where backends
+// differ. It never asks for the kind of backend.
+//
+// Every backend uses the names of the local layout:
+//
+//	orders/0                           a log
+//	orders/topic.json                  a small file; see [Meta]
+//	orders/groups/billing/0/holder     a lock; see [Locker]
+//
+// The local backend is in this package. Package cluster implements one for NATS and calls
+// [Mount], so no other package links a network client.
+package store
+
+import (
+	"context"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/internal/remote"
+)
+
+// Backend stores logs and small files. A missing name is an error that matches
+// fs.ErrNotExist. All methods are safe for concurrent use, and return within the backend's
+// timeout.
+type Backend interface {
+	Meta
+	Locker
+	Capabilities() Capability
+	// MaxBytes returns the size of the largest record or small file.
+	MaxBytes() int
+}
+
+// Meta stores small files, such as topic.json.
+type Meta interface {
+	// Stat describes a small file, a log or a topic.
+	Stat(name string) (Info, error)
+	// Read returns the current version of a file. If that has more than limit bytes, the
+	// error matches vfs.ErrTooLarge.
+	Read(name string, limit int64) ([]byte, error)
+	// List returns the sorted names in a directory.
+	List(dir string) ([]string, error)
+	// Update atomically and durably replaces a file by the result of change. old is nil if
+	// the file does not exist. If another writer was first, or a reply was lost, change is
+	// called again with the version that is then current. An error of change is returned.
+	Update(name string, perm fs.FileMode, change func(old []byte) ([]byte, error)) error
+}
+
+// Info describes a small file or a directory.
+type Info struct {
+	Dir     bool
+	Size    int64 // in bytes
+	ModTime time.Time
+	Version uint64 // differs from that of the file that this one replaced
+}
+
+// Locker grants the exclusive ownership of names.
+type Locker interface {
+	// Lock takes the lock of a name without waiting, and publishes data under that name for
+	// as long as it is held. The lock ends when it is closed, or some time after this
+	// process stops. If it has another holder, the error matches fs.ErrExist.
+	Lock(name string, perm fs.FileMode, data []byte) (Lock, error)
+}
+
+// Lock is the exclusive ownership of a name.
+type Lock = remote.Lease
+
+// Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
+type Logs interface {
+	// CreateLog creates an empty log whose first record will have the offset first. It does
+	// nothing if the name is taken.
+	CreateLog(name string, first uint64) error
+	OpenLog(ctx context.Context, name string) (Log, error)
+}
+
+// Log is a sequence of records.
+type Log = remote.Log
+
+// State describes a log.
+type State = remote.State
+
+// MaxBatch is the most records that Log.Append accepts.
+const MaxBatch = remote.MaxBatch
+
+// The errors of a backend.
+var (
+	ErrNeedsFiles   = remote.ErrNeedsFiles
+	ErrNoPositions  = remote.ErrNoPositions
+	ErrUnavailable  = remote.ErrUnavailable
+	ErrUnknown      = remote.ErrUnknown
+	ErrConflict     = remote.ErrConflict
+	ErrTooLarge     = remote.ErrTooLarge
+	ErrMissing      = remote.ErrMissing
+	ErrNotConnected = remote.ErrNotConnected
+)
+
+// Capability is a set of features of a backend.
+type Capability uint
+
+const (
+	// Segments means that records are in files that [Location.FS] can open. Those can be
+	// verified, repaired, indexed, compressed and deleted. Otherwise use [Location.OpenLog].
+	Segments Capability = 1 << iota
+	// Positions means that a record has a byte position.
+	Positions
+	// Signing means that a writer can sign the records.
+	Signing
+	// Retention means that a log has stored settings, and can be rolled and trimmed.
+	Retention
+	// Replication means that the backend keeps copies on other hosts. An append waits for
+	// them, and any number of writers may append.
+	Replication
+)
