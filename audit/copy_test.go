@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -156,7 +156,7 @@ func TestRestoreLiveCopy(t *testing.T) {
 				require.Equal(t, len(report.Left) == 0, err == nil, "%s: %v, %v", what, report.Left, err)
 				// The spare checkpoint is enough if it was read first.
 				if how.Rewind = true; !sorted {
-					how.Checkpoint = string(before.files[segment.CheckpointName])
+					how.Checkpoint = string(before.files[filename.Checkpoint])
 				}
 				rewound := restored.repair(how)
 				report.Actions, report.Left = append(report.Actions, rewound.Actions...), rewound.Left
@@ -167,7 +167,7 @@ func TestRestoreLiveCopy(t *testing.T) {
 			}
 			require.Empty(t, restored.repair(how).Actions, what)
 			if l.opts.SigningKey != nil {
-				restored.saved = before.files[segment.SpareName]
+				restored.saved = before.files[filename.SpareCheckpoint]
 				restored.passes()
 			}
 			restored.requireWhole(history[last].start, before.acked, what)

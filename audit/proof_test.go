@@ -17,11 +17,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -176,7 +176,7 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 		require.NoError(t, err)
 		requireProvable(t, mem, key, 1)
 
-		require.NoError(t, vfs.ReplaceFile(mem, "log/"+segment.CheckpointName, old.Note, 0))
+		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, old.Note, 0))
 		_, err = prove(t.Context(), mem, "log", 1)
 		require.ErrorIs(t, err, ErrUnsigned)
 	})
@@ -214,7 +214,7 @@ func TestReturnedCheckpointSurvivesPowerLoss(t *testing.T) {
 		if killed {
 			return syscall.EIO
 		}
-		killed = strings.HasSuffix(op.To, segment.CheckpointName)
+		killed = strings.HasSuffix(op.To, filename.Checkpoint)
 		return nil
 	})
 	require.ErrorIs(t, Init(t.Context(), "log", &opts), syscall.EIO)

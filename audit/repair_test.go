@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
@@ -43,7 +44,7 @@ func TestRepairDerivedFiles(t *testing.T) {
 			intact := l.files(l.opts.FS)
 			for name := range intact {
 				for kind, damage := range damages {
-					if strings.Contains(name, ".jsonl") || name == segment.SpareName {
+					if strings.Contains(name, ".jsonl") || name == filename.SpareCheckpoint {
 						continue
 					}
 					what, all := fmt.Sprintf("start %d, signed %v: %s %s", start, signed, name, kind), maps.Clone(intact)
@@ -57,7 +58,7 @@ func TestRepairDerivedFiles(t *testing.T) {
 
 					// Nothing else holds the signature, the history or the hashes of trimmed records.
 					trimmedTile := start > 0 && name == "audit.tiles1" && kind != "cut" && kind != "bad end"
-					if trimmedTile || name == segment.CheckpointName || name == segment.HistoryName || strings.HasPrefix(name, segment.EdgePrefix) {
+					if trimmedTile || name == filename.Checkpoint || name == filename.History || strings.HasPrefix(name, filename.EdgePrefix) {
 						require.Len(t, report.Left, 1, what)
 						require.Contains(t, report.Left[0], "from a copy", what)
 						require.Equal(t, len(all[name]), len(c.files(c.opts.FS)[name]), what)
@@ -114,16 +115,16 @@ func TestRepairConcealsNothing(t *testing.T) {
 		"edit of the end":   func(l *ledger) { l.edit(900, "999", "9", 1) },
 		"truncation":        func(l *ledger) { l.edit(900, "{\"n\":999}\n", "", 0) },
 		"last segment":      func(l *ledger) { l.remove(last.Records, last.Index, last.Checksums(), last.Hashes()) },
-		"edited checkpoint": func(l *ledger) { l.replace(ledgerFile(segment.CheckpointName), "time 2", "time 3") },
+		"edited checkpoint": func(l *ledger) { l.replace(ledgerFile(filename.Checkpoint), "time 2", "time 3") },
 		"forged spare": func(l *ledger) {
 			l.edit(900, "{\"n\":999}\n", "", 0)
-			l.replace(ledgerFile(segment.SpareName), "\n1000\n", "\n999\n")
+			l.replace(ledgerFile(filename.SpareCheckpoint), "\n1000\n", "\n999\n")
 		},
-		"edit, old spare": func(l *ledger) { l.edit(900, "999", "9", 0); l.write(ledgerFile(segment.SpareName), l.saved) },
+		"edit, old spare": func(l *ledger) { l.edit(900, "999", "9", 0); l.write(ledgerFile(filename.SpareCheckpoint), l.saved) },
 		"cut and early edit": func(l *ledger) {
 			l.edit(900, "{\"n\":999}\n", "", 0)
 			l.edit(0, "200", "2", 0)
-			l.write(ledgerFile(segment.SpareName), l.saved)
+			l.write(ledgerFile(filename.SpareCheckpoint), l.saved)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -139,7 +140,7 @@ func TestRepairConcealsNothing(t *testing.T) {
 				require.ErrorIs(t, err, ErrMismatch)
 			}
 			for name, data := range l.files(l.opts.FS) {
-				if strings.HasPrefix(name, "audit.") || strings.HasSuffix(name, segment.HashesExt) {
+				if strings.HasPrefix(name, "audit.") || strings.HasSuffix(name, filename.HashesExt) {
 					require.Equal(t, before[name], data, name)
 				}
 			}
@@ -226,7 +227,7 @@ func TestRewindIsExplicit(t *testing.T) {
 	c := l.restore(all)
 	require.Len(t, c.repair(execute).Left, 1)
 	c.repair(partition.RepairOptions{Rewind: true})
-	require.Equal(t, all[segment.CheckpointName], c.read(ledgerFile(segment.CheckpointName)))
+	require.Equal(t, all[filename.Checkpoint], c.read(ledgerFile(filename.Checkpoint)))
 	_, err := c.verify(c.opts.FS)
 	require.ErrorContains(t, err, "ends before its checkpoint")
 }
@@ -245,7 +246,7 @@ func TestRepairCopyCrash(t *testing.T) {
 		r, err := c.verify(c.opts.FS)
 		require.NoError(t, err, what)
 		require.Equal(t, []Range{{0, 550}, {550, 560}}, []Range{r.Partitions[0].Verified, r.Partitions[0].Unsigned}, what)
-		require.Equal(t, all[segment.CheckpointName], c.read(ledgerFile("audit.checkpoint.ahead-800")), what)
+		require.Equal(t, all[filename.Checkpoint], c.read(ledgerFile("audit.checkpoint.ahead-800")), what)
 		require.Equal(t, all["audit.tiles1"], c.read(ledgerFile("audit.tiles1")), what)
 	}
 	on := func(mem *vfstest.Mem) *ledger {
@@ -334,11 +335,11 @@ func TestRepairFlippedMeta(t *testing.T) {
 	l.compress()
 	l.trim(300)
 	intact := l.files(l.opts.FS)
-	for _, i := range testplan.Indexes(t, 2*len(intact[segment.MetaName]), 80) {
+	for _, i := range testplan.Indexes(t, 2*len(intact[filename.Partition]), 80) {
 		all := maps.Clone(intact)
-		all[segment.MetaName] = slices.Clone(intact[segment.MetaName])
-		all[segment.MetaName][i/2] ^= 1 << (i % 2)
-		c, what := l.restore(all), string(all[segment.MetaName])
+		all[filename.Partition] = slices.Clone(intact[filename.Partition])
+		all[filename.Partition][i/2] ^= 1 << (i % 2)
+		c, what := l.restore(all), string(all[filename.Partition])
 		report, err := partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: c.opts.FS}, execute)
 		if errors.Is(err, segment.ErrNewerFormat) || len(report.Left) > 0 {
 			continue
@@ -373,7 +374,7 @@ func TestRewindKeepsChangedRecordEvident(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLedger(t, 350)
-			how := partition.RepairOptions{Rewind: true, Checkpoint: string(l.read(ledgerFile(segment.CheckpointName)))}
+			how := partition.RepairOptions{Rewind: true, Checkpoint: string(l.read(ledgerFile(filename.Checkpoint)))}
 			l.append(350, 600)
 			l.append(600, 900)
 			l.append(900, 1000)
@@ -421,7 +422,7 @@ func TestRepairLostLastSegments(t *testing.T) {
 			report := c.repair(how)
 			if kept != "" {
 				require.NotEmpty(t, report.Left, kept)
-				require.Equal(t, intact[segment.MetaName], c.read(ledgerFile(segment.MetaName)), kept)
+				require.Equal(t, intact[filename.Partition], c.read(ledgerFile(filename.Partition)), kept)
 				continue
 			}
 			require.Empty(t, report.Left)

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/topic"
 )
 
@@ -153,7 +153,7 @@ func audited(fsys vfs.FS, dirs []string, m *topic.Meta) (_ bool, first error) {
 	}
 	for _, dir := range dirs {
 		// A checkpoint that exists counts even if it cannot be read.
-		_, err := fsys.Lstat(filepath.Join(dir, segment.CheckpointName))
+		_, err := fsys.Lstat(filepath.Join(dir, filename.Checkpoint))
 		if err != nil {
 			_, err = merkle.ReadCheckpoint(fsys, dir)
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
@@ -284,9 +285,9 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 	}
 	for level := range tileLevels {
 		if leaf, ok := t.differs[level]; ok {
-			file := "its " + segment.HashesExt + " file"
+			file := "its " + filename.HashesExt + " file"
 			if level > 0 {
-				file = fmt.Sprint(segment.TilesPrefix, level)
+				file = fmt.Sprint(filename.TilesPrefix, level)
 			}
 			format, advice := "the hash for record %d in %s is damaged, so appends and proofs can fail; %s", "restore that file from a copy"
 			if v.intact {

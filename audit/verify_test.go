@@ -16,6 +16,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -96,7 +97,7 @@ func (l *ledger) remove(paths ...string) {
 	}
 }
 
-func (l *ledger) save() { l.saved = append(l.saved, l.read(ledgerFile(segment.CheckpointName))...) }
+func (l *ledger) save() { l.saved = append(l.saved, l.read(ledgerFile(filename.Checkpoint))...) }
 
 // edit changes a segment and makes its index agree. It also recomputes the stored
 // hashes of the given number of levels, at most 2.
@@ -166,7 +167,7 @@ func (l *ledger) fails(kind string, affected, verified Range) {
 
 func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 	junk := []byte("12345678")
-	tiles, meta, middle, last := ledgerFile("audit.tiles1"), ledgerFile(segment.MetaName), ledgerPair(300), ledgerPair(900)
+	tiles, meta, middle, last := ledgerFile("audit.tiles1"), ledgerFile(filename.Partition), ledgerPair(300), ledgerPair(900)
 	for name, c := range map[string]struct {
 		change             func(*ledger)
 		kind               string
@@ -197,9 +198,9 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 		"damaged tile":            {func(l *ledger) { l.patch(tiles, 32, junk) }, KindAuditFile, Range{256, 512}, Range{0, 1000}},
 		"no leaves":               {func(l *ledger) { l.remove(last.Hashes()) }, KindAuditFile, Range{}, Range{0, 1000}},
 		"no edge":                 {func(l *ledger) { l.trim(300); l.remove(ledgerFile("audit.edge-256")) }, KindAuditFile, Range{}, Range{300, 300}},
-		"no history":              {func(l *ledger) { l.remove(ledgerFile(segment.HistoryName)) }, KindAuditFile, Range{}, Range{0, 1000}},
-		"no checkpoint":           {func(l *ledger) { l.remove(ledgerFile(segment.CheckpointName)) }, KindAuditFile, Range{}, Range{}},
-		"edited checkpoint":       {func(l *ledger) { l.replace(ledgerFile(segment.CheckpointName), "\n1000\n", "\n999\n") }, KindSignature, Range{}, Range{}},
+		"no history":              {func(l *ledger) { l.remove(ledgerFile(filename.History)) }, KindAuditFile, Range{}, Range{0, 1000}},
+		"no checkpoint":           {func(l *ledger) { l.remove(ledgerFile(filename.Checkpoint)) }, KindAuditFile, Range{}, Range{}},
+		"edited checkpoint":       {func(l *ledger) { l.replace(ledgerFile(filename.Checkpoint), "\n1000\n", "\n999\n") }, KindSignature, Range{}, Range{}},
 		"wrong key":               {func(l *ledger) { l.opts.SigningKey = memoryKey(l) }, KindSignature, Range{}, Range{}},
 		"no partition.json":       {func(l *ledger) { l.remove(meta) }, partition.KindMeta, Range{}, Range{0, 1000}},
 		"start after the end":     {func(l *ledger) { l.replace(meta, `"start":0`, `"start":1001`) }, KindMissing, Range{1000, 1001}, Range{1001, 1001}},
@@ -236,7 +237,7 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 			l.opts.SigningKey = next
 			signer, err := note.NewSigner(private)
 			require.NoError(l, err)
-			text, _, _ := strings.Cut(string(l.read(ledgerFile(segment.CheckpointName))), "\n\n")
+			text, _, _ := strings.Cut(string(l.read(ledgerFile(filename.Checkpoint))), "\n\n")
 			l.saved, err = note.Sign(&note.Note{Text: text + "\nfirst 7\n"}, signer)
 			require.NoError(l, err)
 		}, KindFork, Range{}, Range{0, 1000}},
@@ -316,7 +317,7 @@ func TestVerifyAfterInitAndCrash(t *testing.T) {
 	require.Equal(t, []Range{{700, 702}}, l.passes().Adopted)
 	require.Empty(t, l.passes().Problems)
 
-	l.replace(ledgerFile(segment.MetaName), `"start":300`, `"start":299`)
+	l.replace(ledgerFile(filename.Partition), `"start":300`, `"start":299`)
 	l.write(ledgerPair(299).Records, []byte("{}\n"))
 	l.fails(KindChanged, Range{299, 300}, Range{300, 702})
 }
@@ -324,7 +325,7 @@ func TestVerifyAfterInitAndCrash(t *testing.T) {
 func TestVerifyHashesLinesOverTheLimit(t *testing.T) {
 	l := newLedger(t, 0)
 	l.with(func(p *partition.Partition) error { _, err := p.Append(bytes.Repeat([]byte("1"), 4<<20)); return err })
-	l.replace(ledgerFile(segment.MetaName), "16777217", "1")
+	l.replace(ledgerFile(filename.Partition), "16777217", "1")
 	r, err := Verify(t.Context(), ledgerDir, &VerifyOptions{FS: l.opts.FS, UseLogKey: true, MaxRecordBytes: 1})
 	require.ErrorContains(t, err, "was not validated")
 	require.Equal(t, Range{0, 1}, r.Partitions[0].Verified)

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // partHashes is the number of hashes in one file on a cluster. They take 64 KiB, which is
@@ -75,7 +75,7 @@ func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history
 		}
 	} else {
 		if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
-			err = remote.Update(remote.Join(l.to, segment.HistoryName), func(old []byte) ([]byte, error) {
+			err = remote.Update(remote.Join(l.to, filename.History), func(old []byte) ([]byte, error) {
 				if bytes.HasPrefix(old, history) {
 					return old, nil // another mirror may have stored a checkpoint that needs the rest
 				}
@@ -83,7 +83,7 @@ func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history
 			})
 		}
 		if err == nil {
-			err = remote.Update(remote.Join(l.to, segment.CheckpointName), func(old []byte) ([]byte, error) {
+			err = remote.Update(remote.Join(l.to, filename.Checkpoint), func(old []byte) ([]byte, error) {
 				if !bytes.Equal(old, c.Note) && !bytes.Equal(old, cmp.Or(l.signed, &merkle.Checkpoint{}).Note) {
 					return nil, diverged(l.from, l.to, "another writer replaced its checkpoint")
 				}
@@ -148,11 +148,11 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 				return remote.Update(remote.Join(l.to, name), func([]byte) ([]byte, error) { return hashes, nil })
 			})
 		} else {
-			name := fmt.Sprint(segment.TilesPrefix, level)
+			name := fmt.Sprint(filename.TilesPrefix, level)
 			if level == 0 {
 				name, _ = partName(c, level, first)
 			}
-			like := vfs.Like(l.fs, filepath.Join(l.to, segment.MetaName))
+			like := vfs.Like(l.fs, filepath.Join(l.to, filename.Partition))
 			err = vfs.Replace(like, filepath.Join(l.to, name), 0, func(w io.Writer) error {
 				return parts(func(_ int64, hashes []byte) error {
 					_, err := w.Write(hashes)
@@ -171,9 +171,9 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 func partName(c *merkle.Checkpoint, level int, index int64) (name string, position int64) {
 	if level == 0 {
 		within := index % merkle.TileWidth
-		return fmt.Sprint(segment.EdgePrefix, c.First+uint64(index-within)), within * tlog.HashSize
+		return fmt.Sprint(filename.EdgePrefix, c.First+uint64(index-within)), within * tlog.HashSize
 	}
-	return fmt.Sprintf("%s%d.%d", segment.TilesPrefix, level, index/partHashes), index % partHashes * tlog.HashSize
+	return fmt.Sprintf("%s%d.%d", filename.TilesPrefix, level, index/partHashes), index % partHashes * tlog.HashSize
 }
 
 // hashes returns the stored hashes of the log at path. On a cluster, one read must stay

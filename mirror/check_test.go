@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -65,7 +66,7 @@ func TestCheck(t *testing.T) {
 			Different, []string{"records 0 to 7999: not compared", "records 0 to 6058: checksum mismatch"}},
 		"copy trimmed": {func(t *testing.T, _, to string) { add(t, to, nil, 0, 9000) },
 			Different, []string{"to: records 0 to 8999: not compared: trimmed from the copy"}},
-		"partition.json": {func(t *testing.T, _, to string) { rewrite(t, filepath.Join(to, segment.MetaName), flip(0)) },
+		"partition.json": {func(t *testing.T, _, to string) { rewrite(t, filepath.Join(to, filename.Partition), flip(0)) },
 			Different, []string{"partition.json: corrupt"}},
 		"gap": {func(t *testing.T, from, _ string) { add(t, from, nil, 5, 9005) },
 			Different, []string{"records 0 to 8999: not compared", "to: records 9000 to 9004: missing"}},
@@ -156,7 +157,7 @@ func TestCheckTopic(t *testing.T) {
 	require.NoError(t, os.RemoveAll(topic.PartitionPath(to, 0)))
 	rot(t, topic.PartitionPath(to, 1), 2)
 	requireVerdict(t, from, to, Different, "0: the partition is missing", "checksum mismatch", "1: record 2: not the same")
-	rewrite(t, filepath.Join(to, segment.TopicName), flip(0))
+	rewrite(t, filepath.Join(to, filename.Topic), flip(0))
 	requireVerdict(t, from, to, Different, "topic.json: corrupt")
 }
 
@@ -172,7 +173,7 @@ func TestCheckAudit(t *testing.T) {
 	mustCopy(t, from, to)
 
 	for _, dir := range []string{from, to} {
-		for _, name := range []string{segment.CheckpointName, segment.HistoryName, "audit.tiles1", "00000000000000000000.hashes"} {
+		for _, name := range []string{filename.Checkpoint, filename.History, "audit.tiles1", "00000000000000000000.hashes"} {
 			restore := rewrite(t, filepath.Join(dir, name), flip(20))
 			r, err := Check(t.Context(), from, to, impatient())
 			require.NoError(t, err)

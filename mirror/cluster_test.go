@@ -13,12 +13,12 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -67,7 +67,7 @@ func TestCluster(t *testing.T) {
 		require.NoError(t, err)
 		_, _, err = log.Append(nil, [][]byte{[]byte(`{"x":0}`), []byte(`{"n":1}`)})
 		require.NoError(t, err)
-		for _, name := range []string{segment.HistoryName, segment.CheckpointName} {
+		for _, name := range []string{filename.History, filename.Checkpoint} {
 			require.NoError(t, remote.Update(remote.Join(polluted, name), func([]byte) ([]byte, error) { return os.ReadFile(filepath.Join(from, name)) }))
 		}
 		for _, to := range []string{restored, c.Path("clean")} {

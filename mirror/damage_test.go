@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -139,7 +140,7 @@ func TestChecksumsAndRecordsOutOfStep(t *testing.T) {
 			from, to := paths(t)
 			add(t, from, nil, 10, 0)
 			var old [2][]byte
-			files := []string{lagging(segment.PairAt(from, 0)), filepath.Join(from, segment.MetaName)}
+			files := []string{lagging(segment.PairAt(from, 0)), filepath.Join(from, filename.Partition)}
 			for i, file := range files {
 				var err error
 				old[i], err = os.ReadFile(file)
@@ -231,7 +232,7 @@ func testTampered(t *testing.T, to string) {
 		restoreHashes()
 		accept(t, from)
 
-		restore := rewrite(t, filepath.Join(from, segment.CheckpointName), func(data []byte) []byte {
+		restore := rewrite(t, filepath.Join(from, filename.Checkpoint), func(data []byte) []byte {
 			return bytes.Replace(data, []byte("time 2"), []byte("time 3"), 1)
 		})
 		_, err := Copy(t.Context(), from, to, nil)
@@ -286,7 +287,7 @@ func TestDamagedTrimmedHashes(t *testing.T) {
 
 // leaveUnsigned appends n records to an audit log, as a writer does that dies before it signs.
 func leaveUnsigned(t *testing.T, path string, opts *partition.Options, n int) {
-	file := filepath.Join(path, segment.CheckpointName)
+	file := filepath.Join(path, filename.Checkpoint)
 	old, err := os.ReadFile(file)
 	require.NoError(t, err)
 	add(t, path, opts, n, 0)

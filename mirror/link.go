@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
@@ -192,7 +193,7 @@ func (l *link) openLocal(start uint64, size int) error {
 	}
 	var mode fs.FileMode
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
-		if mode, err = vfs.PermLike(l.fs, filepath.Join(l.job.to, segment.TopicName), 0); err != nil {
+		if mode, err = vfs.PermLike(l.fs, filepath.Join(l.job.to, filename.Topic), 0); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
@@ -147,7 +148,7 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		return err
 	}
 	data = append(data, '\n')
-	path := remote.Join(j.to, segment.TopicName)
+	path := remote.Join(j.to, filename.Topic)
 	if !local {
 		// A cluster finds a topic by its partition 0, even if that is deleted.
 		if _, err := remote.OpenOrCreate(topic.PartitionPath(j.to, 0), 0); err != nil {
@@ -155,7 +156,7 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		}
 		return remote.Update(path, func([]byte) ([]byte, error) { return data, nil })
 	}
-	lock := filepath.Join(j.to, segment.TopicLock)
+	lock := filepath.Join(j.to, filename.TopicLock)
 	f, err := vfs.Like(j.fs, path).Open(lock, os.O_RDONLY|os.O_CREATE, 0)
 	if err != nil {
 		return err
@@ -192,7 +193,7 @@ func (j *job) destinationTopic() (topic.Meta, error) {
 	names, err := j.fs.List(j.to)
 	for _, name := range names {
 		// An interrupted call leaves partitions, the lock file and temporary files.
-		if _, numbered := offsets.ParsePartition(name); !numbered && !strings.HasPrefix(name, segment.TopicName) && name != "lost+found" {
+		if _, numbered := offsets.ParsePartition(name); !numbered && !strings.HasPrefix(name, filename.Topic) && name != "lost+found" {
 			return m, fmt.Errorf("%w (it contains %s)", notTopic, name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -109,7 +110,7 @@ func (p *Partition) admitAudit() error {
 // hasCheckpoint reports whether the log is an audit log, even if a crash, a repair or
 // an older version has left partition.json without the mark.
 func (p *Partition) hasCheckpoint() (bool, error) {
-	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, segment.CheckpointName))
+	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, filename.Checkpoint))
 	return err == nil, ignoreMissing(err)
 }
 

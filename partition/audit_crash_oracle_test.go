@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
@@ -77,7 +78,7 @@ func (r *auditRun) fork(t *testing.T, what string, do func(*auditRun)) {
 func (r *auditRun) observe(hook func(vfstest.Op) error) *vfstest.Fault {
 	var mu sync.Mutex
 	return vfstest.NewFault(r.mem, func(op vfstest.Op) error {
-		if err := hook(op); err != nil || filepath.Base(op.To) != segment.CheckpointName {
+		if err := hook(op); err != nil || filepath.Base(op.To) != filename.Checkpoint {
 			return err
 		}
 		note, err := vfs.ReadFile(r.mem, op.Path, 1<<20)

@@ -14,10 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // auditScenario is one row of the crash matrix of audit logs. The record counts are
@@ -218,7 +218,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 	l.fill(Options{SigningKey: l.key}, 1)
 	var full atomic.Bool
 	l.fs = vfstest.NewFault(l.fs, func(op vfstest.Op) error {
-		if filepath.Base(op.To) == segment.CheckpointName {
+		if filepath.Base(op.To) == filename.Checkpoint {
 			full.Store(true)
 		} else if op.Kind == vfstest.OpSyncDir && full.Swap(false) {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
@@ -239,7 +239,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 // after it renames the checkpoint, and the next writer after it marks partition.json.
 func TestCrashAuditBeforeMark(t *testing.T) {
 	l, mem := newSignedLog(t), vfstest.NewMem()
-	for _, last := range []string{segment.CheckpointName, segment.MetaName} {
+	for _, last := range []string{filename.Checkpoint, filename.Partition} {
 		var point crashPoint
 		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if filepath.Base(op.To) == last {

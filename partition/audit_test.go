@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // signedLog is a log in memory with its signing key.
@@ -138,7 +138,7 @@ func TestAuditSignsWhatWasAppended(t *testing.T) {
 func TestAuditRefusesOpen(t *testing.T) {
 	reindexed := func(l *signedLog, lines string) {
 		l.write(firstStem+".jsonl", lines)
-		l.remove(firstStem+".index", firstStem+".crc", segment.MetaName)
+		l.remove(firstStem+".index", firstStem+".crc", filename.Partition)
 	}
 	for name, tc := range map[string]struct {
 		change func(*signedLog, *Options)
@@ -147,12 +147,12 @@ func TestAuditRefusesOpen(t *testing.T) {
 		"other key":          {func(l *signedLog, o *Options) { o.SigningKey = newSignedLog(t).key }, ErrWrongKey},
 		"weak sync":          {func(l *signedLog, o *Options) { o.Sync = SyncOS }, fs.ErrInvalid},
 		"weak sync, no key":  {func(l *signedLog, o *Options) { o.Sync, o.SigningKey = SyncInterval, nil }, fs.ErrInvalid},
-		"no checkpoint":      {func(l *signedLog, o *Options) { l.remove(segment.CheckpointName) }, ErrAuditMismatch},
-		"no mark either":     {func(l *signedLog, o *Options) { l.remove(segment.CheckpointName, segment.MetaName) }, ErrNotAudit},
+		"no checkpoint":      {func(l *signedLog, o *Options) { l.remove(filename.Checkpoint) }, ErrAuditMismatch},
+		"no mark either":     {func(l *signedLog, o *Options) { l.remove(filename.Checkpoint, filename.Partition) }, ErrNotAudit},
 		"no hashes":          {func(l *signedLog, o *Options) { l.remove(firstStem + ".hashes") }, ErrAuditMismatch},
 		"other hashes":       {func(l *signedLog, o *Options) { l.write(firstStem+".hashes", strings.Repeat("x", 96)) }, ErrAuditMismatch},
-		"other history":      {func(l *signedLog, o *Options) { l.write(segment.HistoryName, " "+l.read(segment.HistoryName)) }, ErrAuditMismatch},
-		"changed checkpoint": {func(l *signedLog, o *Options) { l.write(segment.CheckpointName, "x"+l.read(segment.CheckpointName)) }, ErrAuditMismatch},
+		"other history":      {func(l *signedLog, o *Options) { l.write(filename.History, " "+l.read(filename.History)) }, ErrAuditMismatch},
+		"changed checkpoint": {func(l *signedLog, o *Options) { l.write(filename.Checkpoint, "x"+l.read(filename.Checkpoint)) }, ErrAuditMismatch},
 		"truncation":         {func(l *signedLog, o *Options) { reindexed(l, l.read(firstStem + ".jsonl")[:16]) }, ErrAuditMismatch},
 		"insertion":          {func(l *signedLog, o *Options) { reindexed(l, "{}\n"+l.read(firstStem+".jsonl")) }, ErrAuditMismatch},
 	} {
@@ -171,7 +171,7 @@ func TestAuditAdoptsAfterKeylessTrim(t *testing.T) {
 	l := newSignedLog(t)
 	l.fill(Options{SigningKey: l.key}, 3)
 	l.write(firstStem+".jsonl", l.read(firstStem+".jsonl")+"{}\n{}\n")
-	l.remove(segment.MetaName)
+	l.remove(filename.Partition)
 
 	p := l.open(Options{})
 	_, err := p.Append([]byte("{}"))
@@ -270,7 +270,7 @@ func TestAuditStopsOutdatedSharedWriters(t *testing.T) {
 
 	l.append(p, 1)
 	l.requireSigned(2)
-	l.write(segment.CheckpointName, string(handover.Note))
+	l.write(filename.Checkpoint, string(handover.Note))
 	refuses(p, ErrAuditMismatch)
 }
 
@@ -278,10 +278,10 @@ func TestAuditStopsIfCheckpointIsReplaced(t *testing.T) {
 	l, other := newSignedLog(t), newSignedLog(t)
 	other.fill(Options{SigningKey: l.key}, 1)
 	p := l.open(Options{SigningKey: l.key})
-	l.write(segment.CheckpointName, other.read(segment.CheckpointName))
+	l.write(filename.Checkpoint, other.read(filename.Checkpoint))
 	l.append(p, 1)
 	require.ErrorIs(t, p.Close(), ErrAuditMismatch)
-	require.Equal(t, other.read(segment.CheckpointName), l.read(segment.CheckpointName))
+	require.Equal(t, other.read(filename.Checkpoint), l.read(filename.Checkpoint))
 }
 
 func TestAuditSigningFails(t *testing.T) {
@@ -315,10 +315,10 @@ func TestAuditRefusesStartAfterCheckpoint(t *testing.T) {
 	l := newSignedLog(t)
 	opts := Options{FS: l.fs, SigningKey: l.key}
 	p := l.open(opts)
-	empty := l.read(segment.CheckpointName)
+	empty := l.read(filename.Checkpoint)
 	l.append(p, 3)
 	require.NoError(t, errors.Join(p.Trim(3), p.Close()))
-	l.write(segment.CheckpointName, empty)
+	l.write(filename.Checkpoint, empty)
 	_, err := Open(signedDir, &opts)
 	require.ErrorIs(t, err, ErrAuditMismatch)
 }
@@ -330,14 +330,14 @@ func TestAuditSharedWriterRefusesAFork(t *testing.T) {
 			l := newSignedLog(t)
 			opts := Options{SigningKey: l.key, Shared: true}
 			l.fill(opts, 0)
-			empty := l.read(segment.CheckpointName)
+			empty := l.read(filename.Checkpoint)
 			l.fill(opts, 300)
 			if changed == "history" {
-				l.write(segment.CheckpointName, empty) // p adopts 300 records, and other 301
+				l.write(filename.Checkpoint, empty) // p adopts 300 records, and other 301
 			}
 			p := l.open(opts)
 
-			l.write(segment.CheckpointName, empty)
+			l.write(filename.Checkpoint, empty)
 			lines, start := l.read(firstStem+".jsonl")+"{}\n", uint64(0)
 			if changed == "trimmed record" {
 				lines, start = strings.Replace(lines, "0", "7", 1), 301

@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -242,7 +243,7 @@ func TestCompressRefusesPlainFile(t *testing.T) {
 }
 
 func TestCompressSegmentThatHoldsStart(t *testing.T) {
-	mem, meta := oneSealed(t, true), "p/"+segment.MetaName
+	mem, meta := oneSealed(t, true), "p/"+filename.Partition
 	text := strings.Replace(fileText(t, mem, meta), `"start":0`, `"start":3`, 1)
 	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte(text), 0))
 	for _, undo := range []bool{true, false} {

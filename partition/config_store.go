@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/remote"
@@ -47,10 +48,10 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 	if err != nil {
 		return Config{}, "", err
 	}
-	file = filepath.Join(dir, segment.ConfigName)
+	file = filepath.Join(dir, filename.Config)
 	if dir != path {
 		// Ignoring this file could drop records that its author meant to keep.
-		own := filepath.Join(path, segment.ConfigName)
+		own := filepath.Join(path, filename.Config)
 		if _, err := o.FS.Lstat(own); err == nil {
 			return Config{}, "", fmt.Errorf("%s: the partitions of a topic share the settings in %s; move or remove this file", own, file)
 		} else if !errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +94,7 @@ func configDir(fsys vfs.FS, path string) (string, error) {
 	}
 	place, err := offsets.Locate(fsys, path)
 	// A partition remains writable if its topic.json is damaged.
-	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == segment.TopicName && filepath.Dir(e.Path) != filepath.Clean(path) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == filename.Topic && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
 			return filepath.Dir(e.Path), nil
 		}
@@ -149,10 +150,10 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 	turns := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
 
 	// A topic's own lock also excludes its deletion.
-	file := filepath.Join(path, segment.ConfigName)
-	model, lock := filepath.Join(path, segment.TopicName), filepath.Join(path, segment.TopicLock)
+	file := filepath.Join(path, filename.Config)
+	model, lock := filepath.Join(path, filename.Topic), filepath.Join(path, filename.TopicLock)
 	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
-		model, lock = filepath.Join(path, segment.MetaName), file+".lock"
+		model, lock = filepath.Join(path, filename.Partition), file+".lock"
 		err = turns.wait(func() error { // another process may be creating the log
 			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
 				return err

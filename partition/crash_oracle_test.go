@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -255,7 +256,7 @@ func (l crashLog) requireSyncedIndex(t anyT, left disk, what func() string) {
 
 // meta is partition.json, if there is one.
 func (l crashLog) meta(left disk) (m segment.Meta, err error) {
-	if text, ok := left[filepath.Join(l.path, segment.MetaName)]; ok {
+	if text, ok := left[filepath.Join(l.path, filename.Partition)]; ok {
 		err = json.Unmarshal([]byte(text), &m)
 	}
 	return m, err
@@ -291,7 +292,7 @@ func (l crashLog) requireFiles(t anyT, was, now disk, r RecoveryReport, what fun
 	l.requireIndexReport(t, was[l.pair().Index], now[l.pair().Records], r, what)
 	for name := range was {
 		_, there := now[name]
-		temporary := strings.HasPrefix(filepath.Base(name), segment.MetaName+".tmp-") // what a killed replacement left
+		temporary := strings.HasPrefix(filepath.Base(name), filename.Partition+".tmp-") // what a killed replacement left
 		require.True(t, there || temporary, "%s is gone: %s", name, lazy(what))
 	}
 	return l.requireRecords(t, was, now, r, what)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
@@ -133,7 +134,7 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || segment.IsSearchName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, segment.MetaName) {
+		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || segment.IsSearchName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, filename.Partition) {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -46,7 +47,7 @@ func TestRepairKeepsBadMeta(t *testing.T) {
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
 	require.NoError(t, p.Close())
-	meta := filepath.Join("p", segment.MetaName)
+	meta := filepath.Join("p", filename.Partition)
 	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte("{bad"), 0o600))
 	var moved, synced, renamed int
 	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -95,14 +96,14 @@ func damagedLog(t *testing.T) *vfstest.Mem {
 // TestRepairPromisesLast: partition.json says what is on the disk already.
 func TestRepairPromisesLast(t *testing.T) {
 	mem := damagedLog(t)
-	require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", segment.MetaName), []byte("{bad"), 0o600))
+	require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", filename.Partition), []byte("{bad"), 0o600))
 	fsys := vfstest.NewFault(mem, nil)
 	_, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, Renumber: true})
 	require.NoError(t, err)
 	promised, last := 0, 0
 	for _, op := range fsys.Ops() {
 		switch {
-		case op.Kind == vfstest.OpLink, op.Kind == vfstest.OpRename && op.To == filepath.Join("p", segment.MetaName):
+		case op.Kind == vfstest.OpLink, op.Kind == vfstest.OpRename && op.To == filepath.Join("p", filename.Partition):
 			promised = max(promised, op.N)
 			require.Less(t, last, op.N)
 		case op.Kind == vfstest.OpSync && op.Path == segment.PairAt("p", 0).Records,

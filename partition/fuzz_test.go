@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/frame"
@@ -32,7 +33,7 @@ func (l crashLog) put(t anyT, recs, idx, meta string) *vfstest.Mem {
 	if !l.bare {
 		require.NoError(t, fsys.Mkdir(l.path, 0o700))
 		if meta != "" {
-			write(path.Join(l.path, segment.MetaName), meta)
+			write(path.Join(l.path, filename.Partition), meta)
 		}
 	}
 	write(l.pair().Records, recs)

@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // triple is the contents of a log's files.
@@ -31,7 +31,7 @@ func (l crashLog) triple(t anyT, fsys vfs.FS) triple {
 
 func (m *machine) triple(t anyT) triple { return m.log.triple(t, m.mem) }
 
-func (l crashLog) metaPath() string { return path.Join(l.path, segment.MetaName) }
+func (l crashLog) metaPath() string { return path.Join(l.path, filename.Partition) }
 
 // put writes those files that differ, in place or as most editors do.
 func (m *machine) put(t anyT, old, now triple, byRename bool) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -42,7 +43,7 @@ func TestBareNameIsDurable(t *testing.T) {
 func TestFailedOpenGivesUp(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
-	meta := filepath.Join("p", segment.MetaName)
+	meta := filepath.Join("p", filename.Partition)
 	content, err := vfs.ReadFile(mem, meta, 1<<20)
 	require.NoError(t, err)
 	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte("{"), 0o600))
@@ -57,7 +58,7 @@ func TestFailedOpenGivesUp(t *testing.T) {
 func TestSegmentIsNoBareFile(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
-	for _, path := range []string{segment.PairAt("p", 0).Records, segment.PairAt("p", 9).Records, filepath.Join("p", segment.MetaName)} {
+	for _, path := range []string{segment.PairAt("p", 0).Records, segment.PairAt("p", 9).Records, filepath.Join("p", filename.Partition)} {
 		_, err := Open(path, &Options{FS: mem})
 		require.ErrorContains(t, err, "is a file of a partition", path)
 	}

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
@@ -54,7 +54,7 @@ func openRemote(url string, o Options) (*Partition, error) {
 	}
 	p.place, p.remote = p.log.Place(), &remoteWriter{p: p, maxPayload: store.MaxBytes()}
 	// The records of a mirrored audit log are signed at their source.
-	_, err = vfs.OS.Stat(remote.Join(url, segment.CheckpointName))
+	_, err = vfs.OS.Stat(remote.Join(url, filename.Checkpoint))
 	if p.audited.Store(err == nil); ignoreMissing(err) != nil {
 		return nil, errors.Join(err, p.log.Close())
 	}

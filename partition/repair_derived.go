@@ -10,6 +10,7 @@ import (
 	"slices"
 	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
@@ -23,7 +24,7 @@ import (
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport) error {
 	place, err := offsets.Locate(p.opts.FS, p.place.Path)
-	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == segment.TopicName {
+	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
 		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil
 	} else if err != nil {

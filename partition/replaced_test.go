@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -69,6 +70,6 @@ func TestRenamedWhileLocking(t *testing.T) {
 	names, err := mem.List("p")
 	require.NoError(t, err)
 	require.Empty(t, names, "nothing was made in the new directory")
-	_, err = mem.Stat(filepath.Join("moved", segment.MetaName))
+	_, err = mem.Stat(filepath.Join("moved", filename.Partition))
 	require.NoError(t, err)
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // appendQuarters appends n records of a quarter of an index block each.
@@ -34,7 +34,7 @@ func TestSearchIndexInBackground(t *testing.T) {
 		var logged bytes.Buffer
 		stalled := make(chan struct{})
 		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
-			if op.Kind != vfstest.OpWriteAt || !strings.HasSuffix(op.Path, segment.SearchExt) || free.Load() {
+			if op.Kind != vfstest.OpWriteAt || !strings.HasSuffix(op.Path, filename.SearchExt) || free.Load() {
 				return nil
 			}
 			<-stalled
@@ -70,7 +70,7 @@ func TestSearchIndexShortLivedWriters(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var opened atomic.Bool
 			o.SearchIndex, o.FS = true, vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
-				if op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, segment.SearchExt) {
+				if op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, filename.SearchExt) {
 					opened.Store(true)
 				}
 				return nil

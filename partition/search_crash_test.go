@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -108,7 +109,7 @@ func TestTrimRemovesSearchIndexes(t *testing.T) {
 		require.NoError(t, trim(after))
 		var left []string
 		for file := range taken(t, after) {
-			if strings.Contains(file, segment.SearchExt) {
+			if strings.Contains(file, filename.SearchExt) {
 				left = append(left, filepath.Join("p", file))
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -126,7 +127,7 @@ func gone(t *testing.T, files map[string]string, name, content string) string {
 	require.True(t, ok, "%s goes away", name)
 	var meta segment.Meta
 	if strings.Trim(content, "\x00") != "" {
-		require.NoError(t, json.Unmarshal([]byte(files[segment.MetaName]), &meta))
+		require.NoError(t, json.Unmarshal([]byte(files[filename.Partition]), &meta))
 		require.Less(t, base, meta.Start, "%s goes away", name)
 	}
 	return "removed\n"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -37,7 +38,7 @@ func fullForEdge() func(vfstest.Op) error {
 	removed := map[string]bool{}
 	return func(op vfstest.Op) error {
 		needs := ".crc"
-		if strings.Contains(op.Path, segment.EdgePrefix) {
+		if strings.Contains(op.Path, filename.EdgePrefix) {
 			needs = ".jsonl"
 		}
 		if op.Kind == vfstest.OpWrite && !removed[needs] {

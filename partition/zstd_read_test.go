@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/seekable"
@@ -229,8 +230,8 @@ func TestZstdBothCopies(t *testing.T) {
 func TestZstdLostSidecars(t *testing.T) {
 	for name, lose := range map[string]func(z *zstdLog) error{
 		"index":        func(z *zstdLog) error { return os.Remove(z.Index) },
-		"meta":         func(z *zstdLog) error { return os.Remove(filepath.Join(z.dir, segment.MetaName)) },
-		"damaged meta": func(z *zstdLog) error { return os.Truncate(filepath.Join(z.dir, segment.MetaName), 5) },
+		"meta":         func(z *zstdLog) error { return os.Remove(filepath.Join(z.dir, filename.Partition)) },
+		"damaged meta": func(z *zstdLog) error { return os.Truncate(filepath.Join(z.dir, filename.Partition), 5) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			z := newZstdLog(t, 10)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -453,7 +454,7 @@ func TestLimitOfWriter(t *testing.T) {
 	log := d.open(t, "", Options{})
 	_, err := log.Get(1)
 	require.ErrorIs(t, err, jsonl.ErrTooLarge)
-	d.write(t, segment.MetaName, []byte(`{"format":1,"sync":"always","validate":"strict","batch":18000000}`))
+	d.write(t, filename.Partition, []byte(`{"format":1,"sync":"always","validate":"strict","batch":18000000}`))
 	data, err := log.Get(1)
 	require.NoError(t, err)
 	require.Len(t, data, 17<<20)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // fewOpen lets all logs have so few segments open, for one test.
@@ -29,7 +29,7 @@ func manyLogs(t *testing.T, count, n int, inject func(vfstest.Op) error) ([]*Log
 		require.NoError(t, mem.Mkdir(dir, 0o700))
 		d := disk{mem, dir}
 		d.pair(t, 0, text(numbered(0, n)...))
-		d.write(t, segment.MetaName, meta(0, 0))
+		d.write(t, filename.Partition, meta(0, 0))
 		log, err := Open(dir, &Options{FS: fsys})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, log.Close()) })

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -202,7 +203,7 @@ func trimmedFixture() fixture {
 	return fixture{name: "trimmed", want: records, start: 1000, build: func(t testing.TB, d disk) string {
 		d.pair(t, 1000, text(records[:200]...))
 		d.pair(t, 1200, text(records[200:]...))
-		d.write(t, segment.MetaName, []byte(`{"format":1,"sync":"os","validate":"strict","batch":16777217,"start":1000,"synced":{"base":1200,"position":0}}`))
+		d.write(t, filename.Partition, []byte(`{"format":1,"sync":"os","validate":"strict","batch":16777217,"start":1000,"synced":{"base":1200,"position":0}}`))
 		return ""
 	}}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -17,7 +18,7 @@ func TestLeftover(t *testing.T) {
 			d.pair(t, 0, text(numbered(0, 100)...))
 			d.pair(t, 100, nil)
 			if known {
-				d.write(t, segment.MetaName, meta(0, 0))
+				d.write(t, filename.Partition, meta(0, 0))
 			}
 			log := d.open(t, "", Options{})
 			n, err := upTo(t, log, 0)
@@ -52,7 +53,7 @@ func TestRollBrokenOff(t *testing.T) {
 		disks(t, func(t *testing.T, d disk) {
 			hundreds(t, d, 0)
 			d.pair(t, 100, nil)
-			d.write(t, segment.MetaName, meta(0, base))
+			d.write(t, filename.Partition, meta(0, base))
 			log := d.open(t, "", Options{})
 			_, next, err := log.Bounds(t.Context())
 			require.NoError(t, err)
@@ -72,7 +73,7 @@ func TestForeignWithin(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.pair(t, 0, text(numbered(0, 150)...))
 		d.pair(t, 100, text(numbered(900, 61)...))
-		d.write(t, segment.MetaName, meta(0, 0))
+		d.write(t, filename.Partition, meta(0, 0))
 		log := d.open(t, "", Options{})
 		_, next, err := log.Bounds(t.Context())
 		require.NoError(t, err)

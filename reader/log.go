@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
@@ -94,7 +95,7 @@ func newLog(place segment.Place, live *segment.Live, opts Options) *Log {
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
 	if live == nil {
-		l.metaPath = filepath.Join(place.Path, segment.MetaName)
+		l.metaPath = filepath.Join(place.Path, filename.Partition)
 	}
 	l.life, l.end = context.WithCancelCause(context.Background())
 	l.ctx = l.life

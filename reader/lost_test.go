@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -42,7 +43,7 @@ func TestLostEnd(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			d := osDisk(t)
 			d.pair(t, 0, text(lines...))
-			d.write(t, segment.MetaName, fmt.Appendf(nil, `{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":%d}}`, len(text(lines...))))
+			d.write(t, filename.Partition, fmt.Appendf(nil, `{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":%d}}`, len(text(lines...))))
 			before := d.open(t, "", Options{})
 			require.NoError(t, before.CheckEnd())
 			if c.records {
@@ -143,7 +144,7 @@ func TestIndexAfterLastSegment(t *testing.T) {
 			d := osDisk(t)
 			d.pair(t, 0, text("{}", "{}"))
 			d.pair(t, c.base, c.records)
-			d.write(t, segment.MetaName, []byte(`{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":6}}`))
+			d.write(t, filename.Partition, []byte(`{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":6}}`))
 			require.NoError(t, os.Remove(segment.PairAt(d.dir, c.base).Records))
 			log := d.open(t, "", Options{})
 			_, _, err := log.Bounds(t.Context())

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // TestFewSegmentsOpen reads at random over many segments: few stay open, and the
@@ -21,7 +21,7 @@ func TestFewSegmentsOpen(t *testing.T) {
 	for base := range n {
 		d.pair(t, uint64(base), text(numbered(base, 1)...))
 	}
-	d.write(t, segment.MetaName, meta(0, n-1))
+	d.write(t, filename.Partition, meta(0, n-1))
 	counted := vfstest.NewFault(mem, nil)
 	log, err := Open("/log", &Options{FS: counted})
 	require.NoError(t, err)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 )
 
 // drop does what a trim does to segments of a hundred records.
 func drop(t *testing.T, d disk, start, last uint64, bases ...uint64) {
 	t.Helper()
-	d.write(t, segment.MetaName, meta(start, last))
+	d.write(t, filename.Partition, meta(start, last))
 	for _, base := range bases {
 		pair := segment.PairAt(d.dir, base)
 		require.NoError(t, d.fs.Remove(pair.Records))
@@ -27,7 +28,7 @@ func TestPiecesDropped(t *testing.T) {
 	for _, start := range []uint64{300, 500} {
 		d := osDisk(t)
 		hundreds(t, d, 0, 100, 200, 300, 400, 500)
-		d.write(t, segment.MetaName, meta(0, 500))
+		d.write(t, filename.Partition, meta(0, 500))
 		log := d.open(t, "", Options{})
 		var pieces []Piece
 		for piece := range log.Pieces(t.Context(), 50, 600) {
@@ -64,7 +65,7 @@ func TestPiecesDropped(t *testing.T) {
 func TestPiecesAway(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0, 100, 200)
-	d.write(t, segment.MetaName, meta(0, 200))
+	d.write(t, filename.Partition, meta(0, 200))
 	pair := segment.PairAt(d.dir, 100)
 	require.NoError(t, d.fs.Remove(pair.Records))
 	log := d.open(t, "", Options{})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -69,7 +70,7 @@ func TestSegmentAway(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				hundreds(t, d, c.bases...)
 				if c.meta != nil {
-					d.write(t, segment.MetaName, c.meta)
+					d.write(t, filename.Partition, c.meta)
 				}
 				log := d.open(t, "", Options{})
 				_, next, err := log.Bounds(t.Context())
@@ -226,7 +227,7 @@ func TestRetention(t *testing.T) {
 		require.NoError(t, err)
 		late := log.Reader(150)
 
-		d.write(t, segment.MetaName, meta(200, 200))
+		d.write(t, filename.Partition, meta(200, 200))
 		for _, base := range []uint64{0, 100} {
 			pair := segment.PairAt(d.dir, base)
 			require.NoError(t, d.fs.Remove(pair.Records))
@@ -258,7 +259,7 @@ func TestRetention(t *testing.T) {
 func TestSegmentBelowStart(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0, 100, 200)
-	d.write(t, segment.MetaName, meta(100, 200))
+	d.write(t, filename.Partition, meta(100, 200))
 	log := d.open(t, "", Options{})
 	_, err := log.Get(99)
 	requireRange(t, err, 99, 100, 300)
@@ -362,12 +363,12 @@ func TestRepairedIndex(t *testing.T) {
 func TestMeta(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0)
-	d.write(t, segment.MetaName, []byte("{\"format\":1,"))
+	d.write(t, filename.Partition, []byte("{\"format\":1,"))
 	n, err := upTo(t, d.open(t, "", Options{}), 0)
 	require.NoError(t, err)
 	require.Equal(t, 100, n)
 
-	d.write(t, segment.MetaName, []byte(`{"format":99}`))
+	d.write(t, filename.Partition, []byte(`{"format":99}`))
 	_, err = Open(d.dir, nil)
 	require.ErrorIs(t, err, segment.ErrNewerFormat)
 }
@@ -376,7 +377,7 @@ func TestMeta(t *testing.T) {
 // first one come.
 func TestCreatedMoment(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
-		d.write(t, segment.MetaName, meta(0, 0))
+		d.write(t, filename.Partition, meta(0, 0))
 		log := d.open(t, "", Options{})
 		start, next, err := log.Bounds(t.Context())
 		require.NoError(t, err)
@@ -400,7 +401,7 @@ func TestUnlinkedUnseen(t *testing.T) {
 		hundreds(t, d, 0, 100, 200)
 		log := d.open(t, "", Options{})
 		pair := segment.PairAt(d.dir, 0)
-		d.write(t, segment.MetaName, meta(100, 200))
+		d.write(t, filename.Partition, meta(100, 200))
 		require.NoError(t, d.fs.Remove(pair.Index))
 		require.NoError(t, d.fs.Remove(pair.Records))
 		_, err := log.Reader(50).Next()
@@ -412,7 +413,7 @@ func TestUnlinkedUnseen(t *testing.T) {
 func TestLostUnseen(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0, 100, 200)
-		d.write(t, segment.MetaName, meta(0, 200))
+		d.write(t, filename.Partition, meta(0, 200))
 		log := d.open(t, "", Options{})
 		pair := segment.PairAt(d.dir, 100)
 		require.NoError(t, d.fs.Rename(pair.Records, pair.Records+".away"))
@@ -454,7 +455,7 @@ func TestIndexCutWhileRead(t *testing.T) {
 func TestRetentionOfAll(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0)
-		d.write(t, segment.MetaName, meta(0, 0))
+		d.write(t, filename.Partition, meta(0, 0))
 		log := d.open(t, "", Options{})
 		r := log.Reader(99)
 		_, err := r.Next()
@@ -462,7 +463,7 @@ func TestRetentionOfAll(t *testing.T) {
 		fresh := d.open(t, "", Options{})
 
 		hundreds(t, d, 100, 200)
-		d.write(t, segment.MetaName, meta(200, 200))
+		d.write(t, filename.Partition, meta(200, 200))
 		for _, base := range []uint64{0, 100} {
 			pair := segment.PairAt(d.dir, base)
 			require.NoError(t, d.fs.Remove(pair.Records))
@@ -482,7 +483,7 @@ func TestRetentionOfAll(t *testing.T) {
 func TestAllDropped(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.pair(t, 300, text())
-		d.write(t, segment.MetaName, meta(300, 300))
+		d.write(t, filename.Partition, meta(300, 300))
 		log := d.open(t, "", Options{})
 		start, next, err := log.Bounds(t.Context())
 		require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -228,7 +229,7 @@ func TestOffsetAtAway(t *testing.T) {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
 			d := osDisk(t)
 			stampedSegments(t, d, n, multiples(each, n/each)...)
-			d.write(t, segment.MetaName, meta(0, n-each))
+			d.write(t, filename.Partition, meta(0, n-each))
 			gone := map[int]bool{}
 			for _, base := range away {
 				pair := segment.PairAt(d.dir, uint64(base))

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/segment"
 )
 
 func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
@@ -240,7 +240,7 @@ func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 		d := osDisk(t)
 		d.pair(t, 0, text(records[:100]...))
 		d.pair(t, 101, text(records[101:]...))
-		d.write(t, segment.MetaName, meta(0, 101))
+		d.write(t, filename.Partition, meta(0, 101))
 		if data := map[string]string{"NUL": "\x00", "too large": strings.Repeat("1", 200)}[cause]; data != "" {
 			d.pair(t, 100, text(data))
 		}

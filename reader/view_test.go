@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // firstOf returns the first element of a sequence.
@@ -100,7 +100,7 @@ func TestEarliestRacesWithTrim(t *testing.T) {
 		d := disk{vfstest.NewMem(), "/log"}
 		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
 		hundreds(t, d, 100, 200, 300)
-		d.write(t, segment.MetaName, meta(100, 300))
+		d.write(t, filename.Partition, meta(100, 300))
 		trim := sync.OnceFunc(func() { drop(t, d, 200, 300, 100) })
 		log := disk{vfstest.NewFault(d.fs, func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "100.jsonl") {

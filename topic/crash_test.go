@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
@@ -257,7 +258,7 @@ func TestChangeAgainIsDurable(t *testing.T) {
 			require.NoError(t, c.do(inMemory(whole)))
 			var renamed vfstest.Op
 			for _, op := range whole.Ops() {
-				if op.Kind == vfstest.OpRename && filepath.Base(op.To) == segment.TopicName {
+				if op.Kind == vfstest.OpRename && filepath.Base(op.To) == filename.Topic {
 					renamed = op
 				}
 			}

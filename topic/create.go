@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
@@ -91,7 +92,7 @@ func fill(dir string, m Meta, o *Options) error {
 // readable and, in an audit topic, signed before topic.json lists them. The caller
 // has checked that any existing directories are blank.
 func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode) error {
-	mode, err := vfs.PermLike(o.fs(), filepath.Join(dir, segment.TopicName), o.Partition.Mode)
+	mode, err := vfs.PermLike(o.fs(), filepath.Join(dir, filename.Topic), o.Partition.Mode)
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func refuseUsed(fsys vfs.FS, dir string) error {
 // leftOver reports whether a name is one that Create or AddPartitions makes
 // before topic.json, or that Delete removes after it.
 func leftOver(fsys vfs.FS, dir, name string) (bool, error) {
-	if name == segment.TopicLock || name == offsetsName+".lock" || strings.HasPrefix(name, segment.TopicName+".tmp") {
+	if name == filename.TopicLock || name == offsetsName+".lock" || strings.HasPrefix(name, filename.Topic+".tmp") {
 		return true, nil
 	}
 	if _, ok := offsets.ParsePartition(name); !ok {
@@ -177,8 +178,8 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 			return false, err
 		}
 		// The tiles and edge of an audit log outlive its trimmed records.
-		records := info.Size > 0 && (slices.Contains([]string{".jsonl", ".zst", segment.HashesExt}, filepath.Ext(name)) ||
-			strings.HasPrefix(name, segment.TilesPrefix) || strings.HasPrefix(name, segment.EdgePrefix))
+		records := info.Size > 0 && (slices.Contains([]string{".jsonl", ".zst", filename.HashesExt}, filepath.Ext(name)) ||
+			strings.HasPrefix(name, filename.TilesPrefix) || strings.HasPrefix(name, filename.EdgePrefix))
 		if records || !ofPartition(name) || strings.Contains(name, ".torn-") {
 			return false, nil
 		}
@@ -197,7 +198,7 @@ func undo(fsys vfs.FS, dir string, made bool, err error) error {
 // takeBack removes a directory that Create made, unless topic.json has come to
 // be there: then it is a topic.
 func takeBack(fsys vfs.FS, dir string) error {
-	if _, err := fsys.Lstat(filepath.Join(dir, segment.TopicName)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := fsys.Lstat(filepath.Join(dir, filename.Topic)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	names, err := fsys.List(dir)

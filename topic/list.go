@@ -4,8 +4,8 @@ import (
 	"errors"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // Listed is one topic that [List] found.
@@ -46,6 +46,6 @@ func List(root string, opts *Options) ([]Listed, error) {
 // IsTopic reports whether dir contains a topic.json, even a damaged one.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
-	_, err := o.fs().Stat(filepath.Join(dir, segment.TopicName))
+	_, err := o.fs().Stat(filepath.Join(dir, filename.Topic))
 	return err == nil
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
@@ -23,8 +24,8 @@ const (
 // same one. The locks are never nil.
 func lockTopic(fsys vfs.FS, dir string, perm fs.FileMode) (*segment.Locks, error) {
 	locks := &segment.Locks{}
-	path := filepath.Join(dir, segment.TopicLock)
-	f, err := vfs.Like(fsys, filepath.Join(dir, segment.TopicName)).Open(path, os.O_RDONLY|os.O_CREATE, perm)
+	path := filepath.Join(dir, filename.TopicLock)
+	f, err := vfs.Like(fsys, filepath.Join(dir, filename.Topic)).Open(path, os.O_RDONLY|os.O_CREATE, perm)
 	if err == nil {
 		err = f.Close()
 	}
@@ -87,7 +88,7 @@ func change(dir string, o *Options, do func(*Meta) error) (m Meta, err error) {
 		return was, nil
 	}
 	if err := m.check(); err != nil {
-		return was, &fs.PathError{Op: "change", Path: filepath.Join(dir, segment.TopicName), Err: err}
+		return was, &fs.PathError{Op: "change", Path: filepath.Join(dir, filename.Topic), Err: err}
 	}
 	return m, writeMeta(fsys, dir, m, o.Partition.Mode)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
@@ -113,7 +114,7 @@ func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
 	if fsys == nil {
 		fsys = vfs.OS
 	}
-	path := remote.Join(dir, segment.TopicName)
+	path := remote.Join(dir, filename.Topic)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	if err != nil {
 		return Meta{}, readError(fsys, dir, path, err)
@@ -140,7 +141,7 @@ func readError(fsys vfs.FS, dir, path string, err error) error {
 	if _, err := fsys.Stat(dir); err != nil {
 		return err
 	}
-	if _, err := fsys.Stat(filepath.Join(dir, segment.TopicLock)); err == nil {
+	if _, err := fsys.Stat(filepath.Join(dir, filename.TopicLock)); err == nil {
 		return corrupt(path, segment.ErrTopicLost)
 	}
 	return &fs.PathError{Op: "open", Path: dir, Err: ErrNotTopic}
@@ -182,7 +183,7 @@ func writeMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, segment.TopicName)
+	path := filepath.Join(dir, filename.Topic)
 	return vfs.ReplaceFile(vfs.Like(fsys), path, data, perm)
 }
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -40,7 +40,7 @@ func (t *Topic) lookOut() {
 // by [Open] refreshes itself periodically.
 func (t *Topic) Refresh() error {
 	// Outside the lock, so that callers do not wait in turn for a cluster.
-	info, err := t.opts.fs().Stat(filepath.Join(t.dir, segment.TopicName))
+	info, err := t.opts.fs().Stat(filepath.Join(t.dir, filename.Topic))
 	if errors.Is(err, remote.ErrUnavailable) {
 		return err
 	}

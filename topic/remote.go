@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
@@ -21,7 +22,7 @@ func createRemote(url string, m Meta) error {
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, segment.ErrTopic):
 		return err
 	}
-	return remote.Update(remote.Join(url, segment.TopicName), func(old []byte) ([]byte, error) {
+	return remote.Update(remote.Join(url, filename.Topic), func(old []byte) ([]byte, error) {
 		if old != nil {
 			return nil, remote.Error("create", url, ErrExists)
 		}
@@ -57,7 +58,7 @@ func makeRemotePartitions(url string, m *Meta, from int) error {
 
 // changeRemote is change for a URL. It may call do more than once.
 func changeRemote(url string, do func(*Meta) error) (m Meta, err error) {
-	path := remote.Join(url, segment.TopicName)
+	path := remote.Join(url, filename.Topic)
 	err = remote.Update(path, func(old []byte) ([]byte, error) {
 		if old == nil {
 			return nil, readError(vfs.OS, url, path, fs.ErrNotExist)

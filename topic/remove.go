@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -93,7 +94,7 @@ func ofPartition(name string) bool {
 	if strings.Trim(attempt, "-0123456789") != "" { // temporary names end in .tmp or .tmp-N
 		replaced = name
 	}
-	if segment.InPartition(replaced) || name == "lock" || strings.HasPrefix(name, segment.MetaName+".") {
+	if segment.InPartition(replaced) || name == "lock" || strings.HasPrefix(name, filename.Partition+".") {
 		return true
 	}
 	const digits = 20
@@ -122,7 +123,7 @@ func strangers(fsys vfs.FS, dir string, m *Meta) (strange []string, err error) {
 
 // ofTopic reports whether a name beside the partitions is one that jlq makes.
 func ofTopic(name string) bool {
-	for _, own := range []string{segment.TopicName, offsetsName, segment.ConfigName} {
+	for _, own := range []string{filename.Topic, offsetsName, filename.Config} {
 		if name == own || strings.HasPrefix(name, own+".") {
 			return true
 		}
@@ -140,7 +141,7 @@ func removeRest(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	late := []string{segment.TopicName, offsetsName + ".lock", segment.TopicLock}
+	late := []string{filename.Topic, offsetsName + ".lock", filename.TopicLock}
 	for _, name := range names {
 		if name != late[0] && name != late[1] && name != late[2] {
 			if err := removeTree(fsys, filepath.Join(dir, name)); err != nil {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -116,7 +116,7 @@ func open(dir string, opts *Options, writes bool) (*Topic, error) {
 // read reads topic.json, and which file that was. It is asked before, so that a
 // change between the two is read again the next time.
 func (t *Topic) read() (vfs.Info, Meta, error) {
-	info, err := t.opts.fs().Stat(filepath.Join(t.dir, segment.TopicName))
+	info, err := t.opts.fs().Stat(filepath.Join(t.dir, filename.Topic))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return info, Meta{}, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -23,7 +24,7 @@ import (
 // changes returns the operations on records, index and partition.json that
 // change what a crash leaves, in short.
 func changes(ops []vfstest.Op) (out []string) {
-	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join(dir, segment.MetaName): "meta"}
+	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join(dir, filename.Partition): "meta"}
 	for _, op := range ops {
 		path := op.Path
 		if op.Kind == vfstest.OpRename {

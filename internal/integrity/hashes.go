@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -38,7 +39,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		_, err = merkle.HistoryText(r.FS, r.Place.Path, head) // checks the signature too
 	}
 	if errors.Is(err, merkle.ErrMismatch) {
-		return auditPlan{left: fmt.Sprintf("%v; %s and %s cannot be derived from the records, so restore them from a copy", err, segment.CheckpointName, segment.HistoryName)}, nil
+		return auditPlan{left: fmt.Sprintf("%v; %s and %s cannot be derived from the records, so restore them from a copy", err, filename.Checkpoint, filename.History)}, nil
 	} else if err != nil {
 		return a, err
 	}
@@ -64,7 +65,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		}
 	}
 	if start < head.First || start > head.Next() {
-		return leave("the log starts at offset %d, outside the signed records; restore %s and the audit files from a copy", start, segment.MetaName)
+		return leave("the log starts at offset %d, outside the signed records; restore %s and the audit files from a copy", start, filename.Partition)
 	}
 
 	a.rebuild = merkle.Rebuild{FS: r.FS, Dir: r.Place.Path, Perm: r.Perm, Head: head, Start: start,
@@ -90,7 +91,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	}
 	cause := "a signed record was changed or lost"
 	if start > head.First {
-		cause += ", or a hash of trimmed records in " + segment.TilesPrefix + "1 or " + segment.EdgePrefix + "* is damaged"
+		cause += ", or a hash of trimmed records in " + filename.TilesPrefix + "1 or " + filename.EdgePrefix + "* is damaged"
 	}
 	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy", err, cause, r.Place.Path)
 }
@@ -224,7 +225,7 @@ func (r *repairer) applyAudit(a auditPlan) error {
 	return vfs.ReplaceFile(fsys, r.checkpointPath(), a.rebuild.Head.Note, r.Perm)
 }
 
-func (l *Log) checkpointPath() string { return filepath.Join(l.Place.Path, segment.CheckpointName) }
+func (l *Log) checkpointPath() string { return filepath.Join(l.Place.Path, filename.Checkpoint) }
 
 // aheadPath returns the path at which a rewind keeps the checkpoint c.
 func (l *Log) aheadPath(c *merkle.Checkpoint) string {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -105,7 +106,7 @@ func (ly *layout) synced(base uint64) int64 {
 
 func (ly *layout) syncsAlways() bool { return ly.meta != nil && ly.meta.Sync == segment.SyncAlwaysName }
 
-func (l *Log) metaPath() string { return filepath.Join(l.Place.Path, segment.MetaName) }
+func (l *Log) metaPath() string { return filepath.Join(l.Place.Path, filename.Partition) }
 
 func (l *Log) missingError(base uint64) error {
 	return &segment.SegmentAwayError{Path: l.Pair(base).Records, Base: base}

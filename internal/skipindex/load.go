@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
@@ -86,12 +87,12 @@ func Exists(log *reader.Log) bool {
 		return err == nil
 	}
 	names, err := vfs.OS.List(log.Path())
-	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, segment.SearchExt) })
+	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, filename.SearchExt) })
 }
 
 // IsSidecar reports whether path has the name and the first bytes of a search index.
 func IsSidecar(path string) bool {
-	if !strings.HasSuffix(path, segment.SearchExt) {
+	if !strings.HasSuffix(path, filename.SearchExt) {
 		return false
 	}
 	ours, _ := segment.IsSearchFile(vfs.OS, path) // whoever reads the file reports the error

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
@@ -47,7 +48,7 @@ func TestStale(t *testing.T) {
 			}
 			require.NoError(t, os.Chtimes(path, time.Time{}, time.Now().Add(time.Hour))) // the clock of files is coarse
 			if x := lookUp(t, path, "x0003"); c.want != nil {
-				require.Equal(t, &Index{Uncovered: int64(len(c.data)), Ignored: []*Problem{{path + segment.SearchExt, c.want}}}, x)
+				require.Equal(t, &Index{Uncovered: int64(len(c.data)), Ignored: []*Problem{{path + filename.SearchExt, c.want}}}, x)
 			}
 			require.Len(t, check(t, path).Wrong, 1)
 			require.NotEmpty(t, update(t, path, Options{Verify: c.want == nil}).Rebuilt)
@@ -59,13 +60,13 @@ func TestStale(t *testing.T) {
 
 func TestDamageNeverHidesAWord(t *testing.T) {
 	path := indexedFile(t, 20)
-	sound, err := os.ReadFile(path + segment.SearchExt)
+	sound, err := os.ReadFile(path + filename.SearchExt)
 	require.NoError(t, err)
 	for i := len(segment.SearchMagic); i < len(sound); i += 7 {
 		flipped := bytes.Clone(sound)
 		flipped[i] ^= 0xff
 		for _, damaged := range [][]byte{flipped, sound[:i]} {
-			require.NoError(t, os.WriteFile(path+segment.SearchExt, damaged, 0o644))
+			require.NoError(t, os.WriteFile(path+filename.SearchExt, damaged, 0o644))
 			x := lookUp(t, path, "r0013")
 			require.Empty(t, x.Blocks, "byte %d", i)
 			require.ErrorIs(t, x.Ignored[0], errDamaged)
@@ -85,21 +86,21 @@ func TestGolden(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "app.jsonl")
 	require.NoError(t, os.WriteFile(path, records, 0o644))
 	update(t, path, Options{})
-	got, err := os.ReadFile(path + segment.SearchExt)
+	got, err := os.ReadFile(path + filename.SearchExt)
 	require.NoError(t, err)
 	clear(got[12:16]) // the version of Unicode
 	clear(got[32:48]) // the time and inode of the copy
 	seal(got[:headerBytes], 0)
 	if *updateGolden {
-		require.NoError(t, os.WriteFile(golden+segment.SearchExt, got, 0o644))
+		require.NoError(t, os.WriteFile(golden+filename.SearchExt, got, 0o644))
 	}
-	want, err := os.ReadFile(golden + segment.SearchExt)
+	want, err := os.ReadFile(golden + filename.SearchExt)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }
 
 func FuzzSidecar(f *testing.F) {
-	data, err := os.ReadFile(indexedFile(f, 25) + segment.SearchExt)
+	data, err := os.ReadFile(indexedFile(f, 25) + filename.SearchExt)
 	require.NoError(f, err)
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -140,12 +141,12 @@ func TestStaleAfterInodeIsReused(t *testing.T) {
 	}
 
 	// A test cannot choose an inode number, so it changes the one in the header.
-	sidecar, err := os.ReadFile(path + segment.SearchExt)
+	sidecar, err := os.ReadFile(path + filename.SearchExt)
 	require.NoError(t, err)
 	head, err := readHeader(bytes.NewReader(sidecar))
 	require.NoError(t, err)
 	head.stamp.identity ^= first.Ino ^ second.Ino
 	copy(sidecar, head.encode())
-	require.NoError(t, os.WriteFile(path+segment.SearchExt, sidecar, 0o644))
-	require.Equal(t, []*Problem{{path + segment.SearchExt, errReplaced}}, lookUp(t, path, "x0003").Ignored)
+	require.NoError(t, os.WriteFile(path+filename.SearchExt, sidecar, 0o644))
+	require.Equal(t, []*Problem{{path + filename.SearchExt, errReplaced}}, lookUp(t, path, "x0003").Ignored)
 }

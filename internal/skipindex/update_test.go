@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/words"
@@ -83,7 +84,7 @@ func TestUpdateExtends(t *testing.T) {
 	appendTo(t, path, bytes.TrimSuffix(lines(25, 40), []byte("\n")))
 	require.EqualValues(t, 10, update(t, path, Options{WholeBlocks: true}).Added)
 	report := update(t, path, Options{})
-	info, err := os.Stat(path + segment.SearchExt)
+	info, err := os.Stat(path + filename.SearchExt)
 	require.NoError(t, err)
 	require.Equal(t, Report{Blocks: 5, Records: 39, Added: 4, Bytes: info.Size(), Covered: 39 * 24}, report, "the unterminated line is left out")
 	require.Equal(t, []uint64{35}, candidates(lookUp(t, path, "r0038")))
@@ -210,18 +211,18 @@ func TestPermissionsFollowTheRecords(t *testing.T) {
 	path := indexedFile(t, 5)
 	require.NoError(t, os.Chmod(path, 0o400))
 	require.Contains(t, update(t, path, Options{}).Rebuilt, "permissions")
-	info, err := os.Stat(path + segment.SearchExt)
+	info, err := os.Stat(path + filename.SearchExt)
 	require.NoError(t, err)
 	require.EqualValues(t, 0o600, info.Mode().Perm())
 }
 
 func TestOtherFileIsKept(t *testing.T) {
 	path := indexedFile(t, 5)
-	require.NoError(t, os.WriteFile(path+segment.SearchExt, []byte("my notes\n"), 0o644))
+	require.NoError(t, os.WriteFile(path+filename.SearchExt, []byte("my notes\n"), 0o644))
 	_, err := Update(t.Context(), openLog(t, path), nil)
 	require.ErrorContains(t, err, "not a search index")
 	require.ErrorContains(t, Remove(openLog(t, path)), "not a search index")
-	data, err := os.ReadFile(path + segment.SearchExt)
+	data, err := os.ReadFile(path + filename.SearchExt)
 	require.NoError(t, err)
 	require.Equal(t, "my notes\n", string(data))
 }

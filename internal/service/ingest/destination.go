@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
@@ -89,7 +90,7 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 		if dir, err := os.Stat(p.Path()); err == nil && dir.IsDir() && home != nil && !os.SameFile(dir, home) {
 			continue
 		}
-		inside := is(filepath.Join(p.Path(), segment.MetaName))
+		inside := is(filepath.Join(p.Path(), filename.Partition))
 		for _, pair := range p.Log().Files() {
 			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -43,7 +43,7 @@ func kindOfURL(url string) (string, error) {
 	}
 	// topic.IsTopic would report false for a cluster that is unavailable.
 	kind := KindTopic
-	_, err := vfs.OS.Stat(remote.Join(url, segment.TopicName))
+	_, err := vfs.OS.Stat(remote.Join(url, filename.Topic))
 	if errors.Is(err, fs.ErrNotExist) {
 		kind = KindPartition
 		_, err = vfs.OS.Stat(url)

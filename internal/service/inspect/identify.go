@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
@@ -22,7 +23,7 @@ func DirKind(dir string) (string, error) {
 	if topic.IsTopic(dir, nil) {
 		return KindTopic, nil
 	}
-	if _, err := os.Lstat(filepath.Join(dir, segment.MetaName)); err == nil {
+	if _, err := os.Lstat(filepath.Join(dir, filename.Partition)); err == nil {
 		return KindPartition, nil
 	}
 	// A partition is readable without partition.json.

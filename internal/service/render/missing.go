@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -34,7 +35,7 @@ func MissingSegmentHint(path string, base uint64) string {
 		_, recordsErr := store.Stat(last)
 		if info, err := store.StatIndex(last); errors.Join(err, recordsErr, metaErr) == nil && meta.Synced.Base <= base &&
 			info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
-			evidence := filepath.Join(path, segment.MetaName)
+			evidence := filepath.Join(path, filename.Partition)
 			if _, err := store.StatIndex(pair); err == nil {
 				evidence += " and " + pair.Index
 			}

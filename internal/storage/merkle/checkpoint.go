@@ -12,6 +12,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -156,7 +157,7 @@ func (c *Checkpoint) Verify(keys ...*PublicKey) error {
 // there is none, the error matches [ErrMismatch] if partition.json marks the log as an
 // audit log, and [ErrNotAudit] otherwise.
 func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
-	path := filepath.Join(dir, segment.CheckpointName)
+	path := filepath.Join(dir, filename.Checkpoint)
 	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		meta, _, metaErr := segment.ReadMeta(fsys, dir)

@@ -4,8 +4,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // HistoryText returns the part of the history file that c signs, and checks the signature
@@ -17,7 +17,7 @@ func HistoryText(fsys vfs.FS, dir string, c *Checkpoint) ([]byte, error) {
 		return nil, err
 	}
 	if key, err := ParsePublicKey(currentKey(events)); err != nil || c.Verify(key) != nil {
-		return nil, mismatch(filepath.Join(dir, segment.CheckpointName), "the checkpoint has no valid signature by the key in its history")
+		return nil, mismatch(filepath.Join(dir, filename.Checkpoint), "the checkpoint has no valid signature by the key in its history")
 	}
 	return text, nil
 }
@@ -56,11 +56,11 @@ func (s *Signer) Accept(c *Checkpoint, history []byte) error {
 	}
 	fsys := inherit(s.fs, s.dir)
 	if s.signed == nil || s.signed.HistoryHash != c.HistoryHash {
-		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.HistoryName), history, s.perm); err != nil {
+		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.History), history, s.perm); err != nil {
 			return err
 		}
 	}
-	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm); err != nil {
+	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.Checkpoint), c.Note, s.perm); err != nil {
 		return err
 	}
 	return writeSpare(fsys, s.dir, c.Note, s.perm)

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // maxHistoryBytes has room for about 800,000 adoptions.
@@ -47,7 +47,7 @@ func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
 }
 
 func readHistory(fsys vfs.FS, dir string, c *Checkpoint) (events []Event, data []byte, err error) {
-	path := filepath.Join(dir, segment.HistoryName)
+	path := filepath.Join(dir, filename.History)
 	if data, err = vfs.ReadFile(fsys, path, maxHistoryBytes); err != nil {
 		return nil, nil, required(path, err)
 	}

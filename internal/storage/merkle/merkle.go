@@ -22,6 +22,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -89,14 +90,14 @@ func required(path string, err error) error {
 func leavesPath(dir string, base uint64) string { return segment.PairAt(dir, base).Hashes() }
 
 func edgePath(dir string, offset uint64) string {
-	return filepath.Join(dir, segment.EdgePrefix+strconv.FormatUint(offset, 10))
+	return filepath.Join(dir, filename.EdgePrefix+strconv.FormatUint(offset, 10))
 }
 
 func tilesPath(dir string, level int) string {
-	return filepath.Join(dir, segment.TilesPrefix+strconv.Itoa(level))
+	return filepath.Join(dir, filename.TilesPrefix+strconv.Itoa(level))
 }
 
 // inherit returns a view of fsys whose new files get the owner and mode of the log.
 func inherit(fsys vfs.FS, dir string) vfs.FS {
-	return vfs.Like(fsys, filepath.Join(dir, segment.MetaName))
+	return vfs.Like(fsys, filepath.Join(dir, filename.Partition))
 }

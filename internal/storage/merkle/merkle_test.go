@@ -16,10 +16,10 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/internal/storage/segment"
 )
 
 func newKey(t testing.TB) *Key {
@@ -80,7 +80,7 @@ func FuzzHistory(f *testing.F) {
 	f.Add([]byte(`{"time":"2026-12-25T11:55:04Z","event":"adopt","from":3000,"to":3001}` + "\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fsys := vfstest.NewMem()
-		require.NoError(t, vfs.ReplaceFile(fsys, segment.HistoryName, data, 0o600))
+		require.NoError(t, vfs.ReplaceFile(fsys, filename.History, data, 0o600))
 		events, err := ReadHistory(fsys, ".", &Checkpoint{HistoryBytes: len(data), HistoryHash: sha256.Sum256(data)})
 		if err != nil {
 			require.ErrorIs(t, err, ErrMismatch)

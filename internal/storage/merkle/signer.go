@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -205,7 +206,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	c, fsys := s.head, inherit(s.fs, s.dir)
 	if s.signed == nil || s.signed.HistoryBytes != c.HistoryBytes {
-		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.HistoryName), s.history, s.perm); err != nil {
+		if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.History), s.history, s.perm); err != nil {
 			return err
 		}
 	}
@@ -221,7 +222,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	if c.Note, err = note.Sign(&note.Note{Text: c.text()}, append(cosigners, s.key.signer)...); err != nil {
 		return err
 	}
-	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, segment.CheckpointName), c.Note, s.perm); err != nil {
+	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.Checkpoint), c.Note, s.perm); err != nil {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok && pe.Path == filepath.Clean(s.dir) {
 			// The checkpoint is already replaced, so this must not pass for a retryable write.
 			return &fs.PathError{Op: "sync", Path: pe.Path, Err: pe.Err}

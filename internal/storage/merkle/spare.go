@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // writeSpare stores the committed checkpoint again, under a name that sorts before the
@@ -20,7 +20,7 @@ import (
 // optional, so if it cannot be written, it is removed instead. EIO is still returned, because
 // it may be the first sign of a failing disk.
 func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
-	path := filepath.Join(dir, segment.SpareName)
+	path := filepath.Join(dir, filename.SpareCheckpoint)
 	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, perm)
 	if err == nil {
 		if _, err = f.WriteAt(note, 0); err == nil {
@@ -42,7 +42,7 @@ func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
 // ReadSpare reads the spare checkpoint of a partition without verifying it. The error
 // matches [ErrMismatch] if the file is missing or invalid.
 func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
-	path := filepath.Join(dir, segment.SpareName)
+	path := filepath.Join(dir, filename.SpareCheckpoint)
 	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
 	if err != nil {
 		return nil, required(path, err)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -48,11 +49,11 @@ func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 	}
 	t := &Tree{fs: fsys, dir: dir, head: c}
 	for _, name := range names {
-		if digits, ok := strings.CutPrefix(name, segment.EdgePrefix); ok {
+		if digits, ok := strings.CutPrefix(name, filename.EdgePrefix); ok {
 			if offset, err := strconv.ParseUint(digits, 10, 63); err == nil {
 				t.edges = append(t.edges, offset)
 			}
-		} else if stem, ok := strings.CutSuffix(name, segment.HashesExt); ok {
+		} else if stem, ok := strings.CutSuffix(name, filename.HashesExt); ok {
 			if base, _, ok := segment.ParseName(stem + ".index"); ok {
 				t.bases = append(t.bases, base)
 			}
@@ -113,7 +114,7 @@ func (t *Tree) readLeaves(offset uint64, dst []byte) error {
 			return err
 		}
 		if n == 0 {
-			return mismatch(t.dir, "the hash of record %d is missing from its segment's %s file", offset, segment.HashesExt)
+			return mismatch(t.dir, "the hash of record %d is missing from its segment's %s file", offset, filename.HashesExt)
 		}
 		offset, dst = offset+uint64(n/tlog.HashSize), dst[n:]
 	}

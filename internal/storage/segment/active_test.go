@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -44,7 +45,7 @@ func TestRecoverGrownAtTheEnd(t *testing.T) {
 	s.put(t, mem)
 	path := PairAt("p", 0).Records
 	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpRename && op.To == filepath.Join("p", MetaName) {
+		if op.Kind == vfstest.OpRename && op.To == filepath.Join("p", filename.Partition) {
 			f, err := mem.Open(path, os.O_WRONLY|os.O_APPEND, 0)
 			require.NoError(t, err)
 			_, err = f.Write([]byte("{}\n"))

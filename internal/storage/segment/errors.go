@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 var (
@@ -50,7 +52,7 @@ type CorruptError struct {
 
 // Error implements error.
 func (e *CorruptError) Error() string {
-	if filepath.Base(e.Path) == MetaName { // it has no records to point to
+	if filepath.Base(e.Path) == filename.Partition { // it has no records to point to
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
 	if e.Position < 0 { // a log on a cluster has no positions

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -153,7 +154,7 @@ func (m Mark) UpTo(end Mark) Mark {
 // One that does not parse is a [*CorruptError]; a newer format matches
 // [ErrNewerFormat].
 func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
-	path := filepath.Join(dir, MetaName)
+	path := filepath.Join(dir, filename.Partition)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -228,7 +229,7 @@ func WriteMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 		return err
 	}
 	fsys = vfs.Like(fsys, PairAt(dir, m.Synced.Base).Records)
-	return vfs.ReplaceFile(fsys, filepath.Join(dir, MetaName), data, perm)
+	return vfs.ReplaceFile(fsys, filepath.Join(dir, filename.Partition), data, perm)
 }
 
 // WriteMetaOver is like [WriteMeta], but needs no free space on a file system that overwrites
@@ -264,7 +265,7 @@ func WriteMetaOver(fsys vfs.FS, dir string, m Meta, spare string) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := fsys.Rename(spare, filepath.Join(dir, MetaName)); err != nil {
+	if err := fsys.Rename(spare, filepath.Join(dir, filename.Partition)); err != nil {
 		return err
 	}
 	return fsys.SyncDir(dir)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -31,7 +32,7 @@ func TestMetaRefuses(t *testing.T) {
 	} {
 		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("p", 0o700))
-		require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", MetaName), []byte(text), 0o600))
+		require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", filename.Partition), []byte(text), 0o600))
 		_, ok, err := ReadMeta(mem, "p")
 		require.Error(t, err, text)
 		require.False(t, ok)

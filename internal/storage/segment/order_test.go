@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -18,7 +19,7 @@ import (
 // that a crash could leave half done, in short.
 func steps(ops []vfstest.Op) (out []string) {
 	pair := PairAt("p", 0)
-	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join("p", MetaName): "meta", pair.QuarantinePath(24): "copy"}
+	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join("p", filename.Partition): "meta", pair.QuarantinePath(24): "copy"}
 	for _, op := range ops {
 		path := op.Path
 		if op.Kind == vfstest.OpRename {
@@ -229,8 +230,8 @@ func TestRecoverReplacedBeforeTheCut(t *testing.T) {
 // Older releases refuse to delete a partition with a file that is not named after a segment.
 func TestSpareName(t *testing.T) {
 	first := PairAt("", 0)
-	require.Equal(t, first.stem()+".checkpoint", SpareName)
+	require.Equal(t, first.stem()+".checkpoint", filename.SpareCheckpoint)
 	for _, name := range []string{first.Records, first.Index, first.Checksums(), first.Hashes(), first.Search()} {
-		require.Less(t, SpareName, name)
+		require.Less(t, filename.SpareCheckpoint, name)
 	}
 }

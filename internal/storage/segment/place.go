@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 )
@@ -45,7 +46,7 @@ func locateFile(path string) error {
 // locateDir tells a topic from a partition: a topic's partitions are
 // directories of their own, so its files are never segments.
 func locateDir(fsys vfs.FS, path string) error {
-	_, err := fsys.Stat(filepath.Join(path, TopicName))
+	_, err := fsys.Stat(filepath.Join(path, filename.Topic))
 	if err == nil {
 		return &fs.PathError{Op: "open", Path: path, Err: ErrTopic}
 	}
@@ -61,12 +62,12 @@ func locateDir(fsys vfs.FS, path string) error {
 // RefuseLost keeps a topic that lost its topic.json from becoming a partition,
 // and tells who reads it what it is.
 func RefuseLost(fsys vfs.FS, path string) error {
-	_, err := fsys.Stat(filepath.Join(path, TopicLock))
+	_, err := fsys.Stat(filepath.Join(path, filename.TopicLock))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil {
-		err = &CorruptError{Path: filepath.Join(path, TopicName), Offset: UnknownOffset, Err: ErrTopicLost}
+		err = &CorruptError{Path: filepath.Join(path, filename.Topic), Offset: UnknownOffset, Err: ErrTopicLost}
 	}
 	return err
 }

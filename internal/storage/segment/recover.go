@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -67,7 +68,7 @@ func (r *recovery) create() error {
 	if err := errors.Join(removeChecksums(r.fsys, r.pair), DiscardSearch(r.fsys, r.pair)); err != nil {
 		return err
 	}
-	fsys := vfs.Like(r.fsys, filepath.Join(r.dir, MetaName))
+	fsys := vfs.Like(r.fsys, filepath.Join(r.dir, filename.Partition))
 	if err := createFile(fsys, r.pair.Index, r.opts.Perm); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

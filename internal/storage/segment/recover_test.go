@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
@@ -514,7 +515,7 @@ func TestMetaMode(t *testing.T) {
 	require.NoError(t, fsys.Mkdir("p", 0o700))
 	require.NoError(t, WriteMeta(fsys, "p", *always(0), 0o644))
 	require.NoError(t, WriteMeta(fsys, "p", *weak(0), 0o600))
-	info, err := fsys.Stat("p/" + MetaName)
+	info, err := fsys.Stat("p/" + filename.Partition)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o644), info.Mode.Perm())
 }

@@ -6,21 +6,19 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
-// The extension and the first bytes of a segment's optional search index; see package skipindex.
-const (
-	SearchExt   = ".search"
-	SearchMagic = "JLQSRCH\n"
-)
+// SearchMagic is the start of a search index; see package skipindex.
+const SearchMagic = "JLQSRCH\n"
 
 // Search returns the path of the segment's search index.
-func (p Pair) Search() string { return p.stem() + SearchExt }
+func (p Pair) Search() string { return p.stem() + filename.SearchExt }
 
 // ParseSearchName returns the base of the segment whose search index has the given name.
 func ParseSearchName(name string) (base uint64, ok bool) {
-	stem, found := strings.CutSuffix(name, SearchExt)
+	stem, found := strings.CutSuffix(name, filename.SearchExt)
 	base, _, ok = ParseName(stem + recordsExt)
 	return base, found && ok
 }

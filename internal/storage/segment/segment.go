@@ -31,16 +31,12 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
 // File names within a partition directory.
 const (
-	MetaName      = "partition.json"
-	TopicName     = "topic.json"
-	TopicLock     = "topic.json.lock" // is made before topic.json, and stays
-	ConfigName    = "jlq-config.json" // users may keep their own config.json with a log
-	HashesExt     = ".hashes"
 	zstdExt       = ".zst"
 	compressedExt = recordsExt + zstdExt
 	recordsExt    = ".jsonl"
@@ -48,15 +44,6 @@ const (
 	baseDigits    = 20
 	tornInfix     = ".torn-"
 	maxBaseText   = "09223372036854775807"
-)
-
-// Names of the files of an audit log; see package merkle. A number follows each prefix.
-const (
-	CheckpointName = "audit.checkpoint"
-	SpareName      = "00000000000000000000.checkpoint" // sorts first, and older releases take it for their own
-	HistoryName    = "audit.history"
-	TilesPrefix    = "audit.tiles"
-	EdgePrefix     = "audit.edge-"
 )
 
 // MaxOffset bounds the offsets that files may name. No log comes near it, and
@@ -87,7 +74,7 @@ func BarePair(records string) Pair {
 func InPartition(name string) bool {
 	_, _, own := ParseName(name)
 	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	return own || shared || IsSearchName(name) || IsChecksumName(name) || isAuditName(name) || name == MetaName
+	return own || shared || IsSearchName(name) || IsChecksumName(name) || isAuditName(name) || name == filename.Partition
 }
 
 // OwnedByPartition reports whether the file at path belongs to a partition. A plain log
@@ -97,25 +84,25 @@ func OwnedByPartition(fsys vfs.FS, path string) bool {
 	if !isAuditName(name) {
 		return InPartition(name)
 	}
-	_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), MetaName))
+	_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), filename.Partition))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // isAuditName reports whether name is that of a file that only audit logs have. Other
 // names with the same prefix, such as audit.jsonl, are the user's.
 func isAuditName(name string) bool {
-	if stem, found := strings.CutSuffix(name, HashesExt); found {
+	if stem, found := strings.CutSuffix(name, filename.HashesExt); found {
 		_, _, ok := ParseName(stem + recordsExt)
 		return ok
 	}
 	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
-		return prefix == TilesPrefix || prefix == EdgePrefix
+		return prefix == filename.TilesPrefix || prefix == filename.EdgePrefix
 	}
-	return name == CheckpointName || name == HistoryName || name == SpareName
+	return name == filename.Checkpoint || name == filename.History || name == filename.SpareCheckpoint
 }
 
 // Hashes returns the path of the leaf hashes of an audit log's segment.
-func (p Pair) Hashes() string { return p.stem() + HashesExt }
+func (p Pair) Hashes() string { return p.stem() + filename.HashesExt }
 
 // ParseName is the inverse of the names that [PairAt] gives: it splits a file
 // name into base and extension, which may be ".jsonl.zst". ok is false for every other name.

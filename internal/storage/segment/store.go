@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -251,7 +252,7 @@ func (s Store) RemoveOptional(p Pair) error {
 func (s Store) RemoveHashes(dropped Span) error {
 	names, err := s.FS.List(s.Place.Path)
 	for _, name := range names {
-		stem, isHashes := strings.CutSuffix(name, HashesExt)
+		stem, isHashes := strings.CutSuffix(name, filename.HashesExt)
 		if base, _, ok := ParseName(stem + indexExt); isHashes && ok && dropped.Begins(base) {
 			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(base).Hashes())))
 		}
