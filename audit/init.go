@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/storage/merkle"
@@ -38,7 +39,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		o.Sync = partition.SyncAlways
-		return partition.InitAudit(ctx, path, merkle.Member{}, &o)
+		return private.Of(&o).InitAudit(ctx, path, merkle.Member{})
 	case err != nil:
 		return err
 	}
@@ -63,7 +64,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 			return err
 		}
 		o.Sync = partition.SyncAlways
-		if err := partition.InitAudit(ctx, dir, merkle.Member{}, &o); err != nil {
+		if err := private.Of(&o).InitAudit(ctx, dir, merkle.Member{}); err != nil {
 			return err
 		}
 	}

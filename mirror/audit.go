@@ -14,6 +14,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
@@ -70,7 +71,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 // copyCheckpoint stores c, after the records that it covers. tree is their tree.
 func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
 	if l.local != nil {
-		if err = l.local.CopyCheckpoint(ctx, c, history); errors.Is(err, merkle.ErrMismatch) {
+		if err = private.Of(l.local).CopyCheckpoint(ctx, c, history); errors.Is(err, merkle.ErrMismatch) {
 			err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
 		}
 	} else {

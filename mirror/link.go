@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
@@ -198,9 +199,9 @@ func (l *link) openLocal(start uint64, size int) error {
 		}
 	}
 	l.limit = max(size, jsonl.DefaultMaxBytes)
-	l.local, err = partition.OpenMirror(l.to, start, c != nil, &partition.Options{
+	l.local, err = private.Of(&partition.Options{
 		MaxRecordBytes: l.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
-	})
+	}).OpenMirror(l.to, start, c != nil)
 	return err
 }
 

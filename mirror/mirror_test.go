@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
@@ -430,7 +431,7 @@ func TestEditedAuditLog(t *testing.T) {
 
 func TestRetentionWaitsForCheckpoint(t *testing.T) {
 	_, to := paths(t)
-	p, err := partition.OpenMirror(to, 0, true, &partition.Options{SegmentRecords: 1})
+	p, err := private.Of(&partition.Options{SegmentRecords: 1}).OpenMirror(to, 0, true)
 	require.NoError(t, err)
 	defer p.Close()
 	require.NoError(t, p.AppendAt(0, []byte("1"), []byte("2")))

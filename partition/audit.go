@@ -33,11 +33,8 @@ type SigningKey = merkle.Key
 // that it has with [Options.SigningKey]. It opens the log as [Open] does, and reports
 // to [Options.Progress]. It is safe to interrupt, and to repeat with the same key.
 // member is zero, except for a new partition that its topic does not list yet.
-//
-// It is not for use outside this module. Call [example.com/jlq/audit.Init], which also
-// refuses a damaged log and handles topics.
-func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Options) error {
-	o := opts.withDefaults()
+func (v *privateOptions) InitAudit(ctx context.Context, path string, member merkle.Member) error {
+	o := (*Options)(v).withDefaults()
 	if o.SigningKey == nil {
 		return fmt.Errorf("%s: %w", path, ErrNoKey)
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
@@ -107,7 +108,7 @@ func (r *auditRun) open(fsys vfs.FS, opts Options, key bool) (*Partition, error)
 }
 
 func (r *auditRun) init(fsys vfs.FS) error {
-	return InitAudit(r.t.Context(), signedDir, merkle.Member{}, &Options{FS: fsys, SigningKey: r.keys[0], MaxRecordBytes: crashRecord})
+	return private.Of(&Options{FS: fsys, SigningKey: r.keys[0], MaxRecordBytes: crashRecord}).InitAudit(r.t.Context(), signedDir, merkle.Member{})
 }
 
 // perform runs all steps, even after an error, and closes p.

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
@@ -247,7 +248,7 @@ func TestCrashAuditBeforeMark(t *testing.T) {
 			}
 			return point.hook(op)
 		})
-		require.ErrorIs(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: fsys, SigningKey: l.key}), vfstest.ErrCrashed)
+		require.ErrorIs(t, private.Of(&Options{FS: fsys, SigningKey: l.key}).InitAudit(t.Context(), signedDir, merkle.Member{}), vfstest.ErrCrashed)
 	}
 	for seed := range uint64(32) {
 		_, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}), signedDir)

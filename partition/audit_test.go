@@ -18,6 +18,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
@@ -204,7 +205,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 	}
 	l.fill(Options{SegmentRecords: 64}, 600)
 	trim(64)
-	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: l.fs, SigningKey: l.key}))
+	require.NoError(t, private.Of(&Options{FS: l.fs, SigningKey: l.key}).InitAudit(t.Context(), signedDir, merkle.Member{}))
 	for _, before := range []uint64{128, 256, 320, 448, 600} {
 		trim(before)
 		require.EqualValues(t, 64, l.requireSigned(600).First)
@@ -258,7 +259,7 @@ func TestAuditStopsOutdatedSharedWriters(t *testing.T) {
 	keyless := l.open(Options{Shared: true})
 	l.append(keyless, 1)
 	opts := Options{FS: l.fs, SigningKey: l.key, Shared: true}
-	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &opts))
+	require.NoError(t, private.Of(&opts).InitAudit(t.Context(), signedDir, merkle.Member{}))
 	refuses(keyless, ErrNoKey)
 
 	old, p := l.open(opts), l.open(opts)
@@ -391,7 +392,7 @@ func TestRotateKeyErrors(t *testing.T) {
 	p := mustOpen(t, signedDir, &Options{FS: l.fs})
 	require.ErrorIs(t, p.RotateKey(l.key), ErrNotAudit)
 	require.NoError(t, p.Close())
-	require.NoError(t, InitAudit(t.Context(), signedDir, merkle.Member{}, &Options{FS: l.fs, SigningKey: l.key}))
+	require.NoError(t, private.Of(&Options{FS: l.fs, SigningKey: l.key}).InitAudit(t.Context(), signedDir, merkle.Member{}))
 	p = mustOpen(t, signedDir, &Options{FS: l.fs})
 	require.ErrorIs(t, p.RotateKey(l.key), ErrNoKey)
 	require.ErrorIs(t, p.RotateKey(nil), fs.ErrInvalid)

@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// mirrorOptions holds the arguments of [OpenMirror].
+// mirrorOptions holds the arguments of OpenMirror.
 type mirrorOptions struct {
 	on    bool
 	first uint64 // the start offset of a new log
@@ -16,22 +16,19 @@ type mirrorOptions struct {
 
 // OpenMirror opens a partition directory as the copy of another log. A new log starts at
 // offset first. Appends accept any line without a NUL byte, and need no signing key. If
-// audit is set, retention keeps every record until [Partition.CopyCheckpoint] covers it.
-//
-// It is not for use outside this module. Call [example.com/jlq/mirror.Copy].
-func OpenMirror(path string, first uint64, audit bool, opts *Options) (*Partition, error) {
-	o := opts.withDefaults()
+// audit is set, retention keeps every record until CopyCheckpoint covers it.
+func (v *privateOptions) OpenMirror(path string, first uint64, audit bool) (*Partition, error) {
+	o := (*Options)(v).withDefaults()
 	o.Validate, o.mirror = Frame, mirrorOptions{on: true, first: first, audit: audit}
 	return Open(path, &o)
 }
 
 // CopyCheckpoint hashes the records that c adds, and stores c and its history if they
-// match. The log must come from [OpenMirror] and hold those records. Before the first
+// match. The log must come from OpenMirror and hold those records. Before the first
 // call, it must hold the hashes of the records that were trimmed from the source.
 // A power loss has the effects that are listed at recoverAudit.
-//
-// It is not for use outside this module.
-func (p *Partition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
+func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
+	p := (*Partition)(v)
 	p.trimming.Lock() // a trim would move the hashes
 	defer p.trimming.Unlock()
 	// Without the index, a power loss would hide signed records from readers.

@@ -12,13 +12,14 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
-	"example.com/jlq/writer"
 )
 
 var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
@@ -41,10 +42,11 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
 	}
+	loc := store.Resolve(o.FS, path)
 	if remote.IsURL(path) {
-		return openRemote(path, o)
+		return openRemote(loc, path, o)
 	}
-	p := &Partition{opts: o, handoff: newHandoff(o.LockWait, func(err error) {
+	p := &Partition{opts: o, loc: loc, handoff: newHandoff(o.LockWait, func(err error) {
 		o.Logger.Info("waiting for the write lock", "log", path, "error", err)
 	})}
 	if o.SigningKey != nil {
@@ -84,7 +86,7 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Partition{opts: o, place: log.Place(), log: log}, nil
+	return &Partition{opts: o, loc: store.Resolve(o.FS, path), place: log.Place(), log: log}, nil
 }
 
 // open finds or creates the log, locks it, recovers it and starts the writer.
@@ -118,7 +120,7 @@ func (p *Partition) open(path string) error {
 	if p.signing != nil && !p.opts.Shared {
 		p.signing.start(p.warn)
 	}
-	p.write = writer.New(active, p.live, p.owner(), p.opts.writer())
+	p.write = private.Of(p.opts.writer()).NewWriter(active, p.live, p.owner())
 	if p.opts.Shared {
 		p.leave()
 	}

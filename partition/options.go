@@ -1,15 +1,13 @@
 package partition
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
@@ -45,6 +43,8 @@ func ParseValidate(name string) (Validate, error) { return writer.ParseValidate(
 // Options configure a partition. The zero value of each field is the safest
 // setting, and a nil *Options means all defaults. [Open] copies the options.
 type Options struct {
+	optionsKey //lint:ignore U1000 private.Of uses it
+
 	// Sync is the durability mode. The default is [SyncAlways].
 	Sync SyncMode
 
@@ -164,8 +164,9 @@ type Options struct {
 	// index and during Verify. It runs on the caller's goroutine.
 	Progress func(done, total int64)
 
-	// FS replaces the operating system's file system in tests. It is not for use
-	// outside this module.
+	// FS replaces the operating system's file system in tests.
+	//
+	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
 	// initAudit and member are the arguments of the InitAudit call that opens the log, if any.
@@ -194,16 +195,18 @@ func (o *Options) withDefaults() Options {
 	return c
 }
 
-func (o *Options) writer() writer.Options {
+func (o *Options) writer() *writer.Options {
 	tail := o.TailCache
 	if o.Shared {
 		tail = -1 // a cache would lack the records of other processes
 	}
-	return writer.Options{
-		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate, AllowEmpty: o.mirror.on,
+	w := &writer.Options{
+		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate,
 		Compact: o.Compact, MaxRecordBytes: o.MaxRecordBytes, Batch: o.batch, TailCache: tail,
 		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
 	}
+	private.Of(w).SetAllowEmpty(o.mirror.on)
+	return w
 }
 
 func (o *Options) reader() *reader.Options {
@@ -219,18 +222,4 @@ func (o *Options) filePerm() fs.FileMode {
 		return 0o600
 	}
 	return o.Mode.Perm()
-}
-
-// Check returns the error for which the log at path would reject a record, or nil. o may be nil.
-//
-// It is not for use outside this module.
-func (o *Options) Check(path string, record []byte) error {
-	return cmp.Or(o, &Options{}).check(record, remote.MaxBytes(path))
-}
-
-func (o *Options) check(record []byte, maxPayload int) error {
-	if len(record) > maxPayload {
-		return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxPayload)
-	}
-	return o.Validate.Check(record, o.MaxRecordBytes)
 }

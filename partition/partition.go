@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
@@ -61,7 +62,10 @@ type RecoveryReport = segment.Report
 // [OpenReader] returns a read-only one. It is safe for concurrent use. The caller
 // must close it.
 type Partition struct {
+	partitionKey //lint:ignore U1000 private.Of uses it
+
 	opts     Options
+	loc      store.Location
 	place    segment.Place
 	log      *reader.Log
 	recovery RecoveryReport
@@ -148,9 +152,8 @@ func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
 // AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not
 // nil. On a cluster it continues if another writer appends between two parts of the batch.
 // It calls stored for each run of consecutive records, in order, even if it then fails.
-//
-// It is not for use outside this module.
-func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) (err error) {
+func (v *privatePartition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) (err error) {
+	p := (*Partition)(v)
 	if p.remote != nil {
 		return p.remote.append(expect, data, false, stored)
 	}

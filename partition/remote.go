@@ -14,9 +14,11 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -32,7 +34,7 @@ type remoteWriter struct {
 const remoteBatchBytes = 32 << 20
 
 // openRemote is Open for a URL.
-func openRemote(url string, o Options) (*Partition, error) {
+func openRemote(loc store.Location, url string, o Options) (*Partition, error) {
 	store, name, err := remote.Find(url)
 	if err != nil {
 		return nil, err
@@ -40,7 +42,7 @@ func openRemote(url string, o Options) (*Partition, error) {
 	if o.hasSegmentLimit() || o.Retention.any() || o.Compress || o.SearchIndex || o.SigningKey != nil {
 		return nil, remote.Error("open", url, fmt.Errorf("segments, retention, compression, search indexes and signing are %w", remote.ErrNeedsFiles))
 	}
-	p := &Partition{opts: o}
+	p := &Partition{opts: o, loc: loc}
 	p.log, err = reader.Open(url, o.reader())
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(name, "/") { // only its topic creates a partition
 		if _, err := remote.OpenOrCreate(url, 0); err != nil {
@@ -142,7 +144,9 @@ func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, s
 	return nil
 }
 
-func (w *remoteWriter) check(record []byte) error { return w.p.opts.check(record, w.maxPayload) }
+func (w *remoteWriter) check(record []byte) error {
+	return private.Of(&w.p.opts).Check(record, w.maxPayload)
+}
 
 // validate returns the records as they are to be stored.
 func (w *remoteWriter) validate(data [][]byte) ([][]byte, error) {

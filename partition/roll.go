@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
 )
@@ -48,8 +49,8 @@ func (p *Partition) refuseLimits() error {
 }
 
 // owner returns the callbacks that the writer needs.
-func (p *Partition) owner() writer.Owner {
-	o := writer.Owner{Warn: p.warn, Relock: p.relock}
+func (p *Partition) owner() hooks.Owner {
+	o := hooks.Owner{Warn: p.warn, Relock: p.relock}
 	if p.opts.Shared {
 		o.Enter, o.Leave, o.Retire = p.enter, p.leave, p.retire
 	}

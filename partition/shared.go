@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/writer"
 )
 
 // This file implements Options.Shared. Package writer describes the crash states,
@@ -33,7 +33,7 @@ func (p *Partition) locking(try func() error) func() error {
 }
 
 // enter takes the locks for one batch and finds the current end of the log.
-func (p *Partition) enter(now *segment.Active) (t writer.Taken, err error) {
+func (p *Partition) enter(now *segment.Active) (t hooks.Taken, err error) {
 	err = p.handoff.wait(p.locking(func() (err error) {
 		var ok bool
 		if t, ok, err = p.catchUp(now); err != nil || ok {
@@ -104,8 +104,8 @@ func (p *Partition) retire(old *segment.Active) {
 // catchUp takes the locks and accounts for the records of other writers. ok is
 // false if the log needs recovery: its files were replaced, partition.json
 // records other guarantees, or a writer crashed while it held the lock.
-func (p *Partition) catchUp(now *segment.Active) (t writer.Taken, ok bool, err error) {
-	t = writer.Taken{Active: now}
+func (p *Partition) catchUp(now *segment.Active) (t hooks.Taken, ok bool, err error) {
+	t = hooks.Taken{Active: now}
 	if p.place.Bare {
 		ok, err = p.lockBare(now)
 	} else {
@@ -148,7 +148,7 @@ func (p *Partition) lockBare(now *segment.Active) (ok bool, err error) {
 
 // lockDir locks the directory and reads partition.json. If now is still the
 // active segment, it locks that too.
-func (p *Partition) lockDir(now *segment.Active, t *writer.Taken) (ok bool, err error) {
+func (p *Partition) lockDir(now *segment.Active, t *hooks.Taken) (ok bool, err error) {
 	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return false, err
 	}
@@ -187,15 +187,15 @@ func (p *Partition) agrees(meta *segment.Meta, now *segment.Active) bool {
 
 // recoverAgain recovers the log as Open does. If it fails, the next batch
 // retries.
-func (p *Partition) recoverAgain() (writer.Taken, error) {
+func (p *Partition) recoverAgain() (hooks.Taken, error) {
 	a, next, report, err := p.recover()
 	p.pairs = nil
 	if err != nil {
-		return writer.Taken{}, err
+		return hooks.Taken{}, err
 	}
 	p.handoff.contended = time.Now()
 	p.logRecovery(&report)
-	t := writer.Taken{Active: a, Next: next, Recovered: true}
+	t := hooks.Taken{Active: a, Next: next, Recovered: true}
 	if p.meta != nil {
 		t.Created = p.meta.current().Created
 	}

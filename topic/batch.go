@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -123,8 +125,9 @@ func (b *batch) check() error {
 		return nil
 	}
 	b.checked = true
+	maxBytes := remote.MaxBytes(b.t.dir)
 	for i := range b.records {
-		if err := opts.Check(b.t.dir, b.records[i].Data); err != nil {
+		if err := private.Of(opts).Check(b.records[i].Data, maxBytes); err != nil {
 			return &partition.RecordError{Index: i, Err: err}
 		}
 	}
@@ -156,7 +159,7 @@ func (b *batch) store(v *view, s *share) {
 	p, err := b.t.writer(s.partition)
 	stored := 0
 	if err == nil {
-		err = p.AppendRuns(nil, data, func(first uint64, n int) {
+		err = private.Of(p).AppendRuns(nil, data, func(first uint64, n int) {
 			for k, r := range s.records[stored : stored+n] {
 				b.ids[r] = ID{v.meta.Name, s.partition, first + uint64(k)}
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
@@ -112,7 +113,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 		var p *partition.Partition
 		if m.Audit {
 			member := merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
-			err = partition.InitAudit(context.Background(), path, member, &opts)
+			err = private.Of(&opts).InitAudit(context.Background(), path, member)
 		} else if p, err = partition.Open(path, &opts); err == nil {
 			err = p.Close()
 		}

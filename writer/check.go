@@ -33,7 +33,7 @@ func (w *Writer) checkPart(data [][]byte) (bad int, err error) {
 	limit := w.opts.maxRecord()
 	for i, rec := range data {
 		if err := w.opts.Validate.Check(rec, limit); err != nil {
-			if len(rec) == 0 && w.opts.AllowEmpty {
+			if len(rec) == 0 && w.opts.allowEmpty {
 				continue
 			}
 			return i, err

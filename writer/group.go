@@ -127,7 +127,7 @@ func (w *Writer) commitForming(g *group) {
 // commit brings a group to the disk and publishes it. One group is on its way
 // at a time: its caller leads, or has the turn.
 func (w *Writer) commit(g *group) {
-	if err := w.owner.admit(); err != nil {
+	if err := w.checkOwner(); err != nil {
 		g.result = result{err: err}
 		return
 	}

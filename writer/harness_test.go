@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -50,7 +52,7 @@ func open(fsys vfs.FS, opts Options) (*Writer, *segment.Live, error) {
 		m.Synced = segment.Mark{Position: position}
 		return segment.WriteMeta(fsys, dir, m, 0o600)
 	}
-	return New(a, live, Owner{Save: save}, opts), live, nil
+	return private.Of(&opts).NewWriter(a, live, hooks.Owner{Save: save}), live, nil
 }
 
 func mustOpen(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) {
@@ -72,7 +74,7 @@ func mustOpenBare(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Li
 	})
 	require.NoError(t, err)
 	live := segment.NewLive(0, next, a.End())
-	return New(a, live, Owner{}, opts), live
+	return private.Of(&opts).NewWriter(a, live, hooks.Owner{}), live
 }
 
 func rec(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) }

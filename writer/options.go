@@ -93,6 +93,8 @@ func (v Validate) Check(rec []byte, maxBytes int) error {
 // Options configure a [Writer]. The zero value selects the safest settings.
 // Programs set them through [example.com/jlq/partition.Options].
 type Options struct {
+	privateKey //lint:ignore U1000 private.Of uses it
+
 	// Sync is the durability mode; the zero value is SyncAlways.
 	Sync SyncMode
 	// Interval is the time between syncs with SyncInterval; 0 means one second.
@@ -101,8 +103,9 @@ type Options struct {
 	Validate Validate
 	// Compact accepts multi-line JSON and stores it without insignificant whitespace.
 	Compact bool
-	// AllowEmpty accepts empty records, which a copy of another log may need. It is not
-	// for use outside this module.
+	// AllowEmpty accepts empty records, which a copy of another log may need.
+	//
+	// Deprecated: It exists for jlq's own packages, which no longer use it.
 	AllowEmpty bool
 	// MaxRecordBytes is the record size limit, at most 2 GiB; 0 means 16 MiB.
 	MaxRecordBytes int
@@ -119,6 +122,8 @@ type Options struct {
 	SegmentBytes   int64
 	SegmentRecords uint64
 	SegmentAge     time.Duration
+
+	allowEmpty bool
 }
 
 // minBatch is the default batch size limit in bytes.

@@ -1,6 +1,10 @@
 package writer
 
-import "time"
+import (
+	"time"
+
+	"example.com/jlq/internal/storage/hooks"
+)
 
 // A log that other processes append to as well is shared: its locks are held for
 // a turn only, by whoever keeps all others of this process from appending, the
@@ -103,7 +107,7 @@ func (w *Writer) Alone(do func(Turn) error) error {
 }
 
 // takeIn makes the state of the writer that of the log.
-func (w *Writer) takeIn(t Taken) {
+func (w *Writer) takeIn(t hooks.Taken) {
 	old := w.active
 	if t.Active != old {
 		// A sync of the old one may be under way, and ends before it is closed.
@@ -127,7 +131,7 @@ func (w *Writer) takeIn(t Taken) {
 }
 
 // takeInSynced notes how far the log is on the disk. The caller holds mu.
-func (w *Writer) takeInSynced(t Taken) {
+func (w *Writer) takeInSynced(t hooks.Taken) {
 	switch end := t.Active.End(); {
 	case t.Recovered:
 		w.synced, w.dirty = target{end, t.Next}, dirty{}
@@ -146,7 +150,7 @@ func (w *Writer) takeInSynced(t Taken) {
 }
 
 // takeInAge notes since when the segment holds records. The caller holds mu.
-func (w *Writer) takeInAge(t Taken) {
+func (w *Writer) takeInAge(t hooks.Taken) {
 	if w.opts.SegmentAge <= 0 {
 		return
 	}

@@ -51,7 +51,7 @@ func (e *LineError) Unwrap() error { return e.Err }
 // last newline is discarded. A write failure is reported after the Read in
 // progress returns.
 func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
-	if err := cmp.Or(w.Err(), w.owner.admit()); err != nil {
+	if err := cmp.Or(w.Err(), w.checkOwner()); err != nil {
 		return 0, &BatchError{Err: err}
 	}
 	s := &stream{w: w, r: r, line: 1}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -19,7 +20,7 @@ type Writer struct {
 	opts  Options
 	batch int64
 	live  *segment.Live
-	owner Owner
+	owner hooks.Owner
 
 	durable atomic.Uint64 // offset below which records survive a power loss
 	due     atomic.Bool   // a publication is: the next append does it
@@ -45,17 +46,6 @@ type Writer struct {
 	rolling    rolling
 
 	tasks tasks
-}
-
-// New starts a Writer on a recovered segment and takes ownership of active.
-// It is not for use outside this module.
-func New(active *segment.Active, live *segment.Live, owner Owner, opts Options) *Writer {
-	w := &Writer{opts: opts, batch: opts.bound(), active: active, live: live, owner: owner, synced: target{active.End(), live.Next()}}
-	live.KeepTail(opts.tail())
-	w.changed = sync.NewCond(&w.mu)
-	w.durable.Store(live.Next())
-	w.start()
-	return w
 }
 
 // Append stores one record and returns its offset. It does not retain data. If the
@@ -101,7 +91,7 @@ func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
 	case len(data) == 0 && expect == nil:
-		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.owner.admit())}
+		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.checkOwner())}
 	case expect != nil || w.lines(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
 		r = w.appendAlone(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():
@@ -113,6 +103,14 @@ func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
 		return r.first, r.batchError()
 	}
 	return r.first, nil
+}
+
+// checkOwner returns the owner's reason to refuse an append, if it has one.
+func (w *Writer) checkOwner() error {
+	if w.owner.Admit == nil {
+		return nil
+	}
+	return w.owner.Admit()
 }
 
 // lines is the number of bytes that data makes in the file.

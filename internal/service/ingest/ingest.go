@@ -18,8 +18,10 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -280,7 +282,7 @@ func (a *Appender) markInvalid(items []item) (found bool) {
 
 // check validates a record. Without a destination, it cannot apply the limit of a cluster.
 func (a *Appender) check(record []byte) error {
-	return a.Options.Check(a.path(), record)
+	return private.Of(&a.Options).Check(record, remote.MaxBytes(a.path()))
 }
 
 // path returns the path of the destination, or "" if there is none.
@@ -329,7 +331,7 @@ func (a *Appender) writePartition(items []item) (stored int, err error) {
 	if a.Result.Stored > 0 {
 		expect = nil
 	}
-	err = a.Partition.AppendRuns(expect, a.records, func(first uint64, n int) {
+	err = private.Of(a.Partition).AppendRuns(expect, a.records, func(first uint64, n int) {
 		if stored == 0 && a.Result.Stored == 0 {
 			a.Result.First = first
 		}

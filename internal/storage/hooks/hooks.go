@@ -1,4 +1,5 @@
-package writer
+// Package hooks defines how a writer calls the partition that owns its directory and locks.
+package hooks
 
 import (
 	"time"
@@ -6,9 +7,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Owner holds the callbacks through which a Writer changes the directory and locks
-// of its log. The Writer calls one at a time.
-// It is not for use outside this module.
+// Owner holds the callbacks through which a writer changes the directory and locks
+// of its log. The writer calls one at a time.
 type Owner struct {
 	// Save durably records that the active segment is synced up to the byte position.
 	// It also records created, unless that is zero. Save is nil if the log has no
@@ -61,18 +61,10 @@ type Owner struct {
 }
 
 // Taken is the state of a shared log after its locks were acquired.
-// It is not for use outside this module.
 type Taken struct {
 	Active    *segment.Active // the segment passed to Enter, or its replacement
 	Next      uint64          // offset of the next record
 	Position  int64           // synced byte position, according to partition.json
 	Created   time.Time       // as in Owner
 	Recovered bool            // recovery ran, so all records are durable
-}
-
-func (o *Owner) admit() error {
-	if o.Admit == nil {
-		return nil
-	}
-	return o.Admit()
 }

@@ -1,0 +1,74 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+)
+
+type (
+	partitionKey     = private.Key[*privatePartition]
+	privatePartition Partition
+
+	optionsKey     = private.Key[*privateOptions]
+	privateOptions Options
+)
+
+func (*privatePartition) Bind(p *Partition) *privatePartition { return (*privatePartition)(p) }
+func (*privateOptions) Bind(o *Options) *privateOptions       { return (*privateOptions)(o) }
+
+// Location returns where the log is stored.
+func (p *privatePartition) Location() store.Location { return p.loc }
+
+// Check returns the error for which a log would reject a record, or nil. maxBytes is
+// the [store.Location.MaxBytes] of that log.
+func (o *privateOptions) Check(record []byte, maxBytes int) error {
+	if len(record) > maxBytes {
+		return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxBytes)
+	}
+	return o.Validate.Check(record, o.MaxRecordBytes)
+}
+
+// Check returns the error for which the log at path would reject a record, or nil.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [example.com/jlq/writer.Validate.Check].
+func (o *Options) Check(path string, record []byte) error {
+	return private.Of(cmp.Or(o, &Options{})).Check(record, store.Resolve(nil, path).MaxBytes())
+}
+
+// InitAudit makes a new or existing partition an audit log.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [example.com/jlq/audit.Init], which also refuses a damaged log and handles topics.
+func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Options) error {
+	return private.Of(cmp.Or(opts, &Options{})).InitAudit(ctx, path, member)
+}
+
+// OpenMirror opens a partition directory as the copy of another log.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [example.com/jlq/mirror.Copy].
+func OpenMirror(path string, first uint64, audit bool, opts *Options) (*Partition, error) {
+	return private.Of(cmp.Or(opts, &Options{})).OpenMirror(path, first, audit)
+}
+
+// CopyCheckpoint stores the checkpoint and history of the log that p is a copy of.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [example.com/jlq/mirror.Copy].
+func (p *Partition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
+	return private.Of(p).CopyCheckpoint(ctx, c, history)
+}
+
+// AppendRuns stores records, and calls stored for each run of consecutive offsets.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [Partition.AppendBatch] or [Partition.AppendAt].
+func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) error {
+	return private.Of(p).AppendRuns(expect, data, stored)
+}

@@ -1,0 +1,49 @@
+package writer
+
+import (
+	"sync"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/hooks"
+	"example.com/jlq/internal/storage/segment"
+)
+
+type (
+	privateKey     = private.Key[*privateOptions]
+	privateOptions Options
+)
+
+func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
+
+// SetAllowEmpty accepts empty records, which a copy of another log may need.
+func (o *privateOptions) SetAllowEmpty(allow bool) { o.allowEmpty = allow }
+
+// NewWriter starts a Writer on a recovered segment and takes ownership of active.
+func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {
+	opts := Options(*o)
+	w := &Writer{opts: opts, batch: opts.bound(), active: active, live: live, owner: owner, synced: target{active.End(), live.Next()}}
+	live.KeepTail(opts.tail())
+	w.changed = sync.NewCond(&w.mu)
+	w.durable.Store(live.Next())
+	w.start()
+	return w
+}
+
+// New starts a Writer on a recovered segment and takes ownership of active.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+// Call [example.com/jlq/partition.Open].
+func New(active *segment.Active, live *segment.Live, owner Owner, opts Options) *Writer {
+	opts.allowEmpty = opts.AllowEmpty
+	return private.Of(&opts).NewWriter(active, live, owner)
+}
+
+// Owner holds the callbacks through which a Writer changes its directory and locks.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+type Owner = hooks.Owner
+
+// Taken is the state of a shared log after its locks were acquired.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+type Taken = hooks.Taken
