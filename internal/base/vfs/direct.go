@@ -2,22 +2,20 @@ package vfs
 
 import "unsafe"
 
-// DirectAlign is what positions and lengths of direct reads and writes are
-// multiples of, and addresses of their buffers.
+// DirectAlign is the required alignment, in bytes, of the position, length and buffer address of a
+// direct read or write.
 const DirectAlign = 4096
 
-// Director is a file system that can go past the cache of the system.
+// Director is a file system that can bypass the page cache.
 type Director interface {
-	// OpenDirect opens an existing file for reading and writing past the
-	// cache: ReadAt returns what the disk holds, WriteAt brings it there, also
-	// where the cache counts the old bytes as written already. What the
-	// device keeps in a cache of its own needs Sync as ever. Positions,
-	// lengths and buffers are aligned to [DirectAlign]. Where there is no such
-	// way, errors match [errors.ErrUnsupported].
+	// OpenDirect opens an existing file for direct reads and writes. ReadAt returns what the disk
+	// holds. WriteAt writes to the disk even if the page cache considers the old bytes clean. Sync
+	// is still needed to flush the device's own cache. Positions, lengths and buffers must be
+	// aligned to [DirectAlign]. If direct I/O is unavailable, errors match [errors.ErrUnsupported].
 	OpenDirect(name string) (File, error)
 }
 
-// AlignedBytes returns n bytes that can be read into or written from directly.
+// AlignedBytes returns a buffer of n bytes that is aligned for direct I/O.
 func AlignedBytes(n int) []byte {
 	b := make([]byte, n+DirectAlign)
 	skip := -uintptr(unsafe.Pointer(unsafe.SliceData(b))) % DirectAlign

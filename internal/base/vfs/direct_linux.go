@@ -12,7 +12,6 @@ import (
 
 var _ Director = osFS{}
 
-// OpenDirect is O_DIRECT.
 func (osFS) OpenDirect(name string) (File, error) {
 	f, err := openHandle(name, os.O_RDWR|unix.O_DIRECT, 0)
 	if err != nil {
@@ -24,7 +23,7 @@ func (osFS) OpenDirect(name string) (File, error) {
 // directFile is a file opened with O_DIRECT.
 type directFile struct{ *osFile }
 
-// ReadAt is one system call: what follows a short read at the end of the file
+// ReadAt makes only one system call, because a second read after a short one at the end of the file
 // would not be aligned.
 func (f *directFile) ReadAt(p []byte, off int64) (n int, err error) {
 	err = f.control("read", func(fd int) error {
@@ -45,7 +44,7 @@ func (f *directFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, unsupported(err)
 }
 
-// unsupported says so of EINVAL, which is how file systems refuse O_DIRECT.
+// unsupported makes EINVAL match errors.ErrUnsupported. File systems refuse O_DIRECT with it.
 func unsupported(err error) error {
 	if !errors.Is(err, unix.EINVAL) {
 		return err

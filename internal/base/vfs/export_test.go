@@ -3,4 +3,4 @@ package vfs
 // For the tests in package vfs_test, which import vfstest.
 const MaxTemps = maxTemps
 
-var Whole = whole
+var Whole = writeBytes

@@ -5,15 +5,14 @@ import (
 	"runtime/debug"
 )
 
-// Guard makes a page of mapped memory that is no longer in its file a panic of
-// this goroutine, which [Unguard] ends, instead of the death of the process.
-// What it returns goes to Unguard:
+// Guard makes a fault on mapped memory panic in this goroutine instead of killing the process. A
+// fault occurs when the file no longer has the page. Pass the result to [Unguard]:
 //
 //	defer vfs.Unguard(vfs.Guard(), &fault)
 func Guard() (was bool) { return debug.SetPanicOnFault(true) }
 
-// Unguard is deferred by who called [Guard]. It sets fault where a page was
-// missing; any other panic goes on.
+// Unguard undoes [Guard], and must be deferred. It recovers from a memory fault and sets *fault.
+// Any other panic continues.
 func Unguard(was bool, fault *bool) {
 	debug.SetPanicOnFault(was)
 	if r := recover(); r != nil {
@@ -24,8 +23,8 @@ func Unguard(was bool, fault *bool) {
 	}
 }
 
-// isFault reports whether a panic is one of memory that is not there, as
-// opposed to a nil pointer or an index out of range.
+// isFault distinguishes a memory fault from other panics, such as a nil dereference or an index out
+// of range.
 func isFault(r any) bool {
 	e, ok := r.(runtime.Error)
 	if !ok {

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// Exhausted reports whether err says that there are too many open files.
+// Exhausted reports whether err means that too many files are open.
 func Exhausted(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

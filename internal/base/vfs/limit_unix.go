@@ -4,8 +4,7 @@ package vfs
 
 import "golang.org/x/sys/unix"
 
-// OpenLimit is how many files this process may have open at once, 0 where that
-// is not known.
+// OpenLimit returns how many files this process may have open at once, or 0 if that is unknown.
 func OpenLimit() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

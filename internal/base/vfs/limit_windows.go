@@ -1,5 +1,4 @@
 package vfs
 
-// OpenLimit is how many files this process may have open at once, 0 where that
-// is not known.
+// OpenLimit returns 0, which means that the limit on open files is unknown.
 func OpenLimit() int { return 0 }

@@ -14,9 +14,8 @@ import (
 //
 //	1: FLOCK  ADVISORY  WRITE 4711 08:02:131074 0 EOF
 //
-// with the device in hexadecimal. It returns 0 where the kernel counts
-// devices differently there than stat does (btrfs, overlayfs): the same inode
-// number on another device would name an innocent process.
+// with the device in hexadecimal. It returns 0 if that table and stat number devices differently
+// (btrfs, overlayfs). Matching on the inode alone could name an unrelated process.
 func lockHolder(info Info) int {
 	table, err := os.ReadFile("/proc/locks")
 	if err != nil {
@@ -29,7 +28,7 @@ func lockHolder(info Info) int {
 func flockHolder(table []byte, info Info) int {
 	file := fmt.Sprintf("%02x:%02x:%d", unix.Major(info.Dev), unix.Minor(info.Dev), info.Ino)
 	for line := range bytes.Lines(table) {
-		// A waiting process has "->" in the second field, so it is passed over.
+		// This also skips waiting processes, which have "->" in the second field.
 		f := bytes.Fields(line)
 		if len(f) < 6 || string(f[1]) != "FLOCK" || string(f[5]) != file {
 			continue

@@ -4,14 +4,13 @@ package vfs
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 
 	"golang.org/x/sys/unix"
 )
 
-// osLock holds a flock through a descriptor of its own, so that it ends when
-// this is closed or the process dies, and never with somebody else's close.
+// osLock holds a flock through its own descriptor, so only Close or the exit of the process
+// releases it. Closing another descriptor of the file does not.
 type osLock struct {
 	f    *osFile
 	info Info
@@ -29,23 +28,18 @@ func (osFS) Lock(name string) (Lock, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, lockError(err, name, info)
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			err = &LockedError{Path: name, PID: lockHolder(info)}
+		}
+		return nil, err
 	}
 	return &osLock{f, info}, nil
 }
 
-func lockError(err error, name string, info Info) error {
-	if pe, ok := err.(*fs.PathError); ok && pe.Err == unix.EWOULDBLOCK {
-		return &LockedError{Path: name, PID: lockHolder(info)}
-	}
-	return err
-}
-
 func (l *osLock) Info() Info { return l.info }
 
-// Close unlocks before it closes: a process that is being started has copies
-// of all descriptors until it executes its program, and with one of them the
-// lock would live on for that long.
+// Close unlocks explicitly. A forked child has a copy of every descriptor until it calls exec, and
+// that copy would keep the lock held.
 func (l *osLock) Close() error {
 	unlocked := l.f.control("unlock", func(fd int) error { return unix.Flock(fd, unix.LOCK_UN) })
 	return errors.Join(unlocked, l.f.Close())

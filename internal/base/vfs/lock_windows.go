@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// lockByte is the one byte that is locked, far beyond the end of any file:
-// locks are mandatory here, and one on real bytes would stop readers.
+// lockByte is the locked byte, far beyond the end of any file. Windows locks are mandatory, so
+// locking real content would block readers.
 var lockByte = windows.Overlapped{OffsetHigh: 1 << 30}
 
-// osLock holds a lock through a handle of its own. A directory cannot be
-// locked, so a file named lock inside of it stands for it.
+// osLock holds a lock through its own handle. Windows cannot lock a directory, so a file named
+// "lock" inside it is locked instead.
 type osLock struct {
 	f    *osFile
 	info Info
@@ -32,11 +32,17 @@ func (o osFS) Lock(name string) (Lock, error) {
 		info, err = f.Stat()
 	}
 	if err == nil {
-		err = f.control("lock", lockHandle)
+		err = f.control("lock", func(h windows.Handle) error {
+			at := lockByte
+			return windows.LockFileEx(h, windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &at)
+		})
 	}
 	if err != nil {
 		f.Close()
-		return nil, lockError(err, name)
+		if errors.Is(err, windows.ERROR_LOCK_VIOLATION) || errors.Is(err, windows.ERROR_IO_PENDING) {
+			err = &LockedError{Path: name}
+		}
+		return nil, err
 	}
 	return &osLock{f, info}, nil
 }
@@ -53,21 +59,9 @@ func openLock(name string, info Info) (*osFile, error) {
 	return f.(*osFile), nil
 }
 
-func lockHandle(h windows.Handle) error {
-	at := lockByte
-	return windows.LockFileEx(h, windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &at)
-}
-
-func lockError(err error, name string) error {
-	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) || errors.Is(err, windows.ERROR_IO_PENDING) {
-		return &LockedError{Path: name}
-	}
-	return err
-}
-
 func (l *osLock) Info() Info { return l.info }
 
-// Close unlocks first: after a mere close the system may take its time.
+// Close unlocks explicitly, because Windows may delay the release of a closed handle's locks.
 func (l *osLock) Close() error {
 	err := l.f.control("unlock", func(h windows.Handle) error {
 		at := lockByte

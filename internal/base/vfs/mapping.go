@@ -10,23 +10,23 @@ import (
 	"golang.org/x/exp/mmap"
 )
 
-// mapTries bounds the looking again when a name is being replaced.
+// mapTries limits the retries while a file is being replaced.
 const mapTries = 4
 
-var errMoved = errors.New("file was replaced while it was being mapped")
+var errReplaced = errors.New("file was replaced while it was being mapped")
 
 var _ Mapper = osFS{}
 
-// mapping is a mapped file. Nothing closes r: its finalizer unmaps, which
-// cannot happen as long as a ReadAt keeps the mapping alive.
+// mapping is a mapped file. r is never closed. Its finalizer unmaps the file, which cannot happen
+// while a read keeps the mapping reachable.
 type mapping struct {
 	r    *mmap.ReaderAt
 	name string
 	info Info
 }
 
-// Map maps by name, because that is how package mmap opens, and believes the
-// result only when the name denoted one and the same file before and after.
+// Map implements [Mapper]. Package mmap opens by name, so the result is accepted only if the name
+// refers to the same file before and after.
 func (o osFS) Map(name string) (Mapping, error) {
 	for range mapTries {
 		before, err := o.Stat(name)
@@ -38,7 +38,10 @@ func (o osFS) Map(name string) (Mapping, error) {
 		}
 		r, err := mmap.Open(name)
 		if err != nil {
-			return nil, mapError(name, err)
+			if pe, ok := errors.AsType[*fs.PathError](err); ok {
+				err = pe.Err
+			}
+			return nil, &fs.PathError{Op: "map", Path: name, Err: err}
 		}
 		after, err := o.Stat(name)
 		if err == nil && after.Same(before) {
@@ -46,15 +49,7 @@ func (o osFS) Map(name string) (Mapping, error) {
 		}
 		r.Close()
 	}
-	return nil, &fs.PathError{Op: "map", Path: name, Err: errMoved}
-}
-
-// mapError makes a bare error of mmap(2) a path error.
-func mapError(name string, err error) error {
-	if pe, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pe.Err
-	}
-	return &fs.PathError{Op: "map", Path: name, Err: err}
+	return nil, &fs.PathError{Op: "map", Path: name, Err: errReplaced}
 }
 
 // ReadAt implements [Mapping].
@@ -75,7 +70,7 @@ func (m *mapping) guardedCopy(p []byte, off int64, fault *bool) (int, error) {
 // Copy implements [Mapping].
 func (m *mapping) Copy(p []byte, off int64) (int, error) {
 	n, err := m.r.ReadAt(p, off)
-	runtime.KeepAlive(m) // or the finalizer could unmap what is being copied
+	runtime.KeepAlive(m) // otherwise the finalizer could unmap during the copy
 	return n, err
 }
 

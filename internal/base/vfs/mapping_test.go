@@ -152,7 +152,7 @@ func TestMappingUnderReplacement(t *testing.T) {
 	for !done.Load() {
 		m, err := OS.(Mapper).Map(at("f"))
 		if err != nil {
-			require.ErrorIs(t, err, errMoved)
+			require.ErrorIs(t, err, errReplaced)
 			continue
 		}
 		b := make([]byte, 4)

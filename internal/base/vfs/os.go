@@ -27,8 +27,8 @@ var (
 	ErrAppend   = errors.New("write at a position of a file opened with O_APPEND")
 )
 
-// openTries bounds the looking again when a name comes and goes between
-// opening what is there and creating what is not.
+// openTries limits the retries when another process creates and removes a file between the attempts
+// to open it and to create it.
 const openTries = 4
 
 func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
@@ -38,9 +38,8 @@ func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&os.O_EXCL != 0 {
 		return o.create(name, flag, perm)
 	}
-	// Whether this call made the file decides whether perm applies, and only
-	// O_EXCL tells. A symbolic link to nothing fails both ways: a file is
-	// not created through it.
+	// perm applies only if this call creates the file, and only O_EXCL shows that. A dangling
+	// symbolic link fails both attempts, so no file is created through it.
 	for try := 1; ; try++ {
 		f, err := openExisting(name, flag&^os.O_CREATE)
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -55,9 +54,9 @@ func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 }
 
-// openExisting opens what is there already. It asks before opening, because
-// opening a FIFO or a device can act on it, and once more afterwards, because
-// the name may have changed hands in between.
+// openExisting opens a regular file or a directory. It checks the file type before opening, because
+// opening a FIFO or a device can have side effects. It checks again afterwards, because the file
+// may have been replaced in between.
 func openExisting(name string, flag int) (File, error) {
 	info, err := OS.Stat(name)
 	if err != nil {
@@ -83,8 +82,8 @@ func openExisting(name string, flag int) (File, error) {
 	return f, nil
 }
 
-// create makes a new file; flag holds O_CREATE and O_EXCL. A file that could
-// not be given its permissions is taken away again.
+// create creates a file. flag must include O_CREATE and O_EXCL. If the permissions cannot be set,
+// the file is removed.
 func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	perm = cmp.Or(perm, 0o600)
 	f, err := openHandle(name, flag, o.own.initial(perm))
@@ -99,7 +98,7 @@ func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	return f, nil
 }
 
-// checkKind refuses what is neither a regular file nor a directory.
+// checkKind returns an error unless mode is that of a regular file or a directory.
 func checkKind(op, name string, mode fs.FileMode) error {
 	if mode.IsRegular() || mode.IsDir() {
 		return nil
@@ -107,7 +106,7 @@ func checkKind(op, name string, mode fs.FileMode) error {
 	return &fs.PathError{Op: op, Path: name, Err: ErrNotRegular}
 }
 
-// withOp gives a path error the operation that the caller asked for.
+// withOp replaces the operation of a path error.
 func withOp(err error, op string) error {
 	if pe, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: op, Path: pe.Path, Err: pe.Err}
@@ -121,17 +120,17 @@ func (osFS) Link(oldname, newname string) error {
 	return pathError(os.Link(oldname, newname))
 }
 
-// pathError makes the error of an operation on two names a path error.
+// pathError converts an *os.LinkError to a path error.
 func pathError(err error) error {
 	le, ok := errors.AsType[*os.LinkError](err)
 	if !ok {
 		return err
 	}
-	return twoNames(le.Op, le.Old, le.New, le.Err)
+	return linkError(le.Op, le.Old, le.New, le.Err)
 }
 
-// twoNames is the error of an operation on two names.
-func twoNames(op, oldname, newname string, err error) error {
+// linkError returns the path error of a rename or link.
+func linkError(op, oldname, newname string, err error) error {
 	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }
 
@@ -166,7 +165,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-// misuse is err, unless the file is closed, which comes first.
+// misuse returns err as a path error. If the file is closed, it reports that instead.
 func (f *osFile) misuse(op string, err error) error {
 	if _, serr := f.Stat(); serr != nil {
 		return withOp(serr, op)

@@ -6,11 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync is a full fsync (F_FULLFSYNC): the plain one leaves the bytes in the
-// cache of the disk.
+// Sync uses F_FULLFSYNC, because a plain fsync leaves the data in the disk's cache.
 func (f *osFile) Sync() error { return f.File.Sync() }
 
-// lockHolder is not known: macOS has no table of flocks.
+// lockHolder returns 0, because macOS has no table of flocks.
 func lockHolder(Info) int { return 0 }
 
 func (osFS) Network(dir string) (string, error) {

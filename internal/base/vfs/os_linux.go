@@ -6,12 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync is fdatasync: bytes and size, without the times.
+// Sync uses fdatasync, which flushes the content and size but not the timestamps.
 func (f *osFile) Sync() error { return f.control("sync", unix.Fdatasync) }
 
-// networkKinds are the superblock magics of file systems whose bytes lie on
-// another machine, where flock and mapped memory promise less. A FUSE file
-// system does not say what is behind it and counts as local.
+// networkKinds maps the superblock magic numbers of network file systems to their names. On those,
+// flock and mmap give weaker guarantees. FUSE counts as local, because its backend is unknown.
 var networkKinds = map[uint32]string{
 	unix.NFS_SUPER_MAGIC:  "nfs",
 	unix.CIFS_SUPER_MAGIC: "cifs",

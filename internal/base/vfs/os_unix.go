@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openHandle opens without blocking: on regular files O_NONBLOCK means
-// nothing, and a FIFO that took the name a moment ago does not hold us up.
+// openHandle opens with O_NONBLOCK, so that it does not block on a FIFO that just replaced the
+// file. The flag has no effect on regular files.
 func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	f, err := os.OpenFile(name, flag|unix.O_NONBLOCK, perm)
 	if err != nil {
@@ -71,7 +71,7 @@ func (osFS) SyncDir(dir string) error {
 	}
 	err = d.Sync()
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOTSUP) {
-		err = nil // the file system keeps no directories that could be synced
+		err = nil // the file system cannot sync directories
 	}
 	return errors.Join(err, d.Close())
 }
@@ -111,8 +111,8 @@ func (f *osFile) Stat() (Info, error) {
 	return infoOf(&st), nil
 }
 
-// control runs a system call on the descriptor, which cannot be closed
-// meanwhile, again when a signal interrupted it.
+// control runs a system call on the descriptor, and retries it after EINTR. The descriptor cannot
+// be closed during the call.
 func (f *osFile) control(op string, call func(fd int) error) error {
 	c, err := f.SyscallConn()
 	if err != nil {
@@ -137,10 +137,10 @@ func retry(call func() error) error {
 	}
 }
 
-// appendBytes writes through O_APPEND: the kernel finds the end.
+// appendBytes relies on O_APPEND to write at the end of the file.
 func (f *osFile) appendBytes(p []byte) (int, error) { return f.File.Write(p) }
 
-// infoOf translates; the conversions are for macOS, whose fields are narrower.
+// infoOf converts st. Some of its fields are narrower on macOS.
 func infoOf(st *unix.Stat_t) Info {
 	return Info{
 		Size:    st.Size,

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// openHandle opens with delete sharing, which the os package does not ask
-// for, so that a name can be replaced or removed while readers hold the file.
+// openHandle opens with FILE_SHARE_DELETE, which package os omits, so that a file can be replaced
+// or removed while readers have it open.
 func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	var access, attrs uint32 = windows.GENERIC_READ, windows.FILE_ATTRIBUTE_NORMAL
 	switch {
@@ -24,7 +24,7 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	var disposition uint32 = windows.OPEN_EXISTING
 	if flag&os.O_CREATE != 0 {
 		disposition = windows.CREATE_NEW
-		attrs |= windows.FILE_FLAG_OPEN_REPARSE_POINT // a link is in the way, not followed
+		attrs |= windows.FILE_FLAG_OPEN_REPARSE_POINT // fail on a link instead of following it
 		if perm&0o200 == 0 {
 			attrs |= windows.FILE_ATTRIBUTE_READONLY
 		}
@@ -43,7 +43,7 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	return f, nil
 }
 
-// createFile is the system's CreateFile with everything shared.
+// createFile calls CreateFile with all sharing modes.
 func createFile(op, name string, access, disposition, attrs uint32) (*osFile, error) {
 	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 	p, err := windows.UTF16PtrFromString(name)
@@ -64,8 +64,7 @@ func openDir(dir string) (*os.File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode.IsDir() {
-		// Not ENOTDIR: that is ERROR_PATH_NOT_FOUND here, which means
-		// that nothing is there.
+		// On Windows, ENOTDIR is ERROR_PATH_NOT_FOUND, which would mean that the name is missing.
 		err = &fs.PathError{Op: "open", Path: dir, Err: windows.ERROR_DIRECTORY}
 	}
 	if err != nil {
@@ -86,9 +85,8 @@ func (osFS) Mkdir(name string, perm fs.FileMode) error {
 	return explainCreate(name, os.Mkdir(name, perm))
 }
 
-// Rename goes through an [os.Root] where both names are in one directory,
-// because that asks for POSIX semantics: it replaces a file that others have
-// open, which a plain rename refuses.
+// Rename uses an [os.Root] if both names are in one directory, because that requests POSIX
+// semantics. A plain rename cannot replace a file that is open.
 func (osFS) Rename(oldname, newname string) error {
 	dir := filepath.Dir(newname)
 	if filepath.Dir(oldname) != dir {
@@ -101,14 +99,13 @@ func (osFS) Rename(oldname, newname string) error {
 	defer root.Close()
 	err = root.Rename(filepath.Base(oldname), filepath.Base(newname))
 	if le, ok := err.(*os.LinkError); ok {
-		return twoNames("rename", oldname, newname, le.Err)
+		return linkError("rename", oldname, newname, le.Err)
 	}
 	return err
 }
 
-// SyncDir has nothing to do: a directory cannot be flushed, and NTFS puts
-// names on the disk in the order of its own journal. It only says whether
-// there is such a directory.
+// SyncDir only checks that the directory exists. Windows cannot flush a directory, and NTFS
+// persists names in the order of its journal.
 func (osFS) SyncDir(dir string) error {
 	d, err := openDir(dir)
 	if err != nil {
@@ -141,8 +138,8 @@ func (f *osFile) SyncModTime(t time.Time) error {
 	return f.Sync()
 }
 
-// Stat asks for the identity first, because the os package says of a closed
-// file that its handle is invalid, and control that it is closed.
+// Stat reads the file ID first, so that a closed file gives fs.ErrClosed. Package os would report
+// an invalid handle.
 func (f *osFile) Stat() (Info, error) {
 	var id windows.ByHandleFileInformation
 	err := f.control("stat", func(h windows.Handle) error { return windows.GetFileInformationByHandle(h, &id) })
@@ -163,7 +160,7 @@ func (f *osFile) Stat() (Info, error) {
 	}, nil
 }
 
-// control runs a system call on the handle, which cannot be closed meanwhile.
+// control runs a system call on the handle, which cannot be closed during the call.
 func (f *osFile) control(op string, call func(windows.Handle) error) error {
 	c, err := f.SyscallConn()
 	if err != nil {
@@ -179,8 +176,8 @@ func (f *osFile) control(op string, call func(windows.Handle) error) error {
 	return nil
 }
 
-// appendBytes writes at the position that the system takes for the end. A
-// handle that can only append could do no more than that, and jlq also cuts.
+// appendBytes writes at the special offset that means the end of the file. An append-only handle
+// would not allow truncation.
 func (f *osFile) appendBytes(p []byte) (int, error) {
 	written := 0
 	err := f.control("write", func(h windows.Handle) error {

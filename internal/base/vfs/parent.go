@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// Parent is the directory in which path is a name, also where path ends in a
-// separator or in dots, for which [filepath.Dir] returns path itself.
+// Parent returns the directory that contains path. Unlike [filepath.Dir], it handles a path that
+// ends in a separator, "." or "..".
 func Parent(path string) string {
 	path = filepath.Clean(path)
 	if base := filepath.Base(path); base == "." || base == ".." {
@@ -31,9 +31,8 @@ func explainCreate(name string, err error) error {
 	return err
 }
 
-// SyncParent makes the name of an existing directory durable in the one above
-// it, however it was written: through a symbolic link, that is the one above
-// what the link leads to.
+// SyncParent syncs the parent of an existing directory, which makes the directory's name durable.
+// If dir is a symbolic link, it syncs the parent of the target.
 func SyncParent(fsys FS, dir string) error {
 	return fsys.SyncDir(dir + string(filepath.Separator) + "..")
 }

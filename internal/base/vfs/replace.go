@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/remote"
 )
 
-// OpenRegular opens a regular file for reading and says what it opened.
+// OpenRegular opens a regular file for reading, and describes the file that it opened.
 func OpenRegular(fsys FS, name string) (File, Info, error) {
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {
@@ -31,52 +31,46 @@ func OpenRegular(fsys FS, name string) (File, Info, error) {
 // ErrTooLarge is returned by [ReadFile] for a file beyond the limit.
 var ErrTooLarge = errors.New("file is too large")
 
-// maxTemps bounds the search for a free temporary name. Each crash within a
-// Replace leaves one behind, and nothing says that its process is dead.
+// maxTemps limits the search for a free temporary name. Each crash during a Replace leaves a
+// temporary file, which cannot be distinguished from that of a running process.
 const maxTemps = 10_000
 
-// ReplaceFile is [Replace] with the whole content at hand, for who has the lock
-// under which alone name is replaced: a temporary file that is there was left by
-// one that died, and is removed where it is in the way. The first one stays: a
-// person who edits name may call a file so, and one is no harm.
+// ReplaceFile is like [Replace], but the caller must hold a lock that excludes every other writer
+// of name. An existing temporary file was therefore left by a crash. The first, name.tmp, is kept,
+// because a person who edits name may have created it. The second is removed and its name is
+// reused.
 //
-// Crash table, by the step before which the power fails:
-//
-//	remove what a dead process left   it is there, and nobody looks at it
-//	create the temporary file         the one, the other or none is there: the next one
-//	                                  who comes removes it
-//	the steps of [Replace]            as there
+// After a power loss, the second temporary file may be the old one, the new one or missing. Readers
+// ignore it, and the next call removes it.
 func ReplaceFile(fsys FS, name string, data []byte, perm fs.FileMode) error {
 	fsys, perm, err := replacing(fsys, name, perm)
 	if err != nil {
 		return err
 	}
-	temp, err := writeTemp(fsys, name, perm, whole(data), ours)
+	temp, err := writeTemp(fsys, name, perm, writeBytes(data), locked)
 	if err != nil {
 		return err
 	}
-	return moveOver(fsys, temp, name)
+	return commitTemp(fsys, temp, name)
 }
 
-// whole writes data.
-func whole(data []byte) func(w io.Writer) error {
+// writeBytes returns a function that writes data.
+func writeBytes(data []byte) func(w io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
 	}
 }
 
-// Replace makes the file name hold what write writes, durably and all at
-// once: whoever opens the name, now or after a crash, finds the old content
-// or the new, whole. A symbolic link is replaced itself. The writer given to
-// write is not buffered.
+// Replace atomically and durably replaces the content of name with what write writes. A reader
+// finds the complete old or new content, even after a crash. A symbolic link is replaced, not
+// followed. The writer passed to write is not buffered.
 //
 // The new file keeps the owner, group and mode of the one it replaces, within
 // the limits described at [Like]. perm applies only if there is none.
 //
-// On an error name still holds the old content, unless the directory could
-// not be synced: then it holds the new, and may hold the old again after a
-// power loss.
+// After an error, name has the old content, unless syncing the directory failed. In that case it
+// has the new content, which a power loss may revert.
 func Replace(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error) error {
 	fsys, perm, err := replacing(fsys, name, perm)
 	if err != nil {
@@ -85,26 +79,26 @@ func Replace(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) err
 	return ReplaceMode(fsys, name, perm, write)
 }
 
-// ReplaceMode is [Replace] that copies nothing from the replaced file: the new
-// file is created by fsys with perm.
+// ReplaceMode is like [Replace], but copies nothing from the replaced file. fsys creates the new
+// file with perm.
 func ReplaceMode(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error) error {
-	// A crash from here on leaves a temporary file that nobody looks at.
-	temp, err := writeTemp(fsys, name, perm, write, anyones)
+	// A crash from here on leaves a temporary file, which readers ignore.
+	temp, err := writeTemp(fsys, name, perm, write, unlocked)
 	if err != nil {
 		return err
 	}
-	return moveOver(fsys, temp, name)
+	return commitTemp(fsys, temp, name)
 }
 
-// moveOver gives a temporary file, which is synced, its name.
-func moveOver(fsys FS, temp, name string) error {
-	// The content is on the disk before the name is: without that order a
-	// power loss could leave the name with an empty or partial file.
+// commitTemp renames a synced temporary file to name, and makes the rename durable.
+func commitTemp(fsys FS, temp, name string) error {
+	// The content must be durable before the rename. Otherwise a power loss could leave name empty
+	// or incomplete.
 	if err := fsys.Rename(temp, name); err != nil {
 		return errors.Join(err, fsys.Remove(temp))
 	}
-	// The process may die here, the power must not yet fail: until the
-	// directory is synced, the name may go back to the old content.
+	// The new content now survives a process crash. A power loss can revert it until the directory
+	// is synced.
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
@@ -115,9 +109,10 @@ func tempName(name string, n int) string {
 	return fmt.Sprintf("%s.tmp-%d", name, n)
 }
 
-// writeTemp makes the temporary file, synced and closed, or leaves none.
-func writeTemp(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error, by whose) (string, error) {
-	f, err := createTemp(fsys, name, perm, by)
+// writeTemp writes, syncs and closes a temporary file, and returns its name. On an error it removes
+// the file.
+func writeTemp(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) error, lock exclusion) (string, error) {
+	f, err := createTemp(fsys, name, perm, lock)
 	if err != nil {
 		return "", err
 	}
@@ -130,20 +125,19 @@ func writeTemp(fsys FS, name string, perm fs.FileMode, write func(w io.Writer) e
 	return f.Name(), nil
 }
 
-// whose says who may be replacing the same file.
-type whose bool
+// exclusion says whether other processes may be replacing the same file.
+type exclusion bool
 
 const (
-	anyones whose = false // others may be at it
-	ours    whose = true  // nobody else: the lock is held
+	unlocked exclusion = false // they may
+	locked   exclusion = true  // the caller holds a lock that excludes them
 )
 
-// createTemp opens a new file beside name. O_EXCL passes over what a dead
-// process left, and over a symbolic link that would lead elsewhere.
-func createTemp(fsys FS, name string, perm fs.FileMode, by whose) (f File, err error) {
+// createTemp creates a file next to name. O_EXCL skips files left by a crash, and symbolic links.
+func createTemp(fsys FS, name string, perm fs.FileMode, lock exclusion) (f File, err error) {
 	for n := range maxTemps {
-		if n == 1 && by == ours {
-			if err := sweep(fsys, name); err != nil {
+		if n == 1 && lock == locked {
+			if err := removeStaleTemp(fsys, name); err != nil {
 				return nil, err
 			}
 		}
@@ -156,10 +150,10 @@ func createTemp(fsys FS, name string, perm fs.FileMode, by whose) (f File, err e
 	return f, err
 }
 
-// sweep removes the second temporary file of name, where there is one: so there
-// are two at most, however many processes are killed. What is no regular file is
-// not ours. It need not survive a power loss.
-func sweep(fsys FS, name string) error {
+// removeStaleTemp removes the second temporary file of name, so that repeated crashes leave at most
+// two. It keeps anything but a regular file, since jlq did not create that. The removal need not be
+// durable.
+func removeStaleTemp(fsys FS, name string) error {
 	second := tempName(name, 1)
 	info, err := fsys.Lstat(second)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode.IsRegular() {
@@ -171,8 +165,8 @@ func sweep(fsys FS, name string) error {
 	return fsys.Remove(second)
 }
 
-// ReadFile returns the content of a file of at most limit bytes; a larger
-// one is [ErrTooLarge], found before it is read.
+// ReadFile returns the content of a file. If the file has more than limit bytes, the error matches
+// [ErrTooLarge]. The size is checked before reading.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	if remote.IsURL(name) {
 		return readURL(name, limit)
@@ -189,7 +183,7 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	if info.Size > limit {
 		return nil, tooLarge(name, limit)
 	}
-	// One byte beyond the limit shows whether it grew meanwhile.
+	// Read one byte beyond the limit, to detect that the file has grown.
 	limit = min(limit, math.MaxInt64-1)
 	data, err := io.ReadAll(io.NewSectionReader(f, 0, limit+1))
 	if err == nil && int64(len(data)) > limit {

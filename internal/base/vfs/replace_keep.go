@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 )
 
-// ReplaceKeep is [ReplaceFile] that keeps the version before as kept, by a
-// second name or, where the file system has no such thing, as a copy; the first
-// version is its own predecessor, in a file of its own. Whoever opens name
-// finds the old content or the new, and once kept is there it stays, whole.
+// ReplaceKeep is like [ReplaceFile], but keeps the previous version under the name kept. That is a
+// hard link, or a copy if the file system has no links. If there is no previous version, kept is a
+// separate copy of data. A reader of name finds the old or the new content. Once kept exists, it
+// always exists and is complete.
 func ReplaceKeep(fsys FS, name, kept string, data []byte, perm fs.FileMode) error {
 	fsys, perm, err := replacing(fsys, name, perm)
 	if err != nil {
 		return err
 	}
-	temp, err := writeTemp(fsys, name, perm, whole(data), ours)
+	temp, err := writeTemp(fsys, name, perm, writeBytes(data), locked)
 	if err != nil {
 		return err
 	}
@@ -24,12 +24,12 @@ func ReplaceKeep(fsys FS, name, kept string, data []byte, perm fs.FileMode) erro
 	switch _, err = fsys.Lstat(name); {
 	case errors.Is(err, fs.ErrNotExist):
 		var second string
-		if second, err = writeTemp(fsys, kept, perm, whole(data), ours); err == nil {
+		if second, err = writeTemp(fsys, kept, perm, writeBytes(data), locked); err == nil {
 			moves = append(moves, move{second, kept})
 		}
 	case err == nil:
 		var second string
-		// A full disk refuses the link here at the latest: nothing is renamed.
+		// A full disk causes an error here at the latest, before any rename.
 		if second, err = keepTemp(fsys, name, kept, perm); second != "" {
 			moves = []move{{second, kept}, {temp, name}}
 		}
@@ -39,26 +39,21 @@ func ReplaceKeep(fsys FS, name, kept string, data []byte, perm fs.FileMode) erro
 	}
 	for i, m := range moves {
 		if err := fsys.Rename(m.from, m.to); err != nil {
-			return errors.Join(err, removeTemps(fsys, moves[i:]))
+			for _, m := range moves[i:] {
+				err = errors.Join(err, fsys.Remove(m.from))
+			}
+			return err
 		}
 	}
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-// move is a rename that is still to come.
+// move is a pending rename.
 type move struct{ from, to string }
 
-func removeTemps(fsys FS, moves []move) (err error) {
-	for _, m := range moves {
-		err = errors.Join(err, fsys.Remove(m.from))
-	}
-	return err
-}
-
-// keepTemp makes a second name for name, to become kept by a rename: so there
-// is no time without kept. It returns "" where they are one file already,
-// because a crash came between the two renames, and one name of a file cannot
-// be renamed to another.
+// keepTemp links name to a temporary name. Renaming that to kept leaves no moment at which kept is
+// missing. It returns "" if name and kept are already the same file, as after a crash between the
+// two renames. A rename between two links of one file would do nothing.
 func keepTemp(fsys FS, name, kept string, perm fs.FileMode) (temp string, err error) {
 	info, err := fsys.Lstat(name)
 	if err != nil {
@@ -73,7 +68,7 @@ func keepTemp(fsys FS, name, kept string, perm fs.FileMode) (temp string, err er
 	}
 	for n := range maxTemps {
 		if n == 1 {
-			if err := sweep(fsys, kept); err != nil {
+			if err := removeStaleTemp(fsys, kept); err != nil {
 				return "", err
 			}
 		}
@@ -83,20 +78,15 @@ func keepTemp(fsys FS, name, kept string, perm fs.FileMode) (temp string, err er
 		}
 	}
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
-		return copyTemp(fsys, name, kept, perm)
+		// The file system has no hard links. Some, such as FAT, report a permission error.
+		data, err := ReadFile(fsys, name, math.MaxInt64)
+		if err != nil {
+			return "", err
+		}
+		return writeTemp(fsys, kept, perm, writeBytes(data), locked)
 	}
 	if err != nil {
 		return "", err
 	}
 	return temp, nil
-}
-
-// copyTemp is for file systems without hard links, such as those of memory
-// cards; some of them say that it is not permitted.
-func copyTemp(fsys FS, name, kept string, perm fs.FileMode) (string, error) {
-	data, err := ReadFile(fsys, name, math.MaxInt64)
-	if err != nil {
-		return "", err
-	}
-	return writeTemp(fsys, kept, perm, whole(data), ours)
 }

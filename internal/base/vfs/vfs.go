@@ -18,15 +18,13 @@ import (
 // FS is a file system. It is safe for concurrent use. Errors are of type
 // [*fs.PathError] (or wrap one) and name the path.
 type FS interface {
-	// Open opens a regular file or, with [os.O_RDONLY], a directory. flag
-	// and perm are those of [os.OpenFile]; perm is applied as it is, whatever
-	// the process's umask, and what root creates belongs to the owner of its
-	// directory. Anything else (FIFO, socket, device) is refused with
-	// [ErrNotRegular], without blocking. Symbolic links are followed, but
-	// nothing is created through one.
+	// Open opens a regular file or, with [os.O_RDONLY], a directory. For a FIFO, socket or device
+	// it returns [ErrNotRegular] without blocking. flag and perm are those of [os.OpenFile], but
+	// the umask does not apply. A file that root creates belongs to the owner of its directory.
+	// Symbolic links are followed, but no file is created through one.
 	Open(name string, flag int, perm fs.FileMode) (File, error)
 
-	// Mkdir creates one directory with exactly perm, whatever the umask.
+	// Mkdir creates one directory. The umask does not apply to perm.
 	Mkdir(name string, perm fs.FileMode) error
 
 	// Remove unlinks a file or an empty directory.
@@ -35,10 +33,10 @@ type FS interface {
 	// Rename replaces newname by oldname, atomically.
 	Rename(oldname, newname string) error
 
-	// Link makes newname a second name of the file oldname.
+	// Link creates newname as a hard link to oldname.
 	Link(oldname, newname string) error
 
-	// Stat describes what name denotes, following symbolic links.
+	// Stat describes a file, following symbolic links.
 	Stat(name string) (Info, error)
 
 	// Lstat describes name itself, not what a symbolic link points to.
@@ -47,45 +45,40 @@ type FS interface {
 	// List returns the names in a directory, sorted.
 	List(dir string) ([]string, error)
 
-	// SyncDir makes the entries of a directory durable: creations, renames
-	// and unlinks in it that have returned survive a power loss after it.
+	// SyncDir makes the completed creations, renames and removals in a directory durable.
 	SyncDir(dir string) error
 
-	// Lock takes the exclusive advisory lock of an existing file or
-	// directory without waiting. Where another holder has it, in this
-	// process or another, the error is a [*LockedError]. The kernel releases
-	// the lock when the process dies.
+	// Lock takes the exclusive advisory lock of an existing file or directory without waiting. If
+	// the lock is held, even by this process, the error is a [*LockedError]. The kernel releases
+	// the lock when the process exits.
 	Lock(name string) (Lock, error)
 }
 
-// File is an open file. ReadAt, WriteAt and Sync may be called concurrently;
-// the rest belongs to one goroutine at a time. After Close, errors match
-// [fs.ErrClosed].
+// File is an open file. ReadAt, WriteAt and Sync are safe for concurrent use; the other methods are
+// not. After Close, errors match [fs.ErrClosed].
 type File interface {
-	// ReadAt is that of [io.ReaderAt].
+	// ReadAt implements [io.ReaderAt].
 	ReadAt(p []byte, off int64) (int, error)
 
-	// WriteAt is that of [io.WriterAt]; an error on a file opened with
-	// O_APPEND.
+	// WriteAt implements [io.WriterAt]. It fails on a file opened with O_APPEND.
 	WriteAt(p []byte, off int64) (int, error)
 
-	// Write appends to a file opened with O_APPEND, in one system call
-	// where the kernel takes all of p in one; an error on any other.
+	// Write appends p, in one system call if the kernel accepts all of it. It fails unless the file
+	// was opened with O_APPEND.
 	Write(p []byte) (int, error)
 
 	// Truncate sets the size of the file.
 	Truncate(size int64) error
 
-	// Sync makes the file's bytes and size durable (fdatasync on Linux, a
-	// full fsync elsewhere). It does not sync the directory entry. Windows
-	// does it only for a file that was opened for writing.
+	// Sync makes the file's content and size durable, but not its directory entry. It uses
+	// fdatasync on Linux and a full fsync elsewhere. On Windows the file must be open for writing.
 	Sync() error
 
 	// SyncModTime sets the modification time of a file that is open for writing
 	// and has not been renamed. It then makes the time and the bytes durable.
 	SyncModTime(t time.Time) error
 
-	// Stat describes the open file, whatever its name denotes now.
+	// Stat describes the open file, even if it has been renamed or replaced.
 	Stat() (Info, error)
 
 	// Name is the path that the file was opened with.
@@ -103,7 +96,7 @@ type Info struct {
 	ModTime time.Time
 	Dev     uint64
 	Ino     uint64
-	Links   uint64 // number of names; 1 where that is not known
+	Links   uint64 // number of hard links; 1 if unknown
 
 	UID, GID int // owner and group; 0 on file systems without them
 }
@@ -113,8 +106,7 @@ func (i Info) Same(j Info) bool { return i.Dev == j.Dev && i.Ino == j.Ino }
 
 // Lock is a lock that is held until Close.
 type Lock interface {
-	// Info describes the locked file itself, for comparing with what its
-	// name denotes now.
+	// Info describes the locked file, so that the caller can detect its replacement.
 	Info() Info
 	// Close releases the lock.
 	Close() error
@@ -126,18 +118,16 @@ type Mapper interface {
 	Map(name string) (Mapping, error)
 }
 
-// Mapping is a read-only view of a file as it was, in length, when it was
-// mapped. It is safe for concurrent use and is released by the garbage
-// collector once nothing refers to it, so it cannot go away under a read.
+// Mapping is a read-only view of a file. Its length is fixed when it is mapped. It is safe for
+// concurrent use. The garbage collector unmaps it, so it cannot be unmapped during a read.
 type Mapping interface {
-	// ReadAt copies into p. Bytes that are no longer there, because the
-	// file was cut short after it was mapped, are [ErrMapFault]; those on
-	// the page of the new end may also read as NUL.
+	// ReadAt copies into p. It returns [ErrMapFault] for bytes that were truncated after the file
+	// was mapped. Truncated bytes on the file's new last page may read as NUL instead.
 	ReadAt(p []byte, off int64) (int, error)
-	// Copy is ReadAt for callers within [Guard], who read several times
-	// under one guard: there a missing page is a panic.
+	// Copy is like ReadAt, but panics on a missing page. It lets a caller make several reads under
+	// one [Guard].
 	Copy(p []byte, off int64) (int, error)
-	// At is Copy of one byte, 0 ≤ off < Len.
+	// At is like Copy for one byte. 0 ≤ off < Len.
 	At(off int64) byte
 	// Len is the number of bytes mapped.
 	Len() int64
@@ -145,30 +135,28 @@ type Mapping interface {
 	Info() Info
 }
 
-// Networker is a file system that can tell whether a path lies on another
-// machine.
+// Networker is a file system that can detect network mounts.
 type Networker interface {
-	// Network returns the kind of network file system that dir lies on
-	// ("nfs", "cifs", …), or "" where it is local.
+	// Network returns the type of the network file system that holds dir, such as "nfs" or "cifs".
+	// It returns "" for a local directory.
 	Network(dir string) (string, error)
 }
 
 var (
-	// ErrNotRegular is returned for what is neither a regular file nor a
-	// directory.
+	// ErrNotRegular is returned for a file that is neither regular nor a directory.
 	ErrNotRegular = errors.New("not a regular file")
 
 	// ErrLocked is matched by every [*LockedError].
 	ErrLocked = errors.New("locked by another writer")
 
-	// ErrMapFault is returned for mapped bytes that are no longer there.
+	// ErrMapFault is returned for mapped bytes that have been truncated.
 	ErrMapFault = errors.New("file was truncated while mapped")
 )
 
 // LockedError reports which process holds a lock.
 type LockedError struct {
 	Path string
-	PID  int // 0 where it is not known
+	PID  int // 0 if unknown
 }
 
 // Error implements error.

@@ -7,46 +7,44 @@ import (
 	"slices"
 )
 
-// DataLoss says what a power loss does to bytes that were not synced.
+// DataLoss selects what a power loss does to unsynced writes.
 type DataLoss int
 
-// The zero DataLoss is the plainest. Bytes that were synced are never lost.
+// Synced bytes are never lost.
 const (
-	DataLost    DataLoss = iota // the file is as of its last Sync
-	DataKept                    // all is there
-	DataTorn                    // the writes up to a sector within one of them are there
-	DataZeroed                  // the file has its new size, and NUL where it grew
-	DataGarbage                 // the file has its new size, and anything where it grew
-	DataSubset                  // each sector is as of any time since the last Sync, and so is the size
+	DataLost    DataLoss = iota // all unsynced writes are lost
+	DataKept                    // all writes survive
+	DataTorn                    // the writes survive up to a sector boundary within one of them
+	DataZeroed                  // the new size survives, and the added bytes are NUL
+	DataGarbage                 // the new size survives, and the added bytes are random
+	DataSubset                  // each sector, and the size, reverts to a random time since the last Sync
 )
 
-// NameLoss says what a power loss does to names that were not synced.
+// NameLoss selects what a power loss does to unsynced directory changes.
 type NameLoss int
 
-// The zero NameLoss is the plainest. A rename is never half done.
+// A rename is always atomic.
 const (
-	NamesLost   NameLoss = iota // directories are as of their last SyncDir
-	NamesKept                   // all changes are there
-	NamesSubset                 // any of the changes are there
+	NamesLost   NameLoss = iota // all changes since the last SyncDir are lost
+	NamesKept                   // all changes survive
+	NamesSubset                 // a random subset of the changes survives
 )
 
-// CrashConfig chooses what a power loss leaves. The same choice of the same
-// state leaves the same.
+// CrashConfig selects what survives a power loss. The result is deterministic.
 type CrashConfig struct {
 	Data  DataLoss
 	Names NameLoss
 	Seed  uint64
 
-	// File, if not nil, chooses for each file, by its name after the crash.
+	// File, if not nil, overrides Data for each file. It receives the name after the crash.
 	File func(name string) DataLoss
 }
 
-// sector is how many bytes a disk writes as a whole or not at all.
+// sector is the number of bytes that a disk writes atomically.
 const sector = 512
 
-// Kill returns the file system as it is after the process was killed: all
-// that was written is there, synced or not; locks are free. m is dead from
-// now on.
+// Kill returns the file system after a process crash: all writes survive, synced or not, and all
+// locks are released. From then on, m fails with [ErrCrashed].
 func (m *Mem) Kill() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,9 +52,8 @@ func (m *Mem) Kill() *Mem {
 	return m.clone()
 }
 
-// Crash returns the file system as a power loss may leave it, everything in
-// it synced. m is dead from now on, but it can be crashed again, with another
-// choice, from the same state.
+// Crash returns the file system after a power loss, with everything in it synced. From then on, m
+// fails with [ErrCrashed], but Crash can be called on it again with another configuration.
 func (m *Mem) Crash(cfg CrashConfig) *Mem {
 	c := m.Kill()
 	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
@@ -73,8 +70,8 @@ func (m *Mem) Crash(cfg CrashConfig) *Mem {
 	return c
 }
 
-// settle makes what the disk has what processes see. It goes through names
-// in order, so that a seed means the same each time.
+// settle replaces the visible state with the durable state. It visits names in order, so that a
+// seed always gives the same result.
 func settle(n *node, name string, loss func(string) DataLoss, rng *rand.Rand, seen map[*node]bool) {
 	if seen[n] {
 		n.links++
@@ -93,8 +90,7 @@ func settle(n *node, name string, loss func(string) DataLoss, rng *rand.Rand, se
 	}
 }
 
-// survive returns what is left of a file's bytes; n is not used otherwise
-// afterwards, so it may be one of its slices.
+// survive returns the content of a file after a power loss. It may reuse n's slices.
 func (n *node) survive(loss DataLoss, rng *rand.Rand) []byte {
 	switch loss {
 	case DataKept:
@@ -116,7 +112,7 @@ func (n *node) survive(loss DataLoss, rng *rand.Rand) []byte {
 	}
 }
 
-// torn applies some of the changes, and of the next some sectors but not all.
+// torn applies a prefix of the changes, and then some but not all sectors of the next.
 func (n *node) torn(rng *rand.Rand) []byte {
 	whole := rng.IntN(len(n.pending) + 1)
 	b := n.synced
@@ -132,7 +128,7 @@ func (n *node) torn(rng *rand.Rand) []byte {
 	return b
 }
 
-// grown lets the file have the sizes that it had, but not the bytes.
+// grown applies the size changes, and calls fill for the added bytes.
 func (n *node) grown(fill func([]byte)) []byte {
 	b := n.synced
 	for _, c := range n.pending {
@@ -146,16 +142,16 @@ func (n *node) grown(fill func([]byte)) []byte {
 	return b
 }
 
-// subset gives each sector the writes up to some time, chosen for it alone,
-// and the file the cuts and the size up to another.
+// subset applies a random prefix of the writes to each sector, and an independent prefix of the
+// truncations and size changes.
 func (n *node) subset(rng *rand.Rand) []byte {
-	left := map[int64]int{} // writes of a sector that are still to come
+	left := map[int64]int{} // the number of pending writes to each sector
 	for _, c := range n.pending {
 		for part := range c.sectors {
 			left[part.off/sector]++
 		}
 	}
-	keep := map[int64]int{} // of those, how many it will have had
+	keep := map[int64]int{} // how many more of those to apply
 	sizes := rng.IntN(len(n.pending) + 1)
 	b, size := n.synced, int64(len(n.synced))
 	final := size
@@ -182,7 +178,7 @@ func (n *node) subset(rng *rand.Rand) []byte {
 	return resize(b, final)
 }
 
-// sectors ranges over the parts of a write that lie in one sector each.
+// sectors splits a write at sector boundaries.
 func (c change) sectors(yield func(change) bool) {
 	for len(c.data) > 0 {
 		n := min(sector-c.off%sector, int64(len(c.data)))
@@ -193,7 +189,7 @@ func (c change) sectors(yield func(change) bool) {
 	}
 }
 
-// clone copies everything that is on the disk or on its way there.
+// clone copies the durable state and the pending changes.
 func (m *Mem) clone() *Mem {
 	copies := map[*node]*node{}
 	c := &Mem{root: m.root.clone(copies), last: m.last, locks: map[*node]bool{}}

@@ -14,8 +14,8 @@ import (
 // OpKind is a kind of operation.
 type OpKind int
 
-// The kinds of operations; stat is both of a name and of an open file, and the
-// reading of a label; close is also of a lock.
+// The kinds of operations. OpStat covers names, open files and reading a label. OpClose covers
+// files and locks.
 const (
 	OpOpen OpKind = iota
 	OpWrite
@@ -40,7 +40,7 @@ var opNames = [...]string{
 	"rename", "remove", "link", "mkdir", "stat", "lock", "list", "close", "label",
 }
 
-// String names the kind as errors do.
+// String returns the name that errors use.
 func (k OpKind) String() string {
 	if k < 0 || int(k) >= len(opNames) {
 		return fmt.Sprintf("op(%d)", int(k))
@@ -48,8 +48,8 @@ func (k OpKind) String() string {
 	return opNames[k]
 }
 
-// Changes reports whether an operation of this kind can change what a crash
-// leaves; before any other, a crash leaves what it leaves before the next.
+// Changes reports whether an operation of this kind can change the state after a crash. Crashing
+// before any other operation is equivalent to crashing after it.
 func (k OpKind) Changes() bool {
 	return !slices.Contains([]OpKind{OpReadAt, OpStat, OpLock, OpList, OpClose}, k)
 }
@@ -88,9 +88,8 @@ func CrashAt(n int) func(Op) error {
 	}
 }
 
-// Fault passes operations on to another file system and lets a hook fail
-// them. It remembers them all. It is neither a [vfs.Mapper] nor a [vfs.Networker], so
-// that nothing goes past the hook.
+// Fault wraps a file system, records every operation, and lets a hook fail it. It is neither a
+// [vfs.Mapper] nor a [vfs.Networker], so no access bypasses the hook.
 type Fault struct {
 	fs   vfs.FS
 	hook func(Op) error
@@ -98,10 +97,9 @@ type Fault struct {
 	ops  []Op
 }
 
-// NewFault wraps fs. The hook, if not nil, is called before each operation,
-// by the goroutine that does it; an error from it is returned and the
-// operation does not happen, except for a [ShortWrite], and for a close,
-// which happens all the same.
+// NewFault wraps fs. If hook is not nil, the goroutine of each operation calls it first. If it
+// returns an error, the operation fails without effect. There are two exceptions: a [ShortWrite]
+// writes a prefix, and a close always closes.
 func NewFault(fs vfs.FS, hook func(Op) error) *Fault { return &Fault{fs: fs, hook: hook} }
 
 // Ops returns the operations so far.
@@ -111,7 +109,7 @@ func (f *Fault) Ops() []Op {
 	return slices.Clone(f.ops)
 }
 
-// before records an operation and asks the hook.
+// before records an operation and calls the hook.
 func (f *Fault) before(op Op) error {
 	f.mu.Lock()
 	op.N = len(f.ops) + 1
@@ -207,7 +205,7 @@ func (f *Fault) Lock(name string) (vfs.Lock, error) {
 	})
 }
 
-// close closes in any case: an injected error must not leak what is open.
+// close always closes, so that an injected error does not leak a descriptor.
 func (f *Fault) close(path string, do func() error) error {
 	err := f.before(Op{Kind: OpClose, Path: path})
 	if cerr := do(); err == nil {

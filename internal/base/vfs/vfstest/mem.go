@@ -20,14 +20,13 @@ import (
 // locks, and by the hook of [CrashAt].
 var ErrCrashed = errors.New("file system has crashed")
 
-// Mem is a file system in memory that remembers what would survive a power
-// loss: of a file the bytes as of its last Sync, of a directory the names as
-// of its last SyncDir. [Mem.Crash] and [Mem.Kill] continue from there. It has
-// no symbolic links. It is safe for concurrent use.
+// Mem is an in-memory file system that tracks what would survive a power loss: a file's content as
+// of its last Sync, and a directory's names as of its last SyncDir. [Mem.Crash] and [Mem.Kill]
+// return the state after a crash. Mem has no symbolic links. It is safe for concurrent use.
 type Mem struct {
 	mu    sync.Mutex
 	root  *node
-	last  uint64       // inode number given last
+	last  uint64       // the last inode number assigned
 	names []nameChange // not yet synced, in order
 	locks map[*node]bool
 	dead  bool
@@ -39,28 +38,27 @@ type node struct {
 	mode    fs.FileMode
 	modTime time.Time
 	links   uint64
-	label   string // lost by no crash: it is what is trusted too much, if anything
+	label   string // survives every crash, the worst case for code that trusts it
 
-	data    []byte   // as processes see it
-	synced  []byte   // as the disk has it for certain
-	pending []change // leads from synced to data
+	data    []byte   // the visible content
+	synced  []byte   // the durable content
+	pending []change // the changes from synced to data
 
-	entries map[string]*node // as processes see them
-	durable map[string]*node // as the disk has them for certain
+	entries map[string]*node // the visible names
+	durable map[string]*node // the durable names
 }
 
-// nameChange is on the disk as a whole or not at all, as in a journal: the
-// two halves of a rename do not part.
+// nameChange becomes durable atomically, as in a journal. A rename has two entries.
 type nameChange []entry
 
-// entry is a name and what it denotes, nil for nothing.
+// entry binds a name to a node. A nil node removes the name.
 type entry struct {
 	dir  *node
 	name string
 	node *node
 }
 
-// NewMem returns a file system that holds nothing but its root directory.
+// NewMem returns an empty file system.
 func NewMem() *Mem {
 	m := &Mem{locks: map[*node]bool{}}
 	m.root = m.newNode(fs.ModeDir | 0o700)
@@ -125,7 +123,7 @@ func (m *Mem) find(name string) (*node, error) {
 	return n, nil
 }
 
-// absent returns where a name can be made, if it does not exist.
+// absent returns the directory and last element of a name that must not exist.
 func (m *Mem) absent(name string) (*node, string, error) {
 	dir, base, err := m.parent(name)
 	if err == nil && (base == "" || dir.entries[base] != nil) {
@@ -134,7 +132,7 @@ func (m *Mem) absent(name string) (*node, string, error) {
 	return dir, base, err
 }
 
-// set changes names for the processes; the disk learns of it by SyncDir.
+// set changes the visible names. SyncDir makes the change durable.
 func (m *Mem) set(c ...entry) {
 	for _, e := range c {
 		e.apply(e.dir.entries)
@@ -151,7 +149,7 @@ func (e entry) apply(names map[string]*node) {
 	}
 }
 
-// makeDurable puts a change into the directories as the disk has them.
+// makeDurable applies c to the durable names.
 func (c nameChange) makeDurable() {
 	for _, e := range c {
 		e.apply(e.dir.durable)
@@ -173,7 +171,7 @@ func (m *Mem) Mkdir(name string, perm fs.FileMode) error {
 	})
 }
 
-// Remove implements [vfs.FS]. A file goes on for those who have it open.
+// Remove implements [vfs.FS]. Open handles of the file remain usable.
 func (m *Mem) Remove(name string) error {
 	return m.do("remove", name, func() error {
 		n, err := m.find(name)
@@ -197,7 +195,7 @@ func (m *Mem) Remove(name string) error {
 func (m *Mem) Rename(oldname, newname string) error {
 	err := m.do("rename", oldname, func() error { return m.rename(oldname, newname) })
 	if pe, ok := err.(*fs.PathError); ok {
-		return twoNames("rename", oldname, newname, pe.Err)
+		return linkError("rename", oldname, newname, pe.Err)
 	}
 	return nil
 }
@@ -218,7 +216,7 @@ func (m *Mem) rename(oldname, newname string) error {
 	case newbase == "" || there != nil && there.entries != nil:
 		return syscall.EEXIST
 	case there == n:
-		return nil // two names of one file both stay
+		return nil // renaming between two links of a file does nothing
 	case strings.HasPrefix(clean(newname), clean(oldname)+"/"):
 		return syscall.EINVAL
 	case there != nil && n.entries != nil:
@@ -250,7 +248,7 @@ func (m *Mem) Link(oldname, newname string) error {
 		return nil
 	})
 	if pe, ok := err.(*fs.PathError); ok {
-		return twoNames("link", oldname, newname, pe.Err)
+		return linkError("link", oldname, newname, pe.Err)
 	}
 	return nil
 }
@@ -315,7 +313,7 @@ func (m *Mem) SyncDir(dir string) error {
 	})
 }
 
-// twoNames is the error of an operation on two names.
-func twoNames(op, oldname, newname string, err error) error {
+// linkError returns the path error of a rename or link.
+func linkError(op, oldname, newname string, err error) error {
 	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }

@@ -14,7 +14,7 @@ import (
 
 var errNegative = errors.New("negative position")
 
-// change is one write, or one cut to the size off, since the last Sync.
+// change is an unsynced write, or a truncation to the size off.
 type change struct {
 	off  int64
 	data []byte // never changed
@@ -34,7 +34,7 @@ func (c change) apply(b []byte) []byte {
 	return b
 }
 
-// resize cuts b, or extends it by NUL bytes.
+// resize truncates b, or extends it with NUL bytes.
 func resize(b []byte, size int64) []byte {
 	if size <= int64(len(b)) {
 		return b[:size]

@@ -27,7 +27,7 @@ func (m *Mem) Lock(name string) (l vfs.Lock, err error) {
 	return l, err
 }
 
-// memLock is a lock of a node, whatever its names.
+// memLock locks a node, not a name.
 type memLock struct {
 	m      *Mem
 	node   *node
