@@ -2,9 +2,178 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
-func (b local) Lock(name string, perm fs.FileMode, data []byte) (Lock, error) {
-	return nil, &fs.PathError{Op: "lock", Path: name, Err: errors.ErrUnsupported}
+// Local locks are kernel locks, which end with their process. Their files and directories
+// hold no durable state, so they are never synced. Other releases follow the same protocols.
+
+const (
+	pendingSuffix = ".new" // marks the file of a Presence until it is locked
+	lockDepth     = 3      // directories above the name of a lock that may be missing
+	lockAttempts  = 8      // another process may remove those directories while they are empty
+)
+
+var errReplaced = errors.New("was replaced while it was being locked")
+
+// fileLock is a kernel lock on a file or directory.
+type fileLock struct {
+	fs        vfs.FS
+	lock      vfs.Lock
+	locked    string // path of what is locked
+	name      string // path of the file that holds data
+	perm      fs.FileMode
+	data      []byte
+	published bool // Close must remove name
+}
+
+func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (_ Lock, err error) {
+	l := &fileLock{fs: b.fs, locked: name, name: name, perm: perm, data: data}
+	take := l.takeFile
+	if kind == Claim {
+		l.locked, take = filepath.Dir(name), l.takeExisting
+	}
+	for range lockAttempts {
+		if err = l.mkdirs(filepath.Dir(name), lockDepth); err == nil {
+			err = take()
+		}
+		if kind == Presence || !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	switch {
+	case errors.Is(err, vfs.ErrLocked), errors.Is(err, errReplaced):
+		return nil, fmt.Errorf("%w: %w", fs.ErrExist, err)
+	case err != nil:
+		return nil, err
+	}
+	return l, nil
+}
+
+// mkdirs creates the last depth directories of dir if they are missing.
+func (l *fileLock) mkdirs(dir string, depth int) error {
+	if depth > 1 {
+		if err := l.mkdirs(filepath.Dir(dir), depth-1); err != nil {
+			return err
+		}
+	}
+	if err := l.fs.Mkdir(dir, DirMode(l.perm)); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// DirMode returns the permission of a directory for files with the permission perm. Zero
+// stays zero, which means that it is inherited; see [Location.Like].
+func DirMode(perm fs.FileMode) fs.FileMode {
+	if perm == 0 {
+		return 0
+	}
+	return vfs.DirPerm(perm) | 0o300
+}
+
+// takeExisting locks l.locked, and checks that the next process to lock that path will
+// meet this lock.
+func (l *fileLock) takeExisting() (err error) {
+	if l.lock, err = l.fs.Lock(l.locked); err != nil {
+		return err
+	}
+	if err := l.check(); err != nil {
+		return errors.Join(err, l.lock.Close())
+	}
+	return nil
+}
+
+// takeFile creates a locked file. The file gets its final name only after it is locked, so
+// an unlocked file with that name means a dead holder.
+func (l *fileLock) takeFile() (err error) {
+	temp := l.name + pendingSuffix
+	f, err := l.create(temp)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(append(l.data, '\n'))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, l.fs.Remove(temp))
+	}
+	if l.lock, err = l.fs.Lock(temp); err != nil {
+		return err
+	}
+	if err = l.fs.Rename(temp, l.name); err != nil {
+		return errors.Join(err, l.lock.Close())
+	}
+	l.published = true
+	return nil
+}
+
+func (l *fileLock) create(name string) (vfs.File, error) {
+	return l.fs.Open(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, l.perm)
+}
+
+// check returns an error unless l.locked still denotes what was locked.
+func (l *fileLock) check() error {
+	now, err := l.fs.Lstat(l.locked)
+	if err != nil {
+		return err
+	}
+	if !now.Same(l.lock.Info()) {
+		return &fs.PathError{Op: "lock", Path: l.locked, Err: errReplaced}
+	}
+	return nil
+}
+
+func (*fileLock) Expires() bool  { return false }
+func (*fileLock) Held() bool     { return true }
+func (l *fileLock) Intact() bool { return l.check() == nil }
+
+func (l *fileLock) Publish() error {
+	if l.published {
+		return nil
+	}
+	l.published = true
+	if err := l.remove(); err != nil { // a holder that crashed leaves its file
+		return err
+	}
+	f, err := l.create(l.name)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(l.data)
+	return errors.Join(err, f.Close())
+}
+
+// Close removes the file before it unlocks, so that no stale file is ever visible. If the
+// directory of a Claim was replaced, the file belongs to the next holder.
+func (l *fileLock) Close() (err error) {
+	if l.published && (l.locked == l.name || l.Intact()) {
+		err = l.remove()
+	}
+	return errors.Join(err, l.lock.Close())
+}
+
+func (l *fileLock) remove() error {
+	if err := l.fs.Remove(l.name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (b local) Present(name string, reap bool) (bool, error) {
+	l := &fileLock{fs: b.fs, locked: name, name: name, published: reap}
+	switch err := l.takeExisting(); {
+	case err == nil:
+		return false, l.Close()
+	case errors.Is(err, vfs.ErrLocked):
+		return !strings.HasSuffix(name, pendingSuffix), nil
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errReplaced):
+		return false, nil
+	default:
+		return false, err
+	}
 }

@@ -93,6 +93,15 @@ func (l Location) FS() vfs.FS {
 	return vfs.OS
 }
 
+// Like returns l with a backend whose new files inherit their owner, group and mode from
+// the first of the models that exists; see [vfs.Like]. Only local files have those.
+func (l Location) Like(models ...string) Location {
+	if b, ok := l.backend.(local); ok {
+		l.backend = local{vfs.Like(b.fs, models...)}
+	}
+	return l
+}
+
 // Error returns err as a *fs.PathError for l, or nil if err is nil.
 func (l Location) Error(op string, err error) error {
 	if err == nil {
@@ -144,9 +153,15 @@ func (l Location) Update(perm fs.FileMode, change func(old []byte) ([]byte, erro
 }
 
 // Lock calls [Locker.Lock].
-func (l Location) Lock(perm fs.FileMode, data []byte) (Lock, error) {
-	lock, err := l.backend.Lock(l.name, perm, data)
+func (l Location) Lock(kind LockKind, perm fs.FileMode, data []byte) (Lock, error) {
+	lock, err := l.backend.Lock(l.name, kind, perm, data)
 	return lock, l.wrap("lock", err)
+}
+
+// Present calls [Locker.Present].
+func (l Location) Present(reap bool) (bool, error) {
+	present, err := l.backend.Present(l.name, reap)
+	return present, l.wrap("lock", err)
 }
 
 // OpenLog opens a log of a backend without [Segments].

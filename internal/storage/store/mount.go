@@ -44,9 +44,22 @@ func (a adapter) Update(name string, _ fs.FileMode, change func([]byte) ([]byte,
 	return a.Store.Update(name, change)
 }
 
-func (a adapter) Lock(name string, _ fs.FileMode, data []byte) (Lock, error) {
-	return a.Lease(name, data)
+func (a adapter) Lock(name string, _ LockKind, _ fs.FileMode, data []byte) (Lock, error) {
+	l, err := a.Lease(name, data)
+	if err != nil {
+		return nil, err
+	}
+	return lease{l}, nil
 }
+
+// Present is always true, because the server removes an expired lease.
+func (adapter) Present(string, bool) (bool, error) { return true, nil }
+
+type lease struct{ remote.Lease }
+
+func (lease) Expires() bool  { return true }
+func (lease) Intact() bool   { return true }
+func (lease) Publish() error { return nil }
 
 func (a adapter) CreateLog(name string, first uint64) error { return a.Create(name, first) }
 
@@ -55,14 +68,18 @@ func (a adapter) OpenLog(_ context.Context, name string) (Log, error) { return a
 // unmounted is the backend of a URL that nothing serves.
 type unmounted struct{}
 
-func (unmounted) Capabilities() Capability                       { return Replication }
-func (unmounted) MaxBytes() int                                  { return math.MaxInt }
-func (unmounted) Stat(string) (Info, error)                      { return Info{}, ErrNotConnected }
-func (unmounted) Read(string, int64) ([]byte, error)             { return nil, ErrNotConnected }
-func (unmounted) List(string) ([]string, error)                  { return nil, ErrNotConnected }
-func (unmounted) Lock(string, fs.FileMode, []byte) (Lock, error) { return nil, ErrNotConnected }
-func (unmounted) CreateLog(string, uint64) error                 { return ErrNotConnected }
-func (unmounted) OpenLog(context.Context, string) (Log, error)   { return nil, ErrNotConnected }
+func (unmounted) Capabilities() Capability                     { return Replication }
+func (unmounted) MaxBytes() int                                { return math.MaxInt }
+func (unmounted) Stat(string) (Info, error)                    { return Info{}, ErrNotConnected }
+func (unmounted) Read(string, int64) ([]byte, error)           { return nil, ErrNotConnected }
+func (unmounted) List(string) ([]string, error)                { return nil, ErrNotConnected }
+func (unmounted) Present(string, bool) (bool, error)           { return false, ErrNotConnected }
+func (unmounted) CreateLog(string, uint64) error               { return ErrNotConnected }
+func (unmounted) OpenLog(context.Context, string) (Log, error) { return nil, ErrNotConnected }
 func (unmounted) Update(string, fs.FileMode, func([]byte) ([]byte, error)) error {
 	return ErrNotConnected
+}
+
+func (unmounted) Lock(string, LockKind, fs.FileMode, []byte) (Lock, error) {
+	return nil, ErrNotConnected
 }

@@ -58,14 +58,43 @@ type Info struct {
 
 // Locker grants the exclusive ownership of names.
 type Locker interface {
-	// Lock takes the lock of a name without waiting, and publishes data under that name for
-	// as long as it is held. The lock ends when it is closed, or some time after this
-	// process stops. If it has another holder, the error matches fs.ErrExist.
-	Lock(name string, perm fs.FileMode, data []byte) (Lock, error)
+	// Lock takes the lock of a name without waiting. data describes the holder, and can be
+	// read under that name; see [Lock.Publish]. The lock ends when it is closed, or some time
+	// after this process stops. If it has another holder, the error matches fs.ErrExist.
+	Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (Lock, error)
+	// Present reports whether a [Presence] that List has just returned has a holder. With
+	// reap, it removes what a dead holder left.
+	Present(name string, reap bool) (bool, error)
 }
 
-// Lock is the exclusive ownership of a name.
-type Lock = remote.Lease
+// LockKind says how a name is used. A backend with leases can ignore it.
+type LockKind int
+
+const (
+	// Claim is for a name that processes compete for. It is the only lock in its directory.
+	Claim LockKind = iota
+	// Presence is for a new, unique name, which shows that its holder is alive. Its data is
+	// one line without a newline, and is published at once. If another process reaps the
+	// name too early, Lock fails with fs.ErrExist or fs.ErrNotExist: try another name.
+	Presence
+)
+
+// Lock is the exclusive ownership of a name. Only Held is safe for concurrent use.
+type Lock interface {
+	// Expires reports whether the lock is a lease. If not, Held is always true.
+	Expires() bool
+	// Held reports whether the lock was renewed recently enough that no other process can
+	// have it. It does no I/O.
+	Held() bool
+	// Intact reports whether the lock still excludes others. It does not if a user has
+	// removed or replaced its file or directory.
+	Intact() bool
+	// Publish makes the data readable, unless the backend has done so already. The lock
+	// stays valid after an error.
+	Publish() error
+	// Close removes the data and releases the lock.
+	Close() error
+}
 
 // Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
 type Logs interface {
