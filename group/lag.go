@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
@@ -161,7 +162,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 		}
 	}
 	l.Estimated = true
-	if log := c.log.Remote(); log != nil {
+	if log := private.Of(c.log).Remote(); log != nil {
 		state, err := log.State(ctx)
 		l.Oldest, l.Err = state.LastAppend, cmp.Or(l.Err, err)
 		return

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -244,7 +245,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 
 // noteState notes errs, and the damage that no read within the bounds of log would find.
 func (c *checker) noteState(log *reader.Log, errs ...error) error {
-	if log.Remote() == nil && !log.Place().Bare {
+	if private.Of(log).Remote() == nil && !private.Of(log).Place().Bare {
 		_, _, err := segment.ReadMeta(c.fs, log.Path())
 		errs = append(errs, err, log.CheckEnd())
 	}

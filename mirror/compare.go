@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -130,7 +131,7 @@ func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 		return 0, 0, l.damaged(l.source, err)
 	}
 	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
-	if l.source.Place().Bare {
+	if private.Of(l.source).Place().Bare {
 		// A copy that did not follow may have taken a last line that still lacks its newline.
 		if all, err := l.read(l.from, false); err == nil {
 			defer all.Close() // it was only read

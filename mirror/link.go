@@ -251,7 +251,7 @@ func (l *link) syncSource(end uint64) error {
 		return nil
 	}
 	path := l.from
-	if !l.source.Place().Bare {
+	if !private.Of(l.source).Place().Bare {
 		// The mode is read after the bounds. A writer syncs the records of its predecessor
 		// before it changes the mode.
 		meta, ok, err := segment.ReadMeta(l.fs, l.from)

@@ -10,6 +10,7 @@ import (
 	"iter"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -48,7 +49,7 @@ func isDamage(err error) bool {
 
 // damaged adds the remedies to an error that reports damaged records of log.
 func (l *link) damaged(log *reader.Log, err error) error {
-	if !errors.As(err, new(*segment.CorruptError)) || log.Remote() != nil {
+	if !errors.As(err, new(*segment.CorruptError)) || private.Of(log).Remote() != nil {
 		return err
 	}
 	path := human.ShellQuote(log.Path())
@@ -64,8 +65,8 @@ func (l *link) damaged(log *reader.Log, err error) error {
 func (j *job) scan(ctx context.Context, log *reader.Log, from, end uint64) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
 		s := &scanner{job: j, ctx: ctx, log: log.View(ctx, reader.ViewOptions{}), next: from, yield: yield}
-		if log.Remote() == nil && !log.Place().Bare {
-			pairs := log.Files()
+		if private.Of(log).Remote() == nil && !private.Of(log).Place().Bare {
+			pairs := private.Of(log).Files()
 			for i, pair := range pairs {
 				until := end
 				if i+1 < len(pairs) {
@@ -154,7 +155,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 // appendUnpublished completes s.buf, which holds the start of a block, from the records
 // file. A power loss can keep a checksum and lose the index entries of its last records.
 func (s *scanner) appendUnpublished(pair segment.Pair, sum checksum.Block) error {
-	h, err := s.log.Place().Store(s.fs).Open(pair)
+	h, err := private.Of(s.log).Place().Store(s.fs).Open(pair)
 	if err != nil {
 		return err
 	}
@@ -197,7 +198,7 @@ func (s *scanner) unchecked(end uint64) bool {
 
 // vanished returns the reason why the reader omitted records from s.next on.
 func (s *scanner) vanished() error {
-	if !s.log.Place().Bare {
+	if !private.Of(s.log).Place().Bare {
 		start, next, err := s.log.Bounds(s.ctx)
 		if err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -285,7 +286,7 @@ func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs
 // checkLastSigned checks that the last record of c is in place. After an insertion,
 // the records that appear unsigned are old ones, and must not be signed a second time.
 func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
-	dir := log.Place().Path
+	dir := private.Of(log).Place().Path
 	tree, err := merkle.OpenTree(fsys, dir, c)
 	if err != nil {
 		return err

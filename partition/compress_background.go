@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -66,7 +67,7 @@ func (p *Partition) compressSealed(ctx context.Context) (more, retry bool) {
 		err = nil // finishCompression repeats the conversion
 	}
 	if report.Segments > 0 && !p.closed.Load() {
-		p.log.ReleaseStale() // a removed file takes up space while it is open
+		private.Of(p.log).ReleaseStale() // a removed file takes up space while it is open
 	}
 
 	for _, s := range report.Skipped {

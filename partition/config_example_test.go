@@ -33,6 +33,6 @@ func ExampleUpdateConfig() {
 			log.Fatal(err)
 		}
 	}
-	fmt.Println(len(p.Log().Files()), "segments")
+	fmt.Println(len(p.Log().Info().Segments), "segments")
 	// Output: 3 segments
 }

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -44,7 +45,7 @@ func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpo
 		return err
 	}
 	if c.Next() > signer.Next() {
-		if err := p.hashStored(ctx, signer, p.log.Files(), c.Next()); err != nil {
+		if err := p.hashStored(ctx, signer, private.Of(p.log).Files(), c.Next()); err != nil {
 			return err
 		}
 	}

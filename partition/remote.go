@@ -54,7 +54,7 @@ func openRemote(loc store.Location, url string, o Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.place, p.remote = p.log.Place(), &remoteWriter{p: p, maxPayload: store.MaxBytes()}
+	p.place, p.remote = private.Of(p.log).Place(), &remoteWriter{p: p, maxPayload: store.MaxBytes()}
 	// The records of a mirrored audit log are signed at their source.
 	_, err = vfs.OS.Stat(remote.Join(url, filename.Checkpoint))
 	if p.audited.Store(err == nil); ignoreMissing(err) != nil {
@@ -107,7 +107,7 @@ func (w *remoteWriter) append(expect *uint64, data [][]byte, consecutive bool, s
 		for ; n < min(len(data), remote.MaxBatch) && size+len(data[n]) <= remoteBatchBytes; n++ {
 			size += len(data[n])
 		}
-		first, n, err := p.log.Remote().Append(expect, data[:n])
+		first, n, err := private.Of(p.log).Remote().Append(expect, data[:n])
 		if n > 0 {
 			size = 0
 			for _, record := range data[:n] {
@@ -230,7 +230,7 @@ func (w *remoteWriter) readFrom(r io.Reader) (read int64, err error) {
 
 // noWriter returns the error of an operation that needs the writer of a local log.
 func (p *Partition) noWriter(op string) error {
-	if p.log.Remote() != nil {
+	if private.Of(p.log).Remote() != nil {
 		return remote.Error(op, p.Path(), remote.ErrNeedsFiles)
 	}
 	return ErrReadOnly

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
@@ -115,7 +116,7 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 		return nil, err
 	}
 	if !p.opts.Shared {
-		p.log.Rolled(base)
+		private.Of(p.log).Rolled(base)
 	}
 	// The old files are synced and sealed, so a failed close loses no record.
 	if err := errors.Join(p.locks.GiveUp(old.Records), old.Close()); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
@@ -245,7 +246,7 @@ func TestSharedPerson(t *testing.T) {
 		a, b := openShared(t, path, Options{})
 		_, err := a.Append([]byte(`"a"`))
 		require.NoError(t, err)
-		f, err := os.OpenFile(a.Log().Files()[0].Records, os.O_WRONLY|os.O_APPEND, 0)
+		f, err := os.OpenFile(private.Of(a.Log()).Files()[0].Records, os.O_WRONLY|os.O_APPEND, 0)
 		require.NoError(t, err)
 		_, err = f.WriteString("\"by hand\"\n")
 		require.NoError(t, errors.Join(err, f.Close()))
@@ -274,7 +275,7 @@ func TestSharedAge(t *testing.T) {
 		_, err = b.Append(line(2))
 		require.NoError(t, err)
 		require.NoError(t, b.Log().Refresh())
-		require.Len(t, b.Log().Files(), 2)
+		require.Len(t, private.Of(b.Log()).Files(), 2)
 		time.Sleep(31 * time.Minute)
 		_, err = b.Append(line(3))
 		require.NoError(t, err)
@@ -284,7 +285,7 @@ func TestSharedAge(t *testing.T) {
 		r, err := OpenReader("/p", &Options{FS: a.opts.FS})
 		require.NoError(t, err)
 		var bases []uint64
-		for _, pair := range r.Log().Files() {
+		for _, pair := range private.Of(r.Log()).Files() {
 			bases = append(bases, pair.Base)
 		}
 		require.Equal(t, []uint64{0, 1, 3}, bases)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
@@ -26,7 +27,7 @@ func TestSharedReplaced(t *testing.T) {
 			a, b := openShared(t, path, Options{})
 			_, err := a.Append([]byte(`"one"`))
 			require.NoError(t, err)
-			pair := a.Log().Files()[0]
+			pair := private.Of(a.Log()).Files()[0]
 			saved := pair.Records
 			if index {
 				saved = pair.Index

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -31,7 +32,7 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
-	if p.log.Remote() != nil {
+	if private.Of(p.log).Remote() != nil {
 		return TrimPlan{}, p.noWriter("trim")
 	}
 	if err := policy.check(); err != nil {

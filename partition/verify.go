@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 )
 
@@ -75,7 +76,7 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		if p.log.Remote() != nil {
+		if private.Of(p.log).Remote() != nil {
 			yield(Problem{}, p.noWriter("verify"))
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/partition"
@@ -55,7 +56,7 @@ func (r *run) openInputs() error {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue
 		}
-		if r.Positions && l.Log.Remote() != nil {
+		if r.Positions && private.Of(l.Log).Remote() != nil {
 			return fmt.Errorf("%s: %w", l.Path, remote.ErrNoPositions)
 		}
 		in.reportFraming(in.source.format)

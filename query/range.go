@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -229,7 +230,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		err := r.loadBounds()
 		return r.next, err
 	}
-	if r.log.Place().Bare {
+	if private.Of(r.log).Place().Bare {
 		return 0, nil
 	}
 	err := r.loadBounds()

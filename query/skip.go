@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/skipindex"
@@ -117,7 +118,7 @@ type part struct {
 
 // mustRead reports whether b may have a record that the reader rejects.
 func (in *input) mustRead(b skipindex.Block) bool {
-	return b.Flags&skipindex.Opaque != 0 || b.Longest > in.log.RecordLimit()
+	return b.Flags&skipindex.Opaque != 0 || b.Longest > private.Of(in.log).RecordLimit()
 }
 
 // parts divides a span into the usable blocks that lie wholly in it, and the rest.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/offsets"
@@ -102,7 +103,7 @@ func Open(path string, opts *Options) (*Source, error) {
 // FromLog returns a source that borrows an open log, such as the one returned by
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.
 func FromLog(log *reader.Log) *Source {
-	s := &Source{path: log.Path(), log: Input{Log: log}, plain: log.Place().Bare}
+	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Place().Bare}
 	// A partition stays readable as a log of its own if its topic.json is damaged.
 	if place, err := offsets.Locate(vfs.OS, log.Path()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
 
@@ -51,7 +52,9 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 		if err := cmp.Or(err, file.Close()); err != nil {
 			return nil, err
 		}
-		log, err := reader.Open(file.Name(), &reader.Options{Name: from.path, MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger})
+		opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
+		private.Of(opts).SetName(from.path)
+		log, err := reader.Open(file.Name(), opts)
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 )
 
@@ -17,7 +18,7 @@ func TestConfigReplacesDefaultSegmentBytes(t *testing.T) {
 		_, err := q.Log().AppendValue(n)
 		require.NoError(t, err)
 	}
-	require.Len(t, q.Log().Log().Files(), 3)
+	require.Len(t, private.Of(q.Log().Log()).Files(), 3)
 	require.NoError(t, q.Close())
 }
 

@@ -9,9 +9,8 @@ import (
 // AssumeLines tells a plain file the offsets and positions of some lines, in ascending
 // order, so that reads need not count the lines before them. It fails with [ErrChanged]
 // if the log does not read the file that info describes.
-//
-// It is not for use outside this module.
-func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+	l := (*Log)(p)
 	src, _, err := l.bareEnd()
 	if err != nil {
 		return err
@@ -39,8 +38,3 @@ func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error 
 	src.lines.add(last, before)
 	return nil
 }
-
-// RecordLimit returns the size in bytes of the largest record that the log reads.
-//
-// It is not for use outside this module.
-func (l *Log) RecordLimit() int64 { return l.layout.Load().limit }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // Info describes the files of a log.
@@ -116,23 +115,6 @@ func (l *Log) hasBOM(s *slot) bool {
 	head := make([]byte, len(bom))
 	n, err := src.readAt(head, 0)
 	return err == nil && bytes.Equal(head[:n], bom)
-}
-
-// Place returns the location of the log.
-//
-// It is not for use outside this module.
-func (l *Log) Place() segment.Place { return l.place }
-
-// Files returns the file names of the known segments, in order. It does no I/O.
-//
-// It is not for use outside this module.
-func (l *Log) Files() []segment.Pair {
-	slots := l.layout.Load().slots
-	pairs := make([]segment.Pair, len(slots))
-	for i, s := range slots {
-		pairs[i] = s.Pair
-	}
-	return pairs
 }
 
 // Path returns the path with which the log was opened.

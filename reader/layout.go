@@ -113,9 +113,8 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 
 // Rolled registers the new active segment of the writer in this process. It does no
 // I/O.
-//
-// It is not for use outside this module.
-func (l *Log) Rolled(base uint64) {
+func (p *privateLog) Rolled(base uint64) {
+	l := (*Log)(p)
 	l.surveying.Lock()
 	defer l.surveying.Unlock()
 	ly := *l.layout.Load()

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -54,7 +55,7 @@ func newFakeWriter(t testing.TB, d disk, base uint64, n int) *fakeWriter {
 
 func (w *fakeWriter) attach(opts Options) *Log {
 	opts.FS = w.d.fs
-	log, err := Attach(segment.Place{Path: w.d.dir}, w.live, nil, &opts)
+	log, err := private.Of(&opts).Attach(segment.Place{Path: w.d.dir}, w.live, nil)
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { log.Close() })
 	return log

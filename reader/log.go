@@ -12,13 +12,14 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Log is a partition directory or a plain JSON-lines file that is open for reading.
 // It is safe for concurrent use. The caller that opened it must close it.
 type Log struct {
+	logKey //lint:ignore U1000 private.Of uses it
 	*shared
 	opts   Options
 	ctx    context.Context // life, or the context of a view
@@ -32,6 +33,7 @@ type Log struct {
 // shared is the state that a Log shares with its views.
 type shared struct {
 	root   Log // the Log that Open returns
+	loc    store.Location
 	place  segment.Place
 	live   *segment.Live // nil: the writer, if any, is another process
 	store  segment.Store
@@ -63,35 +65,27 @@ type shared struct {
 // damaged part fail. path may also be a URL; see [example.com/jlq/cluster].
 func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
-	if remote.IsURL(path) {
-		return openRemote(path, filled)
+	loc := store.Resolve(filled.FS, path)
+	if !loc.Can(store.Segments) {
+		return openRemote(loc, filled)
 	}
 	place, err := segment.Locate(filled.FS, path)
 	if err != nil {
 		return nil, err
 	}
-	return open(place, nil, nil, filled)
+	return open(loc, place, nil, nil, filled)
 }
 
-// Attach opens a log in the process of its writer. Records are visible as soon as
-// live publishes them. pairs lists the segments; if it is nil, Attach reads the
-// directory.
-//
-// It is not for use outside this module.
-func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
-	return open(place, live, pairs, opts.filled())
-}
-
-func open(place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	l := newLog(place, live, opts)
+func open(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
+	l := newLog(loc, place, live, opts)
 	if err := l.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
 }
 
-func newLog(place segment.Place, live *segment.Live, opts Options) *Log {
-	s := &shared{place: place, live: live, store: place.Store(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
+func newLog(loc store.Location, place segment.Place, live *segment.Live, opts Options) *Log {
+	s := &shared{loc: loc, place: place, live: live, store: place.Store(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
 	if live == nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -314,7 +315,7 @@ func TestRefresh(t *testing.T) {
 	hundreds(t, d, 100)
 	require.NoError(t, log.Refresh())
 	require.Len(t, log.layout.Load().slots, 2)
-	require.Equal(t, segment.Place{Path: d.dir}, log.Place())
+	require.Equal(t, segment.Place{Path: d.dir}, private.Of(log).Place())
 	_, _, err := log.Bounds(context.Background())
 	require.NoError(t, err)
 }

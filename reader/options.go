@@ -32,6 +32,8 @@ var ErrClosed = fs.ErrClosed
 // Options configures a [Log]. A nil pointer selects the defaults. [Open] copies the
 // options.
 type Options struct {
+	optionsKey //lint:ignore U1000 private.Of uses it
+
 	// MaxRecordBytes limits the size of one record. The default is 16 MiB, or the
 	// writer's limit in partition.json if that is larger. A negative value means no
 	// limit.
@@ -81,13 +83,15 @@ type Options struct {
 
 	// Name replaces the path of a temporary copy in the messages of searches by time.
 	//
-	// It is not for use outside this module.
+	// Deprecated: It exists for jlq's own packages, which no longer use it.
 	Name string
 
 	// FS replaces the file system in tests.
 	//
-	// It is not for use outside this module.
+	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
+
+	name string // takes precedence over Name
 }
 
 // filled returns a copy of o with its defaults; o may be nil.

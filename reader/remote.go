@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // A log on a cluster has a layout without segments. Its blocks and bounds come from the
@@ -32,28 +33,18 @@ const (
 	noPosition = math.MinInt64 / 2
 )
 
-func openRemote(url string, opts Options) (*Log, error) {
-	log, err := remote.Open(url)
+func openRemote(loc store.Location, opts Options) (*Log, error) {
+	log, err := loc.OpenLog(context.Background())
 	if err != nil {
 		return nil, err
 	}
-	l := newLog(segment.Place{Path: url}, nil, opts)
+	l := newLog(loc, segment.Place{Path: loc.Path()}, nil, opts)
 	l.remote = &remoteLog{Log: log}
 	if opts.MaxRecordBytes == 0 {
 		opts.MaxRecordBytes = -1 // the server has its own limit
 	}
 	l.layout.Store(&layout{limit: opts.limit(0)})
 	return l, nil
-}
-
-// Remote returns the log on a cluster that l reads, or nil if l reads files.
-//
-// It is not for use outside this module.
-func (l *Log) Remote() remote.Log {
-	if l.remote == nil {
-		return nil
-	}
-	return l.remote.Log
 }
 
 // remoteBounds asks the cluster for the bounds of the log.

@@ -29,7 +29,7 @@ func (s *sweeper) start(l *Log) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !l.ended.Load() {
-			l.ReleaseStale()
+			(*privateLog)(l).ReleaseStale()
 			s.timer.Reset(sweepInterval)
 		}
 	})
@@ -45,9 +45,8 @@ func (s *sweeper) stop() {
 
 // ReleaseStale drops the cached files of sealed segments that were converted or removed.
 // A Reader that is within such a file keeps it until it moves on.
-//
-// It is not for use outside this module.
-func (l *Log) ReleaseStale() {
+func (p *privateLog) ReleaseStale() {
+	l := (*Log)(p)
 	for _, src := range openFiles.appendSources(nil, l.shared) {
 		if src.slot == l.layout.Load().last() {
 			continue

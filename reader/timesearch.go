@@ -60,7 +60,7 @@ func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, sta
 }
 
 // name returns the name of the log for messages.
-func (s *timeSearch) name() string { return cmp.Or(s.log.opts.Name, s.log.place.Path) }
+func (s *timeSearch) name() string { return cmp.Or(s.log.opts.name, s.log.opts.Name, s.log.place.Path) }
 
 // noTime returns ErrNoTime with an explanation that is based on the first JSON object.
 func (s *timeSearch) noTime() error {

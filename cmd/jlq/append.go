@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
@@ -314,7 +315,7 @@ func (c *appendCommand) openDestination(path string) (log io.Closer, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if p.Recovery().Created && !p.Log().Place().Bare && !c.onCluster && filepath.Ext(p.Path()) != "" {
+	if p.Recovery().Created && !private.Of(p.Log()).Place().Bare && !c.onCluster && filepath.Ext(p.Path()) != "" {
 		c.report("%s: created as a partition directory; for a plain file, use a name that ends in .jsonl, .ndjson or .records", p.Path())
 	}
 	c.Partition, c.logs = p, []*partition.Partition{p}

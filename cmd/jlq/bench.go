@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
@@ -129,7 +130,7 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 			err = c.bench.Scan(ctx, name, ranges, 1)
 		case name == "parallel":
 			err = c.bench.Scan(ctx, name, ranges, c.readers)
-		case log.Place().Bare && !log.Info().HasIndex:
+		case private.Of(log).Place().Bare && !log.Info().HasIndex:
 			c.report("%s: random reads need an index and were skipped; run 'jlq index %[1]s' first", log.Path())
 		default:
 			err = c.bench.Random(ctx, ranges)

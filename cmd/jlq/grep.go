@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -153,7 +154,7 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		ctx, cancel := c.liveOutput(ctx, c.lineBuffered || s.hasPipe())
 		defer cancel(nil)
 		if lineNumbers {
-			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !in.Log.Place().Bare })
+			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare })
 			style.Lines, style.ShowPath = render.NewLines(ctx, s.inputs), c.names || c.vimgrep || segmented && !c.noNames
 			p.Prefix = style.Prefix
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
@@ -45,7 +46,7 @@ func (a *app) roll(path string) error {
 	if err != nil {
 		return damaged(path, noLog(path, err))
 	}
-	files := p.Log().Files()
+	files := private.Of(p.Log()).Files()
 	sealed := files[len(files)-1]
 	// Once the segment is sealed, another process may compress it.
 	info, err := os.Stat(sealed.Records)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -148,7 +149,7 @@ func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status,
 	if err != nil {
 		return nil, err
 	}
-	status, err := inspect.Stat(ctx, s.inputs[0].Log.Place().Path, c.inspectOptions())
+	status, err := inspect.Stat(ctx, private.Of(s.inputs[0].Log).Place().Path, c.inspectOptions())
 	if err == nil {
 		log := status.Partitions[0].Log
 		status.Path, log.Path, log.Kind, log.Segments = s.path, s.path, "stream", log.Segments[:0]

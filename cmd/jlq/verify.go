@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/recordfmt"
@@ -106,7 +107,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 	var read partition.Verified
 	var problems, notes int
 	var absent, edited partition.Problem // the first problems that may deserve a hint
-	bare, advice := p.Log().Place().Bare, ""
+	bare, advice := private.Of(p.Log()).Place().Bare, ""
 	for found, err := range p.VerifyCount(ctx, &read) {
 		if err == nil {
 			err = c.show(found)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -93,7 +94,7 @@ func unlessMissing(err error) error {
 // Remove removes the search index of a log. A log without one is not an error.
 func Remove(log *reader.Log) error {
 	files, err := filesOf(vfs.OS, log)
-	if err == nil && log.Place().Bare && len(files) > 0 {
+	if err == nil && private.Of(log).Place().Bare && len(files) > 0 {
 		return files[0].removeSidecar()
 	} else if err != nil {
 		return err
@@ -103,10 +104,10 @@ func Remove(log *reader.Log) error {
 
 // removeSegments removes the sidecars in a partition: all, or only those without records.
 func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
-	if log.Place().Bare {
+	if private.Of(log).Place().Bare {
 		return nil
 	}
-	store := log.Place().Store(fsys)
+	store := private.Of(log).Place().Store(fsys)
 	names, err := fsys.List(log.Path())
 	for _, name := range names {
 		base, isSidecar := segment.ParseSearchName(name)

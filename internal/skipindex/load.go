@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
@@ -49,7 +50,7 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 				}
 			}
 			if err == nil && r.store.Place.Bare {
-				err = log.AssumeLines(s.records.RecInfo, func(yield func(uint64, int64) bool) {
+				err = private.Of(log).AssumeLines(s.records.RecInfo, func(yield func(uint64, int64) bool) {
 					for i := 0; i < len(s.blocks) && yield(s.blocks[i].To, s.blocks[i].End); i++ {
 					}
 				})
@@ -79,11 +80,11 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 
 // Exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
 func Exists(log *reader.Log) bool {
-	if log.Remote() != nil {
+	if private.Of(log).Remote() != nil {
 		return false
 	}
-	if log.Place().Bare {
-		_, err := vfs.OS.Stat(log.Place().Store(vfs.OS).Pair(0).Search())
+	if private.Of(log).Place().Bare {
+		_, err := vfs.OS.Stat(private.Of(log).Place().Store(vfs.OS).Pair(0).Search())
 		return err == nil
 	}
 	names, err := vfs.OS.List(log.Path())

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
@@ -27,16 +28,16 @@ var errRemote = errors.New("a log on a cluster cannot have a search index")
 
 // filesOf lists the current records files of a log.
 func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
-	if log.Remote() != nil {
+	if private.Of(log).Remote() != nil {
 		return nil, remote.Error("index", log.Path(), errRemote)
 	}
 	if err := log.Refresh(); err != nil {
 		return nil, err
 	}
-	pairs := log.Files()
+	pairs := private.Of(log).Files()
 	files := make([]recordsFile, len(pairs))
 	for i, pair := range pairs {
-		if files[i] = (recordsFile{pair, log.Place().Store(fsys), noNext}); i > 0 {
+		if files[i] = (recordsFile{pair, private.Of(log).Place().Store(fsys), noNext}); i > 0 {
 			files[i-1].next = pair.Base
 		}
 	}

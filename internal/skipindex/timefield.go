@@ -3,6 +3,7 @@ package skipindex
 import (
 	"cmp"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
@@ -11,7 +12,7 @@ import (
 // of replacing it. That is the field of the oldest readable sidecar, because [Update]
 // changes it first. The result is "" if there is no such sidecar. fsys may be nil.
 func TimeField(fsys vfs.FS, log *reader.Log) string {
-	for _, pair := range log.Files() {
+	for _, pair := range private.Of(log).Files() {
 		file, _, err := vfs.OpenRegular(cmp.Or(fsys, vfs.OS), pair.Search())
 		if err != nil {
 			continue // Update reports or replaces a sidecar that cannot be read

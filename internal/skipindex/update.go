@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
@@ -88,7 +89,7 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 		if ctx.Err() != nil {
 			return u.report, context.Cause(ctx)
 		}
-		if trimmed := errors.Is(failed, fs.ErrNotExist) && !log.Place().Bare; !trimmed {
+		if trimmed := errors.Is(failed, fs.ErrNotExist) && !private.Of(log).Place().Bare; !trimmed {
 			err = cmp.Or(err, failed)
 		}
 		u.done += sizes[i]

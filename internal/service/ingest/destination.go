@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
@@ -91,7 +92,7 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 			continue
 		}
 		inside := is(filepath.Join(p.Path(), filename.Partition))
-		for _, pair := range p.Log().Files() {
+		for _, pair := range private.Of(p.Log()).Files() {
 			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}
 		// The name identifies compressed segments and audit files.

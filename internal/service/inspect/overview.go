@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -49,7 +50,7 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 	o = Overview{Kind: KindPartition, Cluster: remote.IsURL(path), Partitions: []Extent{}, Groups: []Backlog{}}
 	add := func(log *reader.Log, e Extent) (err error) {
 		var appended time.Time
-		if stream := log.Remote(); stream != nil {
+		if stream := private.Of(log).Remote(); stream != nil {
 			state, err := stream.State(ctx)
 			if err != nil {
 				return remote.Error("stat", log.Path(), err)
@@ -84,7 +85,7 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 		}
 	} else if err == nil {
 		in := inputs[0]
-		if o.Topic, err = in.ID.Topic, add(in.Log, Extent{Partition: in.ID.Partition}); in.Log.Place().Bare {
+		if o.Topic, err = in.ID.Topic, add(in.Log, Extent{Partition: in.ID.Partition}); private.Of(in.Log).Place().Bare {
 			o.Kind = KindFile
 		} else if !o.Cluster {
 			checkpoint, auditErr := readAudit(path)

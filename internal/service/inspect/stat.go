@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/remote"
@@ -238,7 +239,7 @@ func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
 		return nil, err
 	}
 	defer log.Close() // read-only
-	if stream := log.Remote(); stream != nil {
+	if stream := private.Of(log).Remote(); stream != nil {
 		return statStream(ctx, path, stream)
 	}
 	info := log.Info()
@@ -265,7 +266,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 		last := info.Segments[n-1]
 		start, next = info.Start, max(info.Start, last.Base+last.Count)
 	}
-	sizes := newMeasurer(ctx, log.Place().Store(vfs.OS), next-start)
+	sizes := newMeasurer(ctx, private.Of(log).Place().Store(vfs.OS), next-start)
 	sum := integrity.Summarize(ctx, log, info, next, sizes.addIndex)
 	l := &Log{
 		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
@@ -292,7 +293,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
 		})
 	}
-	for _, pair := range log.Files() {
+	for _, pair := range private.Of(log).Files() {
 		// Queries report a search index that cannot be read, and work without it.
 		if file, err := vfs.OS.Stat(pair.Search()); err == nil {
 			l.SearchBytes += file.Size

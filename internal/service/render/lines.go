@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/query"
@@ -37,13 +38,13 @@ func NewLines(ctx context.Context, inputs []query.Input) Lines {
 	lines := Lines{}
 	for _, in := range inputs {
 		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
-		if in.Log != nil && in.Log.Remote() != nil {
+		if in.Log != nil && private.Of(in.Log).Remote() != nil {
 			f.log = nil // like a stream, it counts as one file
 		}
 		if f.log != nil {
-			f.files = f.log.Files()
+			f.files = private.Of(f.log).Files()
 		}
-		if f.log == nil || f.log.Place().Bare {
+		if f.log == nil || private.Of(f.log).Place().Bare {
 			f.known = math.MaxUint64
 		}
 		lines[logKey{in.Source, in.ID.Partition}] = f
@@ -65,7 +66,7 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 			f.known = next
 		}
 		// Trimmed segments stay in the list: their records may have been read already.
-		if now := f.log.Files(); len(now) > 0 {
+		if now := private.Of(f.log).Files(); len(now) > 0 {
 			f.files = append(slices.DeleteFunc(f.files, func(p segment.Pair) bool { return p.Base >= now[0].Base }), now...)
 		}
 	}
@@ -75,9 +76,9 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 	}
 	if pair := f.files[i-1]; pair != f.named {
 		f.named, f.name = pair, pair.Records
-		if f.log != nil && !f.log.Place().Bare {
+		if f.log != nil && !private.Of(f.log).Place().Bare {
 			// A segment that has been trimmed keeps its plain name.
-			if _, compressed, err := f.log.Place().Store(vfs.OS).StatStored(pair); err == nil && compressed {
+			if _, compressed, err := private.Of(f.log).Place().Store(vfs.OS).StatStored(pair); err == nil && compressed {
 				f.name = pair.Compressed()
 			}
 		}

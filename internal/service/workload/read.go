@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -99,14 +100,14 @@ func (r Range) extents() (extents []extent, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, pair := range r.Log.Files() {
+	for _, pair := range private.Of(r.Log).Files() {
 		e := extent{file: pair.Records}
 		if e.file == firstFile || pair.Compressed() == firstFile {
 			e.from = start
 		} else if pair.Base < r.From || pair.Base >= r.To {
 			continue
 		}
-		info, err := r.Log.Place().Store(vfs.OS).Stat(pair)
+		info, err := private.Of(r.Log).Place().Store(vfs.OS).Stat(pair)
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,103 @@
+package reader
+
+import (
+	"iter"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// The views that the other packages of this module reach with [private.Of].
+type (
+	privateLog     Log
+	privateOptions Options
+
+	logKey     = private.Key[*privateLog]
+	optionsKey = private.Key[*privateOptions]
+)
+
+func (*privateLog) Bind(l *Log) *privateLog             { return (*privateLog)(l) }
+func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
+
+// SetName replaces the path of a temporary copy in the messages of searches by time.
+func (o *privateOptions) SetName(name string) { o.name = name }
+
+// Attach opens a log in the process of its writer. Records are visible as soon as live
+// publishes them. pairs lists the segments; if it is nil, Attach reads the directory.
+func (o *privateOptions) Attach(place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
+	opts := (*Options)(o).filled()
+	return open(store.Resolve(opts.FS, place.Path), place, live, pairs, opts)
+}
+
+// Location returns where the log is stored.
+func (l *privateLog) Location() store.Location { return l.loc }
+
+// Place returns the path of the log, and whether it is a plain file.
+func (l *privateLog) Place() segment.Place { return l.place }
+
+// Files returns the file names of the known segments, in order. It does no I/O.
+func (l *privateLog) Files() []segment.Pair {
+	slots := l.layout.Load().slots
+	pairs := make([]segment.Pair, len(slots))
+	for i, s := range slots {
+		pairs[i] = s.Pair
+	}
+	return pairs
+}
+
+// Remote returns the backend's log, or nil if l reads files.
+func (l *privateLog) Remote() store.Log {
+	if l.remote == nil {
+		return nil
+	}
+	return l.remote.Log
+}
+
+// RecordLimit returns the size in bytes of the largest record that the log reads.
+func (l *privateLog) RecordLimit() int64 { return l.layout.Load().limit }
+
+// Attach opens a log in the process of its writer.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Open].
+func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
+	return (*privateOptions)(opts).Attach(place, live, pairs)
+}
+
+// Place returns the location of the log.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Log.Path].
+func (l *Log) Place() segment.Place { return private.Of(l).Place() }
+
+// Files returns the file names of the known segments.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Log.Info].
+func (l *Log) Files() []segment.Pair { return private.Of(l).Files() }
+
+// Rolled registers the new active segment of the writer in this process.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+func (l *Log) Rolled(base uint64) { private.Of(l).Rolled(base) }
+
+// ReleaseStale drops the cached files of segments that were converted or removed.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+func (l *Log) ReleaseStale() { private.Of(l).ReleaseStale() }
+
+// Remote returns the log on a cluster that l reads, or nil if l reads files.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+func (l *Log) Remote() store.Log { return private.Of(l).Remote() }
+
+// AssumeLines records the offsets and positions of some lines of a plain file.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+	return private.Of(l).AssumeLines(info, starts)
+}
+
+// RecordLimit returns the size in bytes of the largest record that the log reads.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it.
+func (l *Log) RecordLimit() int64 { return private.Of(l).RecordLimit() }
