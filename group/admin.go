@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/topic"
@@ -182,7 +183,7 @@ func (g *Group) clear(claims []*claim) {
 			continue // it is the lock of another, in the place of one that was moved
 		}
 		dir := g.claimDir(c.number)
-		_ = g.src.fs.Remove(filepath.Join(dir, holderName))
+		_ = g.src.fs.Remove(filepath.Join(dir, filename.Holder))
 		_ = g.src.fs.Remove(dir)
 	}
 	_ = g.src.fs.Remove(g.membersDir())

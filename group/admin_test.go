@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
@@ -155,7 +156,7 @@ func TestUnregisterLeavesTheLocksOfOthers(t *testing.T) {
 	}), "log", Options{})
 	require.NoError(t, g.Unregister(t.Context()))
 	require.True(t, theirs.named(), "their lock is the one that counts")
-	_, err := mem.Stat(dir + "/" + holderName)
+	_, err := mem.Stat(dir + "/" + filename.Holder)
 	require.NoError(t, err)
 	require.NoError(t, theirs.close())
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
@@ -17,8 +18,6 @@ import (
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
-
-const holderName = "holder"
 
 // errBusy reports that a claim's directory is locked.
 var errBusy = errors.New("held by another member")
@@ -239,7 +238,7 @@ func (c *claim) sign(id string) error {
 	if c.lease != nil {
 		return nil // the lease holds the ID
 	}
-	name := filepath.Join(c.g.claimDir(c.number), holderName)
+	name := filepath.Join(c.g.claimDir(c.number), filename.Holder)
 	if err := ifExists(c.g.src.fs.Remove(name)); err != nil {
 		return err
 	}
@@ -257,7 +256,7 @@ func (g *Group) holder(number int, members []MemberInfo) MemberInfo {
 	if len(members) == 0 {
 		return MemberInfo{}
 	}
-	data, err := vfs.ReadFile(g.src.fs, filepath.Join(g.claimDir(number), holderName), maxMemberBytes)
+	data, err := vfs.ReadFile(g.src.fs, filepath.Join(g.claimDir(number), filename.Holder), maxMemberBytes)
 	if err != nil {
 		return MemberInfo{}
 	}
@@ -281,7 +280,7 @@ func (c *claim) named() bool {
 func (c *claim) release() error {
 	var err error
 	if c.named() {
-		err = ifExists(c.g.src.fs.Remove(filepath.Join(c.g.claimDir(c.number), holderName)))
+		err = ifExists(c.g.src.fs.Remove(filepath.Join(c.g.claimDir(c.number), filename.Holder)))
 	}
 	return errors.Join(err, c.close())
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
@@ -69,7 +70,7 @@ func TestUnregisteredBetween(t *testing.T) {
 		require.NoError(t, other.Register(t.Context()))
 		done := false
 		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if !done && op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, newSuffix) {
+			if !done && op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, filename.NewExt) {
 				done = true
 				require.NoError(t, other.Unregister(t.Context()))
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
@@ -237,7 +238,7 @@ func TestFenced(t *testing.T) {
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
 	s := (*m.list.Load())[0]
-	require.NoError(t, mem.Remove(g.claimDir(0)+"/"+holderName))
+	require.NoError(t, mem.Remove(g.claimDir(0)+"/"+filename.Holder))
 	require.NoError(t, mem.Remove(g.claimDir(0)))
 	c, _, err := g.take(t.Context(), 0)
 	require.NoError(t, err)

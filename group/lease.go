@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/remote"
 )
 
@@ -27,7 +28,7 @@ func (g *Group) announceLease(info MemberInfo) (*membership, error) {
 
 // acquireLease is acquire for a log on a cluster.
 func (c *claim) acquireLease() (err error) {
-	c.lease, err = remote.Acquire(remote.Join(c.g.claimDir(c.number), holderName), []byte(c.member+"\n"))
+	c.lease, err = remote.Acquire(remote.Join(c.g.claimDir(c.number), filename.Holder), []byte(c.member+"\n"))
 	if errors.Is(err, fs.ErrExist) {
 		return errBusy
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 )
@@ -44,7 +45,6 @@ func (i MemberInfo) String() string {
 
 const (
 	maxMemberBytes = 4096
-	newSuffix      = ".new"
 	maxNewMember   = 8 // attempts to create a membership file, which other processes may remove
 )
 
@@ -97,7 +97,7 @@ func (m *membership) create(perm fs.FileMode) (err error) {
 	if err != nil {
 		return err
 	}
-	temp := m.path + newSuffix
+	temp := m.path + filename.NewExt
 	f, err := m.fs.Open(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, perm)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (r *roster) probe(path, name string) (info MemberInfo, alive bool, err erro
 	if name == r.self {
 		return r.known[name], true, nil
 	}
-	id, beginning := strings.CutSuffix(name, newSuffix)
+	id, beginning := strings.CutSuffix(name, filename.NewExt)
 	if !isID(id) {
 		return info, false, nil
 	}

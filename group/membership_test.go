@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -61,7 +62,7 @@ func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
 	other := join(t, open(t, mem, "log", Options{}))
 	cleared := 0
 	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, newSuffix) && cleared < 3 {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, filename.NewExt) && cleared < 3 {
 			cleared++
 			_, err := other.roster.live()
 			return err

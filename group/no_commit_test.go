@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -26,7 +27,7 @@ func readOnly(fsys vfs.FS) *vfstest.Fault {
 
 // made reports whether a file of this name is only opened to be made.
 func made(path string) bool {
-	return strings.HasSuffix(path, ".lock") || strings.Contains(path, ".tmp") || strings.HasSuffix(path, newSuffix)
+	return strings.HasSuffix(path, ".lock") || strings.Contains(path, ".tmp") || strings.HasSuffix(path, filename.NewExt)
 }
 
 func there(fsys vfs.FS, path string) bool {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
@@ -24,7 +25,6 @@ type marks struct {
 
 const (
 	marksFormat   = 1
-	marksName     = "redrive.json"
 	maxMarksBytes = 256 << 20
 	lockTimeout   = 10 * time.Second
 )
@@ -52,7 +52,7 @@ func (m *marks) try(n uint64) {
 	m.Tried[n]++
 }
 
-func (d *deadLetters) marksPath() string { return remote.Join(d.dir, marksName) }
+func (d *deadLetters) marksPath() string { return remote.Join(d.dir, filename.Redrive) }
 
 // marks reads redrive.json.
 func (d *deadLetters) marks() (marks, error) {
@@ -111,7 +111,7 @@ func (d *deadLetters) change(do func(*marks)) (err error) {
 // lockMarks waits for the lock. The lock file is never removed, so all processes
 // lock the same file.
 func (d *deadLetters) lockMarks() (vfs.Lock, error) {
-	name := d.marksPath() + ".lock"
+	name := d.marksPath() + filename.LockExt
 	f, err := vfs.Like(d.opts.FS, d.model).Open(name, os.O_RDWR|os.O_CREATE, d.opts.Mode)
 	if err == nil {
 		err = f.Close()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -233,7 +234,7 @@ func TestRedriveOutlastsAFullDisk(t *testing.T) {
 		fill(t, mem, "log", 2)
 		var broken atomic.Bool
 		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if broken.Load() && op.Kind == vfstest.OpWrite && strings.Contains(op.Path, marksName) {
+			if broken.Load() && op.Kind == vfstest.OpWrite && strings.Contains(op.Path, filename.Redrive) {
 				return errors.New("no space left on device")
 			}
 			return nil

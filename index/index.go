@@ -50,35 +50,15 @@
 // and BuildFile then rebuilds the index.
 package index
 
-import (
-	"path/filepath"
-	"strings"
-)
+import "example.com/jlq/internal/base/filename"
 
 // EntrySize is the size of one entry in bytes. It is part of the file format.
 const EntrySize = 8
 
-// baseDigits is the number of digits of a segment's name.
-const baseDigits = 20
-
 // Path returns the path of the index for a records file. It normally appends ".index",
 // as in "app.jsonl.index". It replaces the extension of "x.records" and of a segment
 // file such as "00000000000000000000.jsonl".
-func Path(records string) string {
-	name := filepath.Base(records)
-	if stem, ok := strings.CutSuffix(name, ".records"); ok && stem != "" {
-		return strings.TrimSuffix(records, ".records") + ".index"
-	}
-	if stem, ok := strings.CutSuffix(name, ".jsonl"); ok && isBase(stem) {
-		return strings.TrimSuffix(records, ".jsonl") + ".index"
-	}
-	return records + ".index"
-}
-
-// isBase reports whether stem is the base offset in a segment's name.
-func isBase(stem string) bool {
-	return len(stem) == baseDigits && strings.Trim(stem, "0123456789") == ""
-}
+func Path(records string) string { return filename.IndexOf(records) }
 
 // Count returns how many records an index file of size bytes describes. It is
 // 0 for an empty index; a partial entry at the end does not count.

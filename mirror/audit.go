@@ -24,10 +24,6 @@ import (
 // far below the default max_payload.
 const partHashes = 2048
 
-// frontierName is the file on a cluster that holds the frontier of the checkpoint's tree.
-// It is a cache: without it, the records are hashed again.
-const frontierName = "audit.frontier"
-
 // checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
 func (l *link) checkpoint(path string) (*merkle.Checkpoint, error) {
 	if !remote.IsURL(path) {
@@ -92,7 +88,7 @@ func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history
 			})
 		}
 		if err == nil && c.Size > 0 {
-			err = remote.Update(remote.Join(l.to, frontierName), func([]byte) ([]byte, error) { return tree.Bytes(), nil })
+			err = remote.Update(remote.Join(l.to, filename.Frontier), func([]byte) ([]byte, error) { return tree.Bytes(), nil })
 		}
 	}
 	if err == nil {

@@ -95,7 +95,7 @@ func TestCluster(t *testing.T) {
 		}
 		require.EqualValues(t, 5010, update())
 		require.EqualValues(t, 10, update())
-		require.NoError(t, remote.Update(remote.Join(second, frontierName), func(old []byte) ([]byte, error) { return flip(0)(bytes.Clone(old)), nil }))
+		require.NoError(t, remote.Update(remote.Join(second, filename.Frontier), func(old []byte) ([]byte, error) { return flip(0)(bytes.Clone(old)), nil }))
 		require.EqualValues(t, 5030, update())
 		require.EqualValues(t, 10, update())
 	})

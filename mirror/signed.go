@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
@@ -83,7 +84,7 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merk
 		return l.frontier, nil
 	case l.signed == nil:
 	case l.cluster != nil:
-		data, err := vfs.ReadFile(l.fs, remote.Join(l.to, frontierName), partHashes*tlog.HashSize)
+		data, err := vfs.ReadFile(l.fs, remote.Join(l.to, filename.Frontier), partHashes*tlog.HashSize)
 		if tree := merkle.ParseFrontier(data, l.signed); tree != nil || ignore(err, fs.ErrNotExist) != nil {
 			return tree, ignore(err, fs.ErrNotExist)
 		}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
 	"example.com/jlq/internal/base/filename"
@@ -193,7 +192,7 @@ func (j *job) destinationTopic() (topic.Meta, error) {
 	names, err := j.fs.List(j.to)
 	for _, name := range names {
 		// An interrupted call leaves partitions, the lock file and temporary files.
-		if _, numbered := offsets.ParsePartition(name); !numbered && !strings.HasPrefix(name, filename.Topic) && name != "lost+found" {
+		if _, numbered := offsets.ParsePartition(name); !numbered && filename.Classify(name).Owner != filename.OfTopic && name != filename.LostAndFound {
 			return m, fmt.Errorf("%w (it contains %s)", notTopic, name)
 		}
 	}

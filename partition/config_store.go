@@ -153,7 +153,7 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 	file := filepath.Join(path, filename.Config)
 	model, lock := filepath.Join(path, filename.Topic), filepath.Join(path, filename.TopicLock)
 	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
-		model, lock = filepath.Join(path, filename.Partition), file+".lock"
+		model, lock = filepath.Join(path, filename.Partition), file+filename.LockExt
 		err = turns.wait(func() error { // another process may be creating the log
 			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
 				return err

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -134,19 +133,13 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ours := segment.ParseName(name); ours || segment.IsChecksumName(name) || segment.IsSearchName(name) || groupFile(name) || name == "lock" || name == "lost+found" || strings.HasPrefix(name, filename.Partition) {
+		if filename.Classify(name).BeforePartition() {
 			continue
 		}
 		return &fs.PathError{Op: "append", Path: p.place.Path,
 			Err: fmt.Errorf("%w: the directory holds other files (%s); use an empty or new directory", ErrNotLog, name)}
 	}
 	return nil
-}
-
-// groupFile reports whether name belongs to consumer groups, which may be registered
-// before the log has records.
-func groupFile(name string) bool {
-	return strings.HasPrefix(name, "offsets.json") || name == "groups" || name == "dead"
 }
 
 func ignoreMissing(err error) error {

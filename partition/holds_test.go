@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
@@ -174,7 +175,7 @@ func TestTrimWithoutGroups(t *testing.T) {
 	names, err := mem.List("p")
 	require.NoError(t, err)
 	for _, name := range names {
-		require.False(t, groupFile(name), name)
+		require.NotEqual(t, filename.OfGroups, filename.Classify(name).Owner, name)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
@@ -190,7 +191,7 @@ func (p *Partition) refuseSegment() error {
 
 // make creates what Locate did not find, durably.
 func (p *Partition) make(path string) error {
-	if filepath.Ext(path) == ".index" {
+	if filepath.Ext(path) == filename.IndexExt {
 		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
 	}
 	p.recovery.Created = true

@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
@@ -73,7 +72,7 @@ func (p *Partition) repairSearch(ctx context.Context, execute bool, report *Repa
 	if p.opts.FS != vfs.OS { // queries use a search index only there
 		return nil
 	}
-	if names, err := p.opts.FS.List(p.place.Path); err != nil || !slices.ContainsFunc(names, segment.IsSearchName) {
+	if names, err := p.opts.FS.List(p.place.Path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
 		return err
 	}
 	log, err := reader.Open(p.place.Path, p.opts.reader())

@@ -109,7 +109,7 @@ func outcome(t *testing.T, files map[string]string) map[string]string {
 	}
 	for name, content := range after {
 		// The second verification checks the checksum file.
-		if before, ok := files[name]; (!ok || before != content) && !segment.IsChecksumName(name) {
+		if before, ok := files[name]; (!ok || before != content) && filename.Classify(name).Kind != filename.Checksums {
 			got[name] = showFile(name, content)
 		}
 	}
@@ -123,12 +123,12 @@ func outcome(t *testing.T, files map[string]string) map[string]string {
 // gone is what a fixture shows of a file that goes away: one without records
 // that a roll left, or one below the start of the log.
 func gone(t *testing.T, files map[string]string, name, content string) string {
-	base, _, ok := segment.ParseName(name)
-	require.True(t, ok, "%s goes away", name)
+	file := filename.Classify(name)
+	require.True(t, file.IsSegment(), "%s goes away", name)
 	var meta segment.Meta
 	if strings.Trim(content, "\x00") != "" {
 		require.NoError(t, json.Unmarshal([]byte(files[filename.Partition]), &meta))
-		require.Less(t, base, meta.Start, "%s goes away", name)
+		require.Less(t, file.Base, meta.Start, "%s goes away", name)
 	}
 	return "removed\n"
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
@@ -38,7 +39,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 			return nil, fmt.Errorf("%s: cannot create a temporary copy: %w", from.path, err)
 		}
 		cleanup = append(cleanup, func() error { return os.RemoveAll(dir) })
-		file, err := os.Create(filepath.Join(dir, filepath.Base(from.path)+".jsonl"))
+		file, err := os.Create(filepath.Join(dir, filepath.Base(from.path)+filename.RecordsExt))
 		if err != nil {
 			return nil, err
 		}

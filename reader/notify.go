@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/fsnotify/fsnotify"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // watchFiles is set on systems with kqueue. Watching a directory there opens
@@ -159,9 +161,9 @@ func (n *notifier) forward(ev fsnotify.Event) {
 		signal(s.changed)
 	}
 	name := filepath.Base(ev.Name)
-	records, isIndex := strings.CutSuffix(name, ".index")
+	records, isIndex := strings.CutSuffix(name, filename.IndexExt)
 	for _, s := range n.subs[filepath.Dir(ev.Name)] {
-		if s.name == records || s.name == "" && (isIndex || strings.HasSuffix(name, ".jsonl")) {
+		if s.name == records || s.name == "" && (isIndex || strings.HasSuffix(name, filename.RecordsExt)) {
 			signal(s.changed)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/remote"
@@ -103,7 +104,7 @@ func (c *catalog) identify(name string) (kind string, info fs.FileInfo, err erro
 	}
 	switch info, err = os.Lstat(path); {
 	case errors.Is(err, fs.ErrPermission):
-	case err != nil || name == "lost+found":
+	case err != nil || name == filename.LostAndFound:
 		return "", nil, notFound
 	case info.IsDir():
 		kind, err = inspect.DirKind(path)

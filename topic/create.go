@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
@@ -153,7 +151,7 @@ func refuseUsed(fsys vfs.FS, dir string) error {
 // leftOver reports whether a name is one that Create or AddPartitions makes
 // before topic.json, or that Delete removes after it.
 func leftOver(fsys vfs.FS, dir, name string) (bool, error) {
-	if name == filename.TopicLock || name == offsetsName+".lock" || strings.HasPrefix(name, filename.Topic+".tmp") {
+	if filename.Classify(name).BeforeTopic() {
 		return true, nil
 	}
 	if _, ok := offsets.ParsePartition(name); !ok {
@@ -178,10 +176,7 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		// The tiles and edge of an audit log outlive its trimmed records.
-		records := info.Size > 0 && (slices.Contains([]string{".jsonl", ".zst", filename.HashesExt}, filepath.Ext(name)) ||
-			strings.HasPrefix(name, filename.TilesPrefix) || strings.HasPrefix(name, filename.EdgePrefix))
-		if records || !ofPartition(name) || strings.Contains(name, ".torn-") {
+		if !filename.Classify(name).Blank(info.Size) {
 			return false, nil
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -79,26 +79,11 @@ func strangersIn(fsys vfs.FS, path string) (strange []string, err error) {
 		return nil, nil
 	}
 	for _, name := range names {
-		if !ofPartition(name) {
+		if !filename.Classify(name).InPartition() {
 			strange = append(strange, filepath.Join(path, name))
 		}
 	}
 	return strange, err
-}
-
-// ofPartition reports whether a file of that name is one that jlq makes in a
-// partition's directory: segments, what was set aside of them, what a crash
-// left of a replacement, the lock of some systems.
-func ofPartition(name string) bool {
-	replaced, attempt, _ := strings.Cut(name, ".tmp")
-	if strings.Trim(attempt, "-0123456789") != "" { // temporary names end in .tmp or .tmp-N
-		replaced = name
-	}
-	if segment.InPartition(replaced) || name == "lock" || strings.HasPrefix(name, filename.Partition+".") {
-		return true
-	}
-	const digits = 20
-	return len(name) > digits && strings.Trim(name[:digits], "0123456789") == "" && name[digits] == '.'
 }
 
 // strangers are the files in a topic's directory that no topic has.
@@ -114,24 +99,12 @@ func strangers(fsys vfs.FS, dir string, m *Meta) (strange []string, err error) {
 				return nil, err
 			}
 			strange = append(strange, more...)
-		} else if !ofTopic(name) {
+		} else if !filename.Classify(name).InTopic() {
 			strange = append(strange, filepath.Join(dir, name))
 		}
 	}
 	return strange, nil
 }
-
-// ofTopic reports whether a name beside the partitions is one that jlq makes.
-func ofTopic(name string) bool {
-	for _, own := range []string{filename.Topic, offsetsName, filename.Config} {
-		if name == own || strings.HasPrefix(name, own+".") {
-			return true
-		}
-	}
-	return name == "groups" || name == "dead"
-}
-
-const offsetsName = "offsets.json"
 
 // removeRest removes what is left of a topic whose partitions are gone, its
 // locks last: until topic.json is gone, the topic can be deleted again, and
@@ -141,9 +114,9 @@ func removeRest(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	late := []string{filename.Topic, offsetsName + ".lock", filename.TopicLock}
+	late := filename.LastInTopic()
 	for _, name := range names {
-		if name != late[0] && name != late[1] && name != late[2] {
+		if !slices.Contains(late, name) {
 			if err := removeTree(fsys, filepath.Join(dir, name)); err != nil {
 				return err
 			}

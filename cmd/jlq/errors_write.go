@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
@@ -52,7 +53,7 @@ func checkNewName(path string) error {
 
 // conversionHint says how to get the records of a refused file into a log.
 func conversionHint(e *foreign.Error) string {
-	if dir, err := integrity.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == ".zst" {
+	if dir, err := integrity.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == filename.ZstdExt {
 		return "the file is a compressed segment; specify its log, " + human.ShellQuote(dir) + ", instead"
 	}
 	path, flags, more := human.ShellQuote(e.Path), "", ""

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	committed "example.com/jlq/internal/storage/offsets"
@@ -84,10 +85,10 @@ func (a *app) importCmd() *cobra.Command {
 }
 
 func (c *importCommand) run(ctx context.Context, from, to string) error {
-	if filepath.Ext(from) == ".records" {
+	if filepath.Ext(from) == filename.LegacyRecordsExt {
 		return c.importRecords(ctx, from, to)
 	}
-	records := strings.TrimSuffix(from, ".index") + ".records"
+	records := strings.TrimSuffix(from, filename.IndexExt) + filename.LegacyRecordsExt
 	if info, err := os.Stat(records); err == nil && info.Mode().IsRegular() {
 		return c.importRecords(ctx, records, to)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/query"
 )
@@ -63,7 +64,7 @@ func (a *app) orStdin(logs []string) []string {
 func withoutIndexes(logs []string) []string {
 	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
 		ext := filepath.Ext(path)
-		return (ext == ".index" || skipindex.IsSidecar(path)) && slices.Contains(logs, strings.TrimSuffix(path, ext))
+		return (ext == filename.IndexExt || skipindex.IsSidecar(path)) && slices.Contains(logs, strings.TrimSuffix(path, ext))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/remote"
 	groups "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
@@ -113,7 +114,7 @@ func topicError(path string, err error) error {
 // name in it.
 func lostTopic(err error) string {
 	corrupt, ok := errors.AsType[*partition.CorruptError](err)
-	if !ok || filepath.Base(corrupt.Path) != "topic.json" {
+	if !ok || filepath.Base(corrupt.Path) != filename.Topic {
 		return ""
 	}
 	dir := filepath.Dir(corrupt.Path)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/query"
 )
@@ -96,7 +97,9 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 // awaitLog waits until path is a file, or a directory with the first file of a log.
 func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 	isLogFile := func(e fs.DirEntry) bool {
-		return e.Name() == "topic.json" || e.Name() == "partition.json" || filepath.Ext(e.Name()) == ".jsonl" || strings.HasSuffix(e.Name(), ".jsonl.zst")
+		// Any records file ends the wait, so that a directory of plain files is reported.
+		kind := filename.Classify(e.Name()).Kind
+		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(e.Name(), filename.ZstdExt)) == filename.RecordsExt
 	}
 	for first := true; ; first = false {
 		if remote.IsURL(path) {

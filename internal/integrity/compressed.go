@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/seekable"
@@ -43,7 +44,7 @@ func (ly *layout) checkTable(base uint64) error {
 // badCompressed returns the path at which a damaged compressed file is kept. It must not
 // match *.jsonl*, the pattern with which users read a log.
 func badCompressed(p segment.Pair) string {
-	return strings.TrimSuffix(p.Records, ".jsonl") + ".zst" + badSuffix
+	return strings.TrimSuffix(p.Records, filename.RecordsExt) + filename.ZstdExt + filename.BadExt
 }
 
 // tableAdvice says how to recover from a damaged seek table. A stream decoder does not

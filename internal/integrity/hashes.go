@@ -229,7 +229,7 @@ func (l *Log) checkpointPath() string { return filepath.Join(l.Place.Path, filen
 
 // aheadPath returns the path at which a rewind keeps the checkpoint c.
 func (l *Log) aheadPath(c *merkle.Checkpoint) string {
-	return fmt.Sprintf("%s.ahead-%d", l.checkpointPath(), c.Next())
+	return fmt.Sprintf("%s%s%d", l.checkpointPath(), filename.AheadInfix, c.Next())
 }
 
 // isAudited reports whether the log has a checkpoint, or partition.json requires one.

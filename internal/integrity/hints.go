@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
@@ -60,7 +61,7 @@ func EditorHint(dir string, base uint64) string {
 func UnsavedHints(dir string) (hints []string) {
 	names, _ := vfs.OS.List(dir) // fails for a plain file
 	for _, name := range names {
-		if strings.Contains(name, segment.UnsavedInfix) {
+		if strings.Contains(name, filename.UnsavedInfix) {
 			hints = append(hints, filepath.Join(dir, name)+" holds original records from before an edit; 'jlq help repair' shows how to restore them")
 		}
 	}

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
-
-// badSuffix marks a damaged file that was replaced. If the name is taken, "-n" is appended.
-const badSuffix = ".bad"
 
 // BadStart begins the Reason of an action that changes the start offset.
 const BadStart = "no segment begins at the start offset"
@@ -51,7 +48,7 @@ type repairer struct {
 // applies it. It is safe to interrupt and to run again. If no damage remains in a
 // partition, Repair then calls l.Repaired with the locks still held.
 func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, err error) {
-	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + badSuffix}
+	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + filename.BadExt}
 	defer func() { report.Begun, err = r.begun, errors.Join(err, r.locks.Release()) }()
 	if opts.Checkpoint != "" {
 		if !opts.Rewind {
@@ -178,9 +175,8 @@ func (r *repairer) endsBeforeSynced() (bool, error) {
 	}
 	names, err := r.FS.List(r.Place.Path)
 	return !slices.ContainsFunc(names, func(name string) bool {
-		stem, _, _ := strings.Cut(name, ".")
-		base, _, ok := segment.ParseName(stem + ".index")
-		return ok && base > last.Base
+		file := filename.Classify(name)
+		return file.HasBase && file.Base > last.Base
 	}), err
 }
 
@@ -298,7 +294,7 @@ func (r *repairer) keepBad(path, to string) (string, error) {
 		} else if err != nil {
 			return "", err
 		}
-		kept = fmt.Sprintf("%s-%d", to, i)
+		kept = filename.Numbered(to, i)
 	}
 	if err := r.FS.Rename(path, kept); err != nil {
 		return "", err

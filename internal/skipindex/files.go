@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
@@ -110,11 +111,11 @@ func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
 	store := private.Of(log).Place().Store(fsys)
 	names, err := fsys.List(log.Path())
 	for _, name := range names {
-		base, isSidecar := segment.ParseSearchName(name)
-		if !isSidecar {
+		file := filename.Classify(name)
+		if file.Kind != filename.Search {
 			continue
 		}
-		r := recordsFile{Pair: store.Pair(base), store: store}
+		r := recordsFile{Pair: store.Pair(file.Base), store: store}
 		if _, statErr := store.Lstat(r.Pair); !onlyOrphans || errors.Is(statErr, fs.ErrNotExist) {
 			err = errors.Join(err, r.removeSidecar())
 		}

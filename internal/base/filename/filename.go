@@ -1,19 +1,55 @@
 // Package filename owns the names of the files that jlq stores; see docs/format.md.
+//
+// Code that creates a file takes its name from the constants and functions here. Code that
+// lists a directory asks [Classify] what each entry is. The package does no I/O.
 package filename
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+)
 
 // Names of the files that describe a log or topic.
 const (
 	Partition = "partition.json"
 	Topic     = "topic.json"
-	TopicLock = "topic.json.lock" // is created before topic.json, and stays
+	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log
-	Offsets   = "offsets.json"
+	DirLock   = "lock"            // stands in for its directory where that cannot be locked
 )
 
-// Extensions of the files of a segment.
+// Names of the files of consumer groups. A plain file's path and a dot precede the first three.
 const (
-	HashesExt = ".hashes"
-	SearchExt = ".search"
+	Offsets = "offsets.json"
+	Groups  = "groups"
+	Dead    = "dead"
+	Members = "members"      // in a group's directory
+	Holder  = "holder"       // in the directory of a claim
+	Redrive = "redrive.json" // in a partition of dead letters
+)
+
+// Extensions of the files of a segment. A number follows each infix.
+const (
+	RecordsExt    = ".jsonl"
+	CompressedExt = RecordsExt + ZstdExt
+	IndexExt      = ".index"
+	ChecksumsExt  = ".crc"
+	HashesExt     = ".hashes"
+	SearchExt     = ".search"
+	TornInfix     = ".torn-"    // bytes that were truncated or overwritten
+	UnsavedInfix  = ".unsaved-" // records from before an edit
+)
+
+// Extensions that are added to the name of another file.
+const (
+	ZstdExt    = ".zst"
+	LockExt    = ".lock"
+	TempExt    = ".tmp"    // is renamed when it is complete
+	NewExt     = ".new"    // a membership file that is not locked yet
+	PrevExt    = ".prev"   // the previous version
+	BadExt     = ".bad"    // a damaged file that was replaced
+	AheadInfix = ".ahead-" // a replaced checkpoint, followed by the number of records that it signed
 )
 
 // Names of the files of an audit log; see package merkle. A number follows each prefix.
@@ -21,6 +57,53 @@ const (
 	Checkpoint      = "audit.checkpoint"
 	SpareCheckpoint = "00000000000000000000.checkpoint" // sorts first, and older releases treat it as their own
 	History         = "audit.history"
+	Frontier        = "audit.frontier" // on a cluster only: caches the frontier of the checkpoint's tree
 	TilesPrefix     = "audit.tiles"
 	EdgePrefix      = "audit.edge-"
 )
+
+// Names that other programs choose.
+const (
+	LegacyRecordsExt = ".records"   // a plain file whose index replaces this extension
+	LostAndFound     = "lost+found" // in the root of a file system
+)
+
+// BaseDigits is the number of digits of the base offset in the name of a segment's file.
+const BaseDigits = 20
+
+// AppendBase appends a base offset, padded to [BaseDigits] digits.
+func AppendBase(dst []byte, base uint64) []byte {
+	var digits [BaseDigits]byte
+	for i := BaseDigits - 1; i >= 0; i, base = i-1, base/10 {
+		digits[i] = '0' + byte(base%10)
+	}
+	return append(dst, digits[:]...)
+}
+
+// cutBase splits a name after its first BaseDigits bytes, if they are all digits.
+func cutBase(name string) (digits, rest string, ok bool) {
+	if len(name) < BaseDigits || !isNumber(name[:BaseDigits]) {
+		return "", name, false
+	}
+	return name[:BaseDigits], name[BaseDigits:], true
+}
+
+// IndexOf returns the path of the index of a records file. The extension of a segment's
+// file, or [LegacyRecordsExt], is replaced. Any other name is extended.
+func IndexOf(records string) string {
+	name := filepath.Base(records)
+	if stem, ok := strings.CutSuffix(name, LegacyRecordsExt); ok && stem != "" {
+		records = strings.TrimSuffix(records, LegacyRecordsExt)
+	} else if _, rest, ok := cutBase(name); ok && rest == RecordsExt {
+		records = strings.TrimSuffix(records, RecordsExt)
+	}
+	return records + IndexExt
+}
+
+// Numbered returns the nth choice for a name that may be taken: name, name-1, name-2 and so on.
+func Numbered(name string, n int) string {
+	if n == 0 {
+		return name
+	}
+	return name + "-" + strconv.Itoa(n)
+}

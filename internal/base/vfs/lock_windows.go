@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/windows"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // lockByte is the locked byte, far beyond the end of any file. Windows locks are mandatory, so
@@ -50,7 +52,7 @@ func (o osFS) Lock(name string) (Lock, error) {
 func openLock(name string, info Info) (*osFile, error) {
 	flag := os.O_RDONLY
 	if info.Mode.IsDir() {
-		name, flag = filepath.Join(name, "lock"), os.O_RDWR|os.O_CREATE
+		name, flag = filepath.Join(name, filename.DirLock), os.O_RDWR|os.O_CREATE
 	}
 	f, err := OS.Open(name, flag, 0o600)
 	if err != nil {

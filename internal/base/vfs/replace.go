@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/remote"
 )
 
@@ -102,12 +103,7 @@ func commitTemp(fsys FS, temp, name string) error {
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-func tempName(name string, n int) string {
-	if n == 0 {
-		return name + ".tmp"
-	}
-	return fmt.Sprintf("%s.tmp-%d", name, n)
-}
+func tempName(name string, n int) string { return filename.Numbered(name+filename.TempExt, n) }
 
 // writeTemp writes, syncs and closes a temporary file, and returns its name. On an error it removes
 // the file.

@@ -22,6 +22,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -64,7 +65,7 @@ const (
 
 // LinesName reports whether the extension of path denotes JSON lines.
 func LinesName(path string) bool {
-	return slices.Contains([]string{".jsonl", ".ndjson", ".records"}, filepath.Ext(path))
+	return slices.Contains([]string{filename.RecordsExt, ".ndjson", filename.LegacyRecordsExt}, filepath.Ext(path))
 }
 
 // Check returns an [*Error] if the regular file at path has a format that use refuses.

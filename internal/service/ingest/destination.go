@@ -96,7 +96,7 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}
 		// The name identifies compressed segments and audit files.
-		inside = inside || segment.InPartition(info.Name()) && is(filepath.Join(p.Path(), info.Name()))
+		inside = inside || filename.Classify(info.Name()).Reserved() && is(filepath.Join(p.Path(), info.Name()))
 		if inside {
 			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)
 		}

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
@@ -59,7 +60,7 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 		return nil, err
 	}
 	src := &source{opts, from, f, info.Size}
-	lock := strings.TrimSuffix(from, ".records") + ".lock"
+	lock := strings.TrimSuffix(from, filename.LegacyRecordsExt) + filename.LockExt
 	if _, err := os.Lstat(lock); err == nil {
 		notice(&opts.Log, "%s exists: a writer is running or has crashed; records that it adds later are not imported", lock)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
@@ -41,7 +42,7 @@ func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err 
 	}
 	names, listErr := vfs.OS.List(path)
 	for _, name := range names {
-		if base, ok := segment.ParseQuarantineName(name); ok && base < start {
+		if n := filename.Classify(name); n.Kind == filename.Quarantine && n.Base < start {
 			file := filepath.Join(path, name)
 			copies = append(copies, Copy{Kind: CopyQuarantine, Path: file, Remove: "rm " + human.ShellQuote(file)})
 		}
@@ -75,10 +76,10 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 		if meta.Dropping.Begins(pair.Base) {
 			continue // the next writer finishes that trim
 		}
-		// The hashes stay, because an audit log may still need them.
 		c := Copy{Kind: CopySegment, Remove: "rm"}
-		for _, file := range []string{pair.Records, pair.Compressed(), pair.Index, pair.Checksums(), pair.Search()} {
-			if _, found := slices.BinarySearch(names, filepath.Base(file)); found {
+		for _, name := range filename.SegmentFiles(pair.Base) {
+			if _, found := slices.BinarySearch(names, name); found {
+				file := filepath.Join(path, name)
 				c.Path, c.Remove = cmp.Or(c.Path, file), c.Remove+" "+human.ShellQuote(file)
 			}
 		}

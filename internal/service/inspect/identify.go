@@ -29,7 +29,7 @@ func DirKind(dir string) (string, error) {
 	// A partition is readable without partition.json.
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		if _, _, ok := segment.ParseName(entry.Name()); ok {
+		if filename.Classify(entry.Name()).IsSegment() {
 			return KindPartition, nil
 		}
 	}

@@ -20,7 +20,7 @@ func MissingSegmentHint(path string, base uint64) string {
 	store := segment.Place{Path: path}.Store(vfs.OS)
 	var hints []string
 	pair := store.Pair(base)
-	for _, name := range []string{pair.Records + ".gz", pair.Records + ".zst", pair.Index + ".gz", pair.Index + ".zst"} {
+	for _, name := range []string{pair.Records + ".gz", pair.Records + filename.ZstdExt, pair.Index + ".gz", pair.Index + filename.ZstdExt} {
 		if _, err := os.Stat(name); err == nil && hints == nil {
 			hints = append(hints, name+" exists: decompress the segment's .jsonl and .index files")
 		}

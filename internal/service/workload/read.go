@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
@@ -149,11 +150,11 @@ type recordsFile interface {
 // openRecords opens a records file, or a segment by either of its names. The baseline of
 // a compressed segment includes the decoding.
 func openRecords(path string) (recordsFile, error) {
-	base, _, ok := segment.ParseName(filepath.Base(path))
-	if !ok {
+	file := filename.Classify(filepath.Base(path))
+	if !file.IsSegment() {
 		return os.Open(path)
 	}
-	pair := segment.PairAt(filepath.Dir(path), base)
+	pair := segment.PairAt(filepath.Dir(path), file.Base)
 	if f, err := os.Open(pair.Records); !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -95,7 +96,7 @@ func (r *Rebuild) Replace(files []HashFile) (err error) {
 	}
 	removeTemps := func() (err error) {
 		for _, f := range files {
-			if e := r.FS.Remove(f.Path + ".tmp"); !errors.Is(e, fs.ErrNotExist) {
+			if e := r.FS.Remove(f.Path + filename.TempExt); !errors.Is(e, fs.ErrNotExist) {
 				err = errors.Join(err, e)
 			}
 		}
@@ -110,7 +111,7 @@ func (r *Rebuild) Replace(files []HashFile) (err error) {
 		}
 	}()
 	withTemp := func(f HashFile, use func(vfs.File) error) error {
-		temp, err := inherit(r.FS, r.Dir).Open(f.Path+".tmp", os.O_RDWR|os.O_CREATE, r.Perm)
+		temp, err := inherit(r.FS, r.Dir).Open(f.Path+filename.TempExt, os.O_RDWR|os.O_CREATE, r.Perm)
 		if err != nil {
 			return err
 		}
@@ -146,7 +147,7 @@ func (r *Rebuild) Replace(files []HashFile) (err error) {
 		if err := withTemp(f, vfs.File.Sync); err != nil {
 			return err
 		}
-		if err := r.FS.Rename(f.Path+".tmp", f.Path); err != nil {
+		if err := r.FS.Rename(f.Path+filename.TempExt, f.Path); err != nil {
 			return err
 		}
 	}

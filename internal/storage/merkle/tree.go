@@ -13,7 +13,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // A tile is a subtree. The roots of the tiles of one level are the hashes of the next.
@@ -53,10 +52,8 @@ func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 			if offset, err := strconv.ParseUint(digits, 10, 63); err == nil {
 				t.edges = append(t.edges, offset)
 			}
-		} else if stem, ok := strings.CutSuffix(name, filename.HashesExt); ok {
-			if base, _, ok := segment.ParseName(stem + ".index"); ok {
-				t.bases = append(t.bases, base)
-			}
+		} else if file := filename.Classify(name); file.Kind == filename.Hashes {
+			t.bases = append(t.bases, file.Base)
 		}
 	}
 	return t, nil

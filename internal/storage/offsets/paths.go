@@ -8,15 +8,13 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/rotation"
 )
 
 const (
-	fileName  = "offsets.json"
-	topicName = "topic.json"
-
 	maxTopicBytes = 1 << 20
 	topicFormat   = 1
 )
@@ -45,7 +43,7 @@ func (p Place) Key(partition int) string {
 }
 
 // Prev returns the path of the previous version of the offsets file.
-func (p Place) Prev() string { return p.File + ".prev" }
+func (p Place) Prev() string { return p.File + filename.PrevExt }
 
 // Model is the file of the log whose owner, group and mode the files of its
 // consumer groups inherit. The directory is no substitute: it is often readable
@@ -55,16 +53,16 @@ func (p Place) Model() string {
 	case p.Bare:
 		return p.Path
 	case p.Topic != "":
-		return filepath.Join(p.Dir, topicName)
+		return filepath.Join(p.Dir, filename.Topic)
 	}
-	return filepath.Join(p.Dir, "partition.json")
+	return filepath.Join(p.Dir, filename.Partition)
 }
 
 // inherit returns the view of fsys that creates the offsets file and its lock.
 func (p Place) inherit(fsys vfs.FS) vfs.FS { return vfs.Like(fsys, p.File, p.Model(), p.Path) }
 
 // MembersDir returns the directory of a group's membership files.
-func (p Place) MembersDir(group string) string { return remote.Join(p.Groups, group, "members") }
+func (p Place) MembersDir(group string) string { return remote.Join(p.Groups, group, filename.Members) }
 
 // ClaimDir is the directory whose lock is the claim on a partition.
 func (p Place) ClaimDir(group string, partition int) string {
@@ -146,19 +144,19 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 }
 
 func dirAt(dir string, topic topicMeta, partition int) Place {
-	file := remote.Join(dir, fileName)
+	file := remote.Join(dir, filename.Offsets)
 	return Place{
-		Path: dir, Dir: dir, File: file, Lock: file + ".lock",
-		Groups: filepath.Join(dir, "groups"), Dead: filepath.Join(dir, "dead"),
+		Path: dir, Dir: dir, File: file, Lock: file + filename.LockExt,
+		Groups: filepath.Join(dir, filename.Groups), Dead: filepath.Join(dir, filename.Dead),
 		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Audit: topic.Audit,
 	}
 }
 
 func bareAt(path string) Place {
-	file := path + "." + fileName
+	file := path + "." + filename.Offsets
 	return Place{
-		Path: path, Dir: filepath.Dir(path), File: file, Lock: file + ".lock",
-		Groups: path + ".groups", Dead: path + ".dead", Bare: true,
+		Path: path, Dir: filepath.Dir(path), File: file, Lock: file + filename.LockExt,
+		Groups: path + "." + filename.Groups, Dead: path + "." + filename.Dead, Bare: true,
 	}
 }
 
@@ -218,7 +216,7 @@ type topicMeta struct {
 
 // readTopic reads dir's topic.json. ok is false if the file is missing.
 func readTopic(fsys vfs.FS, dir string) (topic topicMeta, ok bool, err error) {
-	path := filepath.Join(dir, topicName)
+	path := filepath.Join(dir, filename.Topic)
 	data, err := vfs.ReadFile(fsys, path, maxTopicBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return topicMeta{}, false, nil

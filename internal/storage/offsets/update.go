@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 )
@@ -70,7 +71,7 @@ func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil
 	}
-	bad, err := freeName(fsys, p.File+".bad")
+	bad, err := freeName(fsys, p.File+filename.BadExt)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func freeName(fsys vfs.FS, path string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		name = fmt.Sprintf("%s-%d", path, n)
+		name = filename.Numbered(path, n)
 	}
 	return "", &fs.PathError{Op: "rename", Path: path, Err: fs.ErrExist}
 }

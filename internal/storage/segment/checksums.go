@@ -5,31 +5,21 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strings"
 	"sync"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/checksum"
 )
-
-// checksumExt is the extension of a segment's checksum file; see package checksum.
-const checksumExt = ".crc"
 
 // maxUnsavedBlocks bounds the checksums held in memory. Only a shared writer with
 // many lock handoffs reaches it. The rest is then computed from the file.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
-func (p Pair) Checksums() string { return p.stem() + checksumExt }
-
-// IsChecksumName reports whether name is that of a segment's checksum file.
-func IsChecksumName(name string) bool {
-	stem, found := strings.CutSuffix(name, checksumExt)
-	_, _, ok := ParseName(stem + recordsExt)
-	return found && ok
-}
+func (p Pair) Checksums() string { return p.stem() + filename.ChecksumsExt }
 
 // unsavedSums holds the checksums that are not in the checksum file yet. They are
 // computed from the writer's memory, so they also expose an edit that is made

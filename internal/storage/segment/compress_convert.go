@@ -6,8 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/seekable"
 )
@@ -222,9 +222,9 @@ func (s Store) RemoveInterrupted() error {
 		return err
 	}
 	for _, name := range names {
-		if base, ok := parseTemp(name); ok {
+		if file := filename.Classify(name); file.Kind == filename.Conversion {
 			var locks Locks
-			_, err := lockCopies(s.FS, s.Pair(base), &locks)
+			_, err := lockCopies(s.FS, s.Pair(file.Base), &locks)
 			if err := errors.Join(err, locks.Release()); err != nil && !errors.Is(err, vfs.ErrLocked) {
 				return err
 			}
@@ -233,15 +233,6 @@ func (s Store) RemoveInterrupted() error {
 	return nil
 }
 
-const tempExt = ".tmp"
-
 // temp returns the path of the file that a conversion writes. The pattern *.jsonl*
 // does not match it.
-func (p Pair) temp() string { return p.stem() + tempExt }
-
-func parseTemp(name string) (base uint64, ok bool) {
-	if stem, found := strings.CutSuffix(name, tempExt); found {
-		base, _, ok = ParseName(stem + recordsExt)
-	}
-	return base, ok
-}
+func (p Pair) temp() string { return p.stem() + filename.TempExt }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -35,9 +36,6 @@ const (
 	// memory. Otherwise a deleted line could pass for a stale buffer.
 	overlapBytes = 4 << 10
 )
-
-// UnsavedInfix is part of the name of every file that holds records from before an edit.
-const UnsavedInfix = ".unsaved-"
 
 var errStillSaving = errors.New("the file changed again while it was being restored")
 
@@ -183,7 +181,7 @@ func (e *edit) resolve(cause error) (report string, err error) {
 	if saveErr != nil || first == e.next {
 		return "", errors.Join(cause, err, saveErr)
 	}
-	name := fmt.Sprintf("%s%s%d", a.stem(), UnsavedInfix, first)
+	name := fmt.Sprintf("%s%s%d", a.stem(), filename.UnsavedInfix, first)
 	if name, saveErr = saveCopy(a.fsys, a.Index, name, io.NewSectionReader(e.log, start, e.end-start), 0); saveErr != nil {
 		return "", errors.Join(cause, err, fmt.Errorf("cannot save acknowledged %s: %w", span(first, e.next), saveErr))
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // Files records which files of a segment exist.
@@ -37,21 +39,17 @@ func Kept(pairs []Pair, start uint64) []Pair {
 
 // stemOf returns the common path prefix of the segments in dir.
 func stemOf(dir string) string {
-	name := filepath.Join(dir, recordsExt)
-	return name[:len(name)-len(recordsExt)]
+	name := filepath.Join(dir, filename.RecordsExt)
+	return name[:len(name)-len(filename.RecordsExt)]
 }
 
 // pairOf returns the paths of a segment. Both share one string, because a log may have
 // tens of thousands of segments.
 func pairOf(stem string, base uint64) Pair {
-	var digits [baseDigits]byte
-	for i, rest := baseDigits-1, base; i >= 0; i, rest = i-1, rest/10 {
-		digits[i] = '0' + byte(rest%10)
-	}
-	records := len(stem) + baseDigits + len(recordsExt)
-	both := make([]byte, 0, 2*records+len(indexExt)-len(recordsExt))
-	both = append(append(append(both, stem...), digits[:]...), recordsExt...)
-	both = append(append(append(both, stem...), digits[:]...), indexExt...)
+	records := len(stem) + filename.BaseDigits + len(filename.RecordsExt)
+	both := make([]byte, 0, 2*records+len(filename.IndexExt)-len(filename.RecordsExt))
+	both = append(filename.AppendBase(append(both, stem...), base), filename.RecordsExt...)
+	both = append(append(both, both[:records-len(filename.RecordsExt)]...), filename.IndexExt...)
 	names := string(both)
 	return Pair{Base: base, Records: names[:records], Index: names[records:]}
 }

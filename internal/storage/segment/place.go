@@ -37,7 +37,7 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 }
 
 func locateFile(path string) error {
-	if filepath.Ext(path) == indexExt {
+	if filepath.Ext(path) == filename.IndexExt {
 		return &fs.PathError{Op: "open", Path: path, Err: fmt.Errorf("%w: it is an index; specify its records file instead", ErrNotLog)}
 	}
 	return nil

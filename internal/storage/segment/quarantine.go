@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -23,31 +24,19 @@ import (
 // name gets the next free suffix "-n".
 
 // tornStem returns the path prefix of the segment's quarantine files.
-func (p Pair) tornStem() string { return p.stem() + tornInfix }
+func (p Pair) tornStem() string { return p.stem() + filename.TornInfix }
 
 // stem returns the path prefix of the segment's auxiliary files.
 func (p Pair) stem() string {
 	stem := p.Records
-	if base, ext, ok := ParseName(filepath.Base(stem)); ok && base == p.Base && ext == recordsExt {
-		stem = strings.TrimSuffix(stem, recordsExt)
+	if name := filename.Classify(filepath.Base(stem)); name.Kind == filename.Records && name.Base == p.Base {
+		stem = strings.TrimSuffix(stem, filename.RecordsExt)
 	}
 	return stem
 }
 
 // QuarantinePath returns the path of the quarantine file for the bytes at position.
 func (p Pair) QuarantinePath(position int64) string { return p.tornStem() + fmt.Sprint(position) }
-
-// ParseQuarantineName returns the base offset of the segment whose records a quarantine file
-// holds. ok is false for any other file.
-func ParseQuarantineName(name string) (base uint64, ok bool) {
-	for _, infix := range []string{tornInfix, UnsavedInfix, ".zst.bad"} {
-		if stem, _, found := strings.Cut(name, infix); found {
-			base, _, ok = ParseName(strings.TrimSuffix(stem, recordsExt) + recordsExt)
-			return base, ok
-		}
-	}
-	return 0, false
-}
 
 // Quarantine durably copies the bytes [start, end) of the records file to a quarantine
 // file and returns its path. It must succeed before those bytes are truncated or
@@ -60,10 +49,7 @@ func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm 
 // returns that name. The copy gets the owner and group of the file model.
 func saveCopy(fsys vfs.FS, model, stem string, src *io.SectionReader, perm fs.FileMode) (string, error) {
 	for i := 0; ; i++ {
-		name := stem
-		if i > 0 {
-			name = fmt.Sprintf("%s-%d", stem, i)
-		}
+		name := filename.Numbered(stem, i)
 		done, err := saveAs(fsys, model, name, src, perm)
 		if err != nil {
 			return name, err

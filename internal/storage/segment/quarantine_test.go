@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
@@ -24,7 +25,7 @@ func failingCopy(t *testing.T, fail func(op vfstest.Op) error) (*vfstest.Mem, er
 	return mem, err
 }
 
-func isCopy(op vfstest.Op) bool { return strings.Contains(op.Path, tornInfix) }
+func isCopy(op vfstest.Op) bool { return strings.Contains(op.Path, filename.TornInfix) }
 
 // TestCopyFails: torn bytes that could not be set aside are not cut, and half
 // a copy does not keep its name from the whole one.

@@ -431,7 +431,7 @@ func requireSetAside(t *testing.T, fsys vfs.FS, bytes string) {
 	names, err := fsys.List("p")
 	require.NoError(t, err)
 	for _, name := range names {
-		if strings.Contains(name, tornInfix) && read(t, fsys, "p/"+name) == bytes {
+		if strings.Contains(name, filename.TornInfix) && read(t, fsys, "p/"+name) == bytes {
 			return
 		}
 	}
@@ -551,7 +551,6 @@ func TestMetaBounds(t *testing.T) {
 		"00000000000000000000.jsonl": true, "09223372036854775807.index": true,
 		"09223372036854775808.jsonl": false, "18446744073709551615.jsonl": false,
 	} {
-		_, _, is := ParseName(name)
-		require.Equal(t, ok, is, name)
+		require.Equal(t, ok, filename.Classify(name).IsSegment(), name)
 	}
 }

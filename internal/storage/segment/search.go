@@ -16,19 +16,6 @@ const SearchMagic = "JLQSRCH\n"
 // Search returns the path of the segment's search index.
 func (p Pair) Search() string { return p.stem() + filename.SearchExt }
 
-// ParseSearchName returns the base of the segment whose search index has the given name.
-func ParseSearchName(name string) (base uint64, ok bool) {
-	stem, found := strings.CutSuffix(name, filename.SearchExt)
-	base, _, ok = ParseName(stem + recordsExt)
-	return base, found && ok
-}
-
-// IsSearchName reports whether name is that of a segment's search index.
-func IsSearchName(name string) bool {
-	_, ok := ParseSearchName(name)
-	return ok
-}
-
 // IsSearchFile reports whether a file begins like a search index. Beside a plain file, the
 // name of the index may belong to a file of the user.
 func IsSearchFile(fsys vfs.FS, name string) (bool, error) {
@@ -53,7 +40,7 @@ func DiscardSearch(fsys vfs.FS, p Pair) error {
 	if _, err := fsys.Lstat(name); err != nil {
 		return ignoreMissing(err)
 	}
-	if !IsSearchName(filepath.Base(name)) {
+	if filename.Classify(filepath.Base(name)).Kind != filename.Search {
 		if ours, err := IsSearchFile(fsys, name); !ours {
 			return ignoreMissing(err)
 		}

@@ -27,23 +27,10 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-)
-
-// File names within a partition directory.
-const (
-	zstdExt       = ".zst"
-	compressedExt = recordsExt + zstdExt
-	recordsExt    = ".jsonl"
-	indexExt      = ".index"
-	baseDigits    = 20
-	tornInfix     = ".torn-"
-	maxBaseText   = "09223372036854775807"
 )
 
 // MaxOffset bounds the offsets that files may name. No log comes near it, and
@@ -68,52 +55,15 @@ func BarePair(records string) Pair {
 	return Pair{Records: records, Index: index.Path(records)}
 }
 
-// InPartition reports whether a file of that name is one of a partition, or a
-// file whose index would be: 00000000000000000000.records has the index of the
-// segment.
-func InPartition(name string) bool {
-	_, _, own := ParseName(name)
-	_, _, shared := ParseName(filepath.Base(index.Path(name)))
-	return own || shared || IsSearchName(name) || IsChecksumName(name) || isAuditName(name) || name == filename.Partition
-}
-
 // OwnedByPartition reports whether the file at path belongs to a partition. A plain log
 // may have the name of an audit file, so those names count only beside partition.json.
 func OwnedByPartition(fsys vfs.FS, path string) bool {
-	name := filepath.Base(path)
-	if !isAuditName(name) {
-		return InPartition(name)
+	if name := filename.Classify(filepath.Base(path)); name.Owner != filename.OfAudit || !name.Reserved() {
+		return name.Reserved()
 	}
 	_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), filename.Partition))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// isAuditName reports whether name is that of a file that only audit logs have. Other
-// names with the same prefix, such as audit.jsonl, are the user's.
-func isAuditName(name string) bool {
-	if stem, found := strings.CutSuffix(name, filename.HashesExt); found {
-		_, _, ok := ParseName(stem + recordsExt)
-		return ok
-	}
-	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
-		return prefix == filename.TilesPrefix || prefix == filename.EdgePrefix
-	}
-	return name == filename.Checkpoint || name == filename.History || name == filename.SpareCheckpoint
-}
-
 // Hashes returns the path of the leaf hashes of an audit log's segment.
 func (p Pair) Hashes() string { return p.stem() + filename.HashesExt }
-
-// ParseName is the inverse of the names that [PairAt] gives: it splits a file
-// name into base and extension, which may be ".jsonl.zst". ok is false for every other name.
-func ParseName(name string) (base uint64, ext string, ok bool) {
-	stem := name[:min(len(name), baseDigits)]
-	if ext = name[len(stem):]; ext != recordsExt && ext != indexExt && ext != compressedExt {
-		return 0, "", false
-	}
-	if strings.Trim(stem, "0123456789") != "" || stem > maxBaseText {
-		return 0, "", false
-	}
-	base, err := strconv.ParseUint(stem, 10, 64)
-	return base, ext, err == nil
-}

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"io/fs"
-	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
@@ -45,9 +44,10 @@ func (s Store) List() ([]Files, error) {
 	// The names are sorted, so the files of a segment are adjacent.
 	found := make([]Files, 0, len(names)/2)
 	for _, name := range names {
-		base, ext, ok := ParseName(name)
-		if !ok {
-			if base, ok := parseTemp(name); ok && len(found) > 0 && found[len(found)-1].Base == base {
+		file := filename.Classify(name)
+		base := file.Base
+		if !file.IsSegment() {
+			if file.Kind == filename.Conversion && len(found) > 0 && found[len(found)-1].Base == base {
 				found[len(found)-1].HasTemp = true
 			}
 			continue
@@ -56,9 +56,9 @@ func (s Store) List() ([]Files, error) {
 			found = append(found, Files{Pair: pairOf(stem, base)})
 		}
 		f := &found[len(found)-1]
-		f.HasPlain = f.HasPlain || ext == recordsExt
-		f.HasCompressed = f.HasCompressed || ext == compressedExt
-		f.HasIndex = f.HasIndex || ext == indexExt
+		f.HasPlain = f.HasPlain || file.Kind == filename.Records
+		f.HasCompressed = f.HasCompressed || file.Kind == filename.Compressed
+		f.HasIndex = f.HasIndex || file.Kind == filename.Index
 	}
 	for i := range found {
 		f := &found[i]
@@ -252,9 +252,8 @@ func (s Store) RemoveOptional(p Pair) error {
 func (s Store) RemoveHashes(dropped Span) error {
 	names, err := s.FS.List(s.Place.Path)
 	for _, name := range names {
-		stem, isHashes := strings.CutSuffix(name, filename.HashesExt)
-		if base, _, ok := ParseName(stem + indexExt); isHashes && ok && dropped.Begins(base) {
-			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(base).Hashes())))
+		if file := filename.Classify(name); file.Kind == filename.Hashes && dropped.Begins(file.Base) {
+			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(file.Base).Hashes())))
 		}
 	}
 	return err

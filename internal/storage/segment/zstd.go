@@ -6,13 +6,14 @@ import (
 	"sort"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/seekable"
 )
 
 // Compressed returns the path that the records of a partition's segment have when they
 // are compressed.
-func (p Pair) Compressed() string { return p.Records + zstdExt }
+func (p Pair) Compressed() string { return p.Records + filename.ZstdExt }
 
 // OpenCompressed is like [Store.Open], but opens the compressed file even if the plain one
 // exists.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -15,9 +16,8 @@ import (
 // hold no durable state, so they are never synced. Other releases follow the same protocols.
 
 const (
-	pendingSuffix = ".new" // marks the file of a Presence until it is locked
-	lockDepth     = 3      // directories above the name of a lock that may be missing
-	lockAttempts  = 8      // another process may remove those directories while they are empty
+	lockDepth    = 3 // directories above the name of a lock that may be missing
+	lockAttempts = 8 // another process may remove those directories while they are empty
 )
 
 var errReplaced = errors.New("was replaced while it was being locked")
@@ -93,7 +93,7 @@ func (l *fileLock) takeExisting() (err error) {
 // takeFile creates a locked file. The file gets its final name only after it is locked, so
 // an unlocked file with that name means a dead holder.
 func (l *fileLock) takeFile() (err error) {
-	temp := l.name + pendingSuffix
+	temp := l.name + filename.NewExt
 	f, err := l.create(temp)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (b local) Present(name string, reap bool) (bool, error) {
 	case err == nil:
 		return false, l.Close()
 	case errors.Is(err, vfs.ErrLocked):
-		return !strings.HasSuffix(name, pendingSuffix), nil
+		return !strings.HasSuffix(name, filename.NewExt), nil
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errReplaced):
 		return false, nil
 	default:

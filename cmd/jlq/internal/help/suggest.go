@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 )
 
@@ -111,8 +112,8 @@ func likelyLogs(dir string) []os.DirEntry {
 		name := entry.Name()
 		ext := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
 		if entry.IsDir() {
-			return name[0] == '.' || ext == "groups"
+			return name[0] == '.' || ext == filename.Groups
 		}
-		return !slices.Contains(LogExtensions(), ext) || strings.HasSuffix(name, ".offsets.json")
+		return !slices.Contains(LogExtensions(), ext) || strings.HasSuffix(name, "."+filename.Offsets)
 	})
 }

@@ -1,0 +1,250 @@
+package filename
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Kind identifies the files that code looks for in a listing.
+type Kind uint8
+
+// The kinds of files.
+const (
+	Other Kind = iota // described only by its owner and role
+
+	Records
+	Compressed
+	Index
+	Checksums
+	Search
+	Hashes
+	Conversion // the output of a compression or decompression that has not finished
+	Quarantine
+	PartitionMeta
+	TopicMeta
+)
+
+// Owner says what a file belongs to.
+type Owner uint8
+
+// The owners of files. Topics and standalone partitions both have groups and settings.
+const (
+	Foreign Owner = iota // not jlq's
+	OfSegment
+	OfAudit
+	OfPartition
+	OfTopic
+	OfGroups
+	OfSettings
+)
+
+// Role says what is lost with a file.
+type Role uint8
+
+// The roles of files. Data and Metadata are primary: nothing can recreate them.
+const (
+	Unknown   Role = iota // may hold anything
+	Data                  // records, or the hashes that outlive them in an audit log
+	Metadata              // describes data
+	Derived               // can be computed from primary files
+	Salvaged              // a copy of bytes that were removed from a log
+	Transient             // a lock or an unfinished file
+)
+
+// Name describes an entry in the directory of a partition or topic. The zero Name describes
+// a file of the user.
+type Name struct {
+	Kind  Kind
+	Owner Owner
+	Role  Role
+	// Order ranks the files of a segment, and those of a topic, for removal. Removing the
+	// lowest first is safe to interrupt.
+	Order uint8
+	rules rules
+
+	HasBase bool   // the name is a base offset below 2^63, alone or before a dot
+	Base    uint64 // that offset
+}
+
+// rules holds the properties that do not follow from a file's owner and role.
+type rules uint8
+
+const (
+	reserved rules = 1 << iota
+	beforePartition
+	beforeTopic
+)
+
+// row matches the names that consist of text and a remainder that tail accepts.
+type row struct {
+	based bool // a base offset precedes text
+	text  string
+	tail  func(string) bool // nil accepts no remainder
+	kind  Kind
+	owner Owner
+	role  Role
+	order uint8
+	rules rules
+}
+
+// table lists every name. The first matching row applies.
+var table = []row{
+	// No listing would find a checksum or search file alone, so those are removed before
+	// the records. Readers ignore an index without records, so it is removed after them.
+	{true, RecordsExt, nil, Records, OfSegment, Data, 3, reserved | beforePartition},
+	{true, CompressedExt, nil, Compressed, OfSegment, Data, 4, reserved | beforePartition},
+	{true, IndexExt, nil, Index, OfSegment, Derived, 5, reserved | beforePartition},
+	{true, ChecksumsExt, nil, Checksums, OfSegment, Derived, 1, reserved | beforePartition},
+	{true, SearchExt, nil, Search, OfSegment, Derived, 2, reserved | beforePartition},
+	{true, TempExt, nil, Conversion, OfSegment, Transient, 0, 0},
+	{true, IndexExt, isTemp, Other, OfSegment, Transient, 0, 0},
+	{true, "", isQuarantine, Quarantine, OfSegment, Salvaged, 0, 0},
+	// A plain log with one of these two names would share the index of a segment.
+	{true, "", nil, Other, OfSegment, Unknown, 0, reserved},
+	{true, LegacyRecordsExt, nil, Other, OfSegment, Unknown, 0, reserved},
+
+	{true, HashesExt, nil, Hashes, OfAudit, Data, 0, reserved},
+	{false, SpareCheckpoint, nil, Other, OfAudit, Metadata, 0, reserved},
+	{false, SpareCheckpoint, isTemp, Other, OfAudit, Transient, 0, 0},
+	{false, Checkpoint, nil, Other, OfAudit, Metadata, 0, reserved},
+	{false, Checkpoint, isTemp, Other, OfAudit, Transient, 0, 0},
+	{false, History, nil, Other, OfAudit, Metadata, 0, reserved},
+	{false, History, isTemp, Other, OfAudit, Transient, 0, 0},
+	{false, TilesPrefix, isNumber, Other, OfAudit, Data, 0, reserved},
+	{false, TilesPrefix, isNumberedTemp, Other, OfAudit, Data, 0, 0},
+	{false, EdgePrefix, isNumber, Other, OfAudit, Data, 0, reserved},
+	{false, EdgePrefix, isNumberedTemp, Other, OfAudit, Data, 0, 0},
+
+	{false, Partition, nil, PartitionMeta, OfPartition, Metadata, 0, reserved | beforePartition},
+	{false, Partition, isTemp, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Partition, isExt, Other, OfPartition, Unknown, 0, beforePartition},
+	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
+
+	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.
+	{false, Topic, nil, TopicMeta, OfTopic, Metadata, 1, 0},
+	{false, Offsets + LockExt, nil, Other, OfGroups, Transient, 2, beforePartition | beforeTopic},
+	{false, TopicLock, nil, Other, OfTopic, Transient, 3, beforeTopic},
+	{false, Topic, isTemp, Other, OfTopic, Transient, 0, beforeTopic},
+	{false, Topic, isExt, Other, OfTopic, Unknown, 0, 0},
+
+	// Groups may be registered before their log has records.
+	{false, Offsets, nil, Other, OfGroups, Metadata, 0, beforePartition},
+	{false, Offsets, isExt, Other, OfGroups, Unknown, 0, beforePartition},
+	{false, Groups, nil, Other, OfGroups, Transient, 0, beforePartition},
+	{false, Dead, nil, Other, OfGroups, Data, 0, beforePartition},
+	{false, Config, nil, Other, OfSettings, Metadata, 0, 0},
+	{false, Config, isExt, Other, OfSettings, Unknown, 0, 0},
+	{false, LostAndFound, nil, Other, Foreign, Unknown, 0, beforePartition},
+}
+
+func isNumber(s string) bool {
+	for i := range len(s) {
+		if s[i] < '0' || s[i] > '9' {
+			return false
+		}
+	}
+	return s != ""
+}
+
+func isExt(s string) bool { return strings.HasPrefix(s, ".") }
+
+func isTemp(s string) bool {
+	n, numbered := strings.CutPrefix(s, TempExt+"-")
+	return s == TempExt || numbered && isNumber(n)
+}
+
+func isNumberedTemp(s string) bool {
+	dot := strings.IndexByte(s, '.')
+	return dot >= 0 && isNumber(s[:dot]) && isTemp(s[dot:])
+}
+
+func isQuarantine(s string) bool {
+	s = strings.TrimPrefix(s, RecordsExt)
+	return strings.HasPrefix(s, TornInfix) || strings.HasPrefix(s, UnsavedInfix) || strings.HasPrefix(s, ZstdExt+BadExt)
+}
+
+// Classify describes the directory entry with the given name, which is not a path. It does
+// not know the directories of a topic's partitions, because topic.json lists those.
+func Classify(name string) Name {
+	digits, rest, based := cutBase(name)
+	if based && rest != "" && !isExt(rest) {
+		return Name{}
+	}
+	var n Name
+	if based {
+		// Any extension counts as the segment's, so that a later release can add a file.
+		n.Owner = OfSegment
+		base, err := strconv.ParseUint(digits, 10, 63)
+		switch {
+		case err != nil && rest == "":
+			return Name{}
+		case err != nil:
+			return n
+		}
+		n.HasBase, n.Base = true, base
+	}
+	for i := range table {
+		r := &table[i]
+		tail, ok := strings.CutPrefix(name, r.text)
+		if r.based {
+			tail, ok = strings.CutPrefix(rest, r.text)
+		}
+		if ok && (based || !r.based) && (r.tail == nil && tail == "" || r.tail != nil && r.tail(tail)) {
+			n.Kind, n.Owner, n.Role, n.Order, n.rules = r.kind, r.owner, r.role, r.order, r.rules
+			break
+		}
+	}
+	return n
+}
+
+// IsSegment reports whether the file shows that a segment exists: it is its records or its index.
+func (n Name) IsSegment() bool { return n.Kind == Records || n.Kind == Compressed || n.Kind == Index }
+
+// InPartition reports whether the file is deleted with a topic's partition.
+func (n Name) InPartition() bool {
+	return n.Owner == OfSegment || n.Owner == OfAudit || n.Owner == OfPartition
+}
+
+// InTopic reports whether a file beside a topic's partitions is deleted with the topic.
+func (n Name) InTopic() bool {
+	return n.Owner == OfTopic || n.Owner == OfGroups || n.Owner == OfSettings
+}
+
+// Reserved reports whether a plain log with this name would collide with a partition's files.
+func (n Name) Reserved() bool { return n.rules&reserved != 0 }
+
+// BeforePartition reports whether a directory with this file may still become a partition.
+func (n Name) BeforePartition() bool { return n.rules&beforePartition != 0 }
+
+// BeforeTopic reports whether the creation of a topic makes the file before topic.json, or
+// its deletion removes the file after it.
+func (n Name) BeforeTopic() bool { return n.rules&beforeTopic != 0 }
+
+// Blank reports whether a partition that never held a record can have this file with this size.
+func (n Name) Blank(size int64) bool {
+	return n.InPartition() && n.Role != Unknown && n.Role != Salvaged && (n.Role != Data || size == 0)
+}
+
+// SegmentFiles returns the names of the files that are trimmed with a segment, records first.
+// The hashes are not among them, because an audit log may still need them.
+func SegmentFiles(base uint64) (names []string) {
+	for _, r := range table {
+		if r.based && r.order > 0 {
+			names = append(names, string(AppendBase(nil, base))+r.text)
+		}
+	}
+	return names
+}
+
+// LastInTopic returns the names of the files that the deletion of a topic removes after all
+// others, in order.
+func LastInTopic() (names []string) {
+	for _, r := range table {
+		if !r.based && r.order > 0 {
+			names = append(names, r.text)
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return int(Classify(a).Order) - int(Classify(b).Order) })
+	return names
+}
