@@ -90,43 +90,58 @@ func (q *Queue[T]) tryTake(ctx context.Context) (*Item[T], error) {
 	if err := q.join(ctx); err != nil {
 		return nil, err
 	}
+	if q.puller == nil {
+		var err error
+		if q.puller, err = q.member.Puller(); err != nil {
+			return nil, err
+		}
+	}
 	return q.accept(q.puller.TryNext)
 }
 
 // join joins the group on the first dequeue. A process that only enqueues must
 // not block other consumers.
 func (q *Queue[T]) join(ctx context.Context) (err error) {
-	if q.member != nil {
-		return nil
+	if q.handling.Load() {
+		return errHandling
 	}
-	m, err := q.group.Join(ctx)
-	if err != nil {
-		return err
+	if q.member == nil {
+		q.member, err = q.group.Join(ctx)
 	}
-	if q.puller, err = m.Puller(); err != nil {
-		return errors.Join(err, m.Close())
-	}
-	q.member = m
-	return nil
+	return err
 }
 
-// accept returns the next message that decodes, as an Item. It dead-letters messages
-// that do not decode.
+func (q *Queue[T]) closePuller() {
+	if q.puller != nil {
+		q.puller.Close()
+		q.puller = nil
+	}
+}
+
+// accept returns the next message that decodes, as an Item.
 func (q *Queue[T]) accept(next func() (*group.Message, error)) (*Item[T], error) {
 	for {
 		msg, err := next()
 		if err != nil {
 			return nil, q.explain(err)
 		}
-		v, err := q.opts.Codec.Decode(msg.Data)
-		if err != nil {
-			msg.Dead(err)
-			continue
+		if item := q.decode(msg); item != nil {
+			return item, nil
 		}
-		q.dropper.wake()
-		q.inFlight.Add(1)
-		return &Item[T]{Value: v, Offset: msg.Offset, Attempts: msg.Attempts, msg: msg, inFlight: &q.inFlight}, nil
 	}
+}
+
+// decode returns a message as an Item in flight. If the message does not decode, it is
+// dead-lettered and the result is nil.
+func (q *Queue[T]) decode(msg *group.Message) *Item[T] {
+	v, err := q.opts.Codec.Decode(msg.Data)
+	if err != nil {
+		msg.Dead(err)
+		return nil
+	}
+	q.dropper.wake()
+	q.inFlight.Add(1)
+	return &Item[T]{Value: v, Offset: msg.Offset, Attempts: msg.Attempts, msg: msg, inFlight: &q.inFlight}
 }
 
 // explain translates a group error to a queue error.

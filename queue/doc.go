@@ -35,7 +35,8 @@
 //
 // A dequeued value is in flight until [Item.Ack], [Item.Nack] or [Item.Dead] is
 // called. Nack retries the value after a delay, and dead-letters it after the
-// last attempt. Dead dead-letters it immediately.
+// last attempt. Dead dead-letters it immediately. [Queue.Handle] is a loop that
+// calls a function for each value, and acks or nacks according to its result.
 //
 // Delivery is at least once: if the process exits for any reason, every value
 // without a committed ack is delivered again. Acks make no system call. They are
@@ -51,7 +52,7 @@
 // # Processes
 //
 // By default one process can enqueue; Options.Log.Shared allows several. One
-// process at a time consumes: the first to call Dequeue, TryDequeue or Peek.
+// process at a time consumes: the first to call Dequeue, TryDequeue, Peek or Handle.
 // When it closes the queue or exits, a process blocked in Dequeue takes over. To
 // consume an existing queue while another process enqueues, set
 // Options.ConsumeOnly. Within a process, a Queue is safe for concurrent use.

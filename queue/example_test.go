@@ -293,3 +293,29 @@ func ExampleOptions() {
 	fmt.Println("the log holds", start, "to", next)
 	// Output: the log holds 2 to 3
 }
+
+func ExampleQueue_Handle() {
+	path, remove := scratch()
+	defer remove()
+	opts := &queue.Options[Job]{}
+	opts.Delivery.RetryDelay = time.Millisecond
+	q := open(path, opts)
+	defer closeQueue(q)
+	enqueue(q, Job{ID: 17})
+
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	err := q.Handle(ctx, func(ctx context.Context, item *queue.Item[Job]) error {
+		fmt.Println("job", item.Value.ID, "attempt", item.Attempts)
+		if item.Attempts == 1 {
+			return errors.New("the mail server is busy") // the job is retried
+		}
+		stop()
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// job 17 attempt 1
+	// job 17 attempt 2
+	// context canceled
+}

@@ -33,9 +33,9 @@ type Options[T any] struct {
 	// size.
 	Log partition.Options
 
-	// Delivery configures retries, in-flight limits and the commit interval. Decode,
-	// AutoAck and the options for [group.Member.Handle] are ignored. FS, Logger and
-	// Mode default to those of Log.
+	// Delivery configures retries, in-flight limits and the commit interval. Workers,
+	// Parallel and OnError apply to [Queue.Handle]. Decode and AutoAck are ignored. FS,
+	// Logger and Mode default to those of Log.
 	Delivery group.Options
 
 	// DropConsumed removes segments once the group has consumed them. By default the

@@ -27,11 +27,12 @@ type Queue[T any] struct {
 	// mutex that a context can stop waiting for.
 	lock   chan struct{}
 	member *group.Member // nil until somebody wants a value
-	puller *group.Puller
-	peeked *Item[T] // taken by Peek, and the next that Dequeue returns
+	puller *group.Puller // nil until the next dequeue after joining or after Handle
+	peeked *Item[T]      // taken by Peek, and the next that Dequeue returns
 
-	asking atomic.Int64                            // goroutines that want the turn for a moment
-	waits  atomic.Pointer[context.CancelCauseFunc] // ends the wait of who has the turn and waits for a value
+	handling atomic.Bool                             // Handle is running; set under the lock
+	asking   atomic.Int64                            // goroutines that want the turn for a moment
+	waits    atomic.Pointer[context.CancelCauseFunc] // ends the wait of who has the turn and waits for a value
 
 	life   context.Context // ends when the queue is closed
 	end    context.CancelFunc
@@ -163,7 +164,7 @@ func (q *Queue[T]) Close() error {
 	q.lock <- struct{}{} // whoever waits has given it back; nobody gets it again
 	var err error
 	if q.member != nil {
-		q.puller.Close()
+		q.closePuller()
 		err = q.member.Close()
 	}
 	return errors.Join(err, q.dropper.stop(), q.p.Close())

@@ -1,0 +1,59 @@
+package queue
+
+import (
+	"context"
+	"errors"
+
+	"example.com/jlq/group"
+)
+
+var errHandling = errors.New("queue: Handle is already consuming the values of this Queue")
+
+// Handle calls fn for each value. It runs until ctx is done, the queue is closed or the
+// consumer fails, and returns the cause. An item is acked if fn returns nil and nacked
+// otherwise, unless fn has already acked, nacked or dead-lettered it. While another Queue
+// is the consumer, Handle waits.
+//
+// Values are handled in order, each after all earlier items are acked or nacked, unless
+// Options.Delivery.Parallel is set. [group.Member.Handle] describes workers, the context
+// of fn, shutdown and panics.
+//
+// While Handle runs, Dequeue, TryDequeue, Peek and a second Handle fail. The other methods
+// remain available, also to fn.
+func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]) error) error {
+	if err := q.startHandling(ctx); err != nil {
+		return err
+	}
+	defer q.handling.Store(false)
+	err := q.member.Handle(ctx, func(ctx context.Context, msg *group.Message) error {
+		item := q.decode(msg)
+		if item == nil {
+			return nil
+		}
+		defer item.answer() // the group's loop acks or nacks the message
+		return fn(ctx, item)
+	})
+	if _, panicked := errors.AsType[*group.PanicError](err); !panicked && q.closed.Load() {
+		return closedError(q.p.Path())
+	}
+	return err
+}
+
+// startHandling frees the member's one iteration for Handle. Handle then runs without the
+// lock, so that its function can call Len and Sync.
+func (q *Queue[T]) startHandling(ctx context.Context) error {
+	if err := q.acquireSoon(); err != nil {
+		return err
+	}
+	defer q.release()
+	if err := q.join(ctx); err != nil {
+		return err
+	}
+	if item := q.ahead(); item != nil {
+		item.msg.Release()
+		q.peeked = nil
+	}
+	q.closePuller()
+	q.handling.Store(true)
+	return nil
+}

@@ -1,0 +1,130 @@
+package queue
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/group"
+)
+
+// handleUntil runs Handle on one goroutine until it has passed the value last to fn, and
+// returns the values that it passed.
+func handleUntil(t *testing.T, q *Queue[string], last string, fn func(*Item[string]) error) (values []string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	err := q.Handle(ctx, func(_ context.Context, item *Item[string]) error {
+		if values = append(values, item.Value); item.Value == last {
+			cancel()
+		}
+		return fn(item)
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	return values
+}
+
+func TestHandleOutcomes(t *testing.T) {
+	path := newPath(t)
+	q := texts(t, path, func(o *Options[string]) { o.Delivery.MaxAttempts = 1 })
+	put(t, q, "good", "fails", "dead", "acked")
+	_, err := q.Log().Append([]byte(`{"not":"a string"}`))
+	require.NoError(t, err)
+	put(t, q, "last", "later")
+
+	got := handleUntil(t, q, "last", func(item *Item[string]) error {
+		switch item.Value {
+		case "fails":
+			return errors.New("failed")
+		case "dead":
+			item.Dead(errors.New("hopeless"))
+		case "acked":
+			item.Ack()
+			return errors.New("ignored")
+		}
+		return nil
+	})
+	require.Equal(t, []string{"good", "fails", "dead", "acked", "last"}, got)
+	require.Zero(t, q.InFlight())
+	var dead []uint64
+	for letter, err := range q.Group().DeadLetters(t.Context()) {
+		require.NoError(t, err)
+		dead = append(dead, letter.Offset)
+	}
+	require.Equal(t, []uint64{1, 2, 4}, dead)
+
+	require.NoError(t, q.Close())
+	item := take(t, texts(t, path))
+	require.Equal(t, "later", item.Value)
+	item.Ack()
+}
+
+func TestHandleBetweenOtherCalls(t *testing.T) {
+	q := texts(t, newPath(t))
+	put(t, q, "peeked", "second")
+	_, err := q.Peek()
+	require.NoError(t, err)
+
+	got := handleUntil(t, q, "second", func(item *Item[string]) error {
+		require.Equal(t, 1, item.Attempts)
+		if item.Value != "peeked" {
+			return nil
+		}
+		put(t, q, "third")
+		n, err := q.Len()
+		require.NoError(t, err)
+		require.Equal(t, 2, n)
+		require.Equal(t, 1, q.InFlight())
+		require.NoError(t, q.Sync())
+		_, err = q.Dequeue(t.Context())
+		require.ErrorIs(t, err, errHandling)
+		require.ErrorIs(t, q.Handle(t.Context(), nil), errHandling)
+		return nil
+	})
+	require.Equal(t, []string{"peeked", "second"}, got)
+	item := take(t, q)
+	require.Equal(t, "third", item.Value)
+	item.Ack()
+}
+
+func TestHandleInParallelUntilClose(t *testing.T) {
+	path := newPath(t)
+	q := texts(t, path, func(o *Options[string]) {
+		o.Delivery.Parallel, o.Delivery.Workers, o.Delivery.DrainTimeout = true, 3, patience
+	})
+	put(t, q, "a", "b", "c")
+	var running sync.WaitGroup
+	running.Add(3)
+	done := make(chan error)
+	go func() {
+		done <- q.Handle(t.Context(), func(context.Context, *Item[string]) error {
+			running.Done()
+			<-q.life.Done() // Close has begun
+			return nil
+		})
+	}()
+	running.Wait()
+	require.NoError(t, q.Close())
+	require.ErrorIs(t, <-done, fs.ErrClosed)
+	require.ErrorIs(t, q.Handle(t.Context(), nil), fs.ErrClosed)
+	_, err := texts(t, path).TryDequeue()
+	require.ErrorIs(t, err, ErrEmpty, "Close waits for the handlers and commits their acks")
+}
+
+func TestHandlePanicCountsAsACrash(t *testing.T) {
+	path := newPath(t)
+	q := texts(t, path)
+	put(t, q, "poison")
+	err := q.Handle(t.Context(), func(context.Context, *Item[string]) error { panic("boom") })
+	var panicked *group.PanicError
+	require.ErrorAs(t, err, &panicked)
+	require.Zero(t, q.InFlight())
+	require.NoError(t, q.Close())
+	item := take(t, texts(t, path))
+	require.Equal(t, 2, item.Attempts)
+	item.Ack()
+}
