@@ -40,7 +40,7 @@ func (s *stream) nack(m *Message, err error) {
 		return
 	}
 	if _, redriven := m.letter(); !redriven {
-		s.nacks[m.Offset]++
+		s.retry.nacks[m.Offset]++
 	}
 	s.wait(m, time.Now().Add(s.backoff().delay(m.Attempts-s.attemptsBefore(m))), m.Attempts+1)
 	s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *stream) wait(m *Message, due time.Time, attempts int) *Message {
 		session: m.session, more: m.more,
 	}
 	s.unacked--
-	s.retries.add(due, again)
+	s.retry.queue.add(due, again)
 	s.answered()
 	return again
 }
@@ -101,7 +101,7 @@ func (s *stream) writeDead(m *Message, reason error) {
 	s.mu.Lock()
 	if m.session == s.now {
 		if err == nil {
-			s.deadFailures, s.deadStreak = 0, streak{}
+			s.errs.deadStreak = streak{}
 			s.forget(m)
 			s.settle(m)
 		} else {
@@ -127,10 +127,9 @@ func (n crashCountError) Error() string {
 // writeDeadLater reports that a dead letter could not be written and schedules
 // another try. The record stays in flight and is not delivered again.
 func (s *stream) writeDeadLater(m *Message, reason, err error) {
-	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
-	s.deadFailures++
-	s.deadStreak.add(err)
-	again := s.wait(m, time.Now().Add(s.backoff().delay(s.deadFailures)), m.Attempts)
+	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
+	s.errs.deadStreak.add(err)
+	again := s.wait(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
 	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
 }
 

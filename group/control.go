@@ -81,7 +81,7 @@ func (s *stream) inFlight(now time.Time) InFlight {
 	s.notice()
 	f := InFlight{
 		Partition: s.claim.number, Next: s.w.next, Done: s.w.frontier(),
-		Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retries),
+		Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retry.queue),
 	}
 	if s.w.open > 0 {
 		f.Since = s.stuckSince(f.Done, now)

@@ -11,10 +11,9 @@ func (s *stream) fastPath() bool {
 
 // plain reports whether the stream only needs to read the next record.
 func (s *stream) plain() bool {
-	return !s.stopped && !s.paused && !s.reading && !s.moving && !s.filters && s.opts.Decode == nil &&
-		s.failures == 0 && s.attempts == 0 && len(s.unreported) == 0 && len(s.retries) == 0 && len(s.redrive.wanted) == 0 &&
-		len(s.acked) == 0 && len(s.nacks) == 0 && s.w.next >= s.single && s.w.next < s.until && s.claim.held.Load() &&
-		!s.claim.expired()
+	return s.cursor.idle() && s.retry.idle(s.w.next) && s.redrive.idle() && s.errs.idle() &&
+		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.w.next < s.until &&
+		s.claim.held.Load() && !s.claim.expired()
 }
 
 // step finishes the current message and reuses it for the next record. It is
@@ -22,7 +21,7 @@ func (s *stream) plain() bool {
 // size limit does not apply. The lock is held throughout, so no commit can clear
 // the held mark between the two records.
 func (s *stream) step() (*Message, func() (*Message, error), error) {
-	rec, err := s.r.Next()
+	rec, err := s.cursor.r.Next()
 	if err != nil {
 		s.leave()
 		work, err := s.unread(err)
@@ -30,7 +29,7 @@ func (s *stream) step() (*Message, func() (*Message, error), error) {
 	}
 	if s.claim.expired() { // a read can outlast the lease
 		s.leave()
-		s.read, s.reading = rec, true
+		s.cursor.unread(rec)
 		return nil, nil, errBlocked
 	}
 	m := s.cur

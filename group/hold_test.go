@@ -87,8 +87,8 @@ func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 		"paused":                       func(s *stream) { s.pause(true) },
 		"another is in hands":          func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
 		"stopped":                      func(s *stream) { s.stopped = true },
-		"it rests because it failed":   func(s *stream) { _ = s.failed(errors.New("no")); s.resume = time.Now().Add(time.Hour) },
-		"it failed, and goes on":       func(s *stream) { s.retries = nil; _ = s.failed(errors.New("no")); time.Sleep(time.Hour) },
+		"it rests because it failed":   func(s *stream) { _ = s.failed(errors.New("no")); s.errs.resume = time.Now().Add(time.Hour) },
+		"it failed, and goes on":       func(s *stream) { s.retry.queue = nil; _ = s.failed(errors.New("no")); time.Sleep(time.Hour) },
 		"it was moved while it rested": func(s *stream) { _ = s.failed(errors.New("no")); time.Sleep(time.Hour); synctest.Wait(); s.seek(1) },
 	} {
 		t.Run(name, func(t *testing.T) {

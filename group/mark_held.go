@@ -45,16 +45,16 @@ func (m *Member) waiting(c *claim) (all []*claim) {
 func (s *stream) readAhead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopped || s.paused || s.filters || s.moving || s.failures > 0 || s.cur != nil || s.w.open > 0 || s.w.next >= s.until {
+	if s.stopped || s.paused || s.filters || s.cursor.seeking || s.errs.streak.count > 0 || s.cur != nil || s.w.open > 0 || s.w.next >= s.until {
 		return false
 	}
-	if s.reading {
+	if s.cursor.buffered {
 		return true
 	}
-	rec, err := s.r.Next()
+	rec, err := s.cursor.r.Next()
 	if err != nil {
 		return false // the stream's next read reports the error
 	}
-	s.read, s.reading = rec, true
+	s.cursor.unread(rec)
 	return true
 }

@@ -22,11 +22,11 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	next = acked.skip(s.w.frontier(), 0)
 	acked = acked[acked.at(next):]
 	p.Acked = acked[:min(len(acked), offsets.MaxPairs)]
-	for _, offset := range slices.Sorted(maps.Keys(s.nacks)) {
+	for _, offset := range slices.Sorted(maps.Keys(s.retry.nacks)) {
 		if offset < next || acked.has(offset) {
-			delete(s.nacks, offset) // a filter skipped the record, or retention dropped it
+			delete(s.retry.nacks, offset) // a filter skipped the record, or retention dropped it
 		} else if len(p.Nacks) < offsets.MaxPairs {
-			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.nacks[offset], offsets.MaxNacks))})
+			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.retry.nacks[offset], offsets.MaxNacks))})
 		}
 	}
 	return next, p, s.unacked == 0 && s.redrive.open == 0 && !s.crashed
@@ -36,7 +36,7 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 // including those that earlier holders of the partition finished.
 func (s *stream) finished() ranges {
 	all := s.w.finished()
-	for _, r := range s.acked {
+	for _, r := range s.cursor.acked {
 		all.extend(max(r[0], s.w.next), r[1])
 	}
 	return all
@@ -44,11 +44,11 @@ func (s *stream) finished() ranges {
 
 // skipAcked moves the stream past records that an earlier holder finished.
 func (s *stream) skipAcked() {
-	if to := s.acked.skip(s.w.next, 0); to > s.w.next {
+	if to := s.cursor.acked.skip(s.w.next, 0); to > s.w.next {
 		s.w.pass(to)
-		s.target, s.moving = to, true
+		s.cursor.seek(to)
 	}
-	s.acked = s.acked[s.acked.at(s.w.next):]
+	s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.w.next):]
 }
 
 // restore adopts stored progress if the log, which ends at next, still holds the

@@ -100,16 +100,16 @@ func (s *stream) reuse(m *Message) {
 // ready reports why nothing may be given out now.
 func (s *stream) ready() error {
 	switch {
-	case len(s.unreported) > 0:
-		err := s.unreported[0]
-		s.unreported = s.unreported[1:]
+	case len(s.errs.unreported) > 0:
+		err := s.errs.unreported[0]
+		s.errs.unreported = s.errs.unreported[1:]
 		return err
 	case s.blocked():
 		return errBlocked
-	case time.Now().Before(s.resume):
+	case time.Now().Before(s.errs.resume):
 		return errLater
 	}
-	s.resume = time.Time{} // else due would have nobody sleep any more
+	s.errs.resume = time.Time{} // else due would have nobody sleep any more
 	return nil
 }
 
@@ -120,13 +120,13 @@ func (s *stream) blocked() bool {
 
 // again returns a message whose time has come again.
 func (s *stream) again() (*Message, func() (*Message, error)) {
-	if len(s.retries) > 0 {
-		if m := s.retries.take(time.Now()); m != nil {
+	if len(s.retry.queue) > 0 {
+		if m := s.retry.queue.take(time.Now()); m != nil {
 			s.unacked++
-			return s.retry(m)
+			return s.deliverRetry(m)
 		}
 	}
-	if len(s.redrive.wanted) > 0 && s.redrive.open == 0 { // one at a time
+	if !s.redrive.idle() && s.redrive.open == 0 { // one at a time
 		number := s.redrive.wanted[0]
 		s.redrive.wanted = s.redrive.wanted[1:]
 		return nil, func() (*Message, error) { return s.redeliver(number) }
@@ -136,7 +136,7 @@ func (s *stream) again() (*Message, func() (*Message, error)) {
 
 // retry gives a message out that has waited, or does what there was no way to
 // do before.
-func (s *stream) retry(m *Message) (*Message, func() (*Message, error)) {
+func (s *stream) deliverRetry(m *Message) (*Message, func() (*Message, error)) {
 	switch x := m.more; {
 	case x != nil && x.deadReason != nil:
 		m.state.Store(answered)
@@ -147,17 +147,14 @@ func (s *stream) retry(m *Message) (*Message, func() (*Message, error)) {
 	case !s.claim.held.Load(): // a commit cleared the mark while m waited
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
-	s.give(m)
+	s.cur = m
 	return m, nil
 }
-
-// give makes m what the loop is at.
-func (s *stream) give(m *Message) { s.cur = m }
 
 // fresh returns the next record of the log that is wanted.
 func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 	for range skipBatch {
-		if len(s.acked) > 0 {
+		if len(s.cursor.acked) > 0 {
 			s.skipAcked()
 		}
 		if s.w.next >= s.until {
@@ -167,21 +164,21 @@ func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 			work, err := s.end(false)
 			return nil, work, err
 		}
-		rec, err := s.peek()
+		rec, err := s.cursor.next()
 		if err != nil {
 			work, err := s.unread(err)
 			return nil, work, err
 		}
 		if work, err := s.admit(rec); work != nil || err != nil {
-			s.read, s.reading = rec, true
+			s.cursor.unread(rec)
 			return nil, work, err
 		}
 		if !s.filters {
 			return s.deliver(rec, nil)
 		}
-		s.read, s.reading = rec, true // it is not lost where the filter panics
+		s.cursor.unread(rec) // it is not lost where the filter panics
 		wanted, bad := s.wanted(rec)
-		s.reading = false
+		s.cursor.buffered = false
 		if wanted || bad != nil {
 			return s.deliver(rec, bad)
 		}
@@ -199,13 +196,13 @@ func (s *stream) admit(rec reader.Record) (work func() (*Message, error), err er
 	if s.claim.expired() || !s.w.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil, errBlocked
 	}
-	if rec.Offset >= s.single {
+	if rec.Offset >= s.retry.isolateTo {
 		return nil, nil
 	}
 	if s.w.open > 0 {
 		return nil, errBlocked
 	}
-	if rec.Offset != s.saved {
+	if rec.Offset != s.retry.committed {
 		return s.save, nil
 	}
 	return nil, nil
@@ -214,14 +211,14 @@ func (s *stream) admit(rec reader.Record) (work func() (*Message, error), err er
 // save commits up to the record that is read.
 func (s *stream) save() (*Message, error) {
 	s.mu.Lock()
-	s.w.pass(s.read.Offset) // nothing before it is wanted
-	at := s.read.Offset
+	s.w.pass(s.cursor.record.Offset) // nothing before it is wanted
+	at := s.cursor.record.Offset
 	s.mu.Unlock()
 	if err := s.m.save([]*stream{s}); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	s.saved = at
+	s.retry.committed = at
 	s.mu.Unlock()
 	return nil, nil
 }
@@ -233,24 +230,24 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 	if s.spare = nil; m == nil {
 		m = new(Message)
 	}
-	m.Record, m.session, m.Attempts = rec, s.now, 1+s.nacks[rec.Offset]
+	m.Record, m.session, m.Attempts = rec, s.now, 1+s.retry.nacks[rec.Offset]
 	m.state.Store(current)
 	s.w.deliver(rec.Offset, int64(len(rec.Data)))
 	s.unacked++
-	if s.attempts > 0 && rec.Offset == s.claim.next {
-		m.Attempts += s.attempts
+	if s.retry.crashes > 0 && rec.Offset == s.claim.next {
+		m.Attempts += s.retry.crashes
 		// Another record may have caused the first crash. Only later crashes happen
 		// with this record alone in flight.
-		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.attempts >= min(limit, 2) {
+		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.retry.crashes >= min(limit, 2) {
 			m.Attempts--
-			bad = crashCountError(s.attempts)
+			bad = crashCountError(s.retry.crashes)
 		}
 	}
-	if s.failures > 0 {
-		s.recovered()
+	if s.errs.streak.count > 0 {
+		s.errs.reset()
 	}
 	if bad == nil && s.opts.Decode == nil && s.claim.held.Load() {
-		s.give(m)
+		s.cur = m
 		return m, nil, nil
 	}
 	return nil, func() (*Message, error) { return s.prepare(m, bad) }, nil
@@ -265,7 +262,7 @@ func (s *stream) prepare(m *Message, bad error) (*Message, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if m.session == s.now {
-				again := s.wait(m, time.Now().Add(s.backoff().delay(s.failures+1)), m.Attempts)
+				again := s.wait(m, time.Now().Add(s.backoff().delay(s.errs.streak.count+1)), m.Attempts)
 				again.more = m.moreWith(func(x *more) { x.raw, x.bad = true, bad })
 			}
 			return nil, err
@@ -289,28 +286,8 @@ func (s *stream) decode(m *Message, bad error) *Message {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.give(m)
+	s.cur = m
 	return m
-}
-
-// peek returns the next record, or the one that was read and not given out.
-func (s *stream) peek() (reader.Record, error) {
-	if !s.reading && !s.moving {
-		return s.r.Next()
-	}
-	return s.peekElse()
-}
-
-func (s *stream) peekElse() (reader.Record, error) {
-	if s.moving {
-		if err := s.r.Seek(s.target); err != nil {
-			return reader.Record{}, err
-		}
-		s.moving, s.reading = false, false
-		return s.r.Next()
-	}
-	s.reading = false
-	return s.read, nil
 }
 
 // unread decides what a failure to read means: the end, records that retention
@@ -324,7 +301,7 @@ func (s *stream) unread(err error) (work func() (*Message, error), _ error) {
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
 		s.w.pass(e.Start)
-		s.target, s.moving = e.Start, true
+		s.cursor.seek(e.Start)
 		return nil, &PartitionError{Partition: s.claim.number, Err: &LostError{
 			Group: s.m.g.name, Path: s.claim.path, Partition: s.claim.number, From: e.Offset, To: e.Start}}
 	}
@@ -336,6 +313,6 @@ func (s *stream) unread(err error) (work func() (*Message, error), _ error) {
 			return work, failed
 		}
 	}
-	s.target, s.moving = s.r.Offset(), true
+	s.cursor.seek(s.cursor.r.Offset())
 	return nil, s.fail(err)
 }

@@ -65,7 +65,7 @@ func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {
 			return 0, &PartitionError{Partition: s.claim.number, Err: err}
 		}
 		s.mu.Lock()
-		n += s.acked.missing(max(s.w.next, start), next) + uint64(len(s.retries))
+		n += s.cursor.acked.missing(max(s.w.next, start), next) + uint64(len(s.retry.queue))
 		s.mu.Unlock()
 	}
 	return n, nil

@@ -14,15 +14,19 @@ import (
 
 // redrive is a stream's state for redriving dead letters.
 type redrive struct {
-	wanted []uint64  // offsets in the dead-letter partition
-	open   int       // delivered and not finished
-	done   []uint64  // finished and not yet marked as settled
-	next   time.Time // when to poll again
-	seen   vfs.Info  // version of redrive.json that wanted was read from
-	failed string    // last delivery error reported to the consumer
+	wanted     []uint64  // offsets in the dead-letter partition
+	open       int       // delivered and not finished
+	done       []uint64  // finished and not yet marked as settled
+	next       time.Time // when to poll again
+	seen       vfs.Info  // version of redrive.json that wanted was read from
+	failed     string    // last delivery error reported to the consumer
+	pollFailed string    // the same for polls; only the delivery loop uses it, without the lock
 
 	saving sync.Mutex // held while done is saved, before the stream's lock
 }
+
+// idle reports whether no dead letter is waiting for delivery.
+func (r *redrive) idle() bool { return len(r.wanted) == 0 }
 
 // finish records that a redriven dead letter was processed.
 func (r *redrive) finish(letter uint64) {
@@ -49,14 +53,13 @@ func (s *stream) pollRedrive(now time.Time) error {
 	}
 	err := errors.Join(s.dead.recover(), s.saveRedrive(), s.loadRedrive())
 	if err == nil {
-		s.redriveReported = ""
+		s.redrive.pollFailed = ""
 		return nil
 	}
-	if s.redriveReported == err.Error() {
+	if s.redrive.pollFailed == err.Error() {
 		return nil
 	}
-	// Only the delivery loop runs this code, so it needs no lock.
-	s.redriveReported = err.Error()
+	s.redrive.pollFailed = err.Error()
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("dead letters of group %s: %w", s.m.g.name, err)}
 }
 
@@ -142,7 +145,7 @@ func (s *stream) redriveFailed(number uint64, err error) {
 	}
 	s.redrive.failed = err.Error()
 	err = fmt.Errorf("dead letter %d of group %s: %w", number, s.m.g.name, err)
-	s.unreported = append(s.unreported, &PartitionError{Partition: s.claim.number, Err: err})
+	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: err})
 }
 
 // messageOf returns the message for a dead letter, or nil if it has no attempts

@@ -256,7 +256,7 @@ func TestRedriveOutlastsAFullDisk(t *testing.T) {
 				msg.Ack()
 			} else if ctx.Err() == nil {
 				failed++
-				require.True(t, (*m.list.Load())[0].resume.IsZero(), "new records go on")
+				require.True(t, (*m.list.Load())[0].errs.resume.IsZero(), "new records go on")
 			}
 		}
 		require.NoError(t, m.Close())

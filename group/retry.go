@@ -6,6 +6,22 @@ import (
 	"time"
 )
 
+// retryState tracks the records of a stream that have failed, by a nack or a crash.
+type retryState struct {
+	queue   retries
+	nacks   map[uint64]int // nack counts of unfinished records, by offset
+	crashes int            // consumer crashes with the record at claim.next in flight
+
+	// After a crash, the records below isolateTo are delivered and committed one at a time.
+	isolateTo uint64
+	committed uint64 // the offset last committed in that mode
+}
+
+// idle reports whether no earlier failure affects the record at offset next.
+func (r *retryState) idle(next uint64) bool {
+	return len(r.queue) == 0 && len(r.nacks) == 0 && r.crashes == 0 && next >= r.isolateTo
+}
+
 // backoff is how long a record that failed waits: twice as long with each
 // attempt, up to most, and of that a random part between a half and all, so that
 // what failed together does not come again together.

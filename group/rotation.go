@@ -177,14 +177,14 @@ func (c *claim) identify(e *offsets.Entry) {
 // has the last record that was read.
 func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 	c := s.claim
-	s.rotating = false
+	s.tail.rotating = false
 	if c.file == nil {
-		s.recovered()
+		s.errs.reset()
 		return nil, errEnd
 	}
-	defer func() { s.m.rotating.Store(s.rotating && len(s.retries) == 0) }()
-	if time.Since(s.lateChecked) >= time.Second {
-		s.lateChecked = time.Now()
+	defer func() { s.m.rotating.Store(s.tail.rotating && len(s.retry.queue) == 0) }()
+	if time.Since(s.tail.checked) >= time.Second {
+		s.tail.checked = time.Now()
 		if work, err := s.lateWrites(); work != nil || err != nil {
 			return work, err
 		}
@@ -197,10 +197,10 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 		if err := c.g.src.relinked(); err != nil {
 			return nil, s.fail(err)
 		}
-		s.recovered()
+		s.errs.reset()
 		return nil, errEnd
 	}
-	s.rotating = true
+	s.tail.rotating = true
 	if s.unacked > 0 {
 		return nil, errBlocked
 	}
@@ -211,17 +211,17 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 	if err != nil {
 		return nil, s.fail(err)
 	}
-	if info.Size != s.endSize { // it may have grown since the last read
-		s.endSize = info.Size
+	if info.Size != s.tail.size { // it may have grown since the last read
+		s.tail.size = info.Size
 		if s.until != noEnd {
 			if _, s.until, err = c.log.Bounds(s.m.life); err != nil {
-				s.endSize = -1
+				s.tail.size = -1
 				return nil, s.fail(err)
 			}
 		}
 		return nil, errMore
 	}
-	if !next.Settled || len(s.retries) > 0 {
+	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
@@ -251,18 +251,18 @@ func (s *stream) lateWrites() (work func() (*Message, error), _ error) {
 	if left.Head == "" {
 		return nil, nil
 	}
-	name, size, err := rotation.Size(g.src.fs, g.src.place.Path, left.Mark, s.leftName)
+	name, size, err := rotation.Size(g.src.fs, g.src.place.Path, left.Mark, s.tail.prevName)
 	if err != nil && !errors.Is(err, rotation.ErrMoved) {
 		return nil, s.fail(err)
 	}
-	if s.leftName = name; name == "" && err == nil {
-		s.lateChecked = time.Now().Add(time.Hour) // it was compressed or removed
+	if s.tail.prevName = name; name == "" && err == nil {
+		s.tail.checked = time.Now().Add(time.Hour) // it was compressed or removed
 	}
 	if size <= left.Size {
 		return nil, nil
 	}
-	s.lateChecked = time.Now().Add(time.Minute) // the writer may continue
-	s.unreported = append(s.unreported, &PartitionError{Err: fmt.Errorf(
+	s.tail.checked = time.Now().Add(time.Minute) // the writer may continue
+	s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: fmt.Errorf(
 		"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
 		c.path, name, g.name, left.Next)})
 	return func() (*Message, error) {
@@ -306,10 +306,10 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	place := offsets.PlainFile{Mark: mark, Rotations: c.place.Rotations + 1}
 	state, end := c.file.State(), s.position()
 	if !state.Copied {
-		place.Left = offsets.LeftFile{Mark: state.Mark, Size: s.endSize, Next: end}
+		place.Left = offsets.LeftFile{Mark: state.Mark, Size: s.tail.size, Next: end}
 	}
 	var last [1]byte
-	if n, _ := c.file.ReadAt(last[:], max(s.endSize-1, 0)); n == 1 && last[0] != '\n' { // the reader has just read it
+	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' { // the reader has just read it
 		next.Missed = errors.Join(next.Missed, fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, state.Name))
 	}
 

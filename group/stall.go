@@ -20,18 +20,20 @@ const stallAfter = failedFor
 
 // streak tracks the consecutive failures of a partition.
 type streak struct {
-	since   time.Time
-	stalled error // the last error, once it is considered permanent
+	count   int
+	since   time.Time // of the first failure after the last transient one
+	stalled error     // the last error, once it is considered permanent
 }
 
 func (k *streak) add(err error) {
-	passing := []error{
+	transient := []error{
 		remote.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
 		syscall.ENOSPC, syscall.EDQUOT,
 	}
+	k.count++
 	switch {
-	case slices.ContainsFunc(passing, func(kind error) bool { return errors.Is(err, kind) }):
-		*k = streak{}
+	case slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
+		k.since, k.stalled = time.Time{}, nil
 	case k.since.IsZero():
 		k.since = time.Now()
 	case time.Since(k.since) >= stallAfter:
@@ -60,7 +62,7 @@ func (m *Member) Stalled() error {
 	m.mu.Unlock()
 	for _, s := range *m.list.Load() {
 		s.mu.Lock()
-		note(s.claim.number, cmp.Or(s.streak.stalled, s.deadStreak.stalled))
+		note(s.claim.number, cmp.Or(s.errs.streak.stalled, s.errs.deadStreak.stalled))
 		s.mu.Unlock()
 	}
 	return first

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"example.com/jlq/reader"
 )
 
 // stream delivers the records of one claimed partition: new records, retries that are
@@ -16,58 +14,36 @@ import (
 // Its lock is held during reads, so a record costs one uncontended lock. It is never
 // held during writes.
 type stream struct {
-	m     *Member
-	claim *claim
-	opts  *Options
-	dead  *deadLetters
+	m       *Member
+	claim   *claim
+	opts    *Options
+	dead    *deadLetters
+	filters bool // Options.Where or Options.Tags is set
 
-	mu              sync.Mutex
-	changed         chan struct{} // wakes drain after an ack or nack
-	r               *reader.Reader
-	w               window
-	cur             *Message      // the most recently delivered message
-	spare           *Message      // reused for the next message
-	read            reader.Record // read but not yet delivered; valid if reading is set
-	reading         bool
-	filters         bool   // Options.Where or Options.Tags is set
-	target          uint64 // offset of a pending seek; valid if moving is set
-	moving          bool
-	retries         retries
-	redrive         redrive
-	redriveReported string   // the last redrive error reported to the consumer
-	unacked         int      // delivered messages awaiting an ack or nack
-	now             *session // messages of other sessions are invalid
-	paused          bool
-	stopped         bool   // delivery has ended
-	left            bool   // no iteration is active, so no ack is expected for cur
-	serial          bool   // deliver one message at a time
-	crashed         bool   // a handler panicked, which counts as a consumer crash
-	until           uint64 // delivery stops before this offset
-	attempts        int    // consumer crashes with the record at claim.next in flight
-	single          uint64 // records below it are delivered and committed one at a time
-	saved           uint64 // the offset last committed in that mode
+	mu      sync.Mutex
+	changed chan struct{} // wakes drain after an ack or nack
+	w       window
+	cur     *Message // the most recently delivered message
+	spare   *Message // reused for the next message
+	unacked int      // delivered messages awaiting an ack or nack
+	now     *session // messages of other sessions are invalid
+	paused  bool
+	stopped bool   // delivery has ended
+	crashed bool   // a handler panicked, which counts as a consumer crash
+	left    bool   // no iteration is active, so no ack is expected for cur
+	serial  bool   // the iteration takes one message at a time
+	until   uint64 // the iteration stops before this offset
 
-	acked ranges         // finished records that the window has not reached
-	nacks map[uint64]int // nack counts of unfinished records, by offset
+	// The fast path applies only while these four parts are idle.
+	cursor  cursor
+	retry   retryState
+	redrive redrive
+	errs    errorState
+
+	tail tailState
 
 	stuckAt uint64    // the frontier when InFlight was last called
 	stuck   time.Time // when stuckAt was first observed
-
-	// These belong to the goroutine that pulls from a plain file.
-	rotating    bool      // the file has a successor
-	endSize     int64     // its size before the last read
-	leftName    string    // path of the previous file
-	lateChecked time.Time // when that file was last checked for growth
-
-	streak     streak
-	failures   int       // consecutive failures
-	resume     time.Time // when to retry after a failure
-	reported   string    // the last error reported to the consumer
-	unreported []error   // errors to report at the next pull
-
-	// Delivery continues while a dead letter cannot be written, so that failure is tracked separately.
-	deadFailures int
-	deadStreak   streak
 }
 
 // newStream returns the stream for a claim. After a consumer crash, the records that
@@ -75,17 +51,18 @@ type stream struct {
 func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
-		changed: make(chan struct{}, 1), r: c.log.Reader(c.next), w: newWindow(c.next),
-		filters:  m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
-		attempts: c.attempts, saved: c.committed, until: noEnd, endSize: -1,
-		acked: c.progress.Acked, nacks: map[uint64]int{},
+		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
+		changed: make(chan struct{}, 1), w: newWindow(c.next), until: noEnd,
+		cursor: cursor{r: c.log.Reader(c.next), acked: c.progress.Acked},
+		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
+		tail:   tailState{size: -1},
 	}
 	for _, n := range c.progress.Nacks {
-		s.nacks[n[0]] = int(n[1])
+		s.retry.nacks[n[0]] = int(n[1])
 	}
 	s.now = newSession(s)
 	if c.suspect {
-		s.single = s.acked.skip(c.next, uint64(s.opts.MaxInFlight))
+		s.retry.isolateTo = s.cursor.acked.skip(c.next, uint64(s.opts.MaxInFlight))
 	}
 	return s
 }
@@ -115,7 +92,7 @@ func (s *stream) settle(m *Message) {
 		s.redrive.finish(letter)
 	} else {
 		s.w.finish(m.Offset)
-		delete(s.nacks, m.Offset)
+		delete(s.retry.nacks, m.Offset)
 	}
 	s.answered()
 }
@@ -138,12 +115,12 @@ var (
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
 	s.forgetAll(errSeek)
-	s.attempts, s.acked = 0, nil
-	clear(s.nacks)
-	s.target, s.moving = offset, true
+	s.retry.crashes, s.cursor.acked = 0, nil
+	clear(s.retry.nacks)
+	s.cursor.seek(offset)
 	s.w = newWindow(offset)
-	s.single = 0
-	s.recovered()
+	s.retry.isolateTo = 0
+	s.errs.reset()
 	s.mu.Unlock()
 	poke(s.m.wake)
 }
@@ -151,9 +128,9 @@ func (s *stream) seek(offset uint64) {
 // forgetAll invalidates the messages in flight. It leaves the current message to the
 // next pull, because its Data may be in use until then.
 func (s *stream) forgetAll(why error) {
-	s.reading, s.retries, s.unacked = false, nil, 0
+	s.cursor.buffered, s.retry.queue, s.unacked = false, nil, 0
 	s.redrive.void()
-	s.acked = s.finished() // for the last commit
+	s.cursor.acked = s.finished() // for the last commit
 	s.w = newWindow(s.w.frontier())
 	s.now.cancel(why)
 	s.now = newSession(s)
@@ -227,4 +204,12 @@ func (s *stream) awaitsAck() bool {
 // next holder needs to write to it.
 func (s *stream) release() error {
 	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.release())
+}
+
+// tailState tracks the end of a plain file. It belongs to the goroutine that pulls.
+type tailState struct {
+	rotating bool      // the file has a successor
+	size     int64     // its size before the last read
+	prevName string    // path of the previous file
+	checked  time.Time // when that file was last checked for growth
 }

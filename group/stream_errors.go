@@ -12,6 +12,23 @@ import (
 // has the same records, which the next claim checks.
 var errRewritten = errors.New("the file was truncated or rewritten")
 
+// errorState tracks the errors of a stream, such as failed reads.
+type errorState struct {
+	streak     streak
+	resume     time.Time // when to retry after a failure
+	reported   string    // the last error reported to the consumer
+	unreported []error   // errors to report at the next pull
+
+	// Delivery continues while a dead letter cannot be written, so that is tracked separately.
+	deadStreak streak
+}
+
+// idle reports whether the last read succeeded and no error is left to report.
+func (e *errorState) idle() bool { return e.streak.count == 0 && len(e.unreported) == 0 }
+
+// reset ends a series of failures.
+func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.Time{}, "" }
+
 // failed is like fail for a caller that does not hold s.mu.
 func (s *stream) failed(err error) error {
 	s.mu.Lock()
@@ -22,32 +39,26 @@ func (s *stream) failed(err error) error {
 // fail suspends the partition with backoff, because a repair or freed disk space may
 // clear the error. A repeated error is reported only once. Other partitions continue.
 func (s *stream) fail(err error) error {
-	s.failures++
 	s.m.rotating.Store(false)
-	s.streak.add(err)
-	s.resume = time.Now().Add(s.backoff().delay(s.failures))
-	if s.reported == err.Error() {
+	s.errs.streak.add(err)
+	s.errs.resume = time.Now().Add(s.backoff().delay(s.errs.streak.count))
+	if s.errs.reported == err.Error() {
 		return errLater
 	}
-	s.reported = err.Error()
+	s.errs.reported = err.Error()
 	if _, named := errors.AsType[*PartitionError](err); named {
 		return err
 	}
 	return &PartitionError{Partition: s.claim.number, Err: err}
 }
 
-// recovered ends a series of failures.
-func (s *stream) recovered() {
-	s.failures, s.reported, s.resume, s.streak = 0, "", time.Time{}, streak{}
-}
-
 // skipDamage skips a run of unreadable records and prepares one dead letter for it.
 func (s *stream) skipDamage(why error) (work func() (*Message, error), err error) {
-	from := s.r.Offset()
-	if err := s.r.Skip(); err != nil {
+	from := s.cursor.r.Offset()
+	if err := s.cursor.r.Skip(); err != nil {
 		return nil, err
 	}
-	to := s.r.Offset()
+	to := s.cursor.r.Offset()
 	if to <= from {
 		return nil, nil
 	}

@@ -28,14 +28,14 @@ func (s *stream) pauseRange() {
 func (s *stream) due(before time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := s.resume
+	at := s.errs.resume
 	switch {
 	case s.blocked():
 		return before // an ack, a nack or Resume wakes the loop
 	case at.IsZero():
-		at = s.retries.due()
+		at = s.retry.queue.due()
 	}
-	if soon := time.Now().Add(shortEvery); s.rotating && (at.IsZero() || soon.Before(at)) && s.resume.IsZero() {
+	if soon := time.Now().Add(shortEvery); s.tail.rotating && (at.IsZero() || soon.Before(at)) && s.errs.resume.IsZero() {
 		at = soon
 	}
 	if !at.IsZero() && at.Before(before) {
@@ -51,8 +51,8 @@ func (s *stream) ended(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.notice()
-	if s.stopped || s.paused || !s.resume.IsZero() {
+	if s.stopped || s.paused || !s.errs.resume.IsZero() {
 		return true
 	}
-	return s.w.next >= s.until && !s.rotating && len(s.retries) == 0 && len(s.redrive.wanted) == 0 && (!finish || s.unacked == 0)
+	return s.w.next >= s.until && !s.tail.rotating && len(s.retry.queue) == 0 && s.redrive.idle() && (!finish || s.unacked == 0)
 }
