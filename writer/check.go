@@ -1,10 +1,13 @@
 package writer
 
 import (
+	"errors"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 const (
@@ -16,27 +19,61 @@ const (
 	shareParts = 4
 )
 
+// prepare validates all records of a call, and returns them as they are to be stored.
+// It does not change data.
+func (o *Options) prepare(data [][]byte) ([][]byte, error) {
+	i, err := o.check(data)
+	if o.Compact && errors.Is(err, jsonl.ErrNewline) {
+		data = slices.Clone(data)
+		for ; i < len(data); i++ {
+			if _, err = o.checkPart(data[i : i+1]); errors.Is(err, jsonl.ErrNewline) {
+				if data[i], err = jsonl.Compact(nil, data[i]); err == nil {
+					_, err = o.checkPart(data[i : i+1])
+				}
+			}
+			if err != nil {
+				break
+			}
+		}
+	}
+	switch {
+	case err == nil:
+		return data, nil
+	case len(data) == 1:
+		return nil, err
+	}
+	return nil, &RecordError{Index: i, Err: err}
+}
+
+// explain names the limit of the backend, if that is why a record is too large.
+func (o *Options) explain(err error) error {
+	if o.tooLarge != nil && errors.Is(err, jsonl.ErrTooLarge) {
+		return o.tooLarge
+	}
+	return err
+}
+
 // check checks every record and returns the first that is none, with what is
 // wrong with it; len(data) where all are good.
-func (w *Writer) check(data [][]byte) (bad int, err error) {
-	if len(data) < 2 || w.lines(data) < shareBytes {
-		return w.checkPart(data)
+func (o *Options) check(data [][]byte) (bad int, err error) {
+	if len(data) < 2 || lineBytes(data) < shareBytes {
+		return o.checkPart(data)
 	}
 	procs := runtime.GOMAXPROCS(0) // it takes a lock
 	if procs < 2 {
-		return w.checkPart(data)
+		return o.checkPart(data)
 	}
-	return w.checkShared(data, min(procs, len(data)))
+	return o.checkShared(data, min(procs, len(data)))
 }
 
-func (w *Writer) checkPart(data [][]byte) (bad int, err error) {
-	limit := w.opts.maxRecord()
+func (o *Options) checkPart(data [][]byte) (bad int, err error) {
+	limit := o.maxRecord()
 	for i, rec := range data {
-		if err := w.opts.Validate.Check(rec, limit); err != nil {
-			if len(rec) == 0 && w.opts.allowEmpty {
+		if err := o.Validate.Check(rec, limit); err != nil {
+			if len(rec) == 0 && o.allowEmpty {
 				continue
 			}
-			return i, err
+			return i, o.explain(err)
 		}
 	}
 	return len(data), nil
@@ -47,8 +84,8 @@ func (w *Writer) checkPart(data [][]byte) (bad int, err error) {
 // front, so all parts before the first bad record are looked at whatever comes
 // later. They get a copy of the slice: else that of every caller, also of one
 // record, would have to be on the heap.
-func (w *Writer) checkShared(data [][]byte, n int) (bad int, err error) {
-	parts := split(slices.Clone(data), w.lines(data)/int64(n*shareParts)+1)
+func (o *Options) checkShared(data [][]byte, n int) (bad int, err error) {
+	parts := split(slices.Clone(data), lineBytes(data)/int64(n*shareParts)+1)
 	var next, found atomic.Int64 // the part that is taken next; bad parts so far
 	bads, errs := make([]int, len(parts)), make([]error, len(parts))
 	work := func() {
@@ -57,7 +94,7 @@ func (w *Writer) checkShared(data [][]byte, n int) (bad int, err error) {
 			if i >= len(parts) {
 				return
 			}
-			bads[i], errs[i] = w.checkPart(parts[i])
+			bads[i], errs[i] = o.checkPart(parts[i])
 			if errs[i] != nil {
 				found.Add(1)
 			}

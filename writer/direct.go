@@ -33,10 +33,10 @@ func (w *Writer) appendDirect(data [][]byte) result {
 		if err := w.admit(false); err != nil {
 			return result{err: err}
 		}
-		if !w.opts.rolls() || !w.rollDue(len(data), w.lines(data)) {
+		if !w.opts.rolls() || !w.rollDue(len(data), lineBytes(data)) {
 			return w.writeBatch(data)
 		}
-		w.rollInTurn(len(data), w.lines(data))
+		w.rollInTurn(len(data), lineBytes(data))
 	}
 }
 
@@ -47,7 +47,7 @@ func (w *Writer) end() int64 {
 
 // writeBatch stores the records of one batch. The caller holds mu.
 func (w *Writer) writeBatch(data [][]byte) result {
-	size := w.lines(data)
+	size := lineBytes(data)
 	room, err := w.room(size, len(data))
 	if err != nil {
 		return result{first: w.live.Next(), err: err}

@@ -44,7 +44,7 @@ func (w *Writer) appendPart(data [][]byte) result {
 		return result{err: err}
 	}
 	if w.opts.Sync != SyncAlways && !w.shared() {
-		w.rollBefore(len(data), w.lines(data))
+		w.rollBefore(len(data), lineBytes(data))
 		if w.err != nil {
 			return result{err: w.err}
 		}

@@ -72,7 +72,7 @@ func (w *Writer) appendGrouped(data [][]byte) result {
 
 // join adds data to the forming group, when there is room for it.
 func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
-	size := w.lines(data)
+	size := lineBytes(data)
 	for {
 		if err := w.admit(false); err != nil {
 			return nil, 0, err

@@ -124,6 +124,7 @@ type Options struct {
 	SegmentAge     time.Duration
 
 	allowEmpty bool
+	tooLarge   error // if set, it replaces the error for a record above MaxRecordBytes
 }
 
 // minBatch is the default batch size limit in bytes.

@@ -18,6 +18,17 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 // SetAllowEmpty accepts empty records, which a copy of another log may need.
 func (o *privateOptions) SetAllowEmpty(allow bool) { o.allowEmpty = allow }
 
+// SetLimit applies the record size limit of a backend. If that is below MaxRecordBytes,
+// larger records fail with tooLarge.
+func (o *privateOptions) SetLimit(maxBytes int, tooLarge error) {
+	if maxBytes < (*Options)(o).maxRecord() {
+		o.MaxRecordBytes, o.tooLarge = maxBytes, tooLarge
+	}
+}
+
+// Prepare validates and compacts records as [Writer.AppendBatch] does.
+func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Options)(o).prepare(data) }
+
 // NewWriter starts a Writer on a recovered segment and takes ownership of active.
 func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {
 	opts := Options(*o)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -54,7 +55,13 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	if err := cmp.Or(w.Err(), w.checkOwner()); err != nil {
 		return 0, &BatchError{Err: err}
 	}
-	s := &stream{w: w, r: r, line: 1}
+	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.put(lines, nil) })
+}
+
+// ReadLines implements [Writer.ReadFrom] for any destination. It passes validated lines to
+// put, which has the results of [Writer.AppendBatch]. One call of put runs at a time.
+func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64, err error)) (int64, error) {
+	s := &stream{opts: (*Options)(o), put: put, r: r, line: 1}
 	s.moved = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {
@@ -74,7 +81,8 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 // while a second one stores the lines that are ready. Handoffs do not block, and no
 // complete line is held back when the input pauses.
 type stream struct {
-	w     *Writer
+	opts  *Options
+	put   func([][]byte) (first uint64, err error)
 	r     io.Reader
 	read  int64  // bytes
 	line  uint64 // number of the next line
@@ -127,7 +135,7 @@ func (s *stream) storeAll() {
 		batch, s.ready = s.ready, batch[:0]
 		if s.failure == nil {
 			s.mu.Unlock()
-			first, err := s.w.put(batch, nil)
+			first, err := s.put(batch)
 			s.mu.Lock()
 			s.outcome(len(batch), first, err)
 		}
@@ -223,15 +231,15 @@ func (s *stream) cut(end error) error {
 		}
 		s.fresh = append(s.fresh, data[from:to])
 	}
-	good, err := s.w.check(s.fresh)
+	good, err := s.opts.check(s.fresh)
 	s.line += uint64(good)
 	if err != nil {
 		err = s.refuse(s.fresh[good], err)
 		s.fresh = s.fresh[:good]
 		return err
 	}
-	if limit := s.w.opts.maxRecord(); len(s.buf)-s.at > limit {
-		return s.refuse(s.buf[s.at:], fmt.Errorf("%w: longer than %d bytes", jsonl.ErrTooLarge, limit))
+	if limit := s.opts.maxRecord(); len(s.buf)-s.at > limit {
+		return s.refuse(s.buf[s.at:], s.opts.explain(fmt.Errorf("%w: longer than %d bytes", jsonl.ErrTooLarge, limit)))
 	}
 	return end
 }

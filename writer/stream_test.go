@@ -273,8 +273,8 @@ func TestCheckShared(t *testing.T) {
 			data[rng.IntN(len(data))] = []byte("nonsense")
 		}
 		data[rng.IntN(len(data))] = []byte(`"` + strings.Repeat("x", rng.IntN(3000)) + `"`)
-		want, wantErr := w.checkPart(data)
-		got, err := w.checkShared(data, 1+rng.IntN(4))
+		want, wantErr := w.opts.checkPart(data)
+		got, err := w.opts.checkShared(data, 1+rng.IntN(4))
 		require.Equal(t, want, got)
 		require.Equal(t, wantErr, err)
 	}
@@ -302,9 +302,9 @@ func BenchmarkCheck(b *testing.B) {
 	for i := range data {
 		data[i] = record
 	}
-	b.SetBytes(w.lines(data))
+	b.SetBytes(lineBytes(data))
 	for b.Loop() {
-		if _, err := w.check(data); err != nil {
+		if _, err := w.opts.check(data); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -79,7 +78,7 @@ func (w *Writer) AppendAt(expect uint64, data ...[]byte) error {
 }
 
 func (w *Writer) append(data [][]byte, expect *uint64) (uint64, error) {
-	data, err := w.prepare(data)
+	data, err := w.opts.prepare(data)
 	if err != nil {
 		return 0, &BatchError{Err: err}
 	}
@@ -92,7 +91,7 @@ func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
 	switch {
 	case len(data) == 0 && expect == nil:
 		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.checkOwner())}
-	case expect != nil || w.lines(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
+	case expect != nil || lineBytes(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
 		r = w.appendAlone(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():
 		r = w.appendGrouped(data)
@@ -113,51 +112,13 @@ func (w *Writer) checkOwner() error {
 	return w.owner.Admit()
 }
 
-// lines is the number of bytes that data makes in the file.
-func (w *Writer) lines(data [][]byte) int64 {
+// lineBytes returns the size of data in a file, including the newlines.
+func lineBytes(data [][]byte) int64 {
 	n := int64(len(data))
 	for _, rec := range data {
 		n += int64(len(rec))
 	}
 	return n
-}
-
-// prepare checks every record before anything is written.
-func (w *Writer) prepare(data [][]byte) ([][]byte, error) {
-	i, err := w.check(data)
-	switch {
-	case err == nil:
-		return data, nil
-	case w.opts.Compact && errors.Is(err, jsonl.ErrNewline):
-		return w.compact(data, i)
-	}
-	return nil, refusal(len(data), i, err)
-}
-
-// compact is prepare for a call whose record from holds newlines, on a copy
-// of the caller's slice.
-func (w *Writer) compact(data [][]byte, from int) ([][]byte, error) {
-	out := append([][]byte(nil), data...)
-	for i := from; i < len(out); i++ {
-		err := w.opts.Validate.Check(out[i], w.opts.maxRecord())
-		if errors.Is(err, jsonl.ErrNewline) {
-			if out[i], err = jsonl.Compact(nil, out[i]); err == nil {
-				err = w.opts.Validate.Check(out[i], w.opts.maxRecord())
-			}
-		}
-		if err != nil {
-			return nil, refusal(len(data), i, err)
-		}
-	}
-	return out, nil
-}
-
-// refusal names the record, unless there is only one.
-func refusal(records, i int, err error) error {
-	if records == 1 {
-		return err
-	}
-	return &RecordError{Index: i, Err: err}
 }
 
 // result is the outcome of one call.
