@@ -37,7 +37,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -83,8 +83,8 @@ type Writer struct {
 // For an audit log without Options.Log.SigningKey, it fails with [partition.ErrNoKey].
 // It refuses a log on a cluster.
 func Open(path string, opts *Options) (*Writer, error) {
-	if remote.IsURL(path) {
-		return nil, remote.Error("open", path, errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'"))
+	if loc := store.Resolve(nil, path); !loc.Can(store.Segments) {
+		return nil, loc.Error("open", errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'"))
 	}
 	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
 	if w.opts.Log.FS == nil {

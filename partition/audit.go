@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
@@ -53,8 +54,8 @@ func (v *privateOptions) InitAudit(ctx context.Context, path string, member merk
 // have the old key then fail with [ErrWrongKey]. After an error, either key may be
 // current, and the log must be reopened.
 func (p *Partition) RotateKey(next *SigningKey) error {
-	if p.write == nil {
-		return p.noWriter("rotate the key of")
+	if err := p.needWriter("rotate the key of", store.Signing); err != nil {
+		return err
 	}
 	switch {
 	case next == nil:
@@ -64,7 +65,7 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	case p.signing == nil:
 		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
 	}
-	return p.write.Alone(func(writer.Turn) error { return p.signing.rotate(next) })
+	return p.Writer().Alone(func(writer.Turn) error { return p.signing.rotate(next) })
 }
 
 // checkAuditOptions rejects options that an audit log cannot have.

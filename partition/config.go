@@ -105,7 +105,7 @@ func (p *Partition) awaitUse(quit <-chan struct{}) bool {
 	if p.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
 		return true
 	}
-	used := func() bool { return p.write.Stats().Records > 0 }
+	used := func() bool { return p.appender.Stats().Records > 0 }
 	idle := time.After(idleStart)
 	for delay := time.Millisecond; !used(); delay = min(2*delay, time.Second) {
 		select {
@@ -114,7 +114,7 @@ func (p *Partition) awaitUse(quit <-chan struct{}) bool {
 			return true
 		case <-quit:
 			// Buffered records count once they are flushed. Close reports a failure.
-			return used() || p.opts.Sync == SyncBuffered && p.write.Sync() == nil && used()
+			return used() || p.opts.Sync == SyncBuffered && p.Writer().Sync() == nil && used()
 		}
 	}
 	return true

@@ -11,10 +11,10 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
 )
 
 const maxConfigBytes = 64 << 10
@@ -37,10 +37,10 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // no such file, as for a plain file, both results are zero. An invalid file is a
 // [*ConfigError]. ReadConfig takes no lock. opts may be nil.
 func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
-	if remote.IsURL(path) {
+	o := opts.withDefaults()
+	if !store.Resolve(o.FS, path).Can(store.Retention) {
 		return Config{}, "", nil
 	}
-	o := opts.withDefaults()
 	dir, err := configDir(o.FS, path)
 	if errors.Is(err, ErrNoSegments) {
 		return Config{}, "", nil
@@ -134,6 +134,9 @@ func WriteConfig(path string, opts *Options, c Config) error {
 func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
 	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
 	o := &p.opts
+	if err := store.Resolve(o.FS, path).Need("configure", store.Retention); err != nil {
+		return err
+	}
 	switch dir, err := configDir(o.FS, path); {
 	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
 		if foreign.LinesName(path) {

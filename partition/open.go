@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -43,13 +42,14 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
 	}
-	loc := store.Resolve(o.FS, path)
-	if remote.IsURL(path) {
-		return openRemote(loc, path, o)
+	p := &Partition{opts: o, loc: store.Resolve(o.FS, path)}
+	if !p.loc.Can(store.Segments) {
+		if err := p.openStore(); err != nil {
+			return nil, err
+		}
+		return p, nil
 	}
-	p := &Partition{opts: o, loc: loc, handoff: newHandoff(o.LockWait, func(err error) {
-		o.Logger.Info("waiting for the write lock", "log", path, "error", err)
-	})}
+	p.handoff = newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting for the write lock", "log", path, "error", err) })
 	if o.SigningKey != nil {
 		p.signing = &signing{key: o.SigningKey}
 	}
@@ -87,7 +87,7 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Partition{opts: o, loc: store.Resolve(o.FS, path), place: private.Of(log).Place(), log: log}, nil
+	return &Partition{opts: o, loc: store.Resolve(o.FS, path), place: private.Of(log).Place(), log: log, appender: readOnly{}}, nil
 }
 
 // open finds or creates the log, locks it, recovers it and starts the writer.
@@ -121,7 +121,9 @@ func (p *Partition) open(path string) error {
 	if p.signing != nil && !p.opts.Shared {
 		p.signing.start(p.warn)
 	}
-	p.write = private.Of(p.opts.writer()).NewWriter(active, p.live, p.owner())
+	opts := private.Of(new(p.opts.writer()))
+	opts.SetAllowEmpty(p.opts.mirror.on)
+	p.appender = &fileAppender{opts.NewWriter(active, p.live, p.owner()), p.signing}
 	if p.opts.Shared {
 		p.leave()
 	}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/reader"
@@ -195,18 +194,16 @@ func (o *Options) withDefaults() Options {
 	return c
 }
 
-func (o *Options) writer() *writer.Options {
+func (o *Options) writer() writer.Options {
 	tail := o.TailCache
 	if o.Shared {
 		tail = -1 // a cache would lack the records of other processes
 	}
-	w := &writer.Options{
+	return writer.Options{
 		Sync: o.Sync, Interval: o.Interval, Validate: o.Validate,
 		Compact: o.Compact, MaxRecordBytes: o.MaxRecordBytes, Batch: o.batch, TailCache: tail,
 		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
 	}
-	private.Of(w).SetAllowEmpty(o.mirror.on)
-	return w
 }
 
 func (o *Options) reader() *reader.Options {

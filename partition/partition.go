@@ -69,11 +69,10 @@ type Partition struct {
 	place    segment.Place
 	log      *reader.Log
 	recovery RecoveryReport
-	remote   *remoteWriter // set instead of write for a log on a cluster
+	appender appender
 	closed   atomic.Bool
 
-	// These fields are zero in a read-only partition.
-	write        *writer.Writer
+	// These fields are set only with a fileAppender.
 	live         *segment.Live
 	meta         *metaWriter // also nil for a plain file
 	locks        segment.Locks
@@ -111,62 +110,36 @@ func (p *Partition) Recovery() RecoveryReport { return p.recovery }
 // without a newline, so trim the newline that json.Encoder adds. Append does not
 // retain data. If data is invalid, the error wraps a [*SyntaxError] or
 // [ErrTooLarge].
-func (p *Partition) Append(data []byte) (offset uint64, err error) {
-	if p.remote != nil {
-		return p.remote.appendOne(data)
-	}
-	if p.write == nil {
-		return 0, ErrReadOnly
-	}
-	return p.write.Append(data)
-}
+func (p *Partition) Append(data []byte) (offset uint64, err error) { return p.appender.Append(data) }
 
 // AppendBatch stores records at consecutive offsets and returns the first offset.
 // It does not retain data. An error is a [*BatchError], which reports how many
 // records were stored. If a record is invalid, none is stored, and the error
 // wraps a [*RecordError].
 func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
-	if p.remote != nil {
-		return p.remote.appendConsecutive(nil, data)
-	}
-	if p.write == nil {
-		return 0, &BatchError{Err: ErrReadOnly}
-	}
-	return p.write.AppendBatch(data)
+	head, _, err := p.appender.append(context.Background(), nil, data, true)
+	return head.first, err
 }
 
 // AppendAt stores records only if the log's next offset is expect. Otherwise it
 // stores nothing and returns a [*ConflictError]. This makes it safe to retry an
 // append whose outcome is unknown.
 func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
-	if p.remote != nil {
-		_, err := p.remote.appendConsecutive(&expect, data)
-		return err
-	}
-	if p.write == nil {
-		return ErrReadOnly
-	}
-	return p.write.AppendAt(expect, data...)
+	_, _, err := p.appender.append(context.Background(), &expect, data, true)
+	return err
 }
 
 // AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not
 // nil. On a cluster it continues if another writer appends between two parts of the batch.
 // It calls stored for each run of consecutive records, in order, even if it then fails.
-func (v *privatePartition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) (err error) {
-	p := (*Partition)(v)
-	if p.remote != nil {
-		return p.remote.append(expect, data, false, stored)
+// If ctx ends, an append to a cluster stops between two parts. A local append ignores ctx.
+func (p *privatePartition) AppendRuns(ctx context.Context, expect *uint64, data [][]byte, stored func(first uint64, n int)) error {
+	head, rest, err := p.appender.append(ctx, expect, data, false)
+	if head.n > 0 {
+		stored(head.first, head.n)
 	}
-	var first uint64
-	if expect != nil {
-		first, err = *expect, p.AppendAt(*expect, data...)
-	} else {
-		first, err = p.AppendBatch(data)
-	}
-	if err == nil && len(data) > 0 {
-		stored(first, len(data))
-	} else if batch, ok := errors.AsType[*BatchError](err); ok && batch.Stored > 0 {
-		stored(batch.First, batch.Stored)
+	for _, r := range rest {
+		stored(r.first, r.n)
 	}
 	return err
 }
@@ -193,15 +166,7 @@ func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 // line is invalid, the error wraps a [*LineError], and exactly the lines before
 // it are stored. If r fails, the error wraps r's error, and any partial last line
 // is discarded. See [writer.Writer.ReadFrom].
-func (p *Partition) ReadFrom(r io.Reader) (int64, error) {
-	if p.remote != nil {
-		return p.remote.readFrom(r)
-	}
-	if p.write == nil {
-		return 0, &BatchError{Err: ErrReadOnly}
-	}
-	return p.write.ReadFrom(r)
-}
+func (p *Partition) ReadFrom(r io.Reader) (int64, error) { return p.appender.ReadFrom(r) }
 
 // Get returns a copy of the record at offset. If offset is outside the log, the
 // error is a [*RangeError].
@@ -237,7 +202,12 @@ func (p *Partition) Log() *reader.Log { return p.log }
 
 // Writer returns the writer that appends to p, or nil if p was opened by
 // [OpenReader] or is on a cluster. Close p, not the writer.
-func (p *Partition) Writer() *writer.Writer { return p.write }
+func (p *Partition) Writer() *writer.Writer {
+	if a, ok := p.appender.(*fileAppender); ok {
+		return a.Writer
+	}
+	return nil
+}
 
 // OffsetAt returns the offset of the first record whose timestamp in field is at
 // or after t. If field is "", the timestamp is detected. See [reader.TimeRange] for
@@ -261,30 +231,11 @@ func (p *Partition) Bounds() (start, next uint64) {
 // Durable returns the durable watermark: every record below this offset survives
 // a power loss. It returns 0 for a read-only partition. On a cluster, it returns the
 // offset after the last record that p has appended.
-func (p *Partition) Durable() (next uint64) {
-	if p.remote != nil {
-		return p.remote.next.Load()
-	}
-	if p.write == nil {
-		return 0
-	}
-	return p.write.Durable()
-}
+func (p *Partition) Durable() (next uint64) { return p.appender.Durable() }
 
 // Sync makes every record that was acknowledged before the call durable. In an
 // audit log, it also signs them.
-func (p *Partition) Sync() error {
-	if p.remote != nil {
-		return nil // the cluster acknowledges a record only after it is replicated
-	}
-	if p.write == nil {
-		return ErrReadOnly
-	}
-	if err := p.write.Sync(); err != nil {
-		return err
-	}
-	return p.signing.flush()
-}
+func (p *Partition) Sync() error { return p.appender.Sync() }
 
 // Close syncs all records, closes the files and releases the lock. Followers end
 // with [fs.ErrClosed], which a second Close also returns.
@@ -292,7 +243,6 @@ func (p *Partition) Close() error {
 	if p.closed.Swap(true) {
 		return errClosed
 	}
-	var errs []error
 	if p.handoff != nil {
 		p.handoff.stop()
 	}
@@ -303,11 +253,8 @@ func (p *Partition) Close() error {
 	// Wait for a running trim: nothing may change the log after the lock is released.
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
-	if p.write != nil {
-		errs = append(errs, p.write.Close(), p.signing.close())
-	}
-	errs = append(errs, p.log.Close(), p.locks.Release())
+	err := errors.Join(p.appender.Close(), p.log.Close(), p.locks.Release())
 	p.finishSearch() // first, because plain segments are faster to read
 	p.finishCompression()
-	return errors.Join(errs...)
+	return err
 }

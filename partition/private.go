@@ -3,7 +3,6 @@ package partition
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
@@ -28,7 +27,7 @@ func (p *privatePartition) Location() store.Location { return p.loc }
 // the [store.Location.MaxBytes] of that log.
 func (o *privateOptions) Check(record []byte, maxBytes int) error {
 	if len(record) > maxBytes {
-		return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxBytes)
+		return errPayload(maxBytes)
 	}
 	return o.Validate.Check(record, o.MaxRecordBytes)
 }
@@ -70,5 +69,5 @@ func (p *Partition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, hi
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 // Call [Partition.AppendBatch] or [Partition.AppendAt].
 func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) error {
-	return private.Of(p).AppendRuns(expect, data, stored)
+	return private.Of(p).AppendRuns(context.Background(), expect, data, stored)
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/writer"
 )
 
@@ -25,10 +26,10 @@ var ErrNoSegments = writer.ErrNoSegments
 // [ErrEmptySegment]. If the new segment cannot be created, Roll returns the error
 // and appends continue in the current one.
 func (p *Partition) Roll() error {
-	if p.write == nil {
-		return p.noWriter("roll")
+	if err := p.needWriter("roll", store.Retention); err != nil {
+		return err
 	}
-	err := p.write.Roll()
+	err := p.Writer().Roll()
 	if errors.Is(err, ErrNoSegments) || errors.Is(err, ErrEmptySegment) {
 		return &fs.PathError{Op: "roll", Path: p.place.Path, Err: err}
 	}

@@ -117,7 +117,7 @@ func (p *Partition) updateSearch(ctx context.Context, workers int) (interrupted 
 // finishSearch indexes the records that remain at Close, for up to searchAtClose. It runs
 // after the writer's lock is released, so it delays neither the last sync nor the next writer.
 func (p *Partition) finishSearch() {
-	if !p.opts.SearchIndex || p.write == nil || !p.searchDue() {
+	if !p.opts.SearchIndex || p.Writer() == nil || !p.searchDue() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), searchAtClose)

@@ -30,15 +30,10 @@ type Histogram = writer.Histogram
 // [Partition.Bounds] and a size check of the open files, so it can be called
 // every second.
 func (p *Partition) Stats() Stats {
-	s := Stats{Durable: p.Durable(), Read: p.log.Stats()}
+	s := Stats{Durable: p.Durable(), Read: p.log.Stats(), Written: p.appender.Stats()}
 	p.retention.mu.Lock()
 	s.Retention, s.Compression, s.SearchIndex = p.retention.stats, p.retention.compression, p.retention.search
 	p.retention.mu.Unlock()
 	s.Start, s.Next = p.Bounds()
-	if p.write != nil {
-		s.Written = p.write.Stats()
-	} else if p.remote != nil {
-		s.Written.Records, s.Written.Bytes = p.remote.records.Load(), p.remote.bytes.Load()
-	}
 	return s
 }

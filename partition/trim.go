@@ -7,10 +7,10 @@ import (
 	"math"
 	"time"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/writer"
 )
 
@@ -32,19 +32,19 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
-	if private.Of(p.log).Remote() != nil {
-		return TrimPlan{}, p.noWriter("trim")
+	if err := p.loc.Need("trim", store.Retention); err != nil {
+		return TrimPlan{}, err
 	}
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
 	}
 	preview := func(holds []Hold) (TrimPlan, error) { return p.planTrim(&policy, holds, true) }
-	if p.write == nil {
+	if p.Writer() == nil {
 		return p.withHolds(&policy, false, preview)
 	}
 	// Lock the log before the holds, as trim does, or two processes could deadlock.
 	var plan TrimPlan
-	err := p.write.Alone(func(writer.Turn) (err error) {
+	err := p.Writer().Alone(func(writer.Turn) (err error) {
 		plan, err = p.withHolds(&policy, false, preview)
 		return err
 	})
@@ -62,8 +62,8 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if p.place.Bare {
 		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
-	if p.write == nil {
-		return TrimPlan{}, p.noWriter("trim")
+	if err := p.needWriter("trim", store.Retention); err != nil {
+		return TrimPlan{}, err
 	}
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
@@ -83,11 +83,11 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
-	if err := p.write.Err(); err != nil {
+	if err := p.Writer().Err(); err != nil {
 		return TrimPlan{}, err
 	}
 	pass := func() (plan TrimPlan, err error) {
-		err = p.write.Alone(func(turn writer.Turn) (err error) {
+		err = p.Writer().Alone(func(turn writer.Turn) (err error) {
 			plan, err = p.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
 				return p.raiseStart(turn, policy, holds, seal)
 			})
@@ -178,7 +178,7 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	}
 	// The newer records justify dropping the older ones, so they must be durable
 	// first. Sealed records already are, so this does not wait for a roll.
-	if p.write.Durable() < plan.Next {
+	if p.Writer().Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
 			return plan, errors.Join(sealing, err)
 		}

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Problem is one finding of [Partition.Verify].
@@ -76,8 +76,8 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		if private.Of(p.log).Remote() != nil {
-			yield(Problem{}, p.noWriter("verify"))
+		if err := p.loc.Need("verify", store.Segments); err != nil {
+			yield(Problem{}, err)
 			return
 		}
 		err := p.checker().Verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found), nil) })

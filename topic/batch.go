@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -159,7 +160,7 @@ func (b *batch) store(v *view, s *share) {
 	p, err := b.t.writer(s.partition)
 	stored := 0
 	if err == nil {
-		err = private.Of(p).AppendRuns(nil, data, func(first uint64, n int) {
+		err = private.Of(p).AppendRuns(context.Background(), nil, data, func(first uint64, n int) {
 			for k, r := range s.records[stored : stored+n] {
 				b.ids[r] = ID{v.meta.Name, s.partition, first + uint64(k)}
 			}

@@ -331,7 +331,7 @@ func (a *Appender) writePartition(items []item) (stored int, err error) {
 	if a.Result.Stored > 0 {
 		expect = nil
 	}
-	err = private.Of(a.Partition).AppendRuns(expect, a.records, func(first uint64, n int) {
+	err = private.Of(a.Partition).AppendRuns(context.Background(), expect, a.records, func(first uint64, n int) {
 		if stored == 0 && a.Result.Stored == 0 {
 			a.Result.First = first
 		}

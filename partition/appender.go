@@ -1,0 +1,88 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/writer"
+)
+
+// appender is the write side of a Partition. It is chosen once, when the log is opened:
+// a fileAppender, a storeAppender or readOnly. Its exported methods implement their
+// namesakes of [Partition].
+type appender interface {
+	Append(data []byte) (offset uint64, err error)
+	// append stores data, but only at offset *expect if that is not nil. It returns the
+	// records that are stored, also with an error. Unless consecutive is set, the records
+	// of other writers may divide them into several runs. The first run is a separate
+	// result, so that a local append allocates nothing.
+	append(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (head run, rest []run, err error)
+	ReadFrom(r io.Reader) (int64, error)
+	Durable() uint64
+	Stats() writer.Stats
+	Sync() error
+	Close() error
+}
+
+// run is n records at consecutive offsets.
+type run struct {
+	first uint64
+	n     int
+}
+
+// fileAppender appends to local files. It ignores the context, because a write or an fsync
+// cannot be interrupted.
+type fileAppender struct {
+	*writer.Writer
+	signing *signing // nil without a signing key
+}
+
+func (a *fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _ bool) (head run, _ []run, err error) {
+	if expect != nil {
+		head.first, err = *expect, a.AppendAt(*expect, data...)
+	} else {
+		head.first, err = a.AppendBatch(data)
+	}
+	if err == nil {
+		head.n = len(data)
+	} else if batch, ok := errors.AsType[*BatchError](err); ok {
+		head = run{batch.First, batch.Stored}
+	}
+	return head, nil, err
+}
+
+func (a *fileAppender) Sync() error {
+	if err := a.Writer.Sync(); err != nil {
+		return err
+	}
+	return a.signing.flush()
+}
+
+func (a *fileAppender) Close() error { return errors.Join(a.Writer.Close(), a.signing.close()) }
+
+// readOnly is the appender of [OpenReader].
+type readOnly struct{}
+
+func (readOnly) Append([]byte) (uint64, error)     { return 0, ErrReadOnly }
+func (readOnly) ReadFrom(io.Reader) (int64, error) { return 0, &BatchError{Err: ErrReadOnly} }
+func (readOnly) Durable() uint64                   { return 0 }
+func (readOnly) Stats() writer.Stats               { return writer.Stats{} }
+func (readOnly) Sync() error                       { return ErrReadOnly }
+func (readOnly) Close() error                      { return nil }
+
+func (readOnly) append(_ context.Context, expect *uint64, _ [][]byte, _ bool) (run, []run, error) {
+	if expect != nil {
+		return run{}, nil, ErrReadOnly
+	}
+	return run{}, nil, &BatchError{Err: ErrReadOnly}
+}
+
+// needWriter returns nil if p has a Writer, and a backend with the capability c.
+func (p *Partition) needWriter(op string, c store.Capability) error {
+	if err := p.loc.Need(op, c); err != nil || p.Writer() != nil {
+		return err
+	}
+	return ErrReadOnly
+}

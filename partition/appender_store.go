@@ -1,0 +1,182 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+	"example.com/jlq/writer"
+)
+
+// storeAppender appends to a [store.Log]. It holds no lock on the log and buffers nothing.
+type storeAppender struct {
+	p    *Partition
+	log  store.Log
+	opts writer.Options // for validation
+
+	mu                   sync.Mutex
+	records, bytes, next uint64 // what it has stored, and the offset after that
+}
+
+// maxPartBytes keeps a part of a batch well within the 128 MiB that NATS queues for a stream.
+const maxPartBytes = 32 << 20
+
+// openStore opens or creates the log of a backend without segments.
+func (p *Partition) openStore() (err error) {
+	o := &p.opts
+	if o.hasSegmentLimit() || o.Retention.any() || o.Compress || o.SearchIndex || o.SigningKey != nil {
+		return p.loc.Error("open", fmt.Errorf("segments, retention, compression, search indexes and signing are %w", store.ErrNeedsFiles))
+	}
+	p.log, err = reader.Open(p.loc.Path(), o.reader())
+	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
+		if _, err := p.loc.OpenOrCreateLog(context.Background(), 0); err != nil {
+			return err
+		}
+		p.recovery.Created = true
+		p.log, err = reader.Open(p.loc.Path(), o.reader())
+	}
+	if err != nil {
+		return err
+	}
+	a := &storeAppender{p: p, log: private.Of(p.log).Remote(), opts: o.writer()}
+	maxBytes := p.loc.MaxBytes()
+	private.Of(&a.opts).SetLimit(maxBytes, errPayload(maxBytes))
+	p.place, p.appender = private.Of(p.log).Place(), a
+	// The records of a mirrored audit log are signed at their source.
+	_, err = p.loc.Join(filename.Checkpoint).Stat()
+	if p.audited.Store(err == nil); ignoreMissing(err) != nil {
+		return errors.Join(err, p.log.Close())
+	}
+	return nil
+}
+
+// errPayload returns the error for a record that exceeds the limit of its backend.
+func errPayload(maxBytes int) error {
+	return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxBytes)
+}
+
+// checkWritable returns a *BatchError if no append can succeed.
+func (a *storeAppender) checkWritable() error {
+	switch {
+	case a.p.closed.Load():
+		return &BatchError{Err: errClosed}
+	case a.p.audited.Load():
+		return &BatchError{Err: a.p.loc.Error("append", fmt.Errorf("%w; on a cluster, an audit log is a read-only mirror", ErrNoKey))}
+	}
+	return nil
+}
+
+func (a *storeAppender) Append(data []byte) (offset uint64, err error) {
+	head, _, err := a.append(context.Background(), nil, [][]byte{data}, true)
+	if batch, ok := errors.AsType[*BatchError](err); ok && !batch.Unknown {
+		return 0, batch.Err
+	}
+	return head.first, err
+}
+
+func (a *storeAppender) append(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (run, []run, error) {
+	if err := a.checkWritable(); err != nil {
+		return run{}, nil, err
+	}
+	if len(data) == 0 && (expect != nil || consecutive) { // as in a local log, it tests its condition and gets the next offset
+		_, next, err := a.p.log.Bounds(ctx)
+		if err != nil {
+			return run{}, nil, &BatchError{Err: err}
+		} else if expect != nil && *expect != next {
+			err = &ConflictError{Expect: *expect, Next: next}
+		}
+		return run{first: next}, nil, err
+	}
+	data, err := private.Of(&a.opts).Prepare(data)
+	if err != nil {
+		return run{}, nil, &BatchError{Err: err}
+	}
+	return a.put(ctx, expect, data, consecutive)
+}
+
+func (a *storeAppender) ReadFrom(r io.Reader) (int64, error) {
+	if err := a.checkWritable(); err != nil {
+		return 0, err
+	}
+	return private.Of(&a.opts).ReadLines(r, func(lines [][]byte) (uint64, error) {
+		if err := a.checkWritable(); err != nil {
+			return 0, err
+		}
+		head, _, err := a.put(context.Background(), nil, lines, false)
+		return head.first, err
+	})
+}
+
+// put stores validated records in parts that the backend accepts. If ctx ends, it stops
+// between two parts, so that the outcome is known.
+func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (head run, rest []run, err error) {
+	for stored := 0; stored < len(data); {
+		if ctx.Err() != nil {
+			return head, rest, &BatchError{First: head.first, Stored: stored, Err: context.Cause(ctx)}
+		}
+		part := data[stored:]
+		n, size := 1, len(part[0])
+		for ; n < min(len(part), store.MaxBatch) && size+len(part[n]) <= maxPartBytes; n++ {
+			size += len(part[n])
+		}
+		first, n, err := a.log.Append(expect, part[:n])
+		if n > 0 {
+			a.count(first, part[:n])
+			if stored == 0 {
+				head = run{first, n}
+			} else {
+				rest = append(rest, run{first, n})
+			}
+			if stored, expect = stored+n, nil; consecutive {
+				expect = new(first + uint64(n))
+			}
+		}
+		// Without a condition, the rest of a part may follow another writer's records.
+		if conflict := errors.Is(err, store.ErrConflict); conflict && expect != nil {
+			if _, next, boundsErr := a.p.log.Bounds(ctx); boundsErr != nil {
+				err = boundsErr
+			} else if err = (&ConflictError{Expect: *expect, Next: next}); stored == 0 {
+				return head, rest, err
+			}
+			return head, rest, &BatchError{First: head.first, Stored: stored, Err: err}
+		} else if err != nil && !conflict {
+			return head, rest, &BatchError{First: head.first, Stored: stored, Unknown: errors.Is(err, store.ErrUnknown), Err: a.p.loc.Error("append", err)}
+		}
+	}
+	return head, rest, nil
+}
+
+// count adds the records that were stored from offset first to the statistics.
+func (a *storeAppender) count(first uint64, records [][]byte) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, record := range records {
+		a.bytes += uint64(len(record)) + 1
+	}
+	a.records += uint64(len(records))
+	a.next = max(a.next, first+uint64(len(records)))
+}
+
+func (a *storeAppender) Durable() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.next
+}
+
+func (a *storeAppender) Stats() writer.Stats {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return writer.Stats{Records: a.records, Bytes: a.bytes}
+}
+
+// Sync does nothing, because a backend acknowledges a record only after it is durable.
+func (*storeAppender) Sync() error  { return nil }
+func (*storeAppender) Close() error { return nil }
