@@ -39,7 +39,7 @@ func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err err
 	case place.Bare:
 		return nil, nil, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
 	default:
-		return []string{path}, nil, segment.RefuseLost(fsys, path)
+		return []string{path}, nil, segment.CheckTopicLost(fsys, path)
 	}
 	meta, err := topic.ReadMeta(fsys, path)
 	if err != nil {

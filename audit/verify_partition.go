@@ -37,7 +37,7 @@ func (v *verifier) rebuildAdvice() string {
 	return "run 'jlq repair --execute " + human.ShellQuote(v.dir) + "' to rebuild the hashes"
 }
 
-func (v *verifier) store() segment.Store { return segment.Place{Path: v.dir}.Store(v.opts.FS) }
+func (v *verifier) store() segment.Set { return segment.Place{Path: v.dir}.Segments(v.opts.FS) }
 
 // fail reports a problem of the partition that affects the given records, if any.
 func (v *verifier) fail(kind string, records Range, format string, args ...any) {

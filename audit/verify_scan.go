@@ -87,7 +87,7 @@ func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
 		},
 	}
 	limit := writer.Options{MaxRecordBytes: v.opts.MaxRecordBytes}.BatchBytes() - 1
-	log := integrity.Log{Store: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
+	log := integrity.Log{Set: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
 		Warn: func(string) {}} // the only warning is about what a repair would accept
 	if v.opts.Progress != nil {
 		log.Progress = func(done, total int64) { v.opts.Progress(v.dir, done, total) }
@@ -105,7 +105,7 @@ func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err err
 	v := s.v
 	s.active, s.indexed = active, h.Base+index.Count(h.IdxInfo.Size)
 	if active && !h.IsCompressed {
-		if s.durable, err = segment.Promised(h, h.RecInfo.Size, h.IdxInfo.Size, v.meta); err != nil {
+		if s.durable, err = segment.DurableEnd(h, h.RecInfo.Size, h.IdxInfo.Size, v.meta); err != nil {
 			return 0, 0, err
 		}
 	}

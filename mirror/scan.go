@@ -155,7 +155,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 // appendUnpublished completes s.buf, which holds the start of a block, from the records
 // file. A power loss can keep a checksum and lose the index entries of its last records.
 func (s *scanner) appendUnpublished(pair segment.Pair, sum checksum.Block) error {
-	h, err := private.Of(s.log).Place().Store(s.fs).Open(pair)
+	h, err := private.Of(s.log).Place().Segments(s.fs).Open(pair)
 	if err != nil {
 		return err
 	}

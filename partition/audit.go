@@ -247,7 +247,7 @@ func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs
 			return err
 		}
 	}
-	pairs = segment.Kept(pairs, signer.Next())
+	pairs = segment.Retained(pairs, signer.Next())
 	var done, total int64
 	for _, pair := range pairs {
 		info, err := p.store().Stat(pair)

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/writer"
 )
 
@@ -91,7 +91,7 @@ func (s *signing) sign() error {
 	}
 	if s.err = s.signer.Sign(); s.err != nil {
 		s.err = fmt.Errorf("cannot sign the stored records from offset %d: %w", s.signer.Signed().Next(), s.err)
-		if !segment.IsDiskFull(s.err) {
+		if !vfs.IsDiskFull(s.err) {
 			s.err = &writer.PoisonedError{Err: s.err}
 		}
 	}

@@ -88,7 +88,7 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	}
 	next := before.Base + index.Count(info.Size)
 	if next > base {
-		return segment.NotJoined(p.store().Pair(base), next)
+		return segment.BaseMismatch(p.store().Pair(base), next)
 	}
 	if next == base || inMeta {
 		return nil
@@ -143,7 +143,7 @@ func (p *Partition) lockActive(chain []segment.Files, a *segment.Active) error {
 			made = !f.HasRecords
 			continue
 		}
-		if err := p.locks.GiveUp(f.Records); err != nil {
+		if err := p.locks.Unlock(f.Records); err != nil {
 			return err
 		}
 	}

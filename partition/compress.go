@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -201,7 +202,7 @@ func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, p
 	switch {
 	case damaged || errors.Is(err, segment.ErrSymlink):
 		report.Skipped = append(report.Skipped, SkippedSegment{Base: pair.Base, Damaged: damaged, Reason: err.Error()})
-	case segment.IsDiskFull(err):
+	case vfs.IsDiskFull(err):
 		return fmt.Errorf("cannot convert segment %d: %w; it is unchanged; free enough space for one converted segment and try again", pair.Base, err)
 	case err != nil:
 		return fmt.Errorf("cannot convert segment %d: %w", pair.Base, err)

@@ -62,7 +62,7 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 		p.warn(err.Error())
 	}
 	report.Created = report.Created && d.meta == nil
-	p.initMeta(d, mode.Following(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
+	p.initMeta(d, mode.Takeover(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
 	if err := p.recoverAudit(next, &report); err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
 	}
@@ -125,7 +125,7 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 	if meta != nil {
 		return nil
 	}
-	if err := segment.RefuseLost(p.opts.FS, p.place.Path); err != nil {
+	if err := segment.CheckTopicLost(p.opts.FS, p.place.Path); err != nil {
 		return err
 	}
 	names, err := p.opts.FS.List(p.place.Path)

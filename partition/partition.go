@@ -98,7 +98,7 @@ type Partition struct {
 	statCache sync.Map
 }
 
-func (p *Partition) store() segment.Store { return p.place.Store(p.opts.FS) }
+func (p *Partition) store() segment.Set { return p.place.Segments(p.opts.FS) }
 
 // Path returns the path of the log's directory or file.
 func (p *Partition) Path() string { return p.place.Path }

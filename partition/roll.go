@@ -70,7 +70,7 @@ func (p *Partition) owner() hooks.Owner {
 // relock locks the file that has replaced the records file. A writer that waits for
 // a bare file can hold that lock for a moment, until it fails to lock the index.
 func (p *Partition) relock(records string) error {
-	if err := p.locks.GiveUp(records); err != nil {
+	if err := p.locks.Unlock(records); err != nil {
 		return err
 	}
 	for range 100 {
@@ -120,7 +120,7 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 		private.Of(p.log).Rolled(base)
 	}
 	// The old files are synced and sealed, so a failed close loses no record.
-	if err := errors.Join(p.locks.GiveUp(old.Records), old.Close()); err != nil {
+	if err := errors.Join(p.locks.Unlock(old.Records), old.Close()); err != nil {
 		p.opts.Logger.Warn("the files of a sealed segment could not be closed", "log", p.place.Path, "base", old.Base, "error", err)
 	}
 	p.rollError = ""

@@ -114,7 +114,7 @@ func (p *Partition) catchUp(now *segment.Active) (t hooks.Taken, ok bool, err er
 	if err != nil || !ok {
 		return t, false, err
 	}
-	records, ok, err := now.TakeIn()
+	records, ok, err := now.Adopt()
 	if err != nil || !ok {
 		return t, false, err
 	}
@@ -132,7 +132,7 @@ func (p *Partition) catchUp(now *segment.Active) (t hooks.Taken, ok bool, err er
 	}
 	// A roll may have been interrupted before partition.json named the next segment.
 	// Records appended here would overlap that segment.
-	begun, err := now.Begun(p.place.Path, t.Next)
+	begun, err := now.RollStarted(p.place.Path, t.Next)
 	return t, !begun, err
 }
 

@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/writer"
 )
@@ -97,7 +97,7 @@ func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 		return plan, err
 	}
 	plan, err := pass()
-	if seal && plan.Done && segment.IsDiskFull(err) {
+	if seal && plan.Done && vfs.IsDiskFull(err) {
 		// The dropped segments have made room for sealing the active one.
 		var rest TrimPlan
 		if rest, err = pass(); rest.Done {
@@ -171,7 +171,7 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 		}
 	}
 	if plan.NewStart == plan.Start {
-		if segment.IsDiskFull(sealing) {
+		if vfs.IsDiskFull(sealing) {
 			sealing = fmt.Errorf("cannot seal the active segment to drop it: %w; free a few kilobytes on this file system and trim again", sealing)
 		}
 		return plan, sealing

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -28,21 +29,21 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 	}
 	if err := p.saveEdge(plan.NewStart); err == nil {
 		p.savedEdge = plan.NewStart
-	} else if !segment.IsDiskFull(err) {
+	} else if !vfs.IsDiskFull(err) {
 		return err
 	}
 	// The plan starts later than m if an earlier trim replaced partition.json and
 	// then failed. The segments of that trim still have to be removed.
-	drop := func(m *segment.Meta) { *m = m.Drops(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
+	drop := func(m *segment.Meta) { *m = m.WithTrim(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
 	store, dropped := p.store(), plan.Segments[:plan.dropped()]
 	err := p.meta.change(drop)
-	for i := 0; i < len(dropped) && segment.IsDiskFull(err); i++ {
+	for i := 0; i < len(dropped) && vfs.IsDiskFull(err); i++ {
 		if removeErr := store.RemoveOptional(store.Pair(dropped[i].Base)); removeErr != nil {
 			return errors.Join(err, removeErr)
 		}
 		err = p.meta.change(drop)
 	}
-	if !segment.IsDiskFull(err) {
+	if !vfs.IsDiskFull(err) {
 		return err
 	}
 	// Freed space can go to another process, or to the blocks that are reserved for root.
@@ -58,7 +59,7 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 			break
 		}
 	}
-	if segment.IsDiskFull(err) {
+	if vfs.IsDiskFull(err) {
 		err = fmt.Errorf("nothing was dropped: %w; free a few kilobytes on this file system and trim again", err)
 	}
 	return err

@@ -76,7 +76,7 @@ func (p *Partition) trimLog() (trimLog, error) {
 // segmentsFrom builds a trimLog from file names alone: each segment ends where the
 // next one begins, and the last ends at next.
 func segmentsFrom(start, next uint64, pairs []segment.Pair) trimLog {
-	pairs = segment.Kept(pairs, start)
+	pairs = segment.Retained(pairs, start)
 	log := trimLog{start: start, next: next}
 	for i, pair := range pairs {
 		s := trimSeg{base: pair.Base, from: max(pair.Base, start), end: next, active: i == len(pairs)-1}

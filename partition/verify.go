@@ -92,7 +92,7 @@ const writerGrace = 50 * time.Millisecond
 
 func (p *Partition) checker() *integrity.Log {
 	return &integrity.Log{
-		Store: p.place.Store(p.opts.FS), MaxLine: p.lineLimit(nil), Strict: p.opts.Validate != Frame,
+		Set: p.place.Segments(p.opts.FS), MaxLine: p.lineLimit(nil), Strict: p.opts.Validate != Frame,
 		Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress, Warn: p.warn, Grace: writerGrace,
 	}
 }

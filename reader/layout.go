@@ -172,7 +172,7 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 		pairs = segment.WithRecords(files)
 	}
 	if !known && len(pairs) == 0 {
-		if err := segment.RefuseLost(l.opts.FS, l.place.Path); err != nil {
+		if err := segment.CheckTopicLost(l.opts.FS, l.place.Path); err != nil {
 			return nil, nil, err
 		}
 		return nil, nil, &fs.PathError{Op: "open", Path: l.place.Path, Err: segment.ErrNotLog}
@@ -184,7 +184,7 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if !known {
 		ly.start = pairs[0].Base
 	}
-	pairs = segment.Kept(pairs, ly.start)
+	pairs = segment.Retained(pairs, ly.start)
 	if known {
 		ly.away = l.lastAway(meta, pairs)
 	}

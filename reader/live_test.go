@@ -188,7 +188,7 @@ func TestLiveConcurrent(t *testing.T) {
 func liveConcurrent(t *testing.T, memory int) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 0)
-	w.live.KeepTail(memory)
+	w.live.SetCacheSize(memory)
 	log := w.attach(Options{})
 	const total = 6000
 	var readers sync.WaitGroup
@@ -392,7 +392,7 @@ func TestLiveClose(t *testing.T) {
 func TestLiveUnwritten(t *testing.T) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 0)
-	w.live.KeepTail(2000)
+	w.live.SetCacheSize(2000)
 	log := w.attach(Options{})
 	const total = 2000
 	for w.next < total {

@@ -36,7 +36,7 @@ type shared struct {
 	loc    store.Location
 	place  segment.Place
 	live   *segment.Live // nil: the writer, if any, is another process
-	store  segment.Store
+	store  segment.Set
 	remote *remoteLog // nil for a local log
 	log    *slog.Logger
 
@@ -85,7 +85,7 @@ func open(loc store.Location, place segment.Place, live *segment.Live, pairs []s
 }
 
 func newLog(loc store.Location, place segment.Place, live *segment.Live, opts Options) *Log {
-	s := &shared{loc: loc, place: place, live: live, store: place.Store(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
+	s := &shared{loc: loc, place: place, live: live, store: place.Segments(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
 	if live == nil {

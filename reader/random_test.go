@@ -88,7 +88,7 @@ func TestGetGrowing(t *testing.T) {
 		t.Skip("this system cannot map files")
 	}
 	w := newFakeWriter(t, d, 0, 100)
-	w.live.KeepTail(0)
+	w.live.SetCacheSize(0)
 	log := w.attach(Options{})
 	warm(t, log, 0)
 	for range 2000 {

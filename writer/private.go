@@ -33,7 +33,7 @@ func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Opt
 func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {
 	opts := Options(*o)
 	w := &Writer{opts: opts, batch: opts.bound(), active: active, live: live, owner: owner, synced: target{active.End(), live.Next()}}
-	live.KeepTail(opts.tail())
+	live.SetCacheSize(opts.tail())
 	w.changed = sync.NewCond(&w.mu)
 	w.durable.Store(live.Next())
 	w.start()

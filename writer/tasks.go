@@ -251,7 +251,7 @@ func (w *Writer) syncFiles(to target, published bool) error {
 		}
 	}
 	if w.owner.Save == nil {
-		_ = w.active.Vouch(to.position) // only the next recovery is slower
+		_ = w.active.MarkSynced(to.position) // only the next recovery is slower
 		return nil
 	}
 	w.saveChecksums(true)

@@ -81,7 +81,7 @@ func (c *classifier) recoverable(start int64) bool {
 		return c.active
 	}
 	if c.recovery.durable == nil {
-		durable, err := segment.Promised(c.h, c.size, c.h.IdxInfo.Size, c.meta)
+		durable, err := segment.DurableEnd(c.h, c.size, c.h.IdxInfo.Size, c.meta)
 		c.fail(readError(c.h.Records, err))
 		c.recovery.durable = &durable
 	}

@@ -23,7 +23,7 @@ import (
 
 // Log is a log to check, and the settings for checking it.
 type Log struct {
-	segment.Store
+	segment.Set
 
 	MaxLine  int                     // longest line to validate, unless partition.json allows more
 	Strict   bool                    // whether Verify requires JSON if there is no partition.json

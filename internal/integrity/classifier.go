@@ -50,7 +50,7 @@ type classifier struct {
 	size, block int64
 	limit       int
 	known       byteRange // lines that need no parsing; see Observer.Segment
-	quarantined func() (segment.Asides, error)
+	quarantined func() (segment.Quarantined, error)
 
 	_ [64]byte // keeps what changes with every line out of the workers' cache lines
 
@@ -76,8 +76,8 @@ type classifier struct {
 func (ly *layout) newClassifier(ctx context.Context, h *segment.Handle, active bool) *classifier {
 	c := &classifier{layout: ly, ctx: ctx, h: h, active: active, block: cmp.Or(ly.block, blockBytes), limit: ly.limit(),
 		indexed: index.Count(h.IdxInfo.Size), watermark: ly.synced(h.Base)}
-	c.quarantined = sync.OnceValues(func() (segment.Asides, error) {
-		saved, err := segment.FindAsides(ly.FS, h.Pair)
+	c.quarantined = sync.OnceValues(func() (segment.Quarantined, error) {
+		saved, err := segment.ListQuarantined(ly.FS, h.Pair)
 		if errors.Is(err, fs.ErrPermission) && !c.locked {
 			return nil, nil // a file can be verified in a directory that cannot be listed
 		}

@@ -46,7 +46,7 @@ func read(t require.TestingT, fsys vfs.FS, name string) string {
 }
 
 func newLog(fsys vfs.FS, path string, bare bool, limit int) *Log {
-	return &Log{Store: segment.Place{Path: path, Bare: bare}.Store(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
+	return &Log{Set: segment.Place{Path: path, Bare: bare}.Segments(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
 }
 
 // setting is the context in which firstPair is repaired.

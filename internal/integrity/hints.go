@@ -37,7 +37,7 @@ func PartitionOf(path string) (string, error) {
 // EditorHint says how to remove a byte order mark or carriage returns that an editor
 // added to a segment of the partition in dir. It returns "" if the first line has neither.
 func EditorHint(dir string, base uint64) string {
-	h, err := segment.Store{FS: vfs.OS}.Open(segment.PairAt(dir, base))
+	h, err := segment.Set{FS: vfs.OS}.Open(segment.PairAt(dir, base))
 	if err != nil {
 		return ""
 	}

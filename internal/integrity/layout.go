@@ -61,7 +61,7 @@ func (ly *layout) readPartition() error {
 	}
 	for i, f := range ly.files {
 		if ly.meta == nil && i > 0 || ly.meta != nil && f.Base > meta.Synced.Base {
-			if used, err := segment.Holds(ly.FS, f); err != nil {
+			if used, err := segment.HasContent(ly.FS, f); err != nil {
 				return err
 			} else if !used {
 				ly.unfinished = append(ly.unfinished, f)
@@ -77,7 +77,7 @@ func (ly *layout) readPartition() error {
 		}
 	}
 	if ly.meta != nil {
-		ly.pairs = segment.Kept(ly.pairs, meta.Start)
+		ly.pairs = segment.Retained(ly.pairs, meta.Start)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func requireRepairable(t *testing.T, fsys vfs.FS, before, want, what string) {
 
 // requireKept: each byte that is not what it was is in a file beside it.
 func requireKept(t *testing.T, fsys vfs.FS, before, after, what string) {
-	asides, err := segment.FindAsides(fsys, firstPair)
+	asides, err := segment.ListQuarantined(fsys, firstPair)
 	require.NoError(t, err, what)
 	kept := []byte(after + strings.Repeat("\x01", max(0, len(before)-len(after))))[:len(before)]
 	for _, a := range asides {

@@ -249,7 +249,7 @@ func (r repaired) requireFiles(t *testing.T, fsys vfs.FS, s state) {
 			require.Equal(t, string(entriesOf(want...)), read(t, fsys, pair.Index))
 		}
 	}
-	asides, err := segment.FindAsides(fsys, pair)
+	asides, err := segment.ListQuarantined(fsys, pair)
 	require.NoError(t, err)
 	require.Len(t, asides, len(r.asides))
 	for _, a := range asides {

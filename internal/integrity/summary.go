@@ -52,7 +52,7 @@ type SegmentSummary struct {
 // way, its error wraps [segment.ErrIndexMismatch].
 func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint64, measure func(seg reader.SegmentInfo, n uint64) (end int64, err error)) *Summary {
 	s := new(Summary)
-	ly := &layout{Log: &Log{Store: private.Of(log).Place().Store(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
+	ly := &layout{Log: &Log{Set: private.Of(log).Place().Segments(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
 		s.readMeta(ly)

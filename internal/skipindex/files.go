@@ -108,7 +108,7 @@ func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
 	if private.Of(log).Place().Bare {
 		return nil
 	}
-	store := private.Of(log).Place().Store(fsys)
+	store := private.Of(log).Place().Segments(fsys)
 	names, err := fsys.List(log.Path())
 	for _, name := range names {
 		file := filename.Classify(name)

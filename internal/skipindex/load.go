@@ -84,7 +84,7 @@ func Exists(log *reader.Log) bool {
 		return false
 	}
 	if private.Of(log).Place().Bare {
-		_, err := vfs.OS.Stat(private.Of(log).Place().Store(vfs.OS).Pair(0).Search())
+		_, err := vfs.OS.Stat(private.Of(log).Place().Segments(vfs.OS).Pair(0).Search())
 		return err == nil
 	}
 	names, err := vfs.OS.List(log.Path())

@@ -18,7 +18,7 @@ import (
 // recordsFile is a segment or a plain file.
 type recordsFile struct {
 	segment.Pair
-	store segment.Store
+	store segment.Set
 	next  uint64 // base of the next segment, or noNext
 }
 
@@ -37,7 +37,7 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	pairs := private.Of(log).Files()
 	files := make([]recordsFile, len(pairs))
 	for i, pair := range pairs {
-		if files[i] = (recordsFile{pair, private.Of(log).Place().Store(fsys), noNext}); i > 0 {
+		if files[i] = (recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext}); i > 0 {
 			files[i-1].next = pair.Base
 		}
 	}

@@ -63,7 +63,7 @@ func halfTrimmed(path string, a *account) error {
 		a.prior[i] = dropped
 	}
 	meta, _, err := segment.ReadMeta(vfs.OS, path)
-	meta = meta.Drops(0, 6)
+	meta = meta.WithTrim(0, 6)
 	return errors.Join(err, segment.WriteMeta(vfs.OS, path, meta, 0o600), os.Remove(pairOf(path).Records))
 }
 

@@ -71,9 +71,9 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 	if err != nil {
 		return nil, err
 	}
-	pairs, err := segment.Place{Path: path}.Store(vfs.OS).Pairs()
-	for _, pair := range pairs[:len(pairs)-len(segment.Kept(pairs, meta.Start))] {
-		if meta.Dropping.Begins(pair.Base) {
+	pairs, err := segment.Place{Path: path}.Segments(vfs.OS).Pairs()
+	for _, pair := range pairs[:len(pairs)-len(segment.Retained(pairs, meta.Start))] {
+		if meta.Dropping.Contains(pair.Base) {
 			continue // the next writer finishes that trim
 		}
 		c := Copy{Kind: CopySegment, Remove: "rm"}

@@ -66,14 +66,14 @@ func (h *histogram) quantile(q float64) int64 {
 // every step-th chunk, which bounds its running time.
 type measurer struct {
 	ctx     context.Context
-	store   segment.Store
+	store   segment.Set
 	step    uint64
 	chunks  uint64 // seen so far, over all segments
 	indexed int64  // the last result of addIndex
 	histogram
 }
 
-func newMeasurer(ctx context.Context, store segment.Store, records uint64) *measurer {
+func newMeasurer(ctx context.Context, store segment.Set, records uint64) *measurer {
 	return &measurer{ctx: ctx, store: store, step: 1 + records/maxMeasured}
 }
 
@@ -120,7 +120,7 @@ func (m *measurer) addIndex(seg reader.SegmentInfo, n uint64) (end int64, err er
 
 // addUnindexed measures the complete lines of a plain file that addIndex did not cover.
 func (m *measurer) addUnindexed(file reader.SegmentInfo) error {
-	// Store.Open would fail on an unreadable index, which is not needed here.
+	// Set.Open would fail on an unreadable index, which is not needed here.
 	f, _, err := vfs.OpenRegular(m.store.FS, file.Records)
 	if err != nil {
 		return err

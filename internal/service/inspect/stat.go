@@ -266,7 +266,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 		last := info.Segments[n-1]
 		start, next = info.Start, max(info.Start, last.Base+last.Count)
 	}
-	sizes := newMeasurer(ctx, private.Of(log).Place().Store(vfs.OS), next-start)
+	sizes := newMeasurer(ctx, private.Of(log).Place().Segments(vfs.OS), next-start)
 	sum := integrity.Summarize(ctx, log, info, next, sizes.addIndex)
 	l := &Log{
 		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},

@@ -149,7 +149,7 @@ func TestSizesOfASample(t *testing.T) {
 	p, err := partition.OpenReader(dir, nil)
 	require.NoError(t, err)
 	defer p.Close()
-	m := newMeasurer(t.Context(), private.Of(p.Log()).Place().Store(vfs.OS), 3*maxMeasured)
+	m := newMeasurer(t.Context(), private.Of(p.Log()).Place().Segments(vfs.OS), 3*maxMeasured)
 	require.Equal(t, uint64(4), m.step)
 	for _, seg := range p.Log().Info().Segments {
 		end, err := m.addIndex(seg, seg.Count)

@@ -186,7 +186,7 @@ const timestampTick = 2 * time.Second
 // watchedLog is the state of one partition or plain file. Only the last segment
 // can grow, so no other is remembered.
 type watchedLog struct {
-	store    segment.Store
+	store    segment.Set
 	dir      vfs.Info
 	pairs    []segment.Pair
 	cached   bool // pairs is valid until dir changes
@@ -275,7 +275,7 @@ func (l *watchedLog) list(fsys vfs.FS, path string, now time.Time) (replaced boo
 	if err != nil {
 		return false, err
 	}
-	l.store = place.Store(fsys)
+	l.store = place.Segments(fsys)
 	if !place.Bare {
 		dir, err := fsys.Stat(path)
 		if err != nil {

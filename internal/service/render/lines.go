@@ -78,7 +78,7 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 		f.named, f.name = pair, pair.Records
 		if f.log != nil && !private.Of(f.log).Place().Bare {
 			// A segment that has been trimmed keeps its plain name.
-			if _, compressed, err := private.Of(f.log).Place().Store(vfs.OS).StatStored(pair); err == nil && compressed {
+			if _, compressed, err := private.Of(f.log).Place().Segments(vfs.OS).StatStored(pair); err == nil && compressed {
 				f.name = pair.Compressed()
 			}
 		}

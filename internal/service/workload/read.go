@@ -108,7 +108,7 @@ func (r Range) extents() (extents []extent, err error) {
 		} else if pair.Base < r.From || pair.Base >= r.To {
 			continue
 		}
-		info, err := private.Of(r.Log).Place().Store(vfs.OS).Stat(pair)
+		info, err := private.Of(r.Log).Place().Segments(vfs.OS).Stat(pair)
 		if err != nil {
 			return nil, err
 		}
@@ -158,7 +158,7 @@ func openRecords(path string) (recordsFile, error) {
 	if f, err := os.Open(pair.Records); !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	h, err := segment.Store{FS: vfs.OS}.Open(pair)
+	h, err := segment.Set{FS: vfs.OS}.Open(pair)
 	if err != nil {
 		return nil, err
 	}

@@ -17,14 +17,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
-
-// Blob is an open file.
-type Blob interface {
-	io.ReaderAt
-	io.Closer
-	Stat() (vfs.Info, error)
-}
 
 // File is one generation of a log. If it is copied and truncated, reads continue in the
 // copy. The copy lacks what was written just before the truncation, so it can end before
@@ -38,7 +32,7 @@ type File struct {
 	forward bool     // reads never go back
 
 	mu        sync.Mutex
-	blob      Blob
+	blob      segment.Blob
 	name      string // last known path of blob
 	mark      Mark
 	position  int64 // of the last read, with forward
@@ -64,11 +58,11 @@ func Open(fsys vfs.FS, path string, s Sibling, forward bool) (*File, error) {
 }
 
 // Adopt is like [Open] for a file that was opened at path. It closes blob if it fails.
-func Adopt(fsys vfs.FS, path string, blob Blob, forward bool) (*File, error) {
+func Adopt(fsys vfs.FS, path string, blob segment.Blob, forward bool) (*File, error) {
 	return newFile(fsys, path, path, blob, forward)
 }
 
-func newFile(fsys vfs.FS, path, name string, blob Blob, forward bool) (f *File, err error) {
+func newFile(fsys vfs.FS, path, name string, blob segment.Blob, forward bool) (f *File, err error) {
 	f = &File{fsys: fsys, path: path, name: name, blob: blob, forward: forward, verified: time.Now()}
 	f.watch = watch{looked: f.verified, blind: name != path}
 	var head []byte

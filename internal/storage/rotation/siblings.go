@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Sibling is one file of a rotated set, as it was when the set was listed.
@@ -154,7 +155,7 @@ func (s Sibling) first(fsys vfs.FS, n int64) ([]byte, error) {
 
 // text opens the file for reading from position from on. It decompresses a compressed
 // file into a temporary one.
-func (s Sibling) text(fsys vfs.FS, from int64) (Blob, error) {
+func (s Sibling) text(fsys vfs.FS, from int64) (segment.Blob, error) {
 	file, err := s.open(fsys)
 	if err != nil || !s.Compressed {
 		return file, err

@@ -9,7 +9,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// TakeIn adopts the records that other writers published while a did not hold the
+// Adopt adopts the records that other writers published while a did not hold the
 // locks, and returns their number. The caller holds the writer's locks.
 //
 // If the files were replaced, or the records do not end at the last index entry, ok is
@@ -18,7 +18,7 @@ import (
 //
 // No lines are scanned. Entries are written after their records, so if the last entry
 // matches the end of the file, all entries were published.
-func (a *Active) TakeIn() (records uint64, ok bool, err error) {
+func (a *Active) Adopt() (records uint64, ok bool, err error) {
 	rec, same, err := a.sameFile(a.Records, a.recInfo)
 	if err != nil || !same {
 		return 0, false, err
@@ -70,8 +70,8 @@ func (a *Active) joins(recSize, idxSize int64) (bool, error) {
 	return newline[0] == '\n', nil
 }
 
-// Begun reports whether an unfinished roll left files for the segment at offset next.
+// RollStarted reports whether an unfinished roll left files for the segment at offset next.
 // It checks the index, which a roll creates first and removes last.
-func (a *Active) Begun(dir string, next uint64) (bool, error) {
+func (a *Active) RollStarted(dir string, next uint64) (bool, error) {
 	return exists(a.fsys, PairAt(dir, next).Index)
 }

@@ -10,14 +10,14 @@ import (
 )
 
 // LastAppend returns the time from which the age of a segment counts. records is the result of
-// [Store.Stat], and idx that of [Store.StatIndex], or zero if the index is missing.
+// [Set.Stat], and idx that of [Set.StatIndex], or zero if the index is missing.
 //
 // That time is the modification time of the records, unless the index and the checksums are
 // both older. A writer changes those two after each append, so the records file has then been
 // saved, touched or copied since. One older file is not enough, because it may have been
 // rebuilt while the clock was wrong. For the same reason, later segments are not evidence: a
 // clock that was set back for one of them would expire all the segments before it.
-func (s Store) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
+func (s Set) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 	n := index.Count(idx.Size)
 	if s.Place.Bare || n == 0 || !idx.ModTime.Before(records.ModTime) {
 		return records.ModTime, nil
@@ -38,7 +38,7 @@ func (s Store) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 
 // IndexCovers reports whether the first n records of a segment's index end at position size.
 // A missing or damaged index is not an error.
-func (s Store) IndexCovers(p Pair, n uint64, size int64) (bool, error) {
+func (s Set) IndexCovers(p Pair, n uint64, size int64) (bool, error) {
 	f, _, err := s.OpenIndex(p)
 	if err != nil {
 		return false, ignoreMissing(err)

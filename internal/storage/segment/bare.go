@@ -53,7 +53,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 	if err != nil {
 		return nil, 0, report, err
 	}
-	if err := a.Vouch(built.End); errors.Is(err, syscall.EIO) {
+	if err := a.MarkSynced(built.End); errors.Is(err, syscall.EIO) {
 		report.warn("the sync marker was not saved", err)
 	}
 	return a, built.Records, report, nil

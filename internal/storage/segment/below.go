@@ -20,7 +20,7 @@ func FilesBelow(found []Files, start uint64) []Files {
 // off.
 func (m *Meta) Dropped(found []Files) (dropped []Files) {
 	for _, f := range FilesBelow(found, m.Start) {
-		if m.Dropping.Begins(f.Base) {
+		if m.Dropping.Contains(f.Base) {
 			dropped = append(dropped, f)
 		}
 	}
@@ -39,7 +39,7 @@ type Outside struct {
 func FindOutside(fsys vfs.FS, m *Meta, found []Files) (a Outside, err error) {
 	a.Start = m.Start
 	for _, f := range FilesBelow(found, m.Start) {
-		if m.Dropping.Begins(f.Base) {
+		if m.Dropping.Contains(f.Base) {
 			continue
 		}
 		a.Segments++

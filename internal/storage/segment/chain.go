@@ -75,7 +75,7 @@ func (r *recovery) next() uint64 { return r.pair.Base + r.found.end.n }
 func (c *chain) sort(found []Files) error {
 	c.links = append(c.links, c.recovery(found[0]))
 	for _, f := range found[1:] {
-		holds, err := Holds(c.fsys, f)
+		holds, err := HasContent(c.fsys, f)
 		switch {
 		case err != nil:
 			return err
@@ -96,10 +96,10 @@ func (c *chain) recovery(f Files) *recovery {
 	return &recovery{fsys: c.fsys, dir: c.dir, pair: f.Pair, opts: c.opts}
 }
 
-// Holds reports whether there is a record in a segment, or an entry of one.
-func Holds(fsys vfs.FS, f Files) (bool, error) {
+// HasContent reports whether there is a record in a segment, or an entry of one.
+func HasContent(fsys vfs.FS, f Files) (bool, error) {
 	if f.HasRecords {
-		info, err := Store{FS: fsys}.Lstat(f.Pair)
+		info, err := Set{FS: fsys}.Lstat(f.Pair)
 		if err != nil || info.Size > 0 {
 			return err == nil, err
 		}
@@ -145,7 +145,7 @@ func (c *chain) survey() error {
 // one begins: its offsets would be given out twice, or never.
 func (r *recovery) leadsTo(next Pair) error {
 	if r.next() != next.Base {
-		return NotJoined(next, r.next())
+		return BaseMismatch(next, r.next())
 	}
 	if f := &r.found; f.bad != nil {
 		return &CorruptError{Path: r.pair.Records, Offset: r.next(), Position: f.end.pos, End: f.recSize, Err: f.bad}
@@ -153,9 +153,9 @@ func (r *recovery) leadsTo(next Pair) error {
 	return nil
 }
 
-// NotJoined says that a segment does not begin at the offset where the one
+// BaseMismatch says that a segment does not begin at the offset where the one
 // before it ends.
-func NotJoined(pair Pair, want uint64) error {
+func BaseMismatch(pair Pair, want uint64) error {
 	return &CorruptError{Path: pair.Records, Offset: min(pair.Base, want),
 		Err: fmt.Errorf("the segment starts at offset %d, expected %d", pair.Base, want)}
 }
@@ -163,7 +163,7 @@ func NotJoined(pair Pair, want uint64) error {
 // mend mends the segments in order, finishes a roll, and promises the last.
 func (c *chain) mend() (report Report, err error) {
 	for _, f := range c.strays {
-		if err := (Store{FS: c.fsys}).Remove(f); err != nil {
+		if err := (Set{FS: c.fsys}).Remove(f); err != nil {
 			return report, err
 		}
 	}
@@ -210,14 +210,14 @@ func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	if f.HasIndex, err = exists(fsys, pair.Index); err != nil {
 		return err
 	}
-	something, err := Holds(fsys, f)
+	something, err := HasContent(fsys, f)
 	if err == nil && !something && f.HasIndex {
 		something, err = foreignIndex(fsys, f.Index)
 	}
 	if something || err != nil {
 		return err
 	}
-	return Store{FS: fsys}.Remove(f)
+	return Set{FS: fsys}.Remove(f)
 }
 
 // foreignIndex reports whether a file of less than two entries is none that a

@@ -199,7 +199,7 @@ func (c Conversion) compare(src *Handle, name string, mismatch error) error {
 }
 
 func (c Conversion) openCopy(name string, compressed bool) (*Handle, error) {
-	s := Store{FS: c.FS}
+	s := Set{FS: c.FS}
 	if compressed {
 		return s.openCompressed(c.Pair, name)
 	}
@@ -216,7 +216,7 @@ func (c Conversion) unchanged(name string, before vfs.Info) error {
 }
 
 // RemoveInterrupted removes the temporary files of conversions that crashed.
-func (s Store) RemoveInterrupted() error {
+func (s Set) RemoveInterrupted() error {
 	names, err := s.FS.List(s.Place.Path)
 	if err != nil {
 		return err

@@ -29,8 +29,8 @@ func WithRecords(found []Files) []Pair {
 	return pairs
 }
 
-// Kept omits the segments below start, which are trimmed but not yet removed.
-func Kept(pairs []Pair, start uint64) []Pair {
+// Retained omits the segments below start, which are trimmed but not yet removed.
+func Retained(pairs []Pair, start uint64) []Pair {
 	for len(pairs) > 1 && pairs[1].Base <= start {
 		pairs = pairs[1:]
 	}

@@ -50,9 +50,9 @@ func NewLive(base, next uint64, end int64) *Live {
 // says afterwards what it said before.
 func (l *Live) Base() uint64 { return l.base.Load() }
 
-// KeepTail says how many bytes of memory the lines that were appended last may
+// SetCacheSize says how many bytes of memory the lines that were appended last may
 // take. It comes before there are any.
-func (l *Live) KeepTail(bytes int) { l.tailCache.init(int64(bytes)) }
+func (l *Live) SetCacheSize(bytes int) { l.tailCache.init(int64(bytes)) }
 
 // Next is the high watermark: every record below it can be read, from the
 // files or from the tail.

@@ -51,8 +51,8 @@ func (l *Locks) Holds(info vfs.Info) bool {
 	return false
 }
 
-// GiveUp gives up the lock that was taken under name, if one was.
-func (l *Locks) GiveUp(name string) error {
+// Unlock gives up the lock that was taken under name, if one was.
+func (l *Locks) Unlock(name string) error {
 	i := slices.IndexFunc(l.held, func(h heldLock) bool { return h.name == name })
 	if i < 0 {
 		return nil

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
@@ -79,13 +78,13 @@ type Span struct {
 	To   uint64 `json:"to"`
 }
 
-// Begins reports whether a segment that begins at base begins within s.
-func (s Span) Begins(base uint64) bool { return s.From <= base && base < s.To }
+// Contains reports whether a segment that begins at base begins within s.
+func (s Span) Contains(base uint64) bool { return s.From <= base && base < s.To }
 
-// Drops is m when a trim is about to remove the segments from the one that
+// WithTrim is m when a trim is about to remove the segments from the one that
 // begins at from up to start, which is the first offset kept from now on. What
 // an earlier trim could not remove is still to go.
-func (m Meta) Drops(from, start uint64) Meta {
+func (m Meta) WithTrim(from, start uint64) Meta {
 	if m.Dropping != (Span{}) {
 		from = min(from, m.Dropping.From)
 	}
@@ -108,10 +107,10 @@ func (m *Meta) Strict(base uint64, position int64) bool {
 	return base > m.Unchecked.Base || position >= m.Unchecked.Position
 }
 
-// Following is what a writer with the modes of m promises where it takes over
+// Takeover is what a writer with the modes of m promises where it takes over
 // from old, nil where there is none, the records end at end, and are synced.
 // Where there is none, the log begins where m says.
-func (m Meta) Following(old *Meta, end Mark) Meta {
+func (m Meta) Takeover(old *Meta, end Mark) Meta {
 	m.Format, m.Synced, m.Unchecked, m.Created = Format, end, Mark{}, time.Time{}
 	if m.Validate == ValidateStrictName {
 		m.Unchecked = end
@@ -275,14 +274,6 @@ func (m Meta) encode() ([]byte, error) {
 	m.Format = Format
 	data, err := json.Marshal(m)
 	return append(data, '\n'), err
-}
-
-// IsDiskFull reports whether an open or write failed for lack of space. It is false
-// for a failed sync, which must never be retried.
-func IsDiskFull(err error) bool {
-	pe, ok := errors.AsType[*fs.PathError](err)
-	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") &&
-		(errors.Is(pe.Err, syscall.ENOSPC) || errors.Is(pe.Err, syscall.EDQUOT))
 }
 
 // Names of modes in partition.json.

@@ -59,9 +59,9 @@ func locateDir(fsys vfs.FS, path string) error {
 	return err
 }
 
-// RefuseLost keeps a topic that lost its topic.json from becoming a partition,
+// CheckTopicLost keeps a topic that lost its topic.json from becoming a partition,
 // and tells who reads it what it is.
-func RefuseLost(fsys vfs.FS, path string) error {
+func CheckTopicLost(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(filepath.Join(path, filename.TopicLock))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

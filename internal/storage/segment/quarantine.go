@@ -108,23 +108,23 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	return ok, err
 }
 
-// Aside is a quarantined byte range of a records file.
-type Aside struct {
+// QuarantinedRange is a quarantined byte range of a records file.
+type QuarantinedRange struct {
 	Path       string
 	Start, End int64
 }
 
-// Asides lists the quarantined ranges of one records file.
-type Asides []Aside
+// Quarantined lists the quarantined ranges of one records file.
+type Quarantined []QuarantinedRange
 
-// FindAsides lists the quarantine files of a segment, by position.
-func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) {
+// ListQuarantined lists the quarantine files of a segment, by position.
+func ListQuarantined(fsys vfs.FS, pair Pair) (Quarantined, error) {
 	stem := pair.tornStem()
 	names, err := fsys.List(filepath.Dir(stem))
 	if err != nil {
 		return nil, err
 	}
-	var found Asides
+	var found Quarantined
 	for _, name := range names {
 		start, ok := tornPosition(name, filepath.Base(stem))
 		if !ok {
@@ -136,10 +136,10 @@ func FindAsides(fsys vfs.FS, pair Pair) (Asides, error) {
 			return nil, err
 		}
 		if info.Mode.IsRegular() {
-			found = append(found, Aside{path, start, start + info.Size})
+			found = append(found, QuarantinedRange{path, start, start + info.Size})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b Aside) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortStableFunc(found, func(a, b QuarantinedRange) int { return cmp.Compare(a.Start, b.Start) })
 	return found, nil
 }
 
@@ -164,7 +164,7 @@ func tornPosition(name, stem string) (position int64, ok bool) {
 // place of a lost record, and "" otherwise. Such a line is blank and lies in a
 // quarantined range. data is the line without its newline. If several files cover it,
 // Gap picks the nearest start, and then the newest file.
-func (a Asides) Gap(data []byte, start, end int64) string {
+func (a Quarantined) Gap(data []byte, start, end int64) string {
 	if len(a) == 0 || len(bytes.Trim(data, " ")) > 0 {
 		return ""
 	}

@@ -290,13 +290,13 @@ func writeAgainFrom(meta *Meta, promise, end int64, maxLine int) int64 {
 // promise writes the new mode and how far the records are synced, if that is
 // not what partition.json says already.
 func (r *recovery) promise() error {
-	m := r.opts.Mode.Following(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
+	m := r.opts.Mode.Takeover(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {
 		if err := r.syncEarlierCut(); err != nil {
 			return err
 		}
 		err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
-		if old == nil || !IsDiskFull(err) || m.Synced.Position < old.Synced.Position {
+		if old == nil || !vfs.IsDiskFull(err) || m.Synced.Position < old.Synced.Position {
 			return err
 		}
 		// A watermark may lag, as it does while a writer runs. The writer that filled the

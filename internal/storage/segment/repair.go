@@ -11,7 +11,7 @@ import (
 // These are the steps of recovery that package check also needs for a repair.
 
 // OpenForRepair is like Open, but rejects links, which are never written through.
-func (s Store) OpenForRepair(p Pair) (*Handle, error) {
+func (s Set) OpenForRepair(p Pair) (*Handle, error) {
 	if err := plain(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
 	}

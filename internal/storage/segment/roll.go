@@ -127,7 +127,7 @@ func taken(name string, is bool) error {
 func (a *Active) Discard(locks *Locks) error {
 	var errs []error
 	if a.rec != nil {
-		errs = append(errs, a.discard(a.rec, a.Records, a.recInfo), locks.GiveUp(a.Records))
+		errs = append(errs, a.discard(a.rec, a.Records, a.recInfo), locks.Unlock(a.Records))
 	}
 	if a.idx != nil {
 		errs = append(errs, a.discard(a.idx, a.Index, a.idxInfo))

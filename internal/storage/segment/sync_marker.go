@@ -23,9 +23,9 @@ const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Vouch marks the records of a plain file up to position, and their entries, as
+// MarkSynced marks the records of a plain file up to position, and their entries, as
 // synced. It may run concurrently with Write. A failure only slows the next recovery.
-func (a *Active) Vouch(position int64) error {
+func (a *Active) MarkSynced(position int64) error {
 	labeler, ok := a.idx.(vfs.Labeler)
 	if !ok {
 		return nil

@@ -37,7 +37,7 @@ type ringModel struct {
 
 func newRingModel(bound int) *ringModel {
 	m := &ringModel{live: NewLive(0, 0, 0)}
-	m.live.KeepTail(bound)
+	m.live.SetCacheSize(bound)
 	return m
 }
 
@@ -278,7 +278,7 @@ func TestRingConcurrent(t *testing.T) {
 	const total = 60_000
 	for _, bound := range []int{2000, 64 << 10} {
 		live := NewLive(0, 0, 0)
-		live.KeepTail(bound)
+		live.SetCacheSize(bound)
 		var readers sync.WaitGroup
 		for range 3 {
 			readers.Go(func() {

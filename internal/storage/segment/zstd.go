@@ -15,14 +15,14 @@ import (
 // are compressed.
 func (p Pair) Compressed() string { return p.Records + filename.ZstdExt }
 
-// OpenCompressed is like [Store.Open], but opens the compressed file even if the plain one
+// OpenCompressed is like [Set.Open], but opens the compressed file even if the plain one
 // exists.
 //
 // Damage does not make it fail, so that the segment can be listed, skipped and trimmed.
 // Reads of the damaged part return a [*CorruptError] that wraps a [*seekable.DamageError].
-func (s Store) OpenCompressed(p Pair) (*Handle, error) { return s.openCompressed(p, p.Compressed()) }
+func (s Set) OpenCompressed(p Pair) (*Handle, error) { return s.openCompressed(p, p.Compressed()) }
 
-func (s Store) openCompressed(p Pair, name string) (*Handle, error) {
+func (s Set) openCompressed(p Pair, name string) (*Handle, error) {
 	h, err := s.open(p, name)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (s Store) openCompressed(p Pair, name string) (*Handle, error) {
 
 // removeCompressed removes a segment's compressed file, unless it has no seek table. Such
 // a file may be an archive that a user made with zstd to outlive retention.
-func (s Store) removeCompressed(p Pair) error {
+func (s Set) removeCompressed(p Pair) error {
 	if f, info, err := vfs.OpenRegular(s.FS, p.Compressed()); err == nil {
 		frames, err := seekable.NewReader(f, info.Size)
 		if err == nil {

@@ -9,24 +9,24 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Store lists, opens, stats and removes the segments of one log. Only code that
+// Set lists, opens, stats and removes the segments of one log. Only code that
 // writes segment files (append, roll, recovery and repair) bypasses it, so no
 // other code depends on how records are stored. Sizes and positions always count
 // the bytes of the JSON lines. If a segment is both plain and compressed, the plain
 // file is used.
 //
-// A Store holds no resources and is safe for concurrent use. Methods that are
+// A Set holds no resources and is safe for concurrent use. Methods that are
 // given a segment need only FS. Errors about missing files match [fs.ErrNotExist].
-type Store struct {
+type Set struct {
 	FS    vfs.FS
 	Place Place
 }
 
-// Store returns the store of the log at p.
-func (p Place) Store(fsys vfs.FS) Store { return Store{fsys, p} }
+// Segments returns the segments of the log at p.
+func (p Place) Segments(fsys vfs.FS) Set { return Set{fsys, p} }
 
 // Pair returns the file names of the segment with the given base offset.
-func (s Store) Pair(base uint64) Pair {
+func (s Set) Pair(base uint64) Pair {
 	if s.Place.Bare {
 		return BarePair(s.Place.Path)
 	}
@@ -35,7 +35,7 @@ func (s Store) Pair(base uint64) Pair {
 
 // List returns the segments of a partition in order, including those that lack
 // one of their two files. It reads the directory once and ignores other files.
-func (s Store) List() ([]Files, error) {
+func (s Set) List() ([]Files, error) {
 	names, err := s.FS.List(s.Place.Path)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s Store) List() ([]Files, error) {
 // eitherForm calls try for the plain and the compressed file in turn until one exists. A
 // conversion creates one name before it removes the other, so every miss after the
 // first takes another whole conversion. The error for a missing segment names the plain file.
-func (s Store) eitherForm(try func(compressed bool) error) error {
+func (s Set) eitherForm(try func(compressed bool) error) error {
 	const tries = 5
 	for i := 1; ; i++ {
 		if err := try(i%2 == 0); !errors.Is(err, fs.ErrNotExist) || s.Place.Bare || i == tries {
@@ -87,7 +87,7 @@ func (s Store) eitherForm(try func(compressed bool) error) error {
 	}
 }
 
-func (s Store) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.Info, compressed bool, err error) {
+func (s Set) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.Info, compressed bool, err error) {
 	err = s.eitherForm(func(z bool) (err error) {
 		if compressed = z; z {
 			info, err = stat(p.Compressed())
@@ -101,7 +101,7 @@ func (s Store) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs
 
 // Pairs returns the segments that have a records file, in order. A plain file is
 // one segment.
-func (s Store) Pairs() ([]Pair, error) {
+func (s Set) Pairs() ([]Pair, error) {
 	if s.Place.Bare {
 		return []Pair{s.Pair(0)}, nil
 	}
@@ -111,7 +111,7 @@ func (s Store) Pairs() ([]Pair, error) {
 
 // Stat returns the size, modification time and identity of a segment's records.
 // It reads the seek table of a compressed segment. A conversion changes the identity.
-func (s Store) Stat(p Pair) (vfs.Info, error) {
+func (s Set) Stat(p Pair) (vfs.Info, error) {
 	info, compressed, err := s.StatStored(p)
 	if err != nil || !compressed {
 		return info, err
@@ -124,27 +124,27 @@ func (s Store) Stat(p Pair) (vfs.Info, error) {
 }
 
 // StatStored describes the file that holds a segment's records, with its size on disk.
-func (s Store) StatStored(p Pair) (info vfs.Info, compressed bool, err error) {
+func (s Set) StatStored(p Pair) (info vfs.Info, compressed bool, err error) {
 	return s.statEither(p, s.FS.Stat)
 }
 
 // StatActive is like Stat for a segment that cannot be compressed yet. It is cheaper if
 // the segment does not exist.
-func (s Store) StatActive(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Records) }
+func (s Set) StatActive(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Records) }
 
 // Lstat is like StatStored but does not follow a symbolic link.
-func (s Store) Lstat(p Pair) (vfs.Info, error) {
+func (s Set) Lstat(p Pair) (vfs.Info, error) {
 	info, _, err := s.statEither(p, s.FS.Lstat)
 	return info, err
 }
 
 // StatIndex describes a segment's index file.
-func (s Store) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
+func (s Set) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
 
 // OrphanRecords returns the number of records in an index whose records file is
 // missing, in a log that starts at offset start. It returns 0 if f shows no loss: a
 // crash during a trim leaves an index below start, and one during a roll an empty index.
-func (s Store) OrphanRecords(f Files, start uint64) (uint64, error) {
+func (s Set) OrphanRecords(f Files, start uint64) (uint64, error) {
 	if f.HasRecords || f.Base < start {
 		return 0, nil
 	}
@@ -156,7 +156,7 @@ func (s Store) OrphanRecords(f Files, start uint64) (uint64, error) {
 }
 
 // Open opens a segment for reading. A missing index is not an error.
-func (s Store) Open(p Pair) (h *Handle, err error) {
+func (s Set) Open(p Pair) (h *Handle, err error) {
 	err = s.eitherForm(func(compressed bool) (err error) {
 		if compressed {
 			h, err = s.OpenCompressed(p)
@@ -168,7 +168,7 @@ func (s Store) Open(p Pair) (h *Handle, err error) {
 	return h, err
 }
 
-func (s Store) open(p Pair, records string) (*Handle, error) {
+func (s Set) open(p Pair, records string) (*Handle, error) {
 	h := &Handle{Pair: p}
 	var err error
 	if h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, records); err != nil {
@@ -181,11 +181,11 @@ func (s Store) open(p Pair, records string) (*Handle, error) {
 }
 
 // OpenIndex opens only the index of a segment for reading.
-func (s Store) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegular(s.FS, p.Index) }
+func (s Set) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegular(s.FS, p.Index) }
 
 // Fresh reports whether h still has the segment's current files open. It does not
 // after an index rebuild, an editor's save, a conversion or a trim.
-func (s Store) Fresh(h *Handle) (bool, error) {
+func (s Set) Fresh(h *Handle) (bool, error) {
 	now, _, err := s.StatStored(h.Pair)
 	if err != nil || !now.Same(h.RecInfo) {
 		return false, ignoreMissing(err)
@@ -199,7 +199,7 @@ func (s Store) Fresh(h *Handle) (bool, error) {
 
 // Map maps the files of h into memory. It reports false if they cannot be mapped
 // or were replaced; the caller then reads through h.
-func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
+func (s Set) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 	mapper, ok := s.FS.(vfs.Mapper)
 	if !ok || h.IsCompressed {
 		return idx, rec, false
@@ -216,7 +216,7 @@ func (s Store) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 // Remove removes the files of a segment, in an order that is safe to interrupt: no
 // listing would find a checksum or search file alone, and readers ignore an index without
 // records. It leaves the hashes of an audit log. Missing files are not an error.
-func (s Store) Remove(f Files) error {
+func (s Set) Remove(f Files) error {
 	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
 		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
 			return err
@@ -244,15 +244,15 @@ func (s Store) Remove(f Files) error {
 
 // RemoveOptional removes the checksums and the search index of a segment, which stays
 // readable without them. Missing files are not an error.
-func (s Store) RemoveOptional(p Pair) error {
+func (s Set) RemoveOptional(p Pair) error {
 	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
 }
 
 // RemoveHashes removes the hash files of the segments that begin within dropped.
-func (s Store) RemoveHashes(dropped Span) error {
+func (s Set) RemoveHashes(dropped Span) error {
 	names, err := s.FS.List(s.Place.Path)
 	for _, name := range names {
-		if file := filename.Classify(name); file.Kind == filename.Hashes && dropped.Begins(file.Base) {
+		if file := filename.Classify(name); file.Kind == filename.Hashes && dropped.Contains(file.Base) {
 			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(file.Base).Hashes())))
 		}
 	}
