@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -74,7 +75,7 @@ func (l *ledger) live(rng *rand.Rand) (history []moment) {
 	})
 	p, err = partition.Open(ledgerDir, &opts)
 	require.NoError(l, err)
-	place, err := offsets.Locate(mem, ledgerDir)
+	place, err := offsets.Locate(store.Resolve(opts.FS, ledgerDir))
 	require.NoError(l, err)
 	for range 60 {
 		switch rng.IntN(12) {
@@ -84,7 +85,7 @@ func (l *ledger) live(rng *rand.Rand) (history []moment) {
 			now.start = max(now.start, now.acked-min(now.acked, 600))
 			err = p.Trim(now.start)
 		case 2:
-			_, err = offsets.Update(opts.FS, place, 0, func(f *offsets.File) error {
+			_, err = offsets.Update(place, 0, func(f *offsets.File) error {
 				f.Set("g", "0", offsets.Entry{Next: now.acked})
 				return nil
 			})
@@ -187,9 +188,9 @@ func (l *ledger) requireWhole(from, to uint64, what string) {
 	start, next, err := p.Log().Bounds(l.Context())
 	require.NoError(l, err, what)
 	require.True(l, start <= from && next >= to, "%s: has %d to %d, want %d to %d", what, start, next, from, to)
-	place, err := offsets.Locate(l.opts.FS, ledgerDir)
+	place, err := offsets.Locate(store.Resolve(l.opts.FS, ledgerDir))
 	require.NoError(l, err)
-	groups, _, err := offsets.Read(l.opts.FS, place)
+	groups, _, err := offsets.Read(place)
 	require.NoError(l, err, what)
 	require.LessOrEqual(l, groups.Groups["g"]["0"].Next, next, what)
 	for range 2 {

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -50,7 +51,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		return err
 	}
 	if m != nil {
-		if err := topic.RequireAudit(path, &topic.Options{Partition: o}); err != nil {
+		if err := private.Of(&topic.Options{Partition: o}).RequireAudit(store.Resolve(o.FS, path)); err != nil {
 			return err
 		}
 		// Partitions may have been added meanwhile. From here on, new ones are signed.
@@ -73,7 +74,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 
 // refuseMember rejects one partition of a topic, because all partitions share a key.
 func refuseMember(fsys vfs.FS, path string) error {
-	place, err := offsets.Locate(fsys, path)
+	place, err := offsets.Locate(store.Resolve(fsys, path))
 	if err == nil && place.Topic != "" && place.Partition >= 0 {
 		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", path, place.Path)
 	}

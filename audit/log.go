@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -41,7 +43,7 @@ func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err err
 	default:
 		return []string{path}, nil, segment.CheckTopicLost(fsys, path)
 	}
-	meta, err := topic.ReadMeta(fsys, path)
+	meta, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, path))
 	if err != nil {
 		return nil, nil, err
 	}

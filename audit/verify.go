@@ -10,9 +10,11 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -73,7 +75,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if ok, err := audited(o.FS, dirs, m); !ok {
 		return r, cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNotAudit))
 	}
-	place, err := offsets.Locate(o.FS, path)
+	place, err := offsets.Locate(store.Resolve(o.FS, path))
 	if err != nil {
 		return r, err
 	}
@@ -115,7 +117,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		return r, r.Err()
 	}
 
-	now, err := topic.ReadMeta(o.FS, path) // partitions may have been added meanwhile
+	now, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(o.FS, path)) // partitions may have been added meanwhile
 	if err != nil {
 		return r, err
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 )
 
 // finish makes everything below next finished.
@@ -90,7 +91,9 @@ func TestCrashMatrix(t *testing.T) {
 
 func checkAfterCrash(t *testing.T, name string, after *vfstest.Mem, r reached) {
 	g := open(t, after, "log", Options{Start: ToOffset(1)})
-	f, _, err := offsets.Read(after, g.src.place)
+	place := g.src.place
+	place.Dir = store.Local(after, place.Dir.Path())
+	f, _, err := offsets.Read(place)
 	require.NoError(t, err, name)
 	e, ok := f.Lookup("g", "0")
 	require.True(t, ok || !r.joined, "%s: the group is registered before it is joined", name)

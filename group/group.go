@@ -5,6 +5,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -25,7 +26,7 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if err := offsets.CheckName(name); err != nil {
 		return nil, fmt.Errorf("group: %w", err)
 	}
-	place, err := offsets.Locate(o.FS, path)
+	place, err := offsets.Locate(store.Resolve(o.FS, path))
 	if err != nil {
 		return nil, err
 	}
@@ -52,10 +53,10 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 func (g *Group) Name() string { return g.name }
 
 // claimDir returns the directory that a member locks to claim a partition.
-func (g *Group) claimDir(number int) string { return g.src.place.ClaimDir(g.name, number) }
+func (g *Group) claimDir(number int) string { return g.src.place.ClaimDir(g.name, number).Path() }
 
-func (g *Group) membersDir() string { return g.src.place.MembersDir(g.name) }
+func (g *Group) membersDir() string { return g.src.place.MembersDir(g.name).Path() }
 
 // DeadPath returns the directory that holds the group's dead letters for a
 // partition. The directory may not exist.
-func (g *Group) DeadPath(number int) string { return g.src.place.DeadDir(g.name, number) }
+func (g *Group) DeadPath(number int) string { return g.src.place.DeadDir(g.name, number).Path() }

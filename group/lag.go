@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -186,11 +187,11 @@ func List(path string, opts *Options) ([]string, error) {
 
 // readGroups locates and reads the offsets file of the log at path.
 func readGroups(path string, o *Options) (source, offsets.File, error) {
-	place, err := offsets.Locate(o.FS, path)
+	place, err := offsets.Locate(store.Resolve(o.FS, path))
 	if err != nil {
 		return source{}, offsets.File{}, err
 	}
-	file, fallback, err := offsets.Read(o.FS, place)
+	file, fallback, err := offsets.Read(place)
 	if fallback != nil {
 		o.Logger.Warn(fallback.String())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -237,7 +238,7 @@ func (s *source) relinked() error {
 	if s.path == s.place.Path {
 		return nil
 	}
-	now, err := offsets.Locate(s.fs, s.path)
+	now, err := offsets.Locate(store.Local(s.fs, s.path))
 	if err != nil || now.File == s.place.File {
 		return ifExists(err)
 	}

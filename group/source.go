@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
@@ -27,7 +28,7 @@ func (s *source) numbers() ([]int, error) {
 	if s.place.Topic == "" {
 		return []int{0}, nil
 	}
-	meta, err := topic.ReadMeta(s.fs, s.place.Dir)
+	meta, err := private.Of(&topic.Options{}).ReadMeta(s.place.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (s *source) logPath(number int) string {
 	if s.place.Topic == "" {
 		return s.path
 	}
-	return topic.PartitionPath(s.place.Dir, number)
+	return topic.PartitionPath(s.place.Dir.Path(), number)
 }
 
 // key names partition number in the offsets file.

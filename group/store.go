@@ -9,7 +9,7 @@ import (
 
 // read returns the offsets file. It logs any fallback to the previous version.
 func (g *Group) read() (offsets.File, error) {
-	f, fallback, err := offsets.Read(g.src.fs, g.src.place)
+	f, fallback, err := offsets.Read(g.src.place)
 	g.tell(fallback)
 	return f, err
 }
@@ -17,7 +17,7 @@ func (g *Group) read() (offsets.File, error) {
 // update changes the offsets file, durably and under its lock.
 func (g *Group) update(change func(*offsets.File) error) error {
 	var refused error
-	fallback, err := offsets.Update(g.src.fs, g.src.place, g.opts.Mode, func(f *offsets.File) error {
+	fallback, err := offsets.Update(g.src.place, g.opts.Mode, func(f *offsets.File) error {
 		refused = change(f)
 		return refused
 	})
@@ -34,7 +34,7 @@ func (g *Group) settle() error {
 	if g.opts.NoCommit {
 		return nil
 	}
-	err := offsets.Settle(g.src.fs, g.src.place)
+	err := offsets.Settle(g.src.place)
 	switch {
 	case err == nil, errors.Is(err, offsets.ErrDamaged):
 		return nil

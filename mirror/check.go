@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -96,8 +97,8 @@ func (c *checker) run(ctx context.Context) error {
 	switch from, to := c.isTopic(c.from), c.isTopic(c.to); {
 	case from && to:
 		// The destination is read first, so that a running mirror cannot make it the later one.
-		if old, err = topic.ReadMeta(c.fs, c.to); err == nil {
-			m, err = topic.ReadMeta(c.fs, c.from)
+		if old, err = private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.to)); err == nil {
+			m, err = private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.from))
 		}
 		if err != nil {
 			return err
@@ -163,7 +164,7 @@ func (c *checker) notePartition(l *link, err error) error {
 	if err == nil || l.partitions == 0 {
 		return c.note(l.from, err)
 	}
-	if m, metaErr := topic.ReadMeta(c.fs, c.from); metaErr == nil && !m.Has(l.number) {
+	if m, metaErr := private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.from)); metaErr == nil && !m.Has(l.number) {
 		c.add(Finding{Verdict: Identical, Path: l.from, Reason: "not compared: the partition was deleted during the check"})
 		return nil
 	}

@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"sync"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -30,11 +32,11 @@ func (j *job) hold() (stop func()) {
 	}
 	sum := sha256.Sum256([]byte(to))
 	name := fmt.Sprintf("mirror-%x", sum[:4])
-	place, err := offsets.Locate(j.fs, j.from)
+	place, err := offsets.Locate(store.Resolve(j.fs, j.from))
 	if err != nil {
 		return stop // opening the source reports it
 	}
-	file, _, _ := offsets.Read(j.fs, place) // an update reports the error
+	file, _, _ := offsets.Read(place) // an update reports the error
 	existed := file.Groups[name] != nil
 	if !existed && !j.Follow {
 		return stop
@@ -55,7 +57,7 @@ func (j *job) hold() (stop func()) {
 		if saved != nil && maps.Equal(at, saved) && !release {
 			return
 		}
-		_, err := offsets.Update(j.fs, place, 0, func(f *offsets.File) error {
+		_, err := offsets.Update(place, 0, func(f *offsets.File) error {
 			if release {
 				delete(f.Groups, name)
 				return nil
@@ -105,12 +107,12 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 	if own != (position{}) {
 		at[place.Partition] = own
 	}
-	m, _ := topic.ReadMeta(j.fs, place.Dir)
+	m, _ := private.Of(&topic.Options{}).ReadMeta(place.Dir)
 	for _, i := range m.All() {
 		if i == place.Partition {
 			continue
 		}
-		if log, err := reader.Open(topic.PartitionPath(place.Dir, i), &reader.Options{FS: j.fs}); err == nil {
+		if log, err := reader.Open(topic.PartitionPath(place.Dir.Path(), i), &reader.Options{FS: j.fs}); err == nil {
 			if _, next, err := log.Bounds(context.Background()); err == nil {
 				at[i] = position{next, next}
 			}

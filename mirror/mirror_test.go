@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -80,8 +81,8 @@ func load(fsys vfs.FS, path string) (c content, err error) {
 
 func requireSame(t *testing.T, fsys vfs.FS, from, to string) {
 	t.Helper()
-	if m, err := topic.ReadMeta(fsys, from); err == nil {
-		got, err := topic.ReadMeta(fsys, to)
+	if m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, from)); err == nil {
+		got, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, to))
 		require.NoError(t, err)
 		require.Equal(t, m, got)
 		for _, i := range m.All() {
@@ -286,9 +287,9 @@ func TestRefusals(t *testing.T) {
 }
 
 func holds(t *testing.T, path string) []offsets.Hold {
-	place, err := offsets.Locate(nil, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	require.NoError(t, err)
-	holds, err := offsets.Peek(vfs.OS, place, place.Partition)
+	holds, err := offsets.Peek(place, place.Partition)
 	require.NoError(t, err)
 	return holds
 }

@@ -14,22 +14,24 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
 // copyTopic copies every partition. It starts again whenever topic.json changes.
 func (j *job) copyTopic(ctx context.Context) error {
 	for {
-		m, err := topic.ReadMeta(j.fs, j.from)
+		m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(j.fs, j.from))
 		if err != nil {
 			return err
 		}
 		unchanged := func() bool {
-			now, err := topic.ReadMeta(j.fs, j.from)
+			now, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(j.fs, j.from))
 			return err == nil && reflect.DeepEqual(now, m)
 		}
 		if err = j.prepareTopic(ctx, &m); err == nil {
@@ -170,7 +172,7 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 // destinationTopic returns the topic.json of the destination. If there is none, it returns
 // the zero value, and creates the directory of a local topic.
 func (j *job) destinationTopic() (topic.Meta, error) {
-	m, err := topic.ReadMeta(j.fs, j.to)
+	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(j.fs, j.to))
 	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, topic.ErrNotTopic) && !errors.Is(err, segment.ErrTopicLost) {
 		if info, statErr := j.fs.Stat(j.to); err == nil || statErr != nil || info.Mode.IsDir() {
 			return m, err

@@ -92,14 +92,14 @@ func configDir(fsys vfs.FS, path string) (string, error) {
 	if !info.Mode.IsDir() {
 		return "", &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
 	}
-	place, err := offsets.Locate(fsys, path)
+	place, err := offsets.Locate(store.Resolve(fsys, path))
 	// A partition remains writable if its topic.json is damaged.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == filename.Topic && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
 			return filepath.Dir(e.Path), nil
 		}
 	}
-	return place.Dir, err
+	return place.Dir.Path(), err
 }
 
 // UpdateConfig calls change with the settings of the partition or topic at path,

@@ -15,15 +15,16 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 )
 
 // consumed registers groups with the log at path, each with its next offset in
 // partition 0.
 func consumed(t testing.TB, fsys vfs.FS, path string, groups map[string]uint64) offsets.Place {
 	t.Helper()
-	place, err := offsets.Locate(fsys, path)
+	place, err := offsets.Locate(store.Resolve(fsys, path))
 	require.NoError(t, err)
-	_, err = offsets.Update(fsys, place, 0, func(f *offsets.File) error {
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
 		for group, next := range groups {
 			f.Set(group, place.Key(max(place.Partition, 0)), offsets.Entry{Next: next})
 		}
@@ -48,13 +49,13 @@ func TestTrimKeepsWhatGroupsNeed(t *testing.T) {
 	require.Empty(t, plan.Lost)
 	requireHolds(t, p, 10, 25)
 
-	_, err = offsets.Update(mem, place, 0, func(f *offsets.File) error { f.Register("fresh"); return nil })
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error { f.Register("fresh"); return nil })
 	require.NoError(t, err)
 	consumed(t, mem, "p", map[string]uint64{"billing": 25})
 	require.NoError(t, p.Trim(20))
 	requireHolds(t, p, 10, 25)
 
-	_, err = offsets.Update(mem, place, 0, func(f *offsets.File) error { delete(f.Groups, "fresh"); return nil })
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error { delete(f.Groups, "fresh"); return nil })
 	require.NoError(t, err)
 	require.NoError(t, p.Trim(20))
 	requireHolds(t, p, 20, 25)
@@ -118,7 +119,7 @@ func TestTrimWithoutKnowingGroups(t *testing.T) {
 	}
 	refused()
 	// Files that were removed are no better than bad ones.
-	require.NoError(t, mem.Mkdir(place.Groups, 0o700))
+	require.NoError(t, mem.Mkdir(place.Groups.Path(), 0o700))
 	require.NoError(t, mem.Remove(place.File))
 	require.NoError(t, mem.Remove(place.Prev()))
 	refused()
@@ -256,8 +257,8 @@ func TestOpenBesideGroups(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
 	place := consumed(t, mem, "p", map[string]uint64{"early": 0})
-	require.NoError(t, mem.Mkdir(place.Groups, 0o700))
-	require.NoError(t, mem.Mkdir(place.Dead, 0o700))
+	require.NoError(t, mem.Mkdir(place.Groups.Path(), 0o700))
+	require.NoError(t, mem.Mkdir(place.Dead.Path(), 0o700))
 	p := mustOpen(t, "p", &Options{FS: mem})
 	require.NoError(t, p.Close())
 	_, err := Open("p", &Options{FS: mem, Retention: Retention{MaxRecords: 1, MaxHeldBytes: -1}})

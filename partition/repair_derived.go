@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -22,14 +23,14 @@ import (
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport) error {
-	place, err := offsets.Locate(p.opts.FS, p.place.Path)
+	place, err := offsets.Locate(store.Local(p.opts.FS, p.place.Path))
 	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
 		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil
 	} else if err != nil {
 		return err
 	}
-	file, _, err := offsets.Read(p.opts.FS, place)
+	file, _, err := offsets.Read(place)
 	if errors.Is(err, offsets.ErrDamaged) { // the log itself is usable without its groups
 		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
 		return nil
@@ -59,7 +60,7 @@ func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport
 	}
 	if err = change(&file); len(actions) > 0 && execute {
 		report.Begun = true
-		_, err = offsets.Update(p.opts.FS, place, p.opts.Mode.Perm(), change)
+		_, err = offsets.Update(place, p.opts.Mode.Perm(), change)
 	}
 	if err == nil {
 		report.Actions = append(report.Actions, actions...)

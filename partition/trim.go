@@ -137,15 +137,15 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 		return holds, release, err
 	}
 	// The location is not cached, because the log may have joined a topic.
-	place, err := offsets.Locate(p.opts.FS, p.place.Path)
+	place, err := offsets.Locate(store.Local(p.opts.FS, p.place.Path))
 	if err != nil {
 		return nil, release, err
 	}
 	var groups []offsets.Hold
 	if lock {
-		groups, release, err = offsets.Holds(p.opts.FS, place, place.Partition)
+		groups, release, err = offsets.Holds(place, place.Partition)
 	} else {
-		groups, err = offsets.Peek(p.opts.FS, place, place.Partition)
+		groups, err = offsets.Peek(place, place.Partition)
 	}
 	for _, g := range groups {
 		holds = append(holds, Hold{Name: g.Group, Offset: g.Next})

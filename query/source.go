@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -105,7 +105,7 @@ func Open(path string, opts *Options) (*Source, error) {
 func FromLog(log *reader.Log) *Source {
 	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Place().Bare}
 	// A partition stays readable as a log of its own if its topic.json is damaged.
-	if place, err := offsets.Locate(vfs.OS, log.Path()); err == nil {
+	if place, err := offsets.Locate(store.Resolve(nil, log.Path())); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
 	}
 	return s

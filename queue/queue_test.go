@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -328,9 +328,9 @@ func TestSyncCommits(t *testing.T) {
 	put(t, q, "a", "b")
 	takeAll(t, q, 1)
 	require.NoError(t, q.Sync())
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	require.NoError(t, err)
-	file, _, err := offsets.Read(vfs.OS, place)
+	file, _, err := offsets.Read(place)
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), file.Groups[DefaultGroup]["0"].Next)
 }
@@ -440,9 +440,9 @@ func TestPeekedValueIsGivenUpWithTheClaim(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "b", v)
 
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	require.NoError(t, err)
-	_, err = offsets.Update(vfs.OS, place, 0, func(f *offsets.File) error {
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
 		e, _ := f.Lookup(DefaultGroup, "0")
 		e.Gen++
 		f.Set(DefaultGroup, "0", e)

@@ -4,11 +4,21 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
+
+// RequireAudit makes the topic refuse producers without a key.
+//
+// Deprecated: It exists for jlq's own packages, which no longer use it. Use audit.Init.
+func RequireAudit(dir string, opts *Options) error {
+	o := opts.withDefaults()
+	return private.Of(&o).RequireAudit(store.Resolve(o.fs(), dir))
+}
 
 // RequireAudit sets Meta.Audit, so that the topic refuses producers without a key. It
 // is the first step of audit.Init, which then converts the partitions. A power loss
@@ -19,10 +29,8 @@ import (
 //	convert a partition  Open fails with or without the key; call audit.Init again
 //
 // Nothing changes if a partition is locked, missing or signed by another key.
-//
-// It is not for use outside this module.
-func RequireAudit(dir string, opts *Options) error {
-	o := opts.withDefaults()
+func (opts *privateOptions) RequireAudit(loc store.Location) error {
+	o, dir := (*Options)(opts).withDefaults(), loc.Path()
 	if o.Partition.SigningKey == nil {
 		return fmt.Errorf("%s: %w", dir, partition.ErrNoKey)
 	}

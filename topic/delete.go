@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // giveUpWait is how long a deletion waits for members and producers to give up
@@ -61,7 +62,7 @@ func (d *deletion) do(locks *segment.Locks) (plan DeletePlan, err error) {
 	if err != nil {
 		return plan, err
 	}
-	if d.place, err = offsets.Locate(d.o.fs(), d.dir); err != nil {
+	if d.place, err = offsets.Locate(store.Local(d.o.fs(), d.dir)); err != nil {
 		return plan, err
 	}
 	if err := d.seize(list, locks); err != nil {
@@ -106,7 +107,7 @@ func (m *Meta) delete(i int) {
 // and the members of groups that have claimed them.
 func (d *deletion) seize(list []int, locks *segment.Locks) error {
 	fsys, end := d.o.fs(), time.Now().Add(giveUpWait)
-	groups, err := d.list(d.place.Groups)
+	groups, err := d.list(d.place.Groups.Path())
 	if err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (d *deletion) seize(list []int, locks *segment.Locks) error {
 			return fmt.Errorf("partition %d is being written: %w", i, err)
 		}
 		for _, group := range groups {
-			if err := seizeOne(locks, fsys, d.place.ClaimDir(group, i), end); err != nil {
+			if err := seizeOne(locks, fsys, d.place.ClaimDir(group, i).Path(), end); err != nil {
 				return fmt.Errorf("partition %d is being consumed by group %s: %w", i, group, err)
 			}
 		}
@@ -138,7 +139,7 @@ func (d *deletion) holdOffsets(list []int) (release func() error, err error) {
 	if len(list) == 0 {
 		return func() error { return nil }, nil
 	}
-	_, release, err = offsets.Holds(d.o.fs(), d.place, list[0])
+	_, release, err = offsets.Holds(d.place, list[0])
 	if errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat) {
 		err = nil
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -99,7 +100,7 @@ func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
 		return DeletePlan{}, err
 	}
 	d := deletion{o: &o, dir: dir, what: what, meta: m}
-	if d.place, err = offsets.Locate(o.fs(), dir); err != nil {
+	if d.place, err = offsets.Locate(store.Local(o.fs(), dir)); err != nil {
 		return DeletePlan{}, err
 	}
 	return d.plan()
@@ -134,7 +135,7 @@ func (d *deletion) plan() (DeletePlan, error) {
 	if err != nil {
 		return plan, err
 	}
-	groups, _, unreadable := offsets.Read(d.o.fs(), d.place)
+	groups, _, unreadable := offsets.Read(d.place)
 	if unreadable != nil && !errors.Is(unreadable, offsets.ErrDamaged) && !errors.Is(unreadable, offsets.ErrNewerFormat) {
 		return plan, unreadable
 	}
@@ -235,10 +236,10 @@ func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 
 // dead finds the dead letters that go with the topic.
 func (d *deletion) dead() (found []DeletedDead, err error) {
-	groups, err := d.list(d.place.Dead)
+	groups, err := d.list(d.place.Dead.Path())
 	for _, group := range groups {
 		var numbers []string
-		if numbers, err = d.list(filepath.Join(d.place.Dead, group)); err != nil {
+		if numbers, err = d.list(filepath.Join(d.place.Dead.Path(), group)); err != nil {
 			return nil, err
 		}
 		for _, name := range numbers {
@@ -246,7 +247,7 @@ func (d *deletion) dead() (found []DeletedDead, err error) {
 			if !ok {
 				continue
 			}
-			records, err := d.count(d.place.DeadDir(group, n))
+			records, err := d.count(d.place.DeadDir(group, n).Path())
 			if err != nil {
 				return nil, err
 			}

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -39,9 +40,9 @@ func hideAll(t testing.TB, opts *Options, partitions ...int) {
 // consumed commits an offset of the group billing.
 func consumed(t testing.TB, fsys vfs.FS, partition int, next uint64) {
 	t.Helper()
-	place, err := offsets.Locate(fsys, "orders")
+	place, err := offsets.Locate(store.Resolve(fsys, "orders"))
 	require.NoError(t, err)
-	_, err = offsets.Update(fsys, place, 0, func(f *offsets.File) error {
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
 		f.Set("billing", place.Key(partition), offsets.Entry{Next: next})
 		return nil
 	})

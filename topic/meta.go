@@ -10,9 +10,11 @@ import (
 	"strconv"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -104,47 +106,56 @@ func (m *Meta) clone() Meta {
 // PartitionPath returns the directory of partition i of the topic in dir.
 func PartitionPath(dir string, i int) string { return remote.Join(dir, strconv.Itoa(i)) }
 
-// ReadMeta reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
-// not a topic, and [ErrNewerFormat] if the format is too new. A damaged or lost
-// file is reported as a [*partition.CorruptError].
+// ReadMeta reads the topic.json in dir, where a nil fsys means the operating system.
 //
-// Pass nil for fsys to use the operating system. The parameter exists for tests.
-// It is not for use outside this module.
+// Deprecated: It exists for jlq's own packages, which no longer use it. Call [OpenReader]
+// and [Topic.Meta], which read the same file and return the same errors.
 func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
-	if fsys == nil {
-		fsys = vfs.OS
-	}
-	path := remote.Join(dir, filename.Topic)
-	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
-	if err != nil {
-		return Meta{}, readError(fsys, dir, path, err)
-	}
-	m, err := parseMeta(data)
-	if errors.Is(err, ErrNewerFormat) {
-		return Meta{}, &fs.PathError{Op: "open", Path: path, Err: err}
-	}
-	if err != nil {
-		return Meta{}, corrupt(path, err)
-	}
-	return m, nil
+	return private.Of(&Options{}).ReadMeta(store.Resolve(fsys, dir))
 }
 
-// readError tells a directory that is no topic from one that lost its
-// topic.json, and from none at all.
-func readError(fsys vfs.FS, dir, path string, err error) error {
-	if errors.Is(err, vfs.ErrTooLarge) {
-		return corrupt(path, err)
+// ReadMeta is readMeta. It uses none of the options.
+func (*privateOptions) ReadMeta(dir store.Location) (Meta, error) { return readMeta(dir) }
+
+// readMeta reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
+// not a topic, and [ErrNewerFormat] if the format is too new. A damaged or lost
+// file is reported as a [*partition.CorruptError].
+func readMeta(dir store.Location) (Meta, error) {
+	file := dir.Join(filename.Topic)
+	data, err := file.Read(maxMetaBytes)
+	switch {
+	case errors.Is(err, vfs.ErrTooLarge):
+		return Meta{}, corrupt(file.String(), err)
+	case errors.Is(err, fs.ErrNotExist):
+		return Meta{}, missingMeta(dir)
+	case err != nil:
+		return Meta{}, err
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	return decodeMeta(file, data)
+}
+
+// missingMeta returns the error for a missing topic.json. It distinguishes a missing
+// directory, a topic that lost the file, and a directory that never was a topic.
+func missingMeta(dir store.Location) error {
+	if _, err := dir.Stat(); err != nil {
 		return err
 	}
-	if _, err := fsys.Stat(dir); err != nil {
-		return err
+	if _, err := dir.Join(filename.TopicLock).Stat(); err == nil {
+		return corrupt(dir.Join(filename.Topic).String(), segment.ErrTopicLost)
 	}
-	if _, err := fsys.Stat(filepath.Join(dir, filename.TopicLock)); err == nil {
-		return corrupt(path, segment.ErrTopicLost)
+	return dir.Error("open", ErrNotTopic)
+}
+
+// decodeMeta is parseMeta with errors that name the file.
+func decodeMeta(file store.Location, data []byte) (Meta, error) {
+	m, err := parseMeta(data)
+	switch {
+	case errors.Is(err, ErrNewerFormat):
+		return Meta{}, file.Error("open", err)
+	case err != nil:
+		return Meta{}, corrupt(file.String(), err)
 	}
-	return &fs.PathError{Op: "open", Path: dir, Err: ErrNotTopic}
+	return m, nil
 }
 
 func parseMeta(data []byte) (Meta, error) {

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
@@ -11,6 +12,8 @@ import (
 // Options configure a topic. A nil *Options selects the defaults. Functions copy
 // the options that they receive.
 type Options struct {
+	privateKey //lint:ignore U1000 private.Of uses it
+
 	// Partition configures each partition. Its Mode, AllowNetwork and FS also apply to
 	// the topic's own files.
 	Partition partition.Options
@@ -26,6 +29,13 @@ type Options struct {
 	// partitions; 0 means one second.
 	Reload time.Duration
 }
+
+type privateKey = private.Key[*privateOptions]
+
+// privateOptions has the functions that only this module calls.
+type privateOptions Options
+
+func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 
 // withDefaults returns a copy in which what may be nil is not.
 func (o *Options) withDefaults() Options {

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // createRemote is create for a URL. As with files, topic.json is written last, and an
@@ -61,7 +61,7 @@ func changeRemote(url string, do func(*Meta) error) (m Meta, err error) {
 	path := remote.Join(url, filename.Topic)
 	err = remote.Update(path, func(old []byte) ([]byte, error) {
 		if old == nil {
-			return nil, readError(vfs.OS, url, path, fs.ErrNotExist)
+			return nil, missingMeta(store.Resolve(nil, url))
 		}
 		if m, err = parseMeta(old); err != nil {
 			return nil, corrupt(path, err)

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	groupfiles "example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -156,7 +157,7 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 // the format fails, because a retry would fail too.
 func (c *consumeCommand) print(ctx context.Context) error {
 	defer c.printer.ReportMissingFields()
-	place, err := groupfiles.Locate(nil, c.path)
+	place, err := groupfiles.Locate(store.Resolve(nil, c.path))
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,10 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/remote"
 	groups "example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -23,7 +25,7 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if in == nil {
 		return path, isTopic, nil
 	}
-	place, err := groups.Locate(nil, path)
+	place, err := groups.Locate(store.Resolve(nil, path))
 	if err != nil {
 		return path, false, noLog(path, err)
 	}
@@ -38,7 +40,7 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if !isTopic {
 		return path, false, nil
 	}
-	m, err := topic.ReadMeta(nil, path)
+	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
 	if err == nil && !m.Has(in.Partition) {
 		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
 	}
@@ -52,7 +54,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 	if !topic.IsTopic(path, nil) {
 		return do(path)
 	}
-	m, err := topic.ReadMeta(nil, path)
+	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	}
@@ -75,7 +77,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 
 // ambiguousOffset rejects an offset that names no partition of the topic at path.
 func ambiguousOffset(path, text string) error {
-	m, err := topic.ReadMeta(nil, path)
+	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	}

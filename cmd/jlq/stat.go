@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -124,7 +125,7 @@ reports the problems on stderr and exits with code 4.`,
 		Example: "  jlq topic show orders\n  jlq topic show --json orders | jq .records",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := topic.ReadMeta(nil, args[0]); err != nil {
+			if _, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, args[0])); err != nil {
 				return topicError(args[0], err)
 			}
 			return c.showStatus(cmd.Context(), args[0])

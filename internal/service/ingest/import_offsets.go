@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -48,7 +49,7 @@ func ImportOffsets(from, to, name string, opts *partition.Options) (imported []G
 	if err != nil {
 		return nil, 0, fmt.Errorf("import %s: %w: %w", from, ErrNotOffsets, err)
 	}
-	place, err := offsets.Locate(vfs.OS, to)
+	place, err := offsets.Locate(store.Resolve(nil, to))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -71,7 +72,7 @@ func ImportOffsets(from, to, name string, opts *partition.Options) (imported []G
 		return nil, 0, fmt.Errorf("import %s: %w", from, &SelectionError{cmp.Or(name, to), slices.Sorted(maps.Keys(choices))})
 	}
 
-	fallback, err := offsets.Import(vfs.OS, place, 0, selected, func(number int, next uint64) (string, error) {
+	fallback, err := offsets.Import(place, 0, selected, func(number int, next uint64) (string, error) {
 		if place.Topic == "" {
 			return checksumBefore(place.Path, next)
 		}

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -49,13 +50,13 @@ func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err 
 	}
 	restored, err := restoredSegments(path, names)
 	copies, listErr = append(copies, restored...), errors.Join(listErr, err)
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	if err != nil {
 		return copies, errors.Join(listErr, err)
 	}
 	groups, err := DeadLetterGroups(path)
 	for _, name := range groups {
-		c := Copy{Kind: CopyDeadLetters, Path: place.DeadDir(name, place.Partition), Group: name}
+		c := Copy{Kind: CopyDeadLetters, Path: place.DeadDir(name, place.Partition).Path(), Group: name}
 		c.Remove = "jlq trim --keep-records 0 --execute " + human.ShellQuote(c.Path)
 		if err = errors.Join(err, c.countDeadLetters(ctx, start)); c.Records > 0 {
 			copies = append(copies, c)

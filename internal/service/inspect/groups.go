@@ -15,16 +15,17 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 )
 
 // DeadLetterGroups returns the sorted names of the groups that have written dead
 // letters, including groups that were deleted since.
 func DeadLetterGroups(path string) ([]string, error) {
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	if err != nil {
 		return nil, err
 	}
-	names, err := vfs.OS.List(place.Dead)
+	names, err := place.Dead.List()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -34,7 +35,7 @@ func DeadLetterGroups(path string) ([]string, error) {
 // DeadLetterLogs returns the directories of the dead letters of the partition at path. It
 // returns none for a plain file, or if a damaged topic.json hides where they are.
 func DeadLetterLogs(path string) (dirs []string, err error) {
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	if errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	} else if err != nil || place.Bare {
@@ -42,7 +43,7 @@ func DeadLetterLogs(path string) (dirs []string, err error) {
 	}
 	groups, err := DeadLetterGroups(path)
 	for _, name := range groups {
-		dir := place.DeadDir(name, place.Partition)
+		dir := place.DeadDir(name, place.Partition).Path()
 		if info, failed := vfs.OS.Stat(dir); failed == nil && info.Mode.IsDir() {
 			dirs = append(dirs, dir)
 		} else if !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, syscall.ENOTDIR) {
@@ -68,11 +69,11 @@ func CheckDeadLetterGroup(path, name string, logger *slog.Logger) error {
 // ExportOffsets encodes the offsets of all groups in EQueue's format. A log outside
 // a topic uses its file name as the topic name. logger may be nil.
 func ExportOffsets(path string, logger *slog.Logger) ([]byte, error) {
-	place, err := offsets.Locate(vfs.OS, path)
+	place, err := offsets.Locate(store.Resolve(nil, path))
 	if err != nil {
 		return nil, err
 	}
-	file, fallback, err := offsets.Read(vfs.OS, place)
+	file, fallback, err := offsets.Read(place)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -48,8 +49,8 @@ func FindSymlink(path string) (link string, err error) {
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
 		roots = append(roots, segment.BarePair(path).Index)
-		if p, err := offsets.Locate(vfs.OS, path); err == nil { // otherwise the groups cannot be opened either
-			roots = append(roots, p.File, p.Prev(), p.Lock, p.Groups, p.Dead)
+		if p, err := offsets.Locate(store.Resolve(nil, path)); err == nil { // otherwise the groups cannot be opened either
+			roots = append(roots, p.File, p.Prev(), p.Lock, p.Groups.Path(), p.Dead.Path())
 		}
 	}
 	for i := 0; i < len(roots) && link == "" && err == nil; i++ {

@@ -11,8 +11,10 @@ import (
 	"cmp"
 	"log/slog"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -47,6 +49,6 @@ func readTopic(fsys vfs.FS, path string) (*topic.Meta, error) {
 	} else if !topic.IsTopic(path, &topic.Options{Partition: partition.Options{FS: fsys}}) {
 		return nil, nil
 	}
-	meta, err := topic.ReadMeta(fsys, path)
+	meta, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, path))
 	return &meta, err
 }

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -108,7 +110,7 @@ func (w *Watcher) Sample() ([]Growth, error) {
 
 	numbers := []int{0}
 	if w.Topic {
-		meta, err := topic.ReadMeta(w.fs, w.path)
+		meta, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(w.fs, w.path))
 		if err := w.track(w.path, err, false); err != nil || w.removed[w.path] {
 			return nil, err
 		}

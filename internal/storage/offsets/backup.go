@@ -6,17 +6,10 @@ import (
 	"io/fs"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 )
 
-// Settle copies the current version over the previous one. A member calls it
-// after its last commit, so that later damage to the file does not lose that
-// commit. It changes nothing if the current version is unusable.
-func Settle(fsys vfs.FS, p Place) (err error) {
-	if remote.IsURL(p.File) {
-		return nil
-	}
-	fsys = p.inherit(fsys)
+func (lockAndRename) settle(p Place) (err error) {
+	fsys := p.inherit()
 	lock, err := takeLock(fsys, p, 0)
 	if err != nil {
 		return err

@@ -14,12 +14,12 @@ func TestSettle(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem := vfstest.NewMem()
 			p := lone(t, mem)
-			require.NoError(t, Settle(mem, p), "of nothing")
+			require.NoError(t, Settle(on(mem, p)), "of nothing")
 			mustCommit(t, mem, p, 2)
 			mustCommit(t, mem, p, 37)
-			require.NoError(t, Settle(mem, p))
+			require.NoError(t, Settle(on(mem, p)))
 			ops := vfstest.NewFault(mem, nil)
-			require.NoError(t, Settle(ops, p))
+			require.NoError(t, Settle(on(ops, p)))
 			for _, op := range ops.Ops() {
 				require.NotEqual(t, vfstest.OpRename, op.Kind, "once is enough")
 			}
@@ -27,7 +27,7 @@ func TestSettle(t *testing.T) {
 			next, fallback := committed(t, mem, p)
 			require.EqualValues(t, 37, next)
 			require.NotNil(t, fallback)
-			require.NoError(t, Settle(mem, p), "of what cannot be used")
+			require.NoError(t, Settle(on(mem, p)), "of what cannot be used")
 			_, err := commit(mem, p, 38)
 			require.NoError(t, err)
 			next, fallback = committed(t, mem, p)
@@ -45,7 +45,7 @@ func TestSettleCrash(t *testing.T) {
 		mustCommit(t, mem, p, 2)
 		mustCommit(t, mem, p, 3)
 		fault := vfstest.NewFault(mem, vfstest.CrashAt(n))
-		err := Settle(fault, p)
+		err := Settle(on(fault, p))
 		last = len(fault.Ops()) < n
 		for _, after := range crashes(mem) {
 			next, fallback := committed(t, after, p)

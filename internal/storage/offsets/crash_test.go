@@ -49,7 +49,7 @@ func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfstest.
 
 func temps(t *testing.T, fsys vfs.FS, p Place) (n int) {
 	t.Helper()
-	names, err := fsys.List(p.Dir)
+	names, err := fsys.List(p.Dir.Path())
 	require.NoError(t, err)
 	for _, name := range names {
 		if strings.Contains(name, ".tmp") {
@@ -107,7 +107,7 @@ func TestFallbackCrash(t *testing.T) {
 					require.NoError(t, f.Sync())
 					require.NoError(t, f.Close())
 				}
-				require.NoError(t, m.SyncDir(p.Dir))
+				require.NoError(t, m.SyncDir(p.Dir.Path()))
 			}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
 				next, _ := committed(t, m, p)
 				require.True(t, next == 4 || next == 2 && !done, "%d", next)
@@ -199,12 +199,12 @@ func TestNotPermitted(t *testing.T) {
 		}
 		return nil
 	})
-	_, _, err := Read(fsys, p)
+	_, _, err := Read(on(fsys, p))
 	require.ErrorIs(t, err, syscall.EACCES)
 	require.ErrorContains(t, err, p.File)
 	_, err = commit(fsys, p, 4)
 	require.ErrorIs(t, err, syscall.EACCES)
-	_, _, err = Holds(fsys, p, 0)
+	_, _, err = Holds(on(fsys, p), 0)
 	require.ErrorIs(t, err, syscall.EACCES)
 	next, fallback := committed(t, mem, p)
 	require.EqualValues(t, 3, next)
@@ -264,7 +264,7 @@ func TestTooLarge(t *testing.T) {
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 2)
 	cut(t, mem, p.File, maxFileBytes+1)
-	_, fallback, err := Read(mem, p)
+	_, fallback, err := Read(on(mem, p))
 	require.NoError(t, err)
 	require.ErrorIs(t, fallback.Err, vfs.ErrTooLarge)
 }

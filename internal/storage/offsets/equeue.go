@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"example.com/jlq/internal/base/vfs"
 )
 
 // ErrRegistered reports that an imported group already exists with a different
@@ -136,12 +134,12 @@ func LocalName(name string) (string, error) {
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].
-func Import(fsys vfs.FS, p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
+func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
 	entries, err := importable(p, all, check)
 	if err != nil {
 		return nil, err
 	}
-	return Update(fsys, p, perm, func(f *File) error {
+	return Update(p, perm, func(f *File) error {
 		for _, group := range slices.Sorted(maps.Keys(entries)) {
 			f.Register(group)
 			for _, key := range slices.Sorted(maps.Keys(entries[group])) {

@@ -56,7 +56,7 @@ func TestImport(t *testing.T) {
 	p := lone(t, mem)
 	all := []Flat{{"G", "any", 0, 41}, {"none", "any", 0, -1}}
 	for range 2 {
-		_, err := Import(mem, p, 0, all, func(partition int, next uint64) (string, error) {
+		_, err := Import(on(mem, p), 0, all, func(partition int, next uint64) (string, error) {
 			require.Zero(t, partition)
 			if next == 0 {
 				return "", nil
@@ -64,23 +64,23 @@ func TestImport(t *testing.T) {
 			return Check([]byte("record")), nil
 		})
 		require.NoError(t, err)
-		f, _, err := Read(mem, p)
+		f, _, err := Read(on(mem, p))
 		require.NoError(t, err)
 		require.Equal(t, map[string]map[string]Entry{"g": {"0": {Next: 42, Check: Check([]byte("record"))}}, "none": {"0": {}}}, f.Groups)
 		data, err := EncodeFlat(&f, "any")
 		require.NoError(t, err)
 		require.Equal(t, `{"g":{"any-0":41},"none":{"any-0":-1}}`+"\n", string(data))
 	}
-	_, err := Import(mem, p, 0, []Flat{{"G", "any", 0, 40}, {"new", "any", 0, 1}}, noCheck)
+	_, err := Import(on(mem, p), 0, []Flat{{"G", "any", 0, 40}, {"new", "any", 0, 1}}, noCheck)
 	require.ErrorIs(t, err, ErrRegistered)
 	short := errors.New("the log ends before")
-	_, err = Import(mem, p, 0, []Flat{{"new", "any", 0, 100}}, func(int, uint64) (string, error) { return "", short })
+	_, err = Import(on(mem, p), 0, []Flat{{"new", "any", 0, 100}}, func(int, uint64) (string, error) { return "", short })
 	require.ErrorIs(t, err, short)
 	for _, bad := range [][]Flat{{{"G", "", 0, 1}, {"g", "", 0, 1}}, {{"../x", "", 0, 1}}, {{"n", "a", 0, 1}, {"n", "b", 0, 1}}} {
-		_, err = Import(mem, p, 0, bad, noCheck)
+		_, err = Import(on(mem, p), 0, bad, noCheck)
 		require.Error(t, err)
 	}
-	f, _, err := Read(mem, p)
+	f, _, err := Read(on(mem, p))
 	require.NoError(t, err)
 	require.Len(t, f.Groups, 2)
 }

@@ -18,6 +18,8 @@ type File struct {
 	Groups map[string]map[string]Entry `json:"groups"`
 }
 
+func emptyFile() File { return File{Format: Format, Groups: map[string]map[string]Entry{}} }
+
 // Entry is a group's state in one partition.
 type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next

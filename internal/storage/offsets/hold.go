@@ -19,18 +19,18 @@ type Hold struct {
 
 // Holds returns the holds of all groups on a partition, for a caller that is
 // about to trim it. It blocks commits and resets until release is called. If no
-// group was ever registered, it takes no lock. release is never nil.
-func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() error, err error) {
+// group was ever registered, it takes no lock. release is never nil. The log must have
+// [store.Segments].
+func Holds(p Place, partition int) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
-	if none, err := noGroups(fsys, p); none || err != nil {
+	if none, err := noGroups(p); none || err != nil {
 		return nil, release, err
 	}
-	fsys = p.inherit(fsys)
-	lock, err := takeLock(fsys, p, 0)
+	lock, err := takeLock(p.inherit(), p, 0)
 	if err != nil {
 		return nil, release, err
 	}
-	holds, err = Peek(fsys, p, partition)
+	holds, err = Peek(p, partition)
 	if err != nil {
 		return nil, release, errors.Join(err, lock.Close())
 	}
@@ -43,8 +43,8 @@ func Holds(fsys vfs.FS, p Place, partition int) (holds []Hold, release func() er
 var lastPeek atomic.Pointer[state]
 
 // Peek is like [Holds] but takes no lock, so the result may be stale.
-func Peek(fsys vfs.FS, p Place, partition int) ([]Hold, error) {
-	data, err := vfs.ReadFile(fsys, p.File, maxFileBytes)
+func Peek(p Place, partition int) ([]Hold, error) {
+	data, err := vfs.ReadFile(p.Dir.FS(), p.File, maxFileBytes)
 	if err == nil {
 		if last := lastPeek.Load(); last != nil && bytes.Equal(last.data, data) {
 			return last.file.Holds(p.Key(partition)), nil
@@ -56,7 +56,7 @@ func Peek(fsys vfs.FS, p Place, partition int) ([]Hold, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrTooLarge) {
 		return nil, err
 	}
-	f, _, err := Read(fsys, p) // handles a missing or damaged file
+	f, _, err := Read(p) // handles a missing or damaged file
 	if err != nil {
 		return nil, err
 	}
@@ -74,9 +74,9 @@ func (f *File) Holds(key string) (holds []Hold) {
 }
 
 // noGroups reports whether no group was ever registered.
-func noGroups(fsys vfs.FS, p Place) (bool, error) {
-	for _, path := range []string{p.File, p.Prev(), p.Groups} {
-		_, err := fsys.Lstat(path)
+func noGroups(p Place) (bool, error) {
+	for _, path := range []string{p.File, p.Prev(), p.Groups.Path()} {
+		_, err := p.Dir.FS().Lstat(path)
 		if err == nil {
 			return false, nil
 		}

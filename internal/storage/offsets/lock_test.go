@@ -20,7 +20,7 @@ func TestUpdatesTakeTurns(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 10 {
-				_, err := Update(mem, p, 0, func(f *File) error {
+				_, err := Update(on(mem, p), 0, func(f *File) error {
 					e, _ := f.Lookup("g", "0")
 					e.Next++
 					f.Set("g", "0", e)
@@ -80,7 +80,7 @@ func TestLockFileRemoved(t *testing.T) {
 	p := lone(t, mem)
 	mustCommit(t, mem, p, 1)
 	s := &stealer{FS: mem, times: 2}
-	_, err := Update(s, p, 0, func(f *File) error {
+	_, err := Update(on(s, p), 0, func(f *File) error {
 		_, err := mem.Lock(p.Lock)
 		require.ErrorIs(t, err, vfs.ErrLocked)
 		return nil

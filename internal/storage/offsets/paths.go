@@ -10,8 +10,8 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -19,19 +19,22 @@ const (
 	topicFormat   = 1
 )
 
-// Place holds the paths of a log's consumer group files.
+// Place locates the consumer group files of a log.
 type Place struct {
+	Dir    store.Location // the directory that contains File
+	Groups store.Location // parent of each group's lock directory
+	Dead   store.Location // directory of the dead letters
+
 	Path       string // the topic, partition directory or plain file
-	Dir        string // the directory that contains File
-	File       string // offsets.json
-	Lock       string // the file whose lock guards File
-	Groups     string // parent of each group's lock directory
-	Dead       string // directory of the dead letters
+	File       string // offsets.json, for messages and local file operations
+	Lock       string // the local file whose lock guards File
 	Topic      string // the topic's name; "" outside a topic
 	Partition  int    // the selected partition; -1 for a whole topic
 	Partitions int    // the count in topic.json; 0 outside a topic
 	Audit      bool   // topic.json requires a signing key
 	Bare       bool   // the log is a plain file
+
+	protocol protocol
 }
 
 // Key returns the key of a partition in the offsets file.
@@ -53,37 +56,43 @@ func (p Place) Model() string {
 	case p.Bare:
 		return p.Path
 	case p.Topic != "":
-		return filepath.Join(p.Dir, filename.Topic)
+		return filepath.Join(p.Path, filename.Topic)
 	}
-	return filepath.Join(p.Dir, filename.Partition)
+	return filepath.Join(p.Path, filename.Partition)
 }
 
-// inherit returns the view of fsys that creates the offsets file and its lock.
-func (p Place) inherit(fsys vfs.FS) vfs.FS { return vfs.Like(fsys, p.File, p.Model(), p.Path) }
+// inherit returns the file system that creates the offsets file and its lock.
+func (p Place) inherit() vfs.FS { return vfs.Like(p.Dir.FS(), p.File, p.Model(), p.Path) }
 
 // MembersDir returns the directory of a group's membership files.
-func (p Place) MembersDir(group string) string { return remote.Join(p.Groups, group, filename.Members) }
+func (p Place) MembersDir(group string) store.Location { return p.Groups.Join(group, filename.Members) }
 
 // ClaimDir is the directory whose lock is the claim on a partition.
-func (p Place) ClaimDir(group string, partition int) string {
-	return remote.Join(p.Groups, group, strconv.Itoa(partition))
+func (p Place) ClaimDir(group string, partition int) store.Location {
+	return p.Groups.Join(group, strconv.Itoa(partition))
 }
 
 // DeadDir is the partition directory of a group's dead letters.
-func (p Place) DeadDir(group string, partition int) string {
-	return remote.Join(p.Dead, group, strconv.Itoa(partition))
+func (p Place) DeadDir(group string, partition int) store.Location {
+	return p.Dead.Join(group, strconv.Itoa(partition))
 }
 
 // Locate returns the group paths of an existing log. It follows symbolic links,
 // so all names of a log share the same groups. Two hard links to one file are
-// separate logs. A nil fsys means the operating system.
-func Locate(fsys vfs.FS, path string) (Place, error) {
-	if fsys == nil {
-		fsys = vfs.OS
+// separate logs.
+func Locate(log store.Location) (Place, error) {
+	if !log.Can(store.Segments) { // there are no plain files and no links
+		if _, err := log.Stat(); err != nil {
+			return Place{}, err
+		}
+		place, err := locateDir(log, partitionOf)
+		place.protocol = compareAndSwap{}
+		return place, err
 	}
+	fsys, path := log.FS(), log.Path()
 	info, err := fsys.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) && rotatedAway(fsys, path) {
-		return bareAt(path), nil
+		return bareAt(fsys, path), nil
 	} else if err != nil {
 		return Place{}, err
 	}
@@ -93,24 +102,29 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 	case !info.Mode.IsDir():
 		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	}
-	topic, ok, err := readTopic(fsys, path)
+	return locateDir(log, partitionByAnyName)
+}
+
+// locateDir locates a topic or a partition. inTopic finds the topic of a partition.
+func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, error)) (Place, error) {
+	topic, ok, err := readTopic(dir)
 	if err != nil {
 		return Place{}, err
 	}
 	if ok {
-		return dirAt(path, topic, -1), nil
+		return dirAt(dir, topic, -1), nil
 	}
-	place, ok, err := inTopic(fsys, path)
+	place, ok, err := inTopic(dir)
 	if err != nil || ok {
 		return place, err
 	}
-	return dirAt(path, topicMeta{}, 0), nil
+	return dirAt(dir, topicMeta{}, 0), nil
 }
 
 // rotatedAway reports whether a missing path is a plain file with groups that was rotated
 // and not yet created again.
 func rotatedAway(fsys vfs.FS, path string) bool {
-	if _, err := fsys.Stat(bareAt(path).File); err != nil {
+	if _, err := fsys.Stat(bareAt(fsys, path).File); err != nil {
 		return false
 	}
 	set, err := rotation.Siblings(fsys, path)
@@ -125,11 +139,11 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 	if err != nil {
 		return Place{}, err
 	}
-	place := bareAt(target)
+	place := bareAt(fsys, target)
 	if target == path {
 		return place, nil
 	}
-	left := bareAt(path).File
+	left := bareAt(fsys, path).File
 	beside, err := fsys.Stat(left)
 	if errors.Is(err, fs.ErrNotExist) {
 		return place, nil
@@ -143,27 +157,28 @@ func locateBare(fsys vfs.FS, path string) (Place, error) {
 	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, place.File)}
 }
 
-func dirAt(dir string, topic topicMeta, partition int) Place {
-	file := remote.Join(dir, filename.Offsets)
+func dirAt(dir store.Location, topic topicMeta, partition int) Place {
+	file := dir.Join(filename.Offsets).String()
 	return Place{
-		Path: dir, Dir: dir, File: file, Lock: file + filename.LockExt,
-		Groups: filepath.Join(dir, filename.Groups), Dead: filepath.Join(dir, filename.Dead),
+		Dir: dir, Groups: dir.Join(filename.Groups), Dead: dir.Join(filename.Dead),
+		Path: dir.Path(), File: file, Lock: file + filename.LockExt, protocol: lockAndRename{},
 		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Audit: topic.Audit,
 	}
 }
 
-func bareAt(path string) Place {
+func bareAt(fsys vfs.FS, path string) Place {
 	file := path + "." + filename.Offsets
 	return Place{
-		Path: path, Dir: filepath.Dir(path), File: file, Lock: file + filename.LockExt,
-		Groups: path + "." + filename.Groups, Dead: path + "." + filename.Dead, Bare: true,
+		Dir: store.Local(fsys, path).Dir(), Groups: store.Local(fsys, path+"."+filename.Groups), Dead: store.Local(fsys, path+"."+filename.Dead),
+		Path: path, File: file, Lock: file + filename.LockExt, protocol: lockAndRename{}, Bare: true,
 	}
 }
 
-// inTopic finds the topic that contains a partition directory. It also follows a
-// symbolic link, so that a trim through the link sees the topic's consumer groups.
-func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
-	place, ok, err := partitionOf(fsys, path)
+// partitionByAnyName is like partitionOf, but also accepts "." and a symbolic link, so
+// that a trim through the link sees the topic's consumer groups.
+func partitionByAnyName(dir store.Location) (Place, bool, error) {
+	fsys, path := dir.FS(), dir.Path()
+	place, ok, err := partitionOf(dir)
 	if err != nil || ok {
 		return place, ok, err
 	}
@@ -172,7 +187,7 @@ func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
 		if full, err = filepath.Abs(path); err != nil {
 			return Place{}, false, err
 		}
-		if place, ok, err = partitionOf(fsys, full); err != nil || ok {
+		if place, ok, err = partitionOf(store.Local(fsys, full)); err != nil || ok {
 			return place, ok, err
 		}
 	}
@@ -180,7 +195,7 @@ func inTopic(fsys vfs.FS, path string) (Place, bool, error) {
 	if err != nil || target == full {
 		return Place{}, false, err
 	}
-	return partitionOf(fsys, target)
+	return partitionOf(store.Local(fsys, target))
 }
 
 // followed returns the target of path if it is a symbolic link, and path otherwise.
@@ -193,14 +208,15 @@ func followed(fsys vfs.FS, path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-// partitionOf locates path if it has the form DIR/NUMBER and DIR is a topic.
-func partitionOf(fsys vfs.FS, path string) (Place, bool, error) {
-	number, ok := ParsePartition(filepath.Base(filepath.Clean(path)))
+// partitionOf locates log if it has the form DIR/NUMBER and DIR is a topic.
+func partitionOf(log store.Location) (Place, bool, error) {
+	log = log.Join() // cleans the name
+	number, ok := ParsePartition(filepath.Base(log.Name()))
 	if !ok {
 		return Place{}, false, nil
 	}
-	dir := remote.Dir(filepath.Clean(path))
-	topic, ok, err := readTopic(fsys, dir)
+	dir := log.Dir()
+	topic, ok, err := readTopic(dir)
 	if err != nil || !ok {
 		return Place{}, false, err
 	}
@@ -215,9 +231,9 @@ type topicMeta struct {
 }
 
 // readTopic reads dir's topic.json. ok is false if the file is missing.
-func readTopic(fsys vfs.FS, dir string) (topic topicMeta, ok bool, err error) {
-	path := filepath.Join(dir, filename.Topic)
-	data, err := vfs.ReadFile(fsys, path, maxTopicBytes)
+func readTopic(dir store.Location) (topic topicMeta, ok bool, err error) {
+	file := dir.Join(filename.Topic)
+	data, err := file.Read(maxTopicBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return topicMeta{}, false, nil
 	}
@@ -225,7 +241,7 @@ func readTopic(fsys vfs.FS, dir string) (topic topicMeta, ok bool, err error) {
 		return topicMeta{}, false, err
 	}
 	if topic, err = parseTopic(data); err != nil {
-		return topicMeta{}, false, &fs.PathError{Op: "open", Path: path, Err: err}
+		return topicMeta{}, false, file.Error("open", err)
 	}
 	return topic, true, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 func topicOf(t *testing.T, dir, text string) {
@@ -28,32 +29,32 @@ func TestLocate(t *testing.T) {
 	require.NoError(t, os.WriteFile(at("app.jsonl"), nil, 0o600))
 
 	for name, want := range map[string]Place{
-		"t":         {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partitions: 4, Partition: -1},
-		"t/0":       {Path: at("t"), Dir: at("t"), File: at("t", "offsets.json"), Groups: at("t", "groups"), Dead: at("t", "dead"), Topic: "orders", Partitions: 4, Partition: 0},
-		"t/x":       {Path: at("t/x"), Dir: at("t/x"), File: at("t/x", "offsets.json"), Groups: at("t/x", "groups"), Dead: at("t/x", "dead")},
-		"t/00":      {Path: at("t/00"), Dir: at("t/00"), File: at("t/00", "offsets.json"), Groups: at("t/00", "groups"), Dead: at("t/00", "dead")},
-		"lone":      {Path: at("lone"), Dir: at("lone"), File: at("lone", "offsets.json"), Groups: at("lone", "groups"), Dead: at("lone", "dead")},
-		"3":         {Path: at("3"), Dir: at("3"), File: at("3", "offsets.json"), Groups: at("3", "groups"), Dead: at("3", "dead")},
-		"app.jsonl": {Path: at("app.jsonl"), Dir: dir, File: at("app.jsonl.offsets.json"), Groups: at("app.jsonl.groups"), Dead: at("app.jsonl.dead"), Bare: true},
+		"t":         {Path: at("t"), Dir: store.Local(nil, at("t")), File: at("t", "offsets.json"), Groups: store.Local(nil, at("t", "groups")), Dead: store.Local(nil, at("t", "dead")), Topic: "orders", Partitions: 4, Partition: -1},
+		"t/0":       {Path: at("t"), Dir: store.Local(nil, at("t")), File: at("t", "offsets.json"), Groups: store.Local(nil, at("t", "groups")), Dead: store.Local(nil, at("t", "dead")), Topic: "orders", Partitions: 4, Partition: 0},
+		"t/x":       {Path: at("t/x"), Dir: store.Local(nil, at("t/x")), File: at("t/x", "offsets.json"), Groups: store.Local(nil, at("t/x", "groups")), Dead: store.Local(nil, at("t/x", "dead"))},
+		"t/00":      {Path: at("t/00"), Dir: store.Local(nil, at("t/00")), File: at("t/00", "offsets.json"), Groups: store.Local(nil, at("t/00", "groups")), Dead: store.Local(nil, at("t/00", "dead"))},
+		"lone":      {Path: at("lone"), Dir: store.Local(nil, at("lone")), File: at("lone", "offsets.json"), Groups: store.Local(nil, at("lone", "groups")), Dead: store.Local(nil, at("lone", "dead"))},
+		"3":         {Path: at("3"), Dir: store.Local(nil, at("3")), File: at("3", "offsets.json"), Groups: store.Local(nil, at("3", "groups")), Dead: store.Local(nil, at("3", "dead"))},
+		"app.jsonl": {Path: at("app.jsonl"), Dir: store.Local(nil, dir), File: at("app.jsonl.offsets.json"), Groups: store.Local(nil, at("app.jsonl.groups")), Dead: store.Local(nil, at("app.jsonl.dead")), Bare: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			want.Lock = want.File + ".lock"
-			got, err := Locate(vfs.OS, at(name))
+			want.Lock, want.protocol = want.File+".lock", lockAndRename{}
+			got, err := Locate(store.Local(vfs.OS, at(name)))
 			require.NoError(t, err)
 			require.Equal(t, want, got)
 		})
 	}
-	p, err := Locate(vfs.OS, at("t"))
+	p, err := Locate(store.Local(vfs.OS, at("t")))
 	require.NoError(t, err)
 	require.Equal(t, "orders-3", p.Key(3))
-	require.Equal(t, at("t/groups/g/3"), p.ClaimDir("g", 3))
-	require.Equal(t, at("t/dead/g/3"), p.DeadDir("g", 3))
-	require.Equal(t, at("t/groups/g/members"), p.MembersDir("g"))
-	p, err = Locate(vfs.OS, at("lone"))
+	require.Equal(t, at("t/groups/g/3"), p.ClaimDir("g", 3).Path())
+	require.Equal(t, at("t/dead/g/3"), p.DeadDir("g", 3).Path())
+	require.Equal(t, at("t/groups/g/members"), p.MembersDir("g").Path())
+	p, err = Locate(store.Local(vfs.OS, at("lone")))
 	require.NoError(t, err)
 	require.Equal(t, "0", p.Key(0))
 
-	_, err = Locate(vfs.OS, at("none"))
+	_, err = Locate(store.Local(vfs.OS, at("none")))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
@@ -64,7 +65,7 @@ func TestLocateByOtherNames(t *testing.T) {
 	topicOf(t, filepath.Join(dir, "t"), ordersTopic)
 	t.Chdir(filepath.Join(dir, "t", "0"))
 	for _, name := range []string{".", "../0", "./", filepath.Join(dir, "t", "0") + "/"} {
-		p, err := Locate(vfs.OS, name)
+		p, err := Locate(store.Local(vfs.OS, name))
 		require.NoError(t, err)
 		require.Equal(t, "orders", p.Topic, "%q", name)
 		require.Equal(t, 0, p.Partition)
@@ -73,11 +74,11 @@ func TestLocateByOtherNames(t *testing.T) {
 	if err := os.Symlink(filepath.Join("t", "0"), link); err != nil {
 		t.Skip("no symbolic links:", err)
 	}
-	p, err := Locate(vfs.OS, link)
+	p, err := Locate(store.Local(vfs.OS, link))
 	require.NoError(t, err)
 	require.Equal(t, "orders", p.Topic)
 	t.Chdir(link)
-	p, err = Locate(vfs.OS, ".")
+	p, err = Locate(store.Local(vfs.OS, "."))
 	require.NoError(t, err)
 	require.Equal(t, "orders", p.Topic)
 }
@@ -90,7 +91,7 @@ func TestLocateBareByOtherNames(t *testing.T) {
 	t.Chdir(dir)
 	require.NoError(t, os.Mkdir("logs", 0o700))
 	require.NoError(t, os.WriteFile("logs/app.jsonl", []byte("{}\n"), 0o600))
-	want, err := Locate(vfs.OS, "logs/app.jsonl")
+	want, err := Locate(store.Local(vfs.OS, "logs/app.jsonl"))
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join("logs", "app.jsonl.offsets.json"), want.File)
 	names := []string{"./logs/../logs/app.jsonl", filepath.Join(dir, "logs", "app.jsonl"), "current", "links/app", "far/app.jsonl"}
@@ -103,15 +104,15 @@ func TestLocateBareByOtherNames(t *testing.T) {
 	real, err := filepath.Abs(want.File)
 	require.NoError(t, err)
 	for _, name := range names {
-		p, err := Locate(vfs.OS, name)
+		p, err := Locate(store.Local(vfs.OS, name))
 		require.NoError(t, err, name)
 		require.True(t, p.Bare)
-		full, err := filepath.Abs(p.Dir)
+		full, err := filepath.Abs(p.Dir.Path())
 		require.NoError(t, err)
 		full, err = filepath.EvalSymlinks(full)
 		require.NoError(t, err)
 		require.Equal(t, real, filepath.Join(full, filepath.Base(p.File)), name)
-		require.Equal(t, filepath.Base(want.Groups), filepath.Base(p.Groups), name)
+		require.Equal(t, filepath.Base(want.Groups.Path()), filepath.Base(p.Groups.Path()), name)
 		require.Equal(t, filepath.Base(want.Lock), filepath.Base(p.Lock), name)
 	}
 }
@@ -128,20 +129,20 @@ func TestLocateLeftBesideALink(t *testing.T) {
 	}
 	left, kept := link+".offsets.json", file+".offsets.json"
 	require.NoError(t, os.WriteFile(left, []byte(`{"format":1,"groups":{}}`), 0o600))
-	_, err = Locate(vfs.OS, link)
+	_, err = Locate(store.Local(vfs.OS, link))
 	require.ErrorIs(t, err, ErrLeft)
 	require.ErrorContains(t, err, left)
 	require.ErrorContains(t, err, kept)
-	_, err = Locate(vfs.OS, file)
+	_, err = Locate(store.Local(vfs.OS, file))
 	require.NoError(t, err)
 
 	require.NoError(t, os.WriteFile(kept, []byte(`{"format":1,"groups":{}}`), 0o600))
-	_, err = Locate(vfs.OS, link)
+	_, err = Locate(store.Local(vfs.OS, link))
 	require.ErrorIs(t, err, ErrLeft, "which of the two counts is for a person to say")
 
 	require.NoError(t, os.Remove(left))
 	require.NoError(t, os.Symlink("app.jsonl.offsets.json", left))
-	p, err := Locate(vfs.OS, link)
+	p, err := Locate(store.Local(vfs.OS, link))
 	require.NoError(t, err)
 	require.Equal(t, kept, p.File)
 }
@@ -154,7 +155,7 @@ func TestLocateBadTopic(t *testing.T) {
 	for _, text := range []string{"", "{", "\x00\x00", `{"format":1}`, `{"format":1,"name":"../x"}`, `{"format":2,"name":1}`} {
 		topicOf(t, dir, text)
 		for _, path := range []string{dir, filepath.Join(dir, "0")} {
-			_, err := Locate(vfs.OS, path)
+			_, err := Locate(store.Local(vfs.OS, path))
 			require.ErrorContains(t, err, "topic.json", "%q", text)
 		}
 	}
@@ -169,7 +170,7 @@ func TestLocateIgnoresTrailingSlash(t *testing.T) {
 		t.Skip(err)
 	}
 	for _, path := range []string{link + "/", link + "/.", part + "/", part + "/."} {
-		place, err := Locate(vfs.OS, path)
+		place, err := Locate(store.Local(vfs.OS, path))
 		require.NoError(t, err)
 		require.Equal(t, "orders-1", place.Key(place.Partition), path)
 	}

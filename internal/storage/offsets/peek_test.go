@@ -5,25 +5,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 func TestPeekParsesEachVersionOnce(t *testing.T) {
-	p, err := Locate(nil, t.TempDir())
+	p, err := Locate(store.Local(nil, t.TempDir()))
 	require.NoError(t, err)
 	for _, next := range []uint64{7, 3} { // files of equal size
-		_, err := Update(vfs.OS, p, 0, func(f *File) error {
+		_, err := Update(p, 0, func(f *File) error {
 			f.Groups["g"] = map[string]Entry{"0": {Next: next}}
 			return nil
 		})
 		require.NoError(t, err)
-		holds, err := Peek(vfs.OS, p, 0)
+		holds, err := Peek(p, 0)
 		require.NoError(t, err)
 		require.Equal(t, []Hold{{"g", next}}, holds)
 		parsed := lastPeek.Load()
 		require.NotNil(t, parsed)
 
-		holds, err = Peek(vfs.OS, p, 1)
+		holds, err = Peek(p, 1)
 		require.NoError(t, err)
 		require.Equal(t, []Hold{{"g", 0}}, holds)
 		require.Same(t, parsed, lastPeek.Load())

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 )
 
 // Fallback reports that offsets.json was unusable and its previous version was
@@ -27,16 +26,8 @@ func (f *Fallback) String() string {
 	return fmt.Sprintf("%s: %v%s; using the previous version, %s", f.File, f.Err, moved, f.Prev)
 }
 
-// Read reads the offsets file without locking or writing. If the file never
-// existed, the result has no groups. The [Fallback] is non-nil if the previous
-// version was used. Errors name the file, and match [ErrDamaged] if both
-// versions are unusable.
-func Read(fsys vfs.FS, p Place) (File, *Fallback, error) {
-	if remote.IsURL(p.File) {
-		f, err := readRemote(p)
-		return f, nil, err
-	}
-	s, err := load(fsys, p)
+func (lockAndRename) read(p Place) (File, *Fallback, error) {
+	s, err := load(p.Dir.FS(), p)
 	return s.file, s.fallback, err
 }
 
@@ -73,7 +64,7 @@ func look(fsys vfs.FS, p Place) (state, error) {
 	case badPrev == nil:
 		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}}, nil
 	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
-		return state{file: File{Format: Format, Groups: map[string]map[string]Entry{}}}, neverWas(fsys, p)
+		return state{file: emptyFile()}, neverWas(fsys, p)
 	}
 	return state{}, damaged(p, bad, badPrev)
 }
@@ -104,7 +95,7 @@ func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error)
 // neverWas makes sure that the file is not there because it never was. Groups
 // are registered before they have a directory.
 func neverWas(fsys vfs.FS, p Place) error {
-	_, err := fsys.Lstat(p.Groups)
+	_, err := fsys.Lstat(p.Groups.Path())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

@@ -19,11 +19,11 @@ func TestReadBesideTheFirst(t *testing.T) {
 		ops := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.N == n {
 				mustCommit(t, mem, p, 7)
-				require.NoError(t, mem.Mkdir(p.Groups, 0o700))
+				require.NoError(t, mem.Mkdir(p.Groups.Path(), 0o700))
 			}
 			return nil
 		})
-		f, fallback, err := Read(ops, p)
+		f, fallback, err := Read(on(ops, p))
 		what := fmt.Sprintf("before operation %d", n)
 		require.NoError(t, err, what)
 		require.Nil(t, fallback, what)

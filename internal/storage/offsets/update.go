@@ -8,26 +8,13 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 )
 
 // maxBad bounds the search for a free name for a file that is set aside.
 const maxBad = 10_000
 
-// Update applies change to the offsets file, durably and under its lock. If
-// change returns an error, Update returns it and writes nothing. An unchanged
-// file is not rewritten. New files get the permission perm, or that of the log
-// if perm is 0.
-//
-// After any other error the file holds the old version, with one exception. If
-// the directory sync failed, it holds the new version, which a power loss may
-// revert. On a cluster, change may be called again, even on its own result, and after an
-// error the file may hold either version.
-func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
-	if remote.IsURL(p.File) {
-		return nil, updateRemote(p, change)
-	}
-	fsys = p.inherit(fsys)
+func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
+	fsys := p.inherit()
 	lock, err := takeLock(fsys, p, perm)
 	if err != nil {
 		return nil, err
@@ -40,12 +27,12 @@ func Update(fsys vfs.FS, p Place, perm fs.FileMode, change func(*File) error) (f
 	if err := change(&s.file); err != nil {
 		return s.fallback, err
 	}
-	return s.fallback, store(fsys, p, &s, perm)
+	return s.fallback, save(fsys, p, &s, perm)
 }
 
-// store puts the new version in place; what was there before and is no good
+// save puts the new version in place; what was there before and is no good
 // is set aside first.
-func store(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
+func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	data, err := encode(&s.file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.File, err)
@@ -60,7 +47,7 @@ func store(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	case bytes.Equal(data, s.data):
 		// Whoever wrote it may have been killed, or have failed, before that
 		// was on the disk.
-		return fsys.SyncDir(p.Dir)
+		return fsys.SyncDir(p.Dir.Path())
 	}
 	return vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 }

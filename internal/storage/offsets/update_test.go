@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/store"
 )
 
 // lone makes a partition directory of its own.
@@ -17,14 +18,20 @@ func lone(t *testing.T, fsys vfs.FS) Place {
 	t.Helper()
 	require.NoError(t, fsys.Mkdir("/log", 0o750))
 	require.NoError(t, fsys.SyncDir("/"))
-	p, err := Locate(fsys, "/log")
+	p, err := Locate(store.Local(fsys, "/log"))
 	require.NoError(t, err)
+	return p
+}
+
+// on returns p in another file system.
+func on(fsys vfs.FS, p Place) Place {
+	p.Dir = store.Local(fsys, p.Dir.Path())
 	return p
 }
 
 // commit stores a next offset as a member does.
 func commit(fsys vfs.FS, p Place, next uint64) (*Fallback, error) {
-	return Update(fsys, p, 0, func(f *File) error {
+	return Update(on(fsys, p), 0, func(f *File) error {
 		e, _ := f.Lookup("g", "0")
 		if err := e.Commit(0, next, ""); err != nil {
 			return err
@@ -43,7 +50,7 @@ func mustCommit(t *testing.T, fsys vfs.FS, p Place, next uint64) {
 
 func committed(t *testing.T, fsys vfs.FS, p Place) (uint64, *Fallback) {
 	t.Helper()
-	f, fallback, err := Read(fsys, p)
+	f, fallback, err := Read(on(fsys, p))
 	require.NoError(t, err)
 	e, _ := f.Lookup("g", "0")
 	return e.Next, fallback
@@ -73,7 +80,7 @@ func TestUpdateErrorChangesNothing(t *testing.T) {
 	p := lone(t, fsys)
 	mustCommit(t, fsys, p, 7)
 	no := errors.New("no")
-	_, err := Update(fsys, p, 0, func(f *File) error {
+	_, err := Update(on(fsys, p), 0, func(f *File) error {
 		f.Set("g", "0", Entry{Next: 9})
 		return no
 	})
@@ -151,20 +158,20 @@ func TestBothVersionsBad(t *testing.T) {
 				p := lone(t, fsys)
 				mustCommit(t, fsys, p, 5)
 				mustCommit(t, fsys, p, 8)
-				require.NoError(t, fsys.Mkdir(p.Groups, 0o700))
+				require.NoError(t, fsys.Mkdir(p.Groups.Path(), 0o700))
 				damageFile(t, fsys, p.File)
 				damagePrev(t, fsys, p.Prev())
-				before, err := fsys.List(p.Dir)
+				before, err := fsys.List(p.Dir.Path())
 				require.NoError(t, err)
 
-				_, _, err = Read(fsys, p)
+				_, _, err = Read(on(fsys, p))
 				require.ErrorIs(t, err, ErrDamaged)
 				require.ErrorContains(t, err, p.File)
 				_, err = commit(fsys, p, 9)
 				require.ErrorIs(t, err, ErrDamaged)
-				_, _, err = Holds(fsys, p, 0)
+				_, _, err = Holds(on(fsys, p), 0)
 				require.ErrorIs(t, err, ErrDamaged)
-				after, err := fsys.List(p.Dir)
+				after, err := fsys.List(p.Dir.Path())
 				require.NoError(t, err)
 				require.Equal(t, before, after)
 			})
@@ -175,15 +182,15 @@ func TestBothVersionsBad(t *testing.T) {
 func TestNeverThereIsEmpty(t *testing.T) {
 	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
-	f, fallback, err := Read(fsys, p)
+	f, fallback, err := Read(on(fsys, p))
 	require.NoError(t, err)
 	require.Nil(t, fallback)
 	require.Empty(t, f.Groups)
-	holds, release, err := Holds(fsys, p, 0)
+	holds, release, err := Holds(on(fsys, p), 0)
 	require.NoError(t, err)
 	require.Empty(t, holds)
 	require.NoError(t, release())
-	names, err := fsys.List(p.Dir)
+	names, err := fsys.List(p.Dir.Path())
 	require.NoError(t, err)
 	require.Empty(t, names, "looking makes nothing")
 }
@@ -192,9 +199,9 @@ func TestHoldsKeepTheLock(t *testing.T) {
 	fsys := vfstest.NewMem()
 	p := lone(t, fsys)
 	mustCommit(t, fsys, p, 5)
-	_, err := Update(fsys, p, 0, func(f *File) error { f.Register("fresh"); return nil })
+	_, err := Update(on(fsys, p), 0, func(f *File) error { f.Register("fresh"); return nil })
 	require.NoError(t, err)
-	holds, release, err := Holds(fsys, p, 0)
+	holds, release, err := Holds(on(fsys, p), 0)
 	require.NoError(t, err)
 	require.Equal(t, []Hold{{"fresh", 0}, {"g", 5}}, holds)
 	_, err = fsys.Lock(p.Lock)

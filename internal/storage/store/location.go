@@ -30,6 +30,12 @@ func Resolve(fsys vfs.FS, path string) Location {
 	if address, name, ok := remote.Split(path); ok {
 		return Location{backend: mounted(address), address: address, name: name}
 	}
+	return Local(fsys, path)
+}
+
+// Local returns the location of a path that is known to be in fsys, such as the target of
+// a symbolic link. A nil fsys means the operating system's.
+func Local(fsys vfs.FS, path string) Location {
 	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: path}
 }
 

@@ -1,0 +1,94 @@
+package offsets
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"example.com/jlq/internal/base/filename"
+)
+
+// protocol is the way in which the offsets file is protected. [Locate] chooses it.
+type protocol interface {
+	read(p Place) (File, *Fallback, error)
+	update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error)
+	settle(p Place) error
+}
+
+// Read reads the offsets file without locking or writing. If the file never
+// existed, the result has no groups. The [Fallback] is non-nil if the previous
+// version was used. Errors name the file, and match [ErrDamaged] if both
+// versions are unusable.
+func Read(p Place) (File, *Fallback, error) { return p.protocol.read(p) }
+
+// Update applies change to the offsets file, durably and under its lock. If
+// change returns an error, Update returns it and writes nothing. An unchanged
+// file is not rewritten. New files get the permission perm, or that of the log
+// if perm is 0.
+//
+// After any other error the file holds the old version, with one exception. If
+// the directory sync failed, it holds the new version, which a power loss may
+// revert. On a cluster, change may be called again, even on its own result, and after an
+// error the file may hold either version.
+func Update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
+	return p.protocol.update(p, perm, change)
+}
+
+// Settle copies the current version over the previous one. A member calls it
+// after its last commit, so that later damage to the file does not lose that
+// commit. It changes nothing if the current version is unusable.
+func Settle(p Place) error { return p.protocol.settle(p) }
+
+// lockAndRename is the protocol for local files; see the package comment.
+type lockAndRename struct{}
+
+// compareAndSwap is the protocol for a backend that protects its small files itself. It
+// has no lock and no previous version.
+type compareAndSwap struct{}
+
+func (compareAndSwap) settle(Place) error { return nil }
+
+func (compareAndSwap) read(p Place) (File, *Fallback, error) {
+	file := p.Dir.Join(filename.Offsets)
+	data, err := file.Read(maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return emptyFile(), nil, nil
+	} else if err != nil {
+		return File{}, nil, err
+	}
+	f, err := decodeOnlyVersion(data)
+	return f, nil, file.Error("read", err)
+}
+
+func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
+	file := p.Dir.Join(filename.Offsets)
+	limit := file.MaxBytes()
+	return nil, file.Update(perm, func(old []byte) ([]byte, error) {
+		f, err := decodeOnlyVersion(old)
+		if err != nil {
+			return nil, file.Error("read", err)
+		}
+		if err := change(&f); err != nil {
+			return nil, err
+		}
+		// Progress must not make a commit fail. A pair has up to 42 bytes.
+		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
+			f.limitProgress(pairs)
+			if data, err := encode(&f); err != nil || len(data) <= limit || pairs == 0 {
+				return data, err
+			}
+		}
+	})
+}
+
+// decodeOnlyVersion decodes a file that has no fallback. data is nil if it does not exist.
+func decodeOnlyVersion(data []byte) (File, error) {
+	if data == nil {
+		return emptyFile(), nil
+	}
+	f, err := decode(data)
+	if err != nil && !errors.Is(err, ErrNewerFormat) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return f, err
+}
