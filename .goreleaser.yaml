@@ -40,6 +40,9 @@ archives:
     files:
       - src: LICENSE
         info: { mtime: "{{ .CommitDate }}" }
+      - src: dist-extras/THIRD_PARTY_LICENSES
+        strip_parent: true
+        info: { mtime: "{{ .CommitDate }}" }
       - src: README.md
         info: { mtime: "{{ .CommitDate }}" }
       - src: dist-extras/completions/*
@@ -62,6 +65,8 @@ nfpms:
     contents:
       - src: LICENSE
         dst: /usr/share/doc/jlq/copyright
+      - src: dist-extras/THIRD_PARTY_LICENSES
+        dst: /usr/share/doc/jlq/THIRD_PARTY_LICENSES
       - src: dist-extras/completions/jlq.bash
         dst: /usr/share/bash-completion/completions/jlq
       - src: dist-extras/completions/_jlq

@@ -52,7 +52,15 @@ func TestGoreleaser(t *testing.T) {
 	}
 }
 
-// TestExtras: completions and manual pages that the release packs are written.
+func TestEveryArtifactShipsLicenses(t *testing.T) {
+	archives, packages, found := strings.Cut(read(t, ".goreleaser.yaml"), "\nnfpms:\n")
+	require.True(t, found)
+	require.Contains(t, archives, "src: dist-extras/THIRD_PARTY_LICENSES\n")
+	require.Contains(t, packages, "src: dist-extras/THIRD_PARTY_LICENSES\n")
+	require.Regexp(t, `(?m)^COPY --from=build \S+/THIRD_PARTY_LICENSES `, read(t, "Dockerfile"))
+}
+
+// TestExtras checks that every generated file of the release is written.
 func TestExtras(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program")
