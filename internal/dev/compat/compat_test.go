@@ -38,7 +38,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "9e84d87" // the newest release
+	latest = "9e84d87" // the newest release, 0.2.0
 )
 
 // difference is one incompatibility. Release files refer to it by name.
