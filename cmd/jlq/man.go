@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,8 +31,7 @@ The output is reproducible. Pages have a date only if SOURCE_DATE_EPOCH is set.`
 
 func (a *app) man(cmd *cobra.Command, args []string, dir string) error {
 	source, date := "jlq", ""
-	// A pseudo-version would change the pages with every commit.
-	if version, _ := buildVersion(); release != "" || strings.HasPrefix(version, "v") && !strings.Contains(version, "-") {
+	if version, _ := buildVersion(); version != development {
 		source += " " + version
 	}
 	if epoch := os.Getenv("SOURCE_DATE_EPOCH"); epoch != "" {

@@ -8,13 +8,16 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/semver"
 )
 
 func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "print the version",
-		Long:  "version prints the release, source revision, Go version and platform of this build.",
+		Long: `version prints the version, source revision, Go version and platform of this build. A release
+has a version such as v0.2.0. The version of any other build ends in -dev.`,
 		Example: `  jlq version
   jlq version | cut -d' ' -f2`,
 		Args: wantArgs(0, 0, "no arguments"),
@@ -25,7 +28,10 @@ func (a *app) versionCmd() *cobra.Command {
 	}
 }
 
-// release is set by the linker (-X main.release=v1.2.0) in builds outside version control.
+// development is the version of a build that is not a release. It sorts after the latest release.
+const development = "v0.2.1-dev"
+
+// release is the tag of a release build. The linker sets it: -X main.release=v1.2.0.
 var release string
 
 // versionText returns a line such as
@@ -41,7 +47,19 @@ func versionText() string {
 func buildVersion() (version, revision string) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return cmp.Or(release, "(unknown)"), ""
+		info = &debug.BuildInfo{}
+	}
+	return versionOf(release, info)
+}
+
+// versionOf describes a build, given the version that the linker set, if any.
+func versionOf(linked string, info *debug.BuildInfo) (version, revision string) {
+	// Go records a tag, a pseudo-version or "(devel)", and adds "+dirty" after an edit.
+	version = info.Main.Version
+	if commit, err := module.PseudoVersionRev(version); err == nil {
+		version, revision = development, commit
+	} else if !semver.IsValid(version) || semver.Build(version) != "" {
+		version = development
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {
@@ -51,5 +69,5 @@ func buildVersion() (version, revision string) {
 	if revision != "" && slices.Contains(info.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "true"}) {
 		revision += ", modified"
 	}
-	return cmp.Or(release, info.Main.Version), revision
+	return cmp.Or(linked, version), revision
 }
