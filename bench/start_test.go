@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// startBaseline is the commit to which the start-up target refers.
+// startBaseline is the commit of release 0.1.0, to which the start-up target refers.
 const startBaseline = "9dfcf1d"
 
 // BenchmarkStart runs the shortest commands as processes on a log of ten records,

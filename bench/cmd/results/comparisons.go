@@ -56,7 +56,7 @@ var comparisons = []comparison{
 	{"`grep -Ff`, 10,000 IDs", "ripgrep", "Query/*/ids10000", "jlq", "rg", perRun, 1},
 	{"One ID, search index", "`jlq get`", "Query/*/id", "jlq", "jlq-get", perRun, 1.7},
 	{"One ID in 10 million", "ripgrep", "LargeLookup/id", "jlq", "rg", perRun, 0.1},
-	{"Start-up", "jlq 9dfcf1d", "Start", "jlq", "baseline", perRun, 1.5},
+	{"Start-up", "jlq 0.1.0", "Start", "jlq", "baseline", perRun, 1.5},
 	{"Scan", "`read(2)`", "Scan", "jlq", "read", perRecord, 1.25},
 	{"Random read, 10,000 records", "tidwall/wal", "Random/n=10000", "jlq", "tidwall", perRecord, 1},
 	{"Random read, 1 million", "tidwall/wal", "Random/n=1000000", "jlq", "tidwall", perRecord, 0},

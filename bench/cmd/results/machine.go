@@ -12,18 +12,17 @@ import (
 	"strings"
 )
 
-// machine says where the figures come from. What cannot be found out is empty.
+// machine describes where the figures come from. Unknown fields are empty.
 type machine struct {
-	cpu, kernel, fileSystem, version, commit string
-	cores                                    int
-	peers                                    []string // names and versions
+	cpu, kernel, fileSystem, build string
+	cores                          int
+	peers                          []string // names and versions
 }
 
 func describe(ctx context.Context, root, dir string) machine {
 	return machine{
 		cpu: cpuName(), cores: runtime.NumCPU(), kernel: kernel(), fileSystem: fileSystemOf(dir),
-		version: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
-		commit:  commit(ctx, root), peers: peerVersions(ctx, root),
+		build: buildVersion(ctx, root), peers: peerVersions(ctx, root),
 	}
 }
 
@@ -70,9 +69,9 @@ func peerVersions(ctx context.Context, root string) (peers []string) {
 	return peers
 }
 
-// commit names the state of the project that was measured.
-func commit(ctx context.Context, root string) string {
-	cmd := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty", "--exclude=*")
+// buildVersion returns the line that "jlq version" prints for the source in root.
+func buildVersion(ctx context.Context, root string) string {
+	cmd := exec.CommandContext(ctx, "go", "run", "-buildvcs=true", "./cmd/jlq", "version")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {

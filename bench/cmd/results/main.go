@@ -4,7 +4,8 @@
 //	go run ./bench/cmd/results -rounds 1 -records 20000 -o /tmp/trial
 //
 // It runs the benchmarks of bench and bench/peers in rounds and takes ratios within
-// each round, so a temporary slowdown of the machine affects both sides.
+// each round, so a temporary slowdown of the machine affects both sides. It keeps the
+// page's text from the heading "Separate runs" on.
 package main
 
 import (
@@ -29,7 +30,7 @@ func main() {
 	}
 }
 
-// config is what the command line says.
+// config holds the flags.
 type config struct {
 	rounds, records int
 	out, dir        string
@@ -70,11 +71,14 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	p := page{config: c, machine: describe(ctx, root, c.dir), start: time.Now()}
+	if p.separate, err = separateRuns(root); err != nil {
+		return err
+	}
 	if p.samples, err = measure(ctx, root, c); err != nil {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(filepath.Join(out, "RESULTS.md"), []byte(p.markdown()), 0o644),
+		os.WriteFile(filepath.Join(out, pageFile), []byte(p.markdown()), 0o644),
 		os.WriteFile(filepath.Join(out, chartFile), []byte(chart(p.samples)), 0o644),
 	)
 }

@@ -92,6 +92,14 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
+func TestPageKeepsSeparateRuns(t *testing.T) {
+	separate, err := separateRuns("../../..")
+	require.NoError(t, err)
+	text := page{samples: parsed(t, adapt(output)), separate: separate}.markdown()
+	require.Contains(t, text, "\n### Cluster\n")
+	require.Equal(t, 1, strings.Count(text, "\n## Machine\n"))
+}
+
 func TestChart(t *testing.T) {
 	var svg struct {
 		Text []string `xml:"text"`

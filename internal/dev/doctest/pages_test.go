@@ -67,3 +67,16 @@ func run(t *testing.T, dir, name string, args ...string) string {
 func TestReadmeIsShort(t *testing.T) {
 	require.LessOrEqual(t, strings.Count(read(t, "README.md"), "\n"), 150, "move details to a page under docs/")
 }
+
+func TestReadmeRepeatsResults(t *testing.T) {
+	_, section, _ := strings.Cut(read(t, "README.md"), "\n## Performance\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	cells := regexp.MustCompile(`(?m)\| ([\d.;* ]+) \|$`).FindAllStringSubmatch(section, -1)
+	require.NotEmpty(t, cells)
+	results := read(t, "bench/RESULTS.md")
+	for _, cell := range cells {
+		for _, ratio := range regexp.MustCompile(`[\d.]+`).FindAllString(cell[1], -1) {
+			require.True(t, strings.Contains(results, "| "+ratio+" "), "the README's ratio %s is not in bench/RESULTS.md", ratio)
+		}
+	}
+}
