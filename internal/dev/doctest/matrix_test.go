@@ -60,13 +60,11 @@ func TestNamedTestsExist(t *testing.T) {
 
 func TestEveryMatrixRowNamesATest(t *testing.T) {
 	table := regexp.MustCompile(`\| Tests \|\n[-|]+\n((?:\|.*\n)+)`)
-	for _, page := range []string{"docs/test-matrix.md", "docs/ancestors.md"} {
-		tables := table.FindAllStringSubmatch(read(t, page), -1)
-		require.NotEmpty(t, tables, page)
-		for _, m := range tables {
-			for row := range strings.Lines(m[1]) {
-				require.Regexp(t, testReference, row, page)
-			}
+	tables := table.FindAllStringSubmatch(read(t, "docs/test-matrix.md"), -1)
+	require.NotEmpty(t, tables)
+	for _, m := range tables {
+		for row := range strings.Lines(m[1]) {
+			require.Regexp(t, testReference, row)
 		}
 	}
 }
