@@ -15,8 +15,8 @@ func (a *app) helpCmd() *cobra.Command {
 		Use:   "help [COMMAND…|TOPIC]",
 		Short: "show help for a command or a help topic",
 		Long: `help describes a command and its flags, or one of these topics: input, loggers, offsets,
-time, formats, jq, exit-codes and environment. Without an argument, it lists the commands. For
-a summary of a command with its examples and flags, use -h after the command.`,
+time, formats, jq, cluster, exit-codes and environment. Without an argument, it lists the
+commands. For a summary of a command with its examples and flags, use -h after the command.`,
 		Example: `  jlq help append
   jlq help offsets`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -29,6 +29,17 @@ func TestCommandReference(t *testing.T) {
 	require.True(t, string(got) == want, "docs/commands.md is out of date; run: %s", regenerate)
 }
 
+// A new command falls under "Other" until package help gives it a category.
+func TestOnlyAuxiliaryCommandsAreUncategorized(t *testing.T) {
+	_, other, _ := strings.Cut(help.Text(newApp(nil, nil, nil).root(), help.MaxWidth, false), "\nOther:\n")
+	other, _, _ = strings.Cut(other, "\n\n")
+	var names []string
+	for line := range strings.Lines(other) {
+		names = append(names, strings.Fields(line)[0])
+	}
+	require.Equal(t, []string{"bench", "completion", "man", "version"}, names)
+}
+
 func TestHelpConventions(t *testing.T) {
 	root := newApp(nil, nil, nil).root()
 	root.InitDefaultHelpCmd()

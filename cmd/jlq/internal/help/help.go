@@ -29,7 +29,8 @@ var (
 		{"Writing", "append import mirror roll topic"},
 		{"Consumer groups", "consume group dead"},
 		{"Console and HTTP API", "serve"},
-		{"Maintenance", "index verify repair trim"},
+		{"Maintenance", "index config compress trim"},
+		{"Integrity", "verify repair audit"},
 		{"Other", ""},
 	}
 	flagCategories = []category{

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 )
 
@@ -22,6 +23,21 @@ func TestRoff(t *testing.T) {
 func TestMarkdown(t *testing.T) {
 	require.Equal(t, `\- \<base> a\|b \\n \*x\* JLQ_SYNC --flag`, markdown(`- <base> a|b \n *x* JLQ_SYNC --flag`))
 	require.Equal(t, "\none\n\n```text\na *\n  b\n```\n\ntwo\n", markdownText("one\n  a *\n    b\n\ntwo"))
+}
+
+func TestMarkdownDescribesSharedFlagsOnce(t *testing.T) {
+	root := &cobra.Command{Use: "jlq"}
+	for name, usage := range map[string]string{"a": "common text", "b": "common text", "c": "common text", "d": "own text"} {
+		cmd := &cobra.Command{Use: name}
+		cmd.Flags().BoolP("sample", "s", false, usage)
+		root.AddCommand(cmd)
+	}
+	commands, shared, found := strings.Cut(Markdown(root), "\n## Shared flags\n")
+	require.True(t, found)
+	require.Equal(t, 3, strings.Count(commands, "(#shared-flags): `-s`/`--sample`\n"))
+	require.Contains(t, commands, "| `-s, --sample` | own text |")
+	require.NotContains(t, commands, "common text")
+	require.Equal(t, 1, strings.Count(shared, "| `-s, --sample` | common text |"))
 }
 
 func TestTopicsFit(t *testing.T) {

@@ -2,15 +2,22 @@ package help
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
+const flagTableHeader = "\n| Flag | Description |\n|---|---|\n"
+
 // Markdown returns a reference of all commands and help topics, without a title.
+// It describes the flags that many commands share once, after the commands.
 func Markdown(root *cobra.Command) string {
 	var b strings.Builder
+	shared := sharedFlags(root)
 	for _, cmd := range Commands(root) {
 		fmt.Fprintf(&b, "\n## %s\n%s%s", cmd.CommandPath(), markdownText("  "+usageLine(cmd)), markdownText(cmd.Long))
 		if cmd.Example != "" {
@@ -28,21 +35,64 @@ func Markdown(root *cobra.Command) string {
 				fmt.Fprintf(&b, "| [%s](#jlq-help-%[1]s) | %s |\n", topic.Name, markdown(topic.Summary))
 			}
 		}
-		header := "\n| Flag | Description |\n|---|---|\n"
-		for _, s := range flagSections(cmd) {
-			for _, f := range s.items {
-				if names, value, usage := describeFlag(f); f.Name != "help" {
-					syntax := strings.ReplaceAll(strings.TrimSpace(names+" "+value), "|", `\|`)
-					fmt.Fprintf(&b, "%s| `%s` | %s |\n", header, syntax, markdown(usage))
-					header = ""
-				}
+		var rows, names []string
+		for _, f := range documentedFlags(cmd) {
+			if s := shared[f.Name]; s != nil && flagRow(s) == flagRow(f) {
+				name, _, _ := describeFlag(f)
+				names = append(names, "`"+strings.Replace(name, ", ", "`/`", 1)+"`")
+			} else {
+				rows = append(rows, flagRow(f))
 			}
+		}
+		if rows != nil {
+			b.WriteString(flagTableHeader + strings.Join(rows, ""))
+		}
+		if names != nil {
+			fmt.Fprintf(&b, "\n[Shared flags](#shared-flags): %s\n", strings.Join(names, ", "))
+		}
+	}
+	b.WriteString("\n## Shared flags\n\nEach command lists the shared flags that it accepts.\n")
+	flags := slices.SortedFunc(maps.Values(shared), func(a, b *pflag.Flag) int { return strings.Compare(a.Name, b.Name) })
+	for _, s := range categorize("Flags", flags, flagCategories, func(f *pflag.Flag) string { return f.Name }) {
+		b.WriteString("\n### " + s.title + "\n" + flagTableHeader)
+		for _, f := range s.items {
+			b.WriteString(flagRow(f))
 		}
 	}
 	for _, topic := range Topics() {
 		fmt.Fprintf(&b, "\n## jlq help %s\n%s", topic.Name, markdownText(topic.Text))
 	}
 	return b.String()
+}
+
+// sharedFlags returns, by name, the flags that at least three commands describe
+// identically. If a name has several such descriptions, the most common one wins.
+func sharedFlags(root *cobra.Command) map[string]*pflag.Flag {
+	shared, uses := map[string]*pflag.Flag{}, map[string]int{}
+	for _, cmd := range Commands(root) {
+		for _, f := range documentedFlags(cmd) {
+			row := flagRow(f)
+			uses[row]++
+			if best := shared[f.Name]; uses[row] >= 3 && (best == nil || uses[row] > uses[flagRow(best)]) {
+				shared[f.Name] = f
+			}
+		}
+	}
+	return shared
+}
+
+// documentedFlags returns the flags of cmd in the order of its help, without --help.
+func documentedFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
+	for _, s := range flagSections(cmd) {
+		flags = append(flags, s.items...)
+	}
+	return slices.DeleteFunc(flags, func(f *pflag.Flag) bool { return f.Name == "help" })
+}
+
+func flagRow(f *pflag.Flag) string {
+	names, value, usage := describeFlag(f)
+	syntax := strings.ReplaceAll(strings.TrimSpace(names+" "+value), "|", `\|`)
+	return fmt.Sprintf("| `%s` | %s |\n", syntax, markdown(usage))
 }
 
 // markdownText converts help source to Markdown, with an empty line before each block.
