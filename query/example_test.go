@@ -17,7 +17,7 @@ func Example() {
 	}
 	defer src.Close()
 
-	isError, err := query.CompileFilter(`.level == "error"`, time.Now())
+	isError, err := query.CompileFilter(`level() == "error"`, time.Now())
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -102,7 +102,7 @@ func (a *app) consumeCmd() *cobra.Command {
 		Long:  consumeLong,
 		Example: `  jlq consume -g billing orders
   jlq consume -f -g mailer --exec 'mail -s "an order" shop@example.com' orders
-  jlq consume -f -g audit -o end --where '.level == "error"' app.jsonl`,
+  jlq consume -f -g audit -o end --where 'level() == "error"' app.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if c.group != "" || len(args) == 0 || len(args) > 2 {
 				return wantArgs(1, 1, "one LOG")(cmd, args)

@@ -66,9 +66,9 @@ count. For a topic it prints a record ID for each partition, including hidden on
 ` + logsHelp,
 		Example: `  jlq count orders
   jlq count -o @2026-01-02:2026-01-03 app.jsonl
-  jlq count --where '.level == "error"' app.jsonl
+  jlq count --where 'level() == "error"' app.jsonl
   jlq count --by level,user.id --top 10 app.jsonl
-  jlq count --every 5m --where '.level == "error"' app.jsonl
+  jlq count --every 5m --where 'level() == "error"' app.jsonl
   jlq count --every 1d --zone Europe/Berlin --stats amount --json orders
   jlq append --expect-offset $(jlq count --next orders) orders more.jsonl`,
 		Args: a.wantLogs,

@@ -62,7 +62,7 @@ func (a *app) filterCmd() *cobra.Command {
 		SuggestFor: []string{"where", "select"},
 		Short:      "print records that match an expression",
 		Long:       filterLong,
-		Example: `  jlq filter app.jsonl '.level == "error" && .user.id > 100'
+		Example: `  jlq filter app.jsonl 'level() == "error" && .user.id > 100'
   jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[].name == "lamp"'
   kubectl logs web | jlq filter --level warn 'number(.status) >= 500'`,
 		Args: func(cmd *cobra.Command, args []string) error {

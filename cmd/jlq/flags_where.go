@@ -23,7 +23,7 @@ func (f *whereFlag) add(cmd *cobra.Command) {
 			return errors.New("expected an expression")
 		}
 		return nil
-	}), "where", `select records that match EXPR, such as '.level == "error" && .user.id > 100' (see 'jlq help filter'); if repeated, all must match`)
+	}), "where", `select records that match EXPR, such as 'level() == "error" && .user.id > 100' (see 'jlq help filter'); if repeated, all must match`)
 }
 
 func (f *whereFlag) addLevel(cmd *cobra.Command) {

@@ -18,7 +18,7 @@ const firstSteps = `jlq stores logs as JSON lines that any tool can read. Five t
   jlq get demo 0                                print record 0
   jlq tail -f demo                              print new records as they arrive
   jlq index app.jsonl && jlq get app.jsonl -1   get random access to a JSON-lines file
-  jlq filter app.jsonl '.level == "error"'      print the matching records
+  jlq filter app.jsonl 'level() >= "error"'     print the matching records
 
 Run 'jlq help' to list the commands, or 'jlq help COMMAND' for details.
 `

@@ -40,7 +40,7 @@ func (a *app) sampleCmd() *cobra.Command {
 		Long:       sampleLong,
 		Example: `  jlq sample orders
   jlq sample -n 1000 --seed 7 --shuffle train.jsonl > subset.jsonl
-  jlq sample -p 1% --where '.level == "error"' -o @-24h: orders`,
+  jlq sample -p 1% --where 'level() == "error"' -o @-24h: orders`,
 		Args: a.wantLogs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			take := query.Sample(defaultRecords, seed)
