@@ -10,26 +10,28 @@ import (
 	"example.com/jlq/reader"
 )
 
-// explainPlan reports the access path and, for each input, the part to read.
-func (r *run) explainPlan(access string) {
+// explainPlan reports the plan and, for each input, what is read and how.
+func (r *run) explainPlan() {
 	say := func(path, text string) { r.notify(Event{Kind: Explained, Path: path, Err: errors.New(text)}) }
-	if r.merged {
-		access += fmt.Sprintf(", merging %d logs by time", len(r.inputs))
+	text := "plan: " + r.access.name
+	if r.byTime && r.Order == BySource {
+		text += ", merging the partitions of each topic by time"
+	} else if r.byTime {
+		text += fmt.Sprintf(", merging %d logs by time", len(r.inputs))
 	}
-	for _, stage := range []struct {
-		used bool
-		name string
-	}{{r.Filter != nil, "filter"}, {r.Grep != nil, "grep"}, {r.Context != nil, "context"}, {r.Step > 1, "step"}, {r.first != unlimited, "limit"}, {r.JQ != nil, "jq"}} {
-		if stage.used {
-			access += ", then " + stage.name
-		}
+	for _, s := range r.stages {
+		text += ", then " + s.name
 	}
-	say(r.source.path, "plan: "+access)
+	say(r.source.path, text)
 	if r.Follow {
 		return
 	}
 	for _, in := range r.inputs {
 		say(in.path, "range: "+in.describeRange())
+		if r.access.does&doesScan != 0 {
+			method, _ := in.scanMethod(nil)
+			say(in.path, "read: "+method)
+		}
 		if r.matches() || r.timed() {
 			say(in.path, "search index: "+in.describeIndex())
 		}

@@ -12,13 +12,10 @@ import (
 	"example.com/jlq/topic"
 )
 
-// followLog plans a query that follows a single log.
-func (r *run) followLog(in *input) (stream, error) {
-	live, err := r.followStart(in)
-	if err != nil {
-		return nil, err
-	}
-	return r.selected(r.follow(in.arrivals(live))), nil
+// followLog follows a single log.
+func (r *run) followLog(emit func(*row) error) error {
+	in := r.inputs[0]
+	return r.follow(in.arrivals(in.live))(emit)
 }
 
 // arrival is a new record of one member of the source.

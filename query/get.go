@@ -13,8 +13,9 @@ import (
 // Get returns the one record at q.Range.From, with its data appended to dst. Unlike a
 // range, the position is not clamped: a record that does not exist is a
 // *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
-// Of the other fields of q, Get uses only OptionalOffsets, Positions, and the search
-// settings of Times. If the record is damaged or too large, the result still has its ID.
+// Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings
+// of Times, and Explain with Notify. If the record is damaged or too large, the result
+// still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
 	position := q.Range
@@ -32,6 +33,9 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	if s.streamed && position.From.Kind != BeforeEnd {
 		r := newRun(&Query{Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field}, Take: First(1), Positions: true})
+		if r.Explain = q.Explain; r.Explain {
+			r.Notify = q.Notify
+		}
 		stats, err := r.execute(ctx, s, func(row *row) error {
 			rec = row.Record
 			rec.Data = append(dst, rec.Data...)
@@ -42,6 +46,9 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 			err = &partition.RangeError{Offset: max(position.From.N, next), Next: next}
 		}
 		return rec, err
+	}
+	if q.Explain && q.Notify != nil {
+		q.Notify(Event{Kind: Explained, Path: s.path, Err: errors.New("plan: read one record")})
 	}
 	if s.streamed {
 		if s, err = s.Spool(ctx, nil); err != nil {

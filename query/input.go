@@ -34,6 +34,7 @@ type input struct {
 	skipped      []reader.Span    // ascending; the search index proves that these need not be read
 	timedByIndex bool             // the search index has applied Query.Times
 
+	live       records  // the new records of a single log that is followed
 	window     *window  // set if the input is sequential
 	decoder    *decoder // set once a stream is being read
 	disordered bool     // a warning has reported that the log is not in time order

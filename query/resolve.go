@@ -16,13 +16,18 @@ import (
 type need uint8
 
 const (
-	needStart   need = iota // the range may extend beyond the log
-	needEnd                 // the range lies within the log
-	needOffsets             // the range lies within the log and is given as spans
+	needStart    need = iota // the range may extend beyond the log
+	needEnd                  // the range lies within the log
+	needOffsets              // the range lies within the log and is given as spans
+	needFollower             // the only input has a follower at the start of the range
 )
 
 // resolve finds the part of each input that Range and Times select.
-func (r *run) resolve(n need) error {
+func (r *run) resolve(n need) (err error) {
+	if n == needFollower {
+		r.inputs[0].live, err = r.followStart(r.inputs[0])
+		return err
+	}
 	for _, in := range r.inputs {
 		if in.source.streamed {
 			continue

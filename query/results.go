@@ -35,7 +35,7 @@ func (s *Source) Records(ctx context.Context, q *Query) iter.Seq2[Record, error]
 // it. Each write holds one or more whole results, so w should be buffered.
 func (s *Source) Copy(ctx context.Context, q *Query, w io.Writer) (Stats, error) {
 	r := newRun(q)
-	r.bulk = true
+	r.acceptsBulk = true
 	r.OptionalOffsets = r.OptionalOffsets || r.Format == nil
 	format := appendLine
 	if r.Format != nil {
@@ -78,7 +78,7 @@ const maxFormatters = 8
 // After an error, formatters may have seen results that were not written.
 func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() Formatter, each func(rec *Record, valid bool) error) (Stats, error) {
 	r := newRun(q)
-	r.bulk, r.format, r.prints = r.Take.kind == takeAll, fork, true
+	r.acceptsBulk, r.format, r.prints = r.Take.kind == takeAll, fork, true
 	if r.JQ == nil && !r.matches() {
 		r.Workers = min(r.Workers, maxFormatters)
 	}
@@ -98,7 +98,7 @@ func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() F
 func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
 	r := newRun(q)
 	r.JQ, r.Context, r.Order, r.OptionalOffsets = nil, nil, ByPartition, true
-	r.bulk, r.countOnly = true, true
+	r.acceptsBulk, r.countOnly = true, true
 	stats, err := r.execute(ctx, s, func(*row) error { return nil })
 	return stats.Matched, err
 }
@@ -124,7 +124,7 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 	if r.Take.kind == takeAll && r.Step <= 1 && r.Context == nil {
 		r.Order = ByPartition
 	}
-	r.bulk, r.OptionalOffsets = true, true
+	r.acceptsBulk, r.OptionalOffsets = true, true
 	r.newPartial = func() partial { return empty() }
 	total := empty()
 	stats, err := r.execute(ctx, s, func(row *row) error {

@@ -57,23 +57,21 @@ const unlimited = math.MaxUint64
 // run is one execution of a query.
 type run struct {
 	Query
+	plan
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	source *Source
 	inputs []*input
-	merged bool               // several inputs are merged by time
-	first  uint64             // the argument of First, or unlimited
 	words  func() *words.Need // neededWords, computed once
 
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
 
-	// bulk reports that the consumer accepts bulk rows and no stage needs single
-	// records. The next three fields determine their content.
-	bulk       bool
-	countOnly  bool
-	format     func() Formatter
-	newPartial func() partial
+	// If the consumer accepts bulk rows, the next three fields determine their content.
+	acceptsBulk bool
+	countOnly   bool
+	format      func() Formatter
+	newPartial  func() partial
 
 	prints bool // the run serves Source.Print
 
@@ -84,10 +82,7 @@ type run struct {
 }
 
 func newRun(q *Query) *run {
-	r := &run{Query: *cmp.Or(q, &Query{}), first: unlimited}
-	if r.Take.kind == takeFirst {
-		r.first = r.Take.n
-	}
+	r := &run{Query: *cmp.Or(q, &Query{})}
 	r.words = sync.OnceValue(r.neededWords)
 	if r.Workers <= 0 {
 		r.Workers = runtime.GOMAXPROCS(0)
@@ -95,7 +90,7 @@ func newRun(q *Query) *run {
 	return r
 }
 
-// execute plans the query, builds its pipeline and passes the results to deliver.
+// execute plans the query, runs the plan and passes the results to deliver.
 func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
 	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
 		return Stats{}, err
@@ -124,31 +119,27 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		return Stats{}, err
 	}
 	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
-	rows, access, err := r.plan()
-	if err == nil && r.Explain {
-		r.explainPlan(access)
+	if r.Order == ByTime && r.source.members != nil {
+		r.sortOldestFirst()
+	}
+	r.Take.each = r.Take.each && r.source.members != nil
+	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
+	r.plan = r.newPlan()
+	if err = r.resolve(r.access.needs); err == nil && r.Explain {
+		r.explainPlan()
 	}
 	if err != nil || r.first == 0 {
 		return r.stats, err
 	}
 
-	if r.Step > 1 {
-		rows = every(rows, r.Step)
-	}
-	if r.Context == nil && !r.countsResults() {
-		rows = limit(rows, r.first)
-	}
-	if r.JQ != nil {
-		err = r.project(rows, deliver)
-	} else {
-		err = rows(func(row *row) error {
-			n := max(row.count, 1)
+	err = r.rows()(func(row *row) error {
+		if n := max(row.count, 1); r.JQ == nil { // jq also counts the matches that have no result
 			if r.stats.Results += n; !row.Context {
 				r.stats.Matched += n
 			}
-			return deliver(row)
-		})
-	}
+		}
+		return deliver(row)
+	})
 	r.cancel(nil)
 	r.background.Wait()
 	if errors.Is(err, idle.ErrTimeout) {
@@ -167,84 +158,16 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	return r.stats, err
 }
 
-// everyRecord reports whether each record of the range is a match.
-func (r *run) everyRecord() bool { return !r.matches() && r.OnBad != Skip }
-
-// minStride is the smallest Step for which point reads cost less than a scan.
-const minStride = 16
-
-// plan chooses the access path. It returns the matches and their context, and a
-// description of the path.
-func (r *run) plan() (rows stream, access string, err error) {
-	if r.merged = len(r.groups()) < len(r.inputs); r.Order == ByTime && r.source.members != nil {
-		r.sortOldestFirst()
-	}
-	if r.Take.each = r.Take.each && r.source.members != nil; r.Take.each {
-		members := uint64(max(len(r.source.sources()), 1))
-		r.merged, r.first = true, min(r.Take.n, unlimited/members)*members // the merge limits each member
-	}
-	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
-	single := r.source.single() && !r.source.streamed
-	simpleTail := r.Take.kind == takeLast && single && !r.matches()
-	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
-	r.bulk = r.bulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !r.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
-
-	switch {
-	case r.Follow && single:
-		rows, err = r.followLog(r.inputs[0])
-		return rows, "follow the log", err
-	case r.Follow && r.source.topic != nil:
-		return r.followTopic, "follow all partitions", r.resolve(needEnd)
-	case r.Follow:
-		return r.followSources, "follow all logs", r.resolve(needEnd)
-	case r.Take.kind == takeLast:
-		return r.last, "find the last records", r.resolve(needEnd)
-	case r.Take.kind == takeSample && (r.matches() || r.source.streamed):
-		return r.reservoir, "sample in one pass", r.resolve(needStart)
-	case r.samples():
-		return r.selected(r.draw), "sample by offset", r.resolve(needOffsets)
-	case r.bulk && r.countOnly && r.everyRecord():
-		return r.countAll, "count the range", r.resolve(needEnd)
-	case r.Step >= minStride && r.everyRecord() && single && r.Context == nil && !r.timed() && r.inputs[0].indexed():
-		step := r.Step
-		r.Step = 0
-		return r.selected(r.inputs[0].stride(step)), "read single records by offset", r.resolve(needOffsets)
-	case r.Reverse:
-		return r.selected(r.backward), "scan backward", r.resolve(needEnd)
-	}
-	return r.selected(r.forward), "scan forward", r.resolve(needStart)
-}
-
-// maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
-// up to about 2 MiB.
-const maxReadAhead = 16
-
 // forward reads the resolved range of every input.
 func (r *run) forward(emit func(*row) error) error {
-	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
 	slots := make(chan struct{}, r.Workers)
-	open := func(in *input) stream {
-		switch {
-		case in.sequential() && r.Positions:
-			return in.rows(in.sequentialRecords)
-		case in.sequential():
-			return in.scan(in.sequentialTasks)
-		case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
-			return in.scan(in.readAhead(slots))
-		case r.Positions || r.merged || in.scattered():
-		case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
-			return in.scan(in.parallel())
-		case r.bulk && r.OnBad != Skip:
-			return in.copyBlocks
-		}
-		return in.rows(read(in, in.log.Range, in.log.RecordsAt))
-	}
 	for _, in := range r.inputs {
 		in.stopped = true
 	}
 	return r.combine(func(in *input) stream {
 		return func(emit func(*row) error) error {
-			err := open(in)(emit)
+			_, rows := in.scanMethod(slots)
+			err := rows(emit)
 			in.stopped = err != nil
 			return err
 		}

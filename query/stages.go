@@ -6,12 +6,14 @@ import (
 )
 
 // selected reduces rows to the matches and their context.
-func (r *run) selected(rows stream) stream {
-	rows = r.screen(rows)
-	if r.Context != nil {
-		rows = withContext(rows, *r.Context, r.first, r.Grep != nil)
+func (r *run) selected(rows stream) stream { return r.addContext(r.screen(rows)) }
+
+// addContext applies Query.Context, and with it First.
+func (r *run) addContext(rows stream) stream {
+	if r.Context == nil {
+		return rows
 	}
-	return rows
+	return withContext(rows, *r.Context, r.first, r.Grep != nil)
 }
 
 // screen applies the bad-record policy and drops excluded rows. It runs after the
@@ -49,9 +51,6 @@ func every(rows stream, step uint64) stream {
 
 // limit stops after n > 0 records, without waiting for another.
 func limit(rows stream, n uint64) stream {
-	if n == unlimited {
-		return rows
-	}
 	return func(emit func(*row) error) error {
 		return ignoreDone(rows(func(row *row) error {
 			if row.count > n {

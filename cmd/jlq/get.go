@@ -39,6 +39,7 @@ type getCommand struct {
 	pager     pagerFlag
 	jq        jqFlags
 	noNewline bool
+	showPlan  bool
 
 	times   reader.TimeRange
 	printer *render.Printer
@@ -72,6 +73,7 @@ func (a *app) getCmd() *cobra.Command {
 	c.pager.add(cmd)
 	addTimeFlags(cmd)
 	cmd.Flags().BoolVar(&c.noNewline, "no-newline", false, "do not print a newline after each record")
+	cmd.Flags().BoolVar(&c.showPlan, "explain", false, "print the plan of each request on stderr")
 	return cmd
 }
 
@@ -168,6 +170,17 @@ func (c *getCommand) tolerate(err error) error {
 func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 	c.printer.Path = s.path
 	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || c.context.largest() <= 0}
+	q.Explain = c.showPlan
+	var trimmed error // the whole range lies before the first retained record
+	q.Notify = func(e query.Event) {
+		if hasType[*partition.RangeError](e.Err) {
+			trimmed = e.Err
+		} else if e.Kind == query.Warning {
+			render.Warn(c.ui, e.Err)
+		} else if e.Kind == query.Explained {
+			c.report("%s: %v", e.Path, e.Err)
+		}
+	}
 	if r.Single {
 		rec, err := s.Get(ctx, &q, c.buf[:0])
 		if c.buf = rec.Data; err != nil {
@@ -179,14 +192,6 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 		size, at := c.context.size(), rec.ID.Offset
 		q.Range.From = query.Bound{Kind: query.AtOffset, N: at - min(at, size.Before)}
 		q.Range.To = query.Bound{Kind: query.AtOffset, N: at + 1 + size.After}
-	}
-	var trimmed error // the whole range lies before the first retained record
-	q.Notify = func(e query.Event) {
-		if hasType[*partition.RangeError](e.Err) {
-			trimmed = e.Err
-		} else if e.Kind == query.Warning {
-			render.Warn(c.ui, e.Err)
-		}
 	}
 	_, err := s.Run(ctx, &q, func(rec *query.Record) error { return c.print(ctx, rec) })
 	return cmp.Or(err, trimmed)

@@ -1,0 +1,159 @@
+package query
+
+// plan is the way in which a query runs. [run.execute] runs it and [run.explainPlan] prints
+// it, so the two cannot disagree.
+type plan struct {
+	access accessPath
+	order
+	stages []stage // applied to the rows of access, first to last
+
+	first uint64 // the most matches to deliver, or unlimited
+	bulk  bool   // the consumer accepts bulk rows, and no stage needs single records
+}
+
+// accessPath is a way to read the matches and the candidates for context.
+type accessPath struct {
+	name  string
+	needs need
+	rows  stream // may run once the inputs are resolved
+	does  duties
+}
+
+// duties describe the work of an access path.
+type duties uint8
+
+const (
+	doesContext duties = 1 << iota // it applies Query.Context
+	doesStep                       // it applies Query.Step
+	doesScan                       // it reads each input once, by input.scanMethod
+)
+
+// order is the way in which the inputs are combined.
+type order struct {
+	byTime bool // some inputs are interleaved by timestamp
+	merged bool // the rows pass through run.merge, for byTime or to limit each member
+}
+
+// stage transforms the rows of the step before it.
+type stage struct {
+	name  string
+	apply func(stream) stream // nil if the stage is pushed down into the step before it
+}
+
+// newPlan plans the query for its open inputs. It reads no records.
+func (r *run) newPlan() plan {
+	p := plan{first: unlimited}
+	p.byTime = len(r.groups()) < len(r.inputs)
+	p.merged = p.byTime || r.Take.each
+	if r.Take.each {
+		members := uint64(max(len(r.source.sources()), 1))
+		p.first = min(r.Take.n, unlimited/members) * members
+	} else if r.Take.kind == takeFirst {
+		p.first = r.Take.n
+	}
+	simpleTail := r.Take.kind == takeLast && r.seekable() && !r.matches()
+	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
+	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	p.access = r.chooseAccess(p.bulk)
+	p.stages = r.chooseStages(p.access.does, p.first)
+	return p
+}
+
+// seekable reports whether the source is one log with random access.
+func (r *run) seekable() bool { return r.source.single() && !r.source.streamed }
+
+// everyRecord reports whether each record of the range is a match.
+func (r *run) everyRecord() bool { return !r.matches() && r.OnBad != Skip }
+
+// minStride is the smallest Step for which point reads cost less than a scan.
+const minStride = 16
+
+// chooseAccess returns the cheapest access path that can answer the query.
+func (r *run) chooseAccess(bulk bool) accessPath {
+	switch {
+	case r.Follow && r.seekable():
+		return accessPath{"follow the log", needFollower, r.screen(r.followLog), 0}
+	case r.Follow && r.source.topic != nil:
+		return accessPath{"follow all partitions", needEnd, r.followTopic, doesContext}
+	case r.Follow:
+		return accessPath{"follow all logs", needEnd, r.followSources, doesContext}
+	case r.Take.kind == takeLast:
+		return accessPath{"find the last records", needEnd, r.last, doesContext}
+	case r.Take.kind == takeSample && (r.matches() || r.source.streamed):
+		return accessPath{"sample in one pass", needStart, r.reservoir, doesScan}
+	case r.samples():
+		return accessPath{"sample by offset", needOffsets, r.screen(r.draw), 0}
+	case bulk && r.countOnly && r.everyRecord():
+		return accessPath{"count the range", needEnd, r.countAll, 0}
+	case r.Step >= minStride && r.everyRecord() && r.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
+		return accessPath{"read single records by offset", needOffsets, r.screen(r.inputs[0].stride(r.Step)), doesStep}
+	case r.Reverse:
+		return accessPath{"scan backward", needEnd, r.screen(r.backward), 0}
+	}
+	return accessPath{"scan forward", needStart, r.screen(r.forward), doesScan}
+}
+
+// chooseStages returns the stages that follow an access path.
+func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
+	limited := first != unlimited
+	for _, s := range [...]struct {
+		used, pushedDown bool
+		stage
+	}{
+		{r.Filter != nil, true, stage{name: "filter"}},
+		{r.Grep != nil, true, stage{name: "grep"}},
+		{r.Shuffle, true, stage{name: "shuffle"}},
+		{r.Take.each, true, stage{name: "limit each log"}},
+		{r.Context != nil, does&doesContext != 0, stage{"context", r.addContext}},
+		{limited && r.Context != nil, true, stage{name: "limit"}},
+		{r.Step > 1, does&doesStep != 0, stage{"step", func(rows stream) stream { return every(rows, r.Step) }}},
+		{limited && r.Context == nil && !r.countsResults(), false, stage{"limit", func(rows stream) stream { return limit(rows, first) }}},
+		{r.JQ != nil, false, stage{"jq", r.project}},
+		{limited && r.countsResults(), true, stage{name: "limit"}},
+	} {
+		if s.pushedDown {
+			s.apply = nil
+		}
+		if s.used {
+			stages = append(stages, s.stage)
+		}
+	}
+	return stages
+}
+
+// rows returns the results of the plan.
+func (p *plan) rows() stream {
+	rows := p.access.rows
+	for _, s := range p.stages {
+		if s.apply != nil {
+			rows = s.apply(rows)
+		}
+	}
+	return rows
+}
+
+// maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
+// up to about 2 MiB.
+const maxReadAhead = 16
+
+// scanMethod chooses how to read a resolved input forward. slots limits how many inputs of
+// a merge work at once.
+func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
+	const byRecord = "one record at a time"
+	r := in.run
+	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
+	switch {
+	case in.sequential() && r.Positions:
+		return byRecord, in.rows(in.sequentialRecords)
+	case in.sequential():
+		return "one block at a time", in.scan(in.sequentialTasks)
+	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
+		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
+	case r.Positions || r.merged || in.scattered():
+	case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
+		return "blocks in parallel", in.scan(in.parallel())
+	case r.bulk && r.OnBad != Skip:
+		return "whole blocks, without splitting them", in.copyBlocks
+	}
+	return byRecord, in.rows(read(in, in.log.Range, in.log.RecordsAt))
+}
