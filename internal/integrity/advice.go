@@ -11,7 +11,7 @@ const nextWriter = "the next writer to open the log "
 
 // recovery predicts how crash recovery will treat the active segment.
 type recovery struct {
-	durable *int64 // it may quarantine bytes from here on; nil until needed
+	durable *int64 // it may quarantine the bytes from this position on; nil until needed
 	cuts    bool   // there is an invalid line after durable
 	keeps   uint64 // unindexed lines before that line
 	refuses bool   // there is an invalid line before durable
@@ -21,14 +21,14 @@ func (l *Log) repairAdvice() string {
 	return "run 'jlq repair " + l.Place.Path + "' to preview a repair"
 }
 
-// RebuildAdvice says how to replace the index of the edited plain file at path.
+// RebuildAdvice returns the advice for replacing the index of the edited plain file at path.
 func RebuildAdvice(path string) string {
 	return "run 'jlq index " + path + "' to rebuild the index; offsets shift after any inserted or deleted line"
 }
 
-// indexAdvice says how to fix an index whose end is wrong. recovery is what the next
-// writer does about it, if anything. Other mismatches need repairAdvice, because
-// 'jlq index' checks only a sample of the entries.
+// indexAdvice returns the advice for an index whose end is wrong. recovery describes what the next
+// writer will do, if anything. Other mismatches need repairAdvice, because 'jlq index' checks only
+// a sample of the entries.
 func (c *classifier) indexAdvice(recovery string) string {
 	switch {
 	case c.Place.Bare:
@@ -88,7 +88,7 @@ func (c *classifier) recoverable(start int64) bool {
 	return start >= *c.recovery.durable
 }
 
-// whyHarmless says why losing recoverable bytes breaks no guarantee.
+// whyHarmless returns the reason why losing recoverable bytes breaks no guarantee.
 func (c *classifier) whyHarmless() string {
 	switch {
 	case c.meta == nil:

@@ -21,7 +21,7 @@ type aligner struct {
 
 	open       *mismatch // not explained yet
 	hypotheses []hypothesis
-	abandoned  bool // nothing explains the entries, so they are no longer compared
+	abandoned  bool // no hypothesis holds, so the entries are no longer compared
 }
 
 // entryFunc returns an index entry. Its creator keeps track of read errors.

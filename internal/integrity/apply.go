@@ -139,7 +139,6 @@ type zeroExtended struct {
 	size int64
 }
 
-// ReadAt implements [io.ReaderAt].
 func (z zeroExtended) ReadAt(p []byte, off int64) (int, error) {
 	want := int(min(max(z.size-off, 0), int64(len(p))))
 	clear(p[want:])

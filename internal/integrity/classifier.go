@@ -52,7 +52,7 @@ type classifier struct {
 	known       byteRange // lines that need no parsing; see Observer.Segment
 	quarantined func() (segment.Quarantined, error)
 
-	_ [64]byte // keeps what changes with every line out of the workers' cache lines
+	_ [64]byte // padding, so that the workers share no cache line with the fields below
 
 	// err is the first error. It suppresses all later findings, so that a failed
 	// read is never reported as damage.
@@ -295,7 +295,7 @@ func (c *classifier) resized() bool {
 	return rec.Size != c.size || idx.Size != c.h.IdxInfo.Size
 }
 
-// readError explains an unexpected end of file.
+// readError reports an unexpected end of file as a concurrent truncation.
 func readError(path string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s was truncated while it was being checked: %w", path, io.ErrUnexpectedEOF)

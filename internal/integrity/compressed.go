@@ -47,8 +47,8 @@ func badCompressed(p segment.Pair) string {
 	return strings.TrimSuffix(p.Records, filename.RecordsExt) + filename.ZstdExt + filename.BadExt
 }
 
-// tableAdvice says how to recover from a damaged seek table. A stream decoder does not
-// need the table, but may fail when it gets there.
+// tableAdvice returns the advice for a damaged seek table. A stream decoder does not need the
+// table, but may fail when it reaches it.
 func tableAdvice(p segment.Pair) string {
 	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && zstd -dc < %[2]s > %s",
 		human.ShellQuote(p.Compressed()), human.ShellQuote(badCompressed(p)), human.ShellQuote(p.Records))
@@ -89,7 +89,7 @@ func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (_ *Prob
 	}
 	defer z.Close() // it was only read
 	if e := tableError(z); e != nil && seekable.LacksTable(e) {
-		// A user's archive is harmless, unless it could pass for signed records.
+		// A user's archive is harmless, unless it could be mistaken for signed records.
 		signed := ly.Observer != nil || ly.meta != nil && ly.meta.Audit
 		return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Note: !signed,
 			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, false, nil
@@ -148,7 +148,6 @@ func (r *repairer) removeStalePlain(p *plan) error {
 // salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.
 type salvaged struct{ segment.Blob }
 
-// ReadAt implements [io.ReaderAt].
 func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
 	for n < len(p) {
 		got, err := s.Blob.ReadAt(p[n:], position+int64(n))

@@ -27,9 +27,9 @@ type auditPlan struct {
 	left    string             // why the log will not verify; if set, nothing is changed
 }
 
-// planAudit compares the records of an audit log with its checkpoint. The stored hashes
-// are rebuilt only if the records lead to the signed root, so no change to the records
-// can be concealed. applied says whether the plans of the segments were applied.
+// planAudit compares the records of an audit log with its checkpoint. The stored hashes are rebuilt
+// only if the records lead to the signed root, so no change to the records can be concealed.
+// applied reports whether the plans of the segments were applied.
 func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	leave := func(format string, args ...any) (auditPlan, error) {
 		return auditPlan{left: r.Place.Path + ": " + fmt.Sprintf(format, args...)}, nil

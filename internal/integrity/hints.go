@@ -34,7 +34,7 @@ func PartitionOf(path string) (string, error) {
 // The hints below accompany damage that has been reported already, so a file that cannot be
 // read just yields no hint.
 
-// EditorHint says how to remove a byte order mark or carriage returns that an editor
+// EditorHint returns the command that removes a byte order mark or carriage returns that an editor
 // added to a segment of the partition in dir. It returns "" if the first line has neither.
 func EditorHint(dir string, base uint64) string {
 	h, err := segment.Set{FS: vfs.OS}.Open(segment.PairAt(dir, base))

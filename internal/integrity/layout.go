@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// layout is what partition.json and the directory listing say about a log.
+// layout describes a log according to partition.json and the directory listing.
 type layout struct {
 	*Log
 	meta    *segment.Meta // nil if partition.json is missing or damaged

@@ -228,13 +228,13 @@ func (p *planner) takeFinding(f finding) error {
 	case f.Kind == kindShift, f.Kind == kindEntry && p.align.abandoned:
 		p.edits++
 	case f.Kind == kindEntry && f.Records > 1 && p.breaks == 0:
-		f.renumbers = true // the index looks intact, so it is the lines that changed
+		f.renumbers = true // the index seems intact, so the lines must have changed
 	case f.Kind == kindAhead, f.Kind == kindMeta && f.index:
 		if p.endReason = f.Reason; f.earlier > 0 {
 			p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", f.Offset-f.earlier, p.Base)
 		}
 	}
-	// Two lines with new lengths cannot be told from a deletion and an insertion.
+	// Two lines with new lengths are indistinguishable from a deletion and an insertion.
 	p.moved = p.moved || f.renumbers || p.edits > 1
 	if f.index && (p.cause.Records == 0 || f.Kind == kindShift && p.cause.Kind != kindShift) {
 		p.cause = f
@@ -283,7 +283,7 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 			return
 		}
 	case from > start:
-		// Where the index cannot tell, accept an object or array: part of one is rarely another.
+		// Without evidence from the index, accept an object or array: a fragment is rarely one.
 		l := segment.Line{Data: p.read(from, end-1), Start: from, End: end, Whole: true}
 		if i, indexed := p.search(from); indexed || (i == p.ordered || !p.anchored(p.open)) && jsonl.Complete(l.Data) {
 			problem, err := p.lineProblem(&l, l.Data)
@@ -367,7 +367,7 @@ func (p *planner) planIndex() {
 	if !p.staleAtLast && !p.hiddenEdit && p.ordered > p.claimed && p.claimed > p.records {
 		p.lostTail = p.claimed - p.records
 	}
-	plausible := p.ordered > 0 && p.breaks <= 1+p.claimed/100 // garbage says nothing about offsets
+	plausible := p.ordered > 0 && p.breaks <= 1+p.claimed/100 // a corrupt index is no evidence of offsets
 	if p.renumber == "" && plausible && (p.hiddenEdit || p.stale && (p.moved || p.claimed != p.records)) {
 		p.renumber, p.renumberFrom = p.indexReason, p.staleFrom
 		if from := p.cause.Offset - p.cause.earlier - p.Base; p.cause.Kind == kindShift && (!p.stale || from < p.staleFrom) {

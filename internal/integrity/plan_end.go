@@ -43,7 +43,7 @@ func (p *planner) finishSealed(count uint64) {
 		if last, exact := p.search(d.end); exact && last == count && p.anchored(d) {
 			d.evidence = byEntries
 		} else if !p.canHold(size, d.slots) || d.slots > size && !indexed {
-			p.giveUp(count, fmt.Sprintf(", then damage from position %d to %d", d.start, d.end))
+			p.markUnrepairable(count, fmt.Sprintf(", then damage from position %d to %d", d.start, d.end))
 			return
 		}
 		p.addDamage(*d)
@@ -57,11 +57,11 @@ func (p *planner) finishSealed(count uint64) {
 		p.addDamage(d)
 		p.end = d.filledEnd()
 	default:
-		p.giveUp(count, "")
+		p.markUnrepairable(count, "")
 	}
 }
 
-func (p *planner) giveUp(count uint64, detail string) {
+func (p *planner) markUnrepairable(count uint64, detail string) {
 	cause, restore := "a segment is missing, or this one was changed", "the affected files"
 	if p.cause.renumbers && (p.cause.Kind == kindShift || p.cause.Kind == kindSplit) {
 		cause, restore = p.cause.Reason, "the file"

@@ -16,7 +16,7 @@ import (
 // BadStart begins the Reason of an action that changes the start offset.
 const BadStart = "no segment begins at the start offset"
 
-// LostEnd begins the Reason of an action that gives up the last segments of a log.
+// LostEnd begins the Reason of an action that accepts the loss of the last segments of a log.
 const LostEnd = "the last synced segment"
 
 // RepairOptions is documented as partition.RepairOptions, to which it converts.
@@ -37,7 +37,7 @@ type repairer struct {
 	audit   auditPlan
 
 	missing     []uint64 // bases of the missing segments
-	givesUpEnd  bool     // see endsBeforeSynced
+	endLost     bool     // see endsBeforeSynced
 	plans       []*plan
 	badMetaPath string // new name of a damaged partition.json
 	begun       bool
@@ -124,9 +124,9 @@ func (r *repairer) planLog() error {
 		}
 		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
 			var err error
-			if r.givesUpEnd, err = r.endsBeforeSynced(); err != nil {
+			if r.endLost, err = r.endsBeforeSynced(); err != nil {
 				return err
-			} else if !r.givesUpEnd {
+			} else if !r.endLost {
 				r.missing = append(r.missing, m.Synced.Base)
 			}
 		}
@@ -161,10 +161,10 @@ func (r *repairer) planLog() error {
 	return nil
 }
 
-// endsBeforeSynced reports whether the segment that partition.json names lies after all
-// others, and no segment after the last one has left a file. That is how a copy looks whose
-// files were listed before a roll, and whose partition.json was read after it. A log whose
-// last segments were deleted looks the same, so the repair reports the records as lost.
+// endsBeforeSynced reports whether the segment that partition.json names lies after all others, and
+// no later segment has left a file. This happens in a copy whose files were listed before a roll,
+// and whose partition.json was read after it. It is indistinguishable from the deletion of the last
+// segments, so the repair reports the records as lost.
 func (r *repairer) endsBeforeSynced() (bool, error) {
 	if len(r.pairs) == 0 {
 		return false, nil
@@ -218,11 +218,11 @@ func (r *repairer) execute() error {
 	return r.writeMeta()
 }
 
-// replacesMeta reports whether partition.json is written from scratch. An ordinary log
-// can do without the file, but an audit log does not verify without it.
+// replacesMeta reports whether partition.json is written from scratch. The file is optional for an
+// ordinary log, but an audit log does not verify without it.
 func (r *repairer) replacesMeta() bool { return r.badMeta != nil || r.meta == nil && r.audited }
 
-// writeMeta replaces partition.json if it is damaged or no longer true.
+// writeMeta replaces partition.json if it is damaged or out of date.
 func (r *repairer) writeMeta() (err error) {
 	var m segment.Meta
 	switch {
@@ -262,7 +262,7 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	}
 	last, synced := r.plans[len(r.plans)-1], m.Synced
 	if len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
-		return m, "" // the watermark is how readers and writers know that the end is missing
+		return m, "" // keep the watermark, from which readers and writers detect the missing end
 	}
 	switch {
 	case !r.has(synced.Base):

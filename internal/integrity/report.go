@@ -58,7 +58,7 @@ func (r *repairer) report(done bool) Report {
 		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
 	} else if r.meta != nil {
 		if m, reason := r.newMeta(); reason != "" {
-			if last := r.plans[len(r.plans)-1]; r.givesUpEnd && r.meta.Synced.Base >= last.Base+last.records {
+			if last := r.plans[len(r.plans)-1]; r.endLost && r.meta.Synced.Base >= last.Base+last.records {
 				add(r.lostSegments())
 			}
 			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,

@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// IndexForeign is the Summary.Index of a plain file whose index readers do not use.
+// IndexForeign is the Summary.Index of a plain file whose index is ignored by readers.
 const IndexForeign = "unreadable, or not that of this file"
 
 // maxScans limits the sealed segments that Summarize reads for a diagnosis.
@@ -57,7 +57,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 	if !info.Bare {
 		s.readMeta(ly)
 	} else if s.Index == IndexForeign {
-		// Readers do without this index, so neither a mismatch nor a read error is a problem.
+		// Readers ignore this index, so neither a mismatch nor a read error is a problem.
 		if f, err := ly.diagnose(ctx, 0); err == nil && f.index {
 			s.Diagnosis = f.Reason
 		}

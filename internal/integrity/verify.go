@@ -77,7 +77,7 @@ func (v *verifier) start(l *Log) (err error) {
 	return context.Cause(v.ctx)
 }
 
-// currentMeta reads partition.json again. If that fails, the first reading stands.
+// currentMeta reads partition.json again. If that fails, it returns the earlier version.
 func (v *verifier) currentMeta() segment.Meta {
 	if now, ok, err := segment.ReadMeta(v.FS, v.Place.Path); ok && err == nil {
 		return now
@@ -85,7 +85,7 @@ func (v *verifier) currentMeta() segment.Meta {
 	return *v.meta
 }
 
-// layoutProblems returns the problems that show without reading any segment.
+// layoutProblems returns the problems that can be found without reading a segment.
 func (v *verifier) layoutProblems() (problems []Problem, err error) {
 	m := v.meta
 	switch {

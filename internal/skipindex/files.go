@@ -45,7 +45,7 @@ func (r *recordsFile) stored() string {
 	return r.Records
 }
 
-// lock waits for the lock of the open sidecar and describes the file. It returns errAgain
+// lock waits for the lock of the open sidecar and describes the file. It returns errSidecarRemoved
 // if the previous holder removed the file.
 func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.Info, error) {
 	lock, err := r.store.FS.Lock(r.Search())
@@ -57,7 +57,7 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, vfs.Info{}, errAgain
+		return nil, vfs.Info{}, errSidecarRemoved
 	} else if err != nil {
 		return nil, vfs.Info{}, err
 	}
@@ -67,7 +67,7 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 		return lock, info, nil
 	}
 	if err = errors.Join(err, lock.Close()); err == nil {
-		err = errAgain
+		err = errSidecarRemoved
 	}
 	return nil, vfs.Info{}, err
 }

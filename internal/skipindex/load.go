@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Index is what the sidecars of a log say about one query.
+// Index is the result of looking up one query in the sidecars of a log.
 type Index struct {
 	// Blocks are in ascending order. Records without a usable sidecar leave gaps.
 	Blocks []Block
@@ -29,9 +29,9 @@ type Index struct {
 	Ignored []*Problem
 }
 
-// Load reads the search index of the files that hold a span of offsets. In that span it
-// sets Block.Lacks by need. For a plain file, it also tells log where the blocks start, so
-// that reads need not count lines. It returns nil if ctx ends or log cannot be listed.
+// Load reads the search index of the files that hold a span of offsets. In that span it sets
+// Block.Lacks by need. For a plain file, it also passes the positions of the blocks to log, so that
+// reads need not count lines. It returns nil if ctx ends or log cannot be listed.
 func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField string, need *words.Need) *Index {
 	files, err := filesOf(vfs.OS, log)
 	if err != nil {
@@ -96,7 +96,7 @@ func IsSidecar(path string) bool {
 	if !strings.HasSuffix(path, filename.SearchExt) {
 		return false
 	}
-	ours, _ := segment.IsSearchFile(vfs.OS, path) // whoever reads the file reports the error
+	ours, _ := segment.IsSearchFile(vfs.OS, path) // a read of the file reports the error
 	return ours
 }
 

@@ -109,7 +109,7 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 	case now.size < then.size || now.size < last.End || last.To > r.next:
 		err = errShorter
 	case now.size == then.size && now.modTime != then.modTime:
-		// An append changes the time before the size, so look again.
+		// An append changes the time before the size, so check again.
 		if info, err = h.Rec.Stat(); err == nil && info.Size == then.size {
 			err = errModified
 		} else if err == nil {

@@ -83,7 +83,7 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 	}
 	for i := range files {
 		failed := u.update(&files[i])
-		for failed == errAgain {
+		for failed == errSidecarRemoved {
 			failed = u.update(&files[i])
 		}
 		if ctx.Err() != nil {
@@ -111,8 +111,8 @@ func (u *updater) progress(position int64) {
 	}
 }
 
-// errAgain reports that a sidecar was removed, so that its update must start again.
-var errAgain = errors.New("the sidecar was removed")
+// errSidecarRemoved restarts the update of a sidecar.
+var errSidecarRemoved = errors.New("the sidecar was removed")
 
 // update brings the sidecar of one records file up to date.
 func (u *updater) update(r *recordsFile) (err error) {
@@ -145,7 +145,7 @@ func (u *updater) update(r *recordsFile) (err error) {
 	} else if reason != nil {
 		// Queries that have the old file open can finish with it.
 		u.report.Rebuilt = cmp.Or(u.report.Rebuilt, reason.Error())
-		return cmp.Or(r.removeSidecar(), errAgain)
+		return cmp.Or(r.removeSidecar(), errSidecarRemoved)
 	} else if info.Size > s.end {
 		err = file.Truncate(s.end) // an interrupted update did not commit these blocks
 	}

@@ -132,8 +132,8 @@ func (c *Checker) changedRange(i int) Block {
 	return b
 }
 
-// find reports whether the records file contains the block. A block that followed
-// a matching block must still follow it, or an insertion between them would pass.
+// find reports whether the records file contains the block. A block that followed a matching block
+// must still follow it, or an insertion between them would go undetected.
 func (c *Checker) find(b Block) (bool, error) {
 	starts := []int64{b.Start + c.shift}
 	if c.search || b.Start != c.end {

@@ -13,7 +13,7 @@ import (
 // pageEntries is the number of entries read at once. They cover about 64 MiB.
 const pageEntries = 1024
 
-// File is an open checksum file. It belongs to one goroutine, which closes it.
+// File is an open checksum file. It is not safe for concurrent use, and must be closed.
 type File struct {
 	f       vfs.File // nil if the file does not exist
 	entries int64

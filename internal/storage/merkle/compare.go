@@ -35,7 +35,7 @@ func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end
 
 // compareTile is FirstChanged for the leaves of one tile that begin at offset first.
 func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err error) {
-	// Stored leaves stand in for the tile's other records, so that its root can decide.
+	// Use stored leaves for the tile's other records, so that its root can be compared.
 	base := t.tileStart(first)
 	tile := make([]byte, (min(base+TileWidth, t.head.Next())-base)*tlog.HashSize)
 	before := int(first-base) * tlog.HashSize

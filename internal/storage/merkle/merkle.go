@@ -66,8 +66,8 @@ func mismatch(path, format string, args ...any) error {
 	return &MismatchError{Path: path, Reason: fmt.Sprintf(format, args...)}
 }
 
-// ofHashes marks err, if it is a [*MismatchError], as one about stored hashes.
-func ofHashes(err error) error {
+// markHashes sets Hashes in err if it is a [*MismatchError].
+func markHashes(err error) error {
 	if e, ok := errors.AsType[*MismatchError](err); ok {
 		e.Hashes = true
 	}

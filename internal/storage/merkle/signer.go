@@ -224,7 +224,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.Checkpoint), c.Note, s.perm); err != nil {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok && pe.Path == filepath.Clean(s.dir) {
-			// The checkpoint is already replaced, so this must not pass for a retryable write.
+			// The checkpoint is already replaced, so the caller must not retry this as a write.
 			return &fs.PathError{Op: "sync", Path: pe.Path, Err: pe.Err}
 		}
 		return err
@@ -250,7 +250,7 @@ func (s *Signer) root(size int64) (tlog.Hash, error) {
 
 // Flush makes the added hashes durable without signing them.
 func (s *Signer) Flush() error {
-	// Files are opened by path, and the path may name another log by now.
+	// Files are opened by path, and another log may have replaced this one.
 	if s.signed != nil {
 		c, err := ReadCheckpoint(s.fs, s.dir)
 		if err != nil {
@@ -283,7 +283,7 @@ func (s *Signer) Flush() error {
 			return err
 		}
 	}
-	if created { // or a power loss could keep the checkpoint and lose the file
+	if created { // otherwise a power loss could keep the checkpoint and lose the file
 		if err := s.fs.SyncDir(s.dir); err != nil {
 			return err
 		}

@@ -69,9 +69,9 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		path := tilesPath(t.dir, level)
 		n, err := t.readFile(path, uint64(index), dst)
 		if err == nil && n < len(dst) {
-			return ofHashes(mismatch(path, "the file is truncated"))
+			return markHashes(mismatch(path, "the file is truncated"))
 		}
-		return ofHashes(required(path, err))
+		return markHashes(required(path, err))
 	}
 	for {
 		err := t.readLeaves(t.head.First+uint64(index), dst)
@@ -85,7 +85,7 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		}
 		trimmed := len(t.bases) > 0 && !slices.Contains(now.bases, t.bases[0])
 		if !trimmed && slices.Equal(now.edges, t.edges) {
-			return ofHashes(err)
+			return markHashes(err)
 		}
 		t = now
 	}
@@ -150,7 +150,7 @@ func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 }
 
 func wrongHashes(dir string) error {
-	return ofHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
+	return markHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
 }
 
 // tileReader implements [tlog.TileReader].
@@ -173,8 +173,8 @@ func (r *tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 	return data, nil
 }
 
-// CheckTrim authenticates the stored hashes that will stand in for the records [from, start)
-// once those are trimmed. They cannot be rebuilt after that. It writes nothing.
+// CheckTrim authenticates the stored hashes that will represent the records [from, start) once
+// those are trimmed. They cannot be rebuilt after that. It writes nothing.
 func (t *Tree) CheckTrim(from, start uint64) error {
 	if start <= t.head.First {
 		return nil
@@ -217,7 +217,7 @@ func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
 	from := t.tileStart(start)
 	leaves := make([]byte, (start-from)*tlog.HashSize)
 	if err := t.readLeaves(from, leaves); err != nil {
-		return ofHashes(err)
+		return markHashes(err)
 	}
 	return vfs.ReplaceFile(inherit(t.fs, t.dir), edgePath(t.dir, from), leaves, perm)
 }

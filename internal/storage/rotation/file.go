@@ -43,10 +43,10 @@ type File struct {
 	watch     watch
 }
 
-// Open opens a file of the log at path. With forward, the caller promises that no read
-// starts before the previous one, which saves temporary space.
+// Open opens a file of the log at path. With forward, no read may start before the previous one.
+// That saves temporary space.
 func Open(fsys vfs.FS, path string, s Sibling, forward bool) (*File, error) {
-	blob, err := s.text(fsys, 0)
+	blob, err := s.openContent(fsys, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, forward bool) (*File, er
 
 func newFile(fsys vfs.FS, path, name string, blob segment.Blob, forward bool) (f *File, err error) {
 	f = &File{fsys: fsys, path: path, name: name, blob: blob, forward: forward, verified: time.Now()}
-	f.watch = watch{looked: f.verified, blind: name != path}
+	f.watch = watch{checked: f.verified, mayHaveMissed: name != path}
 	var head []byte
 	if f.opened, err = blob.Stat(); err == nil {
 		f.size = f.opened.Size
@@ -94,7 +94,7 @@ func (f *File) verify() (switched bool, err error) {
 	if f.copied || f.rewritten {
 		return false, nil
 	}
-	// The time is taken first, so that it is never that of other content.
+	// Stat before reading, so that the recorded time is never that of newer content.
 	info, err := f.blob.Stat()
 	if err != nil {
 		return false, err
@@ -106,21 +106,21 @@ func (f *File) verify() (switched bool, err error) {
 		return false, err
 	}
 	changed := info.ModTime.UnixNano() != f.mark.Modified || info.Size != f.size
-	// New content can begin like the old, so a matching head proves little if it is short,
-	// the file has shrunk, or there was time to fill it again.
-	doubt := changed && (f.mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > unwatched)
+	// A matching head does not rule out new content if the head is short, the file has shrunk, or
+	// there was time to refill it.
+	suspect := changed && (f.mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > maxUnwatched)
 	f.size, f.verified = info.Size, time.Now()
-	replaced := !f.mark.Empty && !f.mark.begins(head)
+	replaced := !f.mark.Empty && !f.mark.matchesHead(head)
 	if f.mark.Empty {
-		if doubt = info.ModTime.UnixNano() != f.mark.Modified || len(wholeLines(head)) > 0; !doubt {
+		if suspect = info.ModTime.UnixNano() != f.mark.Modified || len(wholeLines(head)) > 0; !suspect {
 			return false, nil
 		}
 	}
-	if doubt { // only the file at the log's path is copied and truncated
+	if suspect { // only the file at the log's path is copied and truncated
 		named, err := f.fsys.Stat(f.path)
-		doubt = err == nil && named.Same(info)
+		suspect = err == nil && named.Same(info)
 	}
-	if replaced || doubt {
+	if replaced || suspect {
 		if switched, err = f.useCopy(); switched || err != nil {
 			return switched, err
 		}
@@ -151,7 +151,7 @@ func (f *File) useCopy() (found bool, err error) {
 		if err != nil {
 			return err
 		}
-		blob, err := set[i].text(f.fsys, f.position)
+		blob, err := set[i].openContent(f.fsys, f.position)
 		if err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func (f *File) Stat() (vfs.Info, error) {
 // Opened describes the file as it was opened.
 func (f *File) Opened() vfs.Info { return f.opened }
 
-// State is what the last read or Stat of a [File] found.
+// State is the state of a [File] at its last read or Stat.
 type State struct {
 	Mark      Mark
 	Name      string // the last known path

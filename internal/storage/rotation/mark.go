@@ -27,18 +27,18 @@ type Mark struct {
 	HeadBytes int    `json:"head_bytes"`
 	Modified  int64  `json:"modified"` // in Unix nanoseconds
 
-	// Before describes the rotated files that existed when the mark was made. None of them
-	// is a copy of the file, even if it begins in the same way.
-	Before before `json:"before,omitzero"`
+	// Before describes the rotated files that existed when the mark was made. None of them is a
+	// copy of the file, even if it has the same head.
+	Before priorFiles `json:"before,omitzero"`
 
 	// Empty reports that the file had no line yet. Head then describes the newest rotated
 	// file of that time, if there was one.
 	Empty bool `json:"empty,omitempty"`
 }
 
-// before has the latest modification time among some rotated files. It also identifies the
-// newest one, to which a program may still write.
-type before struct {
+// priorFiles summarizes some rotated files by their latest modification time. It also identifies
+// the newest one, to which a program may still write.
+type priorFiles struct {
 	Modified  int64  `json:"modified"`
 	Inode     uint64 `json:"inode"`
 	Head      string `json:"head"`
@@ -46,12 +46,12 @@ type before struct {
 }
 
 // includes reports whether s, which has this head, is one of the files.
-func (b before) includes(s Sibling, head []byte) bool {
+func (b priorFiles) includes(s Sibling, head []byte) bool {
 	newest := Mark{Head: b.Head, HeadBytes: b.HeadBytes}
-	return s.Info.ModTime.UnixNano() <= b.Modified || s.Info.Ino == b.Inode && newest.begins(head)
+	return s.Info.ModTime.UnixNano() <= b.Modified || s.Info.Ino == b.Inode && newest.matchesHead(head)
 }
 
-// setHead takes the whole lines of head. An incomplete line may still be rolled back.
+// setHead hashes the whole lines of head. An incomplete line may still be rolled back.
 func (m *Mark) setHead(head []byte) {
 	head = wholeLines(head)
 	m.Head, m.HeadBytes = sum(head), len(head)
@@ -69,25 +69,25 @@ func sum(p []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// begins reports whether a file with this head has the marked beginning.
-func (m Mark) begins(head []byte) bool {
+// matchesHead reports whether head starts with the marked bytes.
+func (m Mark) matchesHead(head []byte) bool {
 	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && sum(head[:m.HeadBytes]) == m.Head
 }
 
 func (m Mark) matches(fsys vfs.FS, s Sibling) (bool, error) {
 	head, err := s.head(fsys)
-	return m.begins(head), err
+	return m.matchesHead(head), err
 }
 
-// names reports whether s has the marked inode, and not merely its reused number.
-func (m Mark) names(s Sibling) bool {
-	return s.Info.Ino == m.Inode && (s.Info.ModTime.UnixNano() == m.Modified || !s.Compressed && s.born <= m.Modified)
+// sameInode reports whether s is the marked file, and not one that reuses its inode number.
+func (m Mark) sameInode(s Sibling) bool {
+	return s.Info.Ino == m.Inode && (s.Info.ModTime.UnixNano() == m.Modified || !s.Compressed && s.created <= m.Modified)
 }
 
-// index returns the place of the marked file in the rotated set of the log at path, or -1.
-// For an empty file, it returns the first one that was filled and rotated since.
+// index returns the index of the marked file in the rotated set of the log at path, or -1. For an
+// empty file, it returns the first one that was filled and rotated since.
 func (m Mark) index(fsys vfs.FS, path string, set []Sibling) (int, error) {
-	if i := slices.IndexFunc(set, m.names); i >= 0 && !m.Empty {
+	if i := slices.IndexFunc(set, m.sameInode); i >= 0 && !m.Empty {
 		if ok, err := m.matches(fsys, set[i]); ok || err != nil {
 			return i, err
 		}
@@ -100,7 +100,7 @@ func (m Mark) index(fsys vfs.FS, path string, set []Sibling) (int, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return -1, err
 	}
-	intact := !m.Empty && same && m.names(current)
+	intact := !m.Empty && same && m.sameInode(current)
 	found, modified := -1, time.Unix(0, m.Modified)
 	afterMatch, matched := -1, false // for an empty file
 	for i, s := range slices.Backward(set) {
@@ -108,7 +108,7 @@ func (m Mark) index(fsys vfs.FS, path string, set []Sibling) (int, error) {
 		switch {
 		case s.Info.ModTime.Before(modified.Add(-copySlack)), found >= 0 && !s.continues(set[found]):
 			continue
-		case (m.Empty || same) && s.stray && !m.names(s):
+		case (m.Empty || same) && s.stray && !m.sameInode(s):
 			continue
 		}
 		head, err := s.head(fsys)
@@ -118,16 +118,16 @@ func (m Mark) index(fsys vfs.FS, path string, set []Sibling) (int, error) {
 		} else if err != nil {
 			return -1, err
 		}
-		if m.Empty && m.begins(head) {
+		if m.Empty && m.matchesHead(head) {
 			if known {
 				return found, nil
 			}
 			afterMatch, matched = found, true // it was changed, or a later file begins like it
 		}
-		// Of several candidates, the oldest loses nothing.
-		ok := m.Empty && len(head) > 0 && !older || !m.Empty && m.begins(head) && (found < 0 || !older)
-		if ok && exists && (same || m.Empty) && !m.names(s) {
-			backup, err := s.backs(fsys, current)
+		// Prefer the oldest candidate, so that no record is skipped.
+		ok := m.Empty && len(head) > 0 && !older || !m.Empty && m.matchesHead(head) && (found < 0 || !older)
+		if ok && exists && (same || m.Empty) && !m.sameInode(s) {
+			backup, err := s.isBackupOf(fsys, current)
 			if err != nil {
 				return -1, err
 			}
@@ -143,11 +143,11 @@ func (m Mark) index(fsys vfs.FS, path string, set []Sibling) (int, error) {
 	return found, nil
 }
 
-// accounted reports whether a file that was marked while empty is in a rotated set. A
-// compressed file has lost its inode, so its time must suffice.
-func (m Mark) accounted(set []Sibling) bool {
+// emptyWasRotated reports whether a file that was marked while empty is in a rotated set. A
+// compressed file has a new inode, so only its time is compared.
+func (m Mark) emptyWasRotated(set []Sibling) bool {
 	return slices.ContainsFunc(set, func(s Sibling) bool {
-		return m.names(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= time.Unix(0, m.Modified).Unix()
+		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= time.Unix(0, m.Modified).Unix()
 	})
 }
 
@@ -162,7 +162,7 @@ func Find(fsys vfs.FS, path string, m Mark) (s Sibling, found bool, err error) {
 	} else if !errors.Is(missing, fs.ErrNotExist) {
 		err = missing
 	}
-	inPlace := missing == nil && m.names(current)
+	inPlace := missing == nil && m.sameInode(current)
 	if err != nil || same && !m.Empty && inPlace && current.Info.ModTime.UnixNano() == m.Modified {
 		return current, true, err
 	}
@@ -170,12 +170,12 @@ func Find(fsys vfs.FS, path string, m Mark) (s Sibling, found bool, err error) {
 	if err != nil {
 		return s, false, err
 	}
-	found = !m.Empty || inPlace || m.accounted(set)
+	found = !m.Empty || inPlace || m.emptyWasRotated(set)
 	switch i, err := m.index(fsys, path, set); {
 	case err != nil:
 		return s, false, err
 	case i >= 0:
-		if found && m.Empty && m.HeadBytes > 0 && !m.names(set[i]) {
+		if found && m.Empty && m.HeadBytes > 0 && !m.sameInode(set[i]) {
 			// If the file that preceded the empty one has expired, later ones may have too.
 			found = slices.ContainsFunc(set, func(s Sibling) bool {
 				ok, err := m.matches(fsys, s)
@@ -191,17 +191,17 @@ func Find(fsys vfs.FS, path string, m Mark) (s Sibling, found bool, err error) {
 		found, err = m.matches(fsys, s)
 	}
 	if found && same && err == nil {
-		found, err = s.backs(fsys, current)
+		found, err = s.isBackupOf(fsys, current)
 		found = !found
 	}
 	if found || err != nil {
 		return s, found, err
 	}
-	return current, same, missing // if it begins as before, an editor saved it or it was restored
+	return current, same, missing // with the same head, the file was saved by an editor or restored
 }
 
-// backupSuffixes are those of the originals that editors leave. Such a file shows that the
-// log was edited, not rotated.
+// backupSuffixes are those of the backup files of editors. Such a file shows that the log was
+// edited, not rotated.
 var backupSuffixes = []string{"~", ".bak", ".orig"}
 
 // renamed searches the directory of path for the marked inode under any other name.
@@ -272,8 +272,8 @@ func (m Mark) Following(fsys vfs.FS, path string) (next Mark, ok bool, err error
 	return EmptyAt(current, after.Add(1)), len(since(set, after)) > 0, nil
 }
 
-// newMark returns the mark of a file with this head. Only the current file can count as
-// empty: the incomplete line of a rotated one stays as it is.
+// newMark returns the mark of a file with this head. Only the current file can count as empty,
+// because the incomplete line of a rotated file is final.
 func newMark(fsys vfs.FS, path string, info vfs.Info, head []byte, current bool) (Mark, error) {
 	m := Mark{Inode: info.Ino, Modified: info.ModTime.UnixNano()}
 	m.setHead(head)

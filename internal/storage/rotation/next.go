@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// unwatched is how long a reader can be busy or suspended before a whole generation
-	// may have come and gone. An idle consumer looks once a second.
-	unwatched = 2 * time.Second
+	// maxUnwatched is the longest pause of a reader in which no whole generation can have been
+	// created and removed. An idle consumer polls once a second.
+	maxUnwatched = 2 * time.Second
 
 	// A reader that cannot return to an old file leaves it once it has not grown for
 	// quietFor, or after lingerFor if it keeps growing.
@@ -22,15 +22,15 @@ const (
 	lingerFor = 30 * time.Second
 )
 
-// watch is what the calls of Next have seen.
+// watch is the state that Next keeps between calls.
 type watch struct {
-	looked  time.Time // the last call
-	blind   bool      // a file may have come and gone unseen, or was seen to
-	first   *vfs.Info // the first other file that was seen at the log's path
-	listed  time.Time // the last listing that found no successor
-	noticed time.Time // when a successor was first found
-	size    int64     // of the old file
-	grown   time.Time // when that size was first seen
+	checked       time.Time // the last call
+	mayHaveMissed bool      // a generation was, or may have been, created and removed between calls
+	first         *vfs.Info // the first other file that was seen at the log's path
+	listed        time.Time // the last listing that found no successor
+	noticed       time.Time // when a successor was first found
+	size          int64     // of the old file
+	grown         time.Time // when that size was first seen
 }
 
 // Successor is the file that follows a [File].
@@ -52,8 +52,8 @@ func (f *File) Next() (next *Successor, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w, now := &f.watch, time.Now()
-	paused := now.Sub(w.looked) > unwatched
-	w.looked = now
+	paused := now.Sub(w.checked) > maxUnwatched
+	w.checked = now
 	err = Retry(func() (err error) {
 		next, err = f.next(paused)
 		return err
@@ -66,7 +66,7 @@ func (f *File) Next() (next *Successor, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// File times show that a rotation is long past. Times in the future are ignored.
+	// Start from the file times, so that an old rotation causes no wait. Ignore future times.
 	earlier := func(t time.Time) time.Time { return now.Add(min(0, t.Sub(now))) }
 	if w.noticed.IsZero() {
 		w.noticed, w.size, w.grown = now, info.Size, earlier(info.ModTime)
@@ -91,12 +91,12 @@ func (f *File) next(paused bool) (*Successor, error) {
 	}
 	closed := f.copied || f.rewritten // no program writes to f
 	if !missing && !closed && current.Info.Same(f.opened) {
-		f.watch.blind, f.watch.first = false, nil
+		f.watch.mayHaveMissed, f.watch.first = false, nil
 		return nil, nil
 	}
 	if w := &f.watch; w.first != nil {
-		w.blind = w.blind || missing || !w.first.Same(current.Info)
-	} else if w.blind = w.blind || paused; !missing {
+		w.mayHaveMissed = w.mayHaveMissed || missing || !w.first.Same(current.Info)
+	} else if w.mayHaveMissed = w.mayHaveMissed || paused; !missing {
 		first := current.Info // the copy keeps current on the stack
 		w.first = &first
 	}
@@ -128,7 +128,7 @@ func (f *File) next(paused bool) (*Successor, error) {
 		if i >= 0 {
 			later = slices.DeleteFunc(append(set[i:i+1:i+1], Later(set, set[i])...), func(s Sibling) bool { return s.Info.Same(f.opened) })
 		}
-		if f.watch.blind && !f.mark.accounted(set) {
+		if f.watch.mayHaveMissed && !f.mark.emptyWasRotated(set) {
 			next.Missed = unsure
 		}
 	case i >= 0:
@@ -150,11 +150,12 @@ func (f *File) next(paused bool) (*Successor, error) {
 		if !edited {
 			later = since(set, time.Unix(0, f.mark.Modified))
 		}
-		// The file is gone. It was rotated if it was seen under another name, or others were since.
+		// The file is missing. It was rotated if it was seen under another name, or later files
+		// were.
 		next.Rotated = !edited && !f.rewritten && (f.name != f.path || len(later) > 0)
 		if f.rewritten {
 			next.Missed = fmt.Errorf("%s: the file was truncated or rewritten, and there is no rotated copy; any records that had not been read are lost", f.path)
-		} else if f.watch.blind || len(later) > 0 {
+		} else if f.watch.mayHaveMissed || len(later) > 0 {
 			next.Missed = unsure
 		}
 	}
@@ -174,7 +175,7 @@ func (f *File) next(paused bool) (*Successor, error) {
 		return nil, nil
 	}
 	if !next.Rotated && !missing {
-		next.Rotated, err = f.kept(current)
+		next.Rotated, err = f.wasRotated(current)
 	}
 	return next, err
 }
@@ -194,7 +195,7 @@ func (f *File) skipped(set []Sibling, i int, current Sibling) (string, error) {
 		}
 		backup, err := f.mark.matches(f.fsys, s)
 		if err == nil && !backup && current.Info.Size > 0 {
-			backup, err = s.backs(f.fsys, current)
+			backup, err = s.isBackupOf(f.fsys, current)
 		}
 		if err != nil || !backup {
 			return filepath.Base(s.Path), err
@@ -203,8 +204,8 @@ func (f *File) skipped(set []Sibling, i int, current Sibling) (string, error) {
 	return "", nil
 }
 
-// kept reports whether f was moved out of the way, as opposed to edited or deleted.
-func (f *File) kept(current Sibling) (bool, error) {
+// wasRotated reports whether f was renamed, as opposed to edited or deleted.
+func (f *File) wasRotated(current Sibling) (bool, error) {
 	info, err := f.blob.Stat()
 	if err != nil || f.rewritten || info.Links == 0 {
 		return false, err

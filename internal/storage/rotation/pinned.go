@@ -15,9 +15,9 @@ type Pinned struct {
 // Pin returns the view in which path names f. Closing a file of the view does not close f.
 func (f *File) Pin() *Pinned { return &Pinned{f.fsys, f} }
 
-// hides reports whether name belongs to another generation. That is true of the index, and
-// of any other file, once the log's path names another file.
-func (p *Pinned) hides(name string) error {
+// checkVisible returns fs.ErrNotExist once the log's path names another generation. Every other
+// file, such as the index, then belongs to that generation.
+func (p *Pinned) checkVisible(name string) error {
 	if info, err := p.FS.Stat(p.file.path); err == nil && info.Same(p.file.opened) && !p.file.State().Copied {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (p *Pinned) Open(name string, flag int, perm fs.FileMode) (vfs.File, error)
 	if name == p.file.path {
 		return pinnedFile{file: p.file}, nil
 	}
-	if err := p.hides(name); err != nil {
+	if err := p.checkVisible(name); err != nil {
 		return nil, err
 	}
 	return p.FS.Open(name, flag, perm)
@@ -40,7 +40,7 @@ func (p *Pinned) Stat(name string) (vfs.Info, error) {
 	if name == p.file.path {
 		return p.file.Stat()
 	}
-	if err := p.hides(name); err != nil {
+	if err := p.checkVisible(name); err != nil {
 		return vfs.Info{}, err
 	}
 	return p.FS.Stat(name)

@@ -67,14 +67,14 @@ func byName(a, b Sibling) int {
 
 // byAge orders files from oldest to newest without their names.
 func byAge(a, b Sibling) int {
-	original := func(s Sibling) bool { return s.born != 0 && s.born <= s.Info.ModTime.UnixNano() }
+	original := func(s Sibling) bool { return s.created != 0 && s.created <= s.Info.ModTime.UnixNano() }
 	switch {
 	case a.Compressed && !b.Compressed:
 		return -1
 	case b.Compressed && !a.Compressed:
 		return 1
 	case original(a) && original(b):
-		return cmp.Compare(a.born, b.born)
+		return cmp.Compare(a.created, b.created)
 	}
 	return a.Info.ModTime.Compare(b.Info.ModTime)
 }
@@ -112,8 +112,8 @@ func arrange(set []Sibling) {
 	}
 }
 
-// continues reports whether s is in the series of o. A file that logrotate set aside
-// belongs to any series.
+// continues reports whether s is in the series of o. A .backup file of logrotate belongs to any
+// series.
 func (s Sibling) continues(o Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }

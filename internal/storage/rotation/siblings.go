@@ -23,11 +23,11 @@ type Sibling struct {
 	Info       vfs.Info
 	Compressed bool
 
-	tag    string // the number or date in its name
-	infix  bool   // the tag precedes the extension, as in app.1.log
-	series string // equal for the files of one series
-	stray  bool   // its series starts at a high number, so the name alone proves nothing
-	born   int64  // 0 if unknown
+	tag     string // the number or date in its name
+	infix   bool   // the tag precedes the extension, as in app.1.log
+	series  string // equal for the files of one series
+	stray   bool   // its series starts at a high number, so it may not be a rotated file
+	created int64  // creation time in Unix nanoseconds; 0 if unknown
 }
 
 // Siblings returns the rotated files of the log at path, oldest first. If path is a
@@ -78,7 +78,7 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 			} else if err != nil {
 				return nil, err
 			}
-			s.setBorn(fsys)
+			s.setCreated(fsys)
 			if s.Info.Mode.IsRegular() && !slices.ContainsFunc(all, func(o Sibling) bool { return o.Info.Same(s.Info) }) {
 				all = append(all, s)
 			}
@@ -87,9 +87,9 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 	return all, nil
 }
 
-func (s *Sibling) setBorn(fsys vfs.FS) {
+func (s *Sibling) setCreated(fsys vfs.FS) {
 	if fsys == vfs.OS && !s.Compressed {
-		s.born = vfs.BirthTime(s.Path, s.Info.Ino)
+		s.created = vfs.BirthTime(s.Path, s.Info.Ino)
 	}
 }
 
@@ -97,7 +97,7 @@ func (s *Sibling) setBorn(fsys vfs.FS) {
 func currentFile(fsys vfs.FS, path string) (s Sibling, err error) {
 	s.Path = path
 	if s.Info, err = fsys.Stat(path); err == nil {
-		s.setBorn(fsys)
+		s.setCreated(fsys)
 	}
 	return s, err
 }
@@ -121,22 +121,22 @@ func (s Sibling) open(fsys vfs.FS) (vfs.File, error) {
 }
 
 // head returns the bytes that identify the file.
-func (s Sibling) head(fsys vfs.FS) ([]byte, error) { return s.first(fsys, MaxHeadBytes) }
+func (s Sibling) head(fsys vfs.FS) ([]byte, error) { return s.readPrefix(fsys, MaxHeadBytes) }
 
-// backs reports whether s is a backup of the current file, which then still begins with it.
-// Files that only share a header differ early, so the comparison is limited.
-func (s Sibling) backs(fsys vfs.FS, current Sibling) (bool, error) {
+// isBackupOf reports whether the current file still begins with the content of s. Files that only
+// share a header differ early, so only a prefix is compared.
+func (s Sibling) isBackupOf(fsys vfs.FS, current Sibling) (bool, error) {
 	const limit = 64 << 10
-	backup, err := s.first(fsys, limit)
+	backup, err := s.readPrefix(fsys, limit)
 	if err != nil {
 		return false, err
 	}
-	text, err := current.first(fsys, limit)
+	text, err := current.readPrefix(fsys, limit)
 	return bytes.HasPrefix(text, backup), err
 }
 
-// first returns up to n bytes of the file's text.
-func (s Sibling) first(fsys vfs.FS, n int64) ([]byte, error) {
+// readPrefix returns up to n bytes of the decompressed content.
+func (s Sibling) readPrefix(fsys vfs.FS, n int64) ([]byte, error) {
 	file, err := s.open(fsys)
 	if err != nil {
 		return nil, err
@@ -153,9 +153,9 @@ func (s Sibling) first(fsys vfs.FS, n int64) ([]byte, error) {
 	return head, nil
 }
 
-// text opens the file for reading from position from on. It decompresses a compressed
-// file into a temporary one.
-func (s Sibling) text(fsys vfs.FS, from int64) (segment.Blob, error) {
+// openContent opens the file for reading from position from on. It decompresses a compressed file
+// into a temporary one.
+func (s Sibling) openContent(fsys vfs.FS, from int64) (segment.Blob, error) {
 	file, err := s.open(fsys)
 	if err != nil || !s.Compressed {
 		return file, err
@@ -165,7 +165,7 @@ func (s Sibling) text(fsys vfs.FS, from int64) (segment.Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: cannot decompress: %w", s.Path, err)
 	}
-	// Where an open file can be removed, a kill leaves nothing behind.
+	// Unlink the file now if the system allows it, so that a crash does not leave it behind.
 	out := &spool{File: temp, info: s.Info, named: os.Remove(temp.Name()) != nil}
 	text := compress.NewReader(io.NewSectionReader(file, 0, s.Info.Size))
 	skipped, err := io.CopyN(io.Discard, text, from)
@@ -183,7 +183,7 @@ func (s Sibling) text(fsys vfs.FS, from int64) (segment.Blob, error) {
 	return out, nil
 }
 
-// spool is the text of a compressed file.
+// spool is a temporary file with the content of a compressed file.
 type spool struct {
 	*os.File
 	info  vfs.Info

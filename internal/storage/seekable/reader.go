@@ -234,7 +234,7 @@ func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
 	return &DamageError{Start: start, End: start + int64(size), Reason: err.Error()}
 }
 
-// readFull fills p. It never returns io.EOF, which would pass for the end of the content.
+// readFull fills p. It never returns io.EOF, which callers would take for the end of the content.
 func readFull(file io.ReaderAt, p []byte, position int64) error {
 	switch n, err := file.ReadAt(p, position); {
 	case n == len(p):

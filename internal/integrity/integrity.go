@@ -29,7 +29,7 @@ type Log struct {
 	Strict   bool                    // whether Verify requires JSON if there is no partition.json
 	Perm     fs.FileMode             // mode of new files; 0 copies the mode of the records
 	Progress func(done, total int64) // receives byte counts; may be nil
-	Warn     func(message string)    // receives what is neither a problem nor an action
+	Warn     func(message string)    // receives messages other than problems and actions
 
 	// Grace is how long Verify waits for a running writer to finish an append
 	// before it reports the incomplete append as damage.
@@ -37,9 +37,8 @@ type Log struct {
 
 	Observer *Observer // for Verify only; may be nil
 
-	// Repaired repairs the files that depend on the records, which end before offset next.
-	// applied is false if the records are as they were, and it must then change nothing.
-	// It may be nil.
+	// Repaired, if not nil, repairs the files that depend on the records, which end before offset
+	// next. If applied is false, the repair is a preview and Repaired must change nothing.
 	Repaired func(next uint64, applied bool) error
 
 	block int64 // bytes per scan task; 0 means blockBytes
