@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -57,8 +57,8 @@ func (r *run) openInputs() error {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue
 		}
-		if r.Positions && private.Of(l.Log).Remote() != nil {
-			return fmt.Errorf("%s: %w", l.Path, remote.ErrNoPositions)
+		if loc := private.Of(l.Log).Location(); r.Positions && !loc.Can(store.Positions) {
+			return fmt.Errorf("%s: %w", loc, store.ErrNoPositions)
 		}
 		in.reportFraming(in.source.format)
 		in.openViews(l.Log)

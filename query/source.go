@@ -84,8 +84,10 @@ func Open(path string, opts *Options) (*Source, error) {
 		s.owned = t
 		return s, nil
 	}
-	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-		return FromReader(path, nil, opts) // opening blocks, so the query does it
+	if store.Resolve(nil, path).Can(store.Segments) {
+		if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+			return FromReader(path, nil, opts) // opening blocks, so the query does it
+		}
 	}
 	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, RejectNUL: true})
 	if err != nil {
@@ -105,7 +107,7 @@ func Open(path string, opts *Options) (*Source, error) {
 func FromLog(log *reader.Log) *Source {
 	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Place().Bare}
 	// A partition stays readable as a log of its own if its topic.json is damaged.
-	if place, err := offsets.Locate(store.Resolve(nil, log.Path())); err == nil {
+	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
 	}
 	return s

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -80,7 +81,7 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 
 // Exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
 func Exists(log *reader.Log) bool {
-	if private.Of(log).Remote() != nil {
+	if !private.Of(log).Location().Can(store.Segments) {
 		return false
 	}
 	if private.Of(log).Place().Bare {

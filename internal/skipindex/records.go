@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -24,12 +24,12 @@ type recordsFile struct {
 
 const noNext = math.MaxUint64
 
-var errRemote = errors.New("a log on a cluster cannot have a search index")
+var errNoSegments = errors.New("a log on a cluster cannot have a search index")
 
 // filesOf lists the current records files of a log.
 func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
-	if private.Of(log).Remote() != nil {
-		return nil, remote.Error("index", log.Path(), errRemote)
+	if loc := private.Of(log).Location(); !loc.Can(store.Segments) {
+		return nil, loc.Error("index", errNoSegments)
 	}
 	if err := log.Refresh(); err != nil {
 		return nil, err
