@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"time"
 )
 
@@ -38,9 +39,8 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 			continue
 		}
 		c := m.g.newClaim(n)
-		c.member = m.Info().ID
-		switch err := c.acquire(); {
-		case errors.Is(err, errBusy):
+		switch err := c.acquire(m.Info().ID); {
+		case errors.Is(err, fs.ErrExist):
 			m.mu.Lock()
 			delete(m.failed, n) // another member may have succeeded
 			m.mu.Unlock()
@@ -55,7 +55,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 
 // add starts delivery from a claimed partition.
 func (m *Member) add(c *claim, lost *LostError) {
-	if err := c.sign(m.Info().ID); err != nil {
+	if err := c.lock.Publish(); err != nil {
 		m.report(&PartitionError{Partition: c.number, Err: err})
 	}
 	m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)

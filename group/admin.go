@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"io/fs"
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -152,7 +152,7 @@ func (g *Group) Unregister(ctx context.Context) error {
 	if file.Groups[g.name] == nil {
 		return g.unknown()
 	}
-	members, err := newRoster(g, nil).live()
+	members, err := g.Members()
 	if err != nil {
 		return err
 	}
@@ -171,23 +171,19 @@ func (g *Group) Unregister(ctx context.Context) error {
 	})
 }
 
-// clear removes the empty lock directories of a deleted group. A member that
-// joins concurrently has its file in one of them or recreates it. Errors are
-// ignored because the directories hold no state.
+// clear removes the empty lock directories of a deleted group. A member that joins
+// concurrently has its file in one of them or recreates it. Errors are ignored because
+// the directories hold no state, and a backend with leases has none.
 func (g *Group) clear(claims []*claim) {
-	if g.src.leased() {
-		return
-	}
+	remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
 	for _, c := range claims {
-		if !c.named() {
-			continue // it is the lock of another, in the place of one that was moved
+		if c.lock.Intact() { // otherwise the directory belongs to another holder
+			remove(g.holderFile(c.number))
+			remove(g.holderFile(c.number).Dir())
 		}
-		dir := g.claimDir(c.number)
-		_ = g.src.fs.Remove(filepath.Join(dir, filename.Holder))
-		_ = g.src.fs.Remove(dir)
 	}
-	_ = g.src.fs.Remove(g.membersDir())
-	_ = g.src.fs.Remove(filepath.Dir(g.membersDir()))
+	remove(g.membersDir())
+	remove(g.membersDir().Dir())
 }
 
 // entryNumbers are the partitions that the group has entries of, also those
@@ -204,7 +200,7 @@ func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 }
 
 func (g *Group) unknown() error {
-	return fmt.Errorf("%s: %w: %s", g.src.path, ErrNotRegistered, g.name)
+	return fmt.Errorf("%s: %w: %s", g.src.loc, ErrNotRegistered, g.name)
 }
 
 // administer runs do with the claims, and open logs, of the partitions.
@@ -247,8 +243,8 @@ func (g *Group) claimed(ctx context.Context, numbers []int, do func([]*claim) er
 // acquireSoon takes a claim, or says who has it.
 func (g *Group) acquireSoon(ctx context.Context, c *claim) error {
 	for end := time.Now().Add(adminWait); ; {
-		err := c.acquire()
-		if !errors.Is(err, errBusy) {
+		err := c.acquire("")
+		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		if time.Now().After(end) {
@@ -264,7 +260,7 @@ func (g *Group) acquireSoon(ctx context.Context, c *claim) error {
 
 // heldBy says who has a partition, as far as can be known.
 func (g *Group) heldBy(number int, busy error) error {
-	members, err := newRoster(g, nil).live()
+	members, err := g.Members()
 	if err != nil {
 		return err
 	}
@@ -284,7 +280,7 @@ func (g *Group) chosen(partitions []int) ([]int, error) {
 	}
 	for _, n := range partitions {
 		if !slices.Contains(numbers, n) {
-			return nil, &topic.PartitionError{Path: g.src.path, Partition: n, Count: len(numbers)}
+			return nil, &topic.PartitionError{Path: g.src.loc.String(), Partition: n, Count: len(numbers)}
 		}
 	}
 	partitions = slices.Clone(partitions)

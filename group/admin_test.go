@@ -124,10 +124,10 @@ func TestUnregisterClearsOnlyWhatIsEmpty(t *testing.T) {
 	fill(t, mem, "log", 1)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
-	require.NoError(t, vfs.ReplaceFile(mem, g.membersDir()+"/note", []byte("mine"), 0o600))
-	require.NoError(t, vfs.ReplaceFile(mem, g.claimDir(0)+"/note", []byte("mine"), 0o600))
+	require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Path()+"/note", []byte("mine"), 0o600))
+	require.NoError(t, vfs.ReplaceFile(mem, g.holderFile(0).Dir().Path()+"/note", []byte("mine"), 0o600))
 	require.NoError(t, g.Unregister(t.Context()))
-	for _, dir := range []string{g.membersDir(), g.claimDir(0)} {
+	for _, dir := range []string{g.membersDir().Path(), g.holderFile(0).Dir().Path()} {
 		data, err := vfs.ReadFile(mem, dir+"/note", 100)
 		require.NoError(t, err)
 		require.Equal(t, "mine", string(data))
@@ -144,18 +144,18 @@ func TestUnregisterLeavesTheLocksOfOthers(t *testing.T) {
 	fill(t, mem, "log", 1)
 	other := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, other).Close())
-	dir := other.claimDir(0)
+	dir := other.holderFile(0).Dir().Path()
 	theirs := other.newClaim(0)
 	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpRename && op.To == other.src.place.File && theirs.lock == nil {
 			require.NoError(t, mem.Rename(dir, dir+"-away"))
-			require.NoError(t, theirs.acquire())
-			require.NoError(t, theirs.sign("them"))
+			require.NoError(t, theirs.acquire(""))
+			require.NoError(t, theirs.lock.Publish())
 		}
 		return nil
 	}), "log", Options{})
 	require.NoError(t, g.Unregister(t.Context()))
-	require.True(t, theirs.named(), "their lock is the one that counts")
+	require.True(t, theirs.lock.Intact(), "their lock is the one that counts")
 	_, err := mem.Stat(dir + "/" + filename.Holder)
 	require.NoError(t, err)
 	require.NoError(t, theirs.close())
@@ -169,7 +169,7 @@ func TestClaimWhileForgotten(t *testing.T) {
 	var g *Group
 	left := 1
 	g = open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpMkdir && op.Path == g.claimDir(0) && left > 0 {
+		if op.Kind == vfstest.OpMkdir && op.Path == g.holderFile(0).Dir().Path() && left > 0 {
 			left--
 			return mem.Remove("log/groups/g")
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -128,7 +127,7 @@ func (m *Member) balance(ctx context.Context) error {
 	}
 	if n, pinned := m.g.src.pinned(); pinned && len(numbers) == 0 {
 		// A hidden partition may come back, but a deleted one cannot.
-		if _, err := m.g.src.fs.Stat(m.g.src.logPath(n)); err != nil {
+		if _, err := m.g.src.log(n).Stat(); err != nil {
 			return err
 		}
 	}
@@ -137,7 +136,7 @@ func (m *Member) balance(ctx context.Context) error {
 		return err
 	}
 	m.releaseExpired()
-	s := shareOf(m.ship.info.ID, numbers, members)
+	s := shareOf(m.Info().ID, numbers, members)
 	held := m.Partitions()
 	give := s.surplus(held)
 	for _, n := range give {
@@ -179,17 +178,17 @@ func (m *Member) living() ([]MemberInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.ship.info.ID }) {
+	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.Info().ID }) {
 		return members, nil
 	}
 	if err := m.registered(); err != nil {
 		return nil, errors.Join(err, m.giveUp(m.orphans()))
 	}
-	old := m.ship
-	if err := m.appear(); err != nil {
+	old := m.presence
+	if err := m.announce(); err != nil {
 		return nil, err
 	}
-	return append(members, m.ship.info), errors.Join(old.close(), m.giveUp(m.orphans()))
+	return append(members, m.Info()), errors.Join(old.Close(), m.giveUp(m.orphans()))
 }
 
 // registered returns an error where the group is not known any more.
@@ -201,11 +200,27 @@ func (m *Member) registered() error {
 	return err
 }
 
+// releaseExpired releases the partitions whose lease has run out. Their last commit succeeds
+// unless another member has claimed them.
+func (m *Member) releaseExpired() {
+	for _, s := range *m.list.Load() {
+		if !s.claim.expired() {
+			continue
+		}
+		m.g.opts.Logger.Warn("the lease of a partition expired; records since the last commit may be delivered again",
+			"path", s.claim.path, "group", m.g.name)
+		s.void() // waiting for the messages in flight would only prolong their duplication
+		if err := m.giveUp([]int{s.claim.number}); err != nil {
+			m.report(err)
+		}
+	}
+}
+
 // orphans are the partitions whose claims lock nothing any more that anybody
 // would find.
 func (m *Member) orphans() (numbers []int) {
 	for _, s := range *m.list.Load() {
-		if s.claim.lock != nil && !s.claim.named() {
+		if !s.claim.lock.Intact() {
 			numbers = append(numbers, s.claim.number)
 		}
 	}
@@ -261,13 +276,4 @@ func (m *Member) dropAll() error {
 		err = errors.Join(err, s.release())
 	}
 	return err
-}
-
-// parents are the last n directories of a path, the outermost first.
-func parents(dir string, n int) []string {
-	out := make([]string, n)
-	for i := n - 1; i >= 0; i-- {
-		out[i], dir = dir, filepath.Dir(dir)
-	}
-	return out
 }

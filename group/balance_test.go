@@ -69,7 +69,7 @@ func die(t *testing.T, m *Member) {
 	for _, s := range m.remove(m.Partitions()) {
 		require.NoError(t, s.claim.close())
 	}
-	require.NoError(t, m.ship.lock.Close())
+	require.NoError(t, m.dropPresence())
 }
 
 func TestMembersShare(t *testing.T) {
@@ -247,7 +247,7 @@ func TestLooksSoonerWhereItLacks(t *testing.T) {
 		g := open(t, mem, "orders", Options{})
 		c := g.newClaim(0)
 		require.NoError(t, g.register(t.Context(), []int{0}))
-		require.NoError(t, c.acquire())
+		require.NoError(t, c.acquire(""))
 		m := join(t, g)
 		m.end(errMemberClosed) // its goroutine, but not what this test does in its place
 		<-m.done

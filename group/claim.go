@@ -4,37 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
-// errBusy reports that a claim's directory is locked.
-var errBusy = errors.New("held by another member")
-
 // claim is one partition that is held for the group. The lock of its directory
 // is its right to deliver; its generation is its right to commit.
 type claim struct {
-	g      *Group
-	number int
-	key    string
-	member string // ID of the member that claims it, or ""
-	path   string
-	log    *reader.Log
-	ownLog bool
-	lock   vfs.Lock     // nil with Options.NoCommit, and on a cluster
-	lease  remote.Lease // replaces lock on a cluster
-	gen    uint64
+	g       *Group
+	number  int
+	key     string
+	path    string // for messages
+	log     *reader.Log
+	ownLog  bool
+	lock    store.Lock // nil with Options.NoCommit
+	expires bool       // caches lock.Expires, which saves a call per record
+	gen     uint64
 
 	// For a plain file, log reads only file, even after a rotation.
 	file    *rotation.File
@@ -65,7 +57,7 @@ type claim struct {
 }
 
 func (g *Group) newClaim(number int) *claim {
-	return &claim{g: g, number: number, key: g.src.key(number), path: g.src.logPath(number)}
+	return &claim{g: g, number: number, key: g.src.key(number), path: g.src.log(number).String()}
 }
 
 // begun is what came of a claim that was locked: it may deliver, or err says why
@@ -77,23 +69,18 @@ type begun struct {
 	err  error
 }
 
-// acquire locks the claim's directory.
-func (c *claim) acquire() error {
-	if c.g.src.leased() {
-		return c.acquireLease()
-	}
-	dir := c.g.claimDir(c.number)
-	err := again(func() (err error) {
-		if err = mkdirs(c.g.inherit(), c.g.opts.dirMode(), parents(dir, 3)...); err == nil {
-			c.lock, err = lockNamed(c.g.src.fs, dir)
-		}
-		return err
-	})
-	if errors.Is(err, vfs.ErrLocked) || errors.Is(err, errMoved) {
-		return fmt.Errorf("%w: %w", errBusy, err)
+// acquire takes the claim's lock for a member, or for an operator if id is "". If the
+// partition has another holder, the error matches fs.ErrExist.
+func (c *claim) acquire(id string) (err error) {
+	if c.lock, err = c.g.holderFile(c.number).Lock(store.Claim, c.g.opts.Mode, []byte(id+"\n")); err == nil {
+		c.expires = c.lock.Expires()
 	}
 	return err
 }
+
+// expired reports whether the claim's lease has run out, so that another member may be
+// delivering the same records.
+func (c *claim) expired() bool { return c.expires && !c.lock.Held() }
 
 // openLog opens the partition for reading.
 func (c *claim) openLog() (err error) {
@@ -232,31 +219,13 @@ func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
 	return e, nil
 }
 
-// sign writes who has the claim, for those who list members. It holds nothing
-// that anybody decides by, so it need not survive anything.
-func (c *claim) sign(id string) error {
-	if c.lease != nil {
-		return nil // the lease holds the ID
-	}
-	name := filepath.Join(c.g.claimDir(c.number), filename.Holder)
-	if err := ifExists(c.g.src.fs.Remove(name)); err != nil {
-		return err
-	}
-	f, err := c.g.inherit().Open(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, c.g.opts.Mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write([]byte(id + "\n"))
-	return errors.Join(err, f.Close())
-}
-
 // holder is the member, among those that live, that has partition number. A
 // zero PID says that it is not known.
 func (g *Group) holder(number int, members []MemberInfo) MemberInfo {
 	if len(members) == 0 {
 		return MemberInfo{}
 	}
-	data, err := vfs.ReadFile(g.src.fs, filepath.Join(g.claimDir(number), filename.Holder), maxMemberBytes)
+	data, err := g.holderFile(number).Read(maxMemberBytes)
 	if err != nil {
 		return MemberInfo{}
 	}
@@ -269,29 +238,11 @@ func (g *Group) holder(number int, members []MemberInfo) MemberInfo {
 	return MemberInfo{}
 }
 
-// named reports whether the directory that is locked is the one that others
-// would lock.
-func (c *claim) named() bool {
-	return c.lock != nil && sameNamed(c.g.src.fs, c.g.claimDir(c.number), c.lock) == nil
-}
-
-// release gives the claim up. What was finished is committed before, and
-// nothing is delivered any more: the next holder begins where the commit ended.
-func (c *claim) release() error {
-	var err error
-	if c.named() {
-		err = ifExists(c.g.src.fs.Remove(filepath.Join(c.g.claimDir(c.number), filename.Holder)))
-	}
-	return errors.Join(err, c.close())
-}
-
-// close unlocks and closes what is open.
-func (c *claim) close() error {
-	var err error
+// close releases the partition. A member stops delivery and commits first, because the
+// next holder begins at the committed offset.
+func (c *claim) close() (err error) {
 	if c.lock != nil {
 		err = c.lock.Close()
-	} else if c.lease != nil {
-		err = c.lease.Close()
 	}
 	return errors.Join(err, c.closeLog())
 }

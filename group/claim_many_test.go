@@ -49,7 +49,7 @@ func TestClaimAmongOthers(t *testing.T) {
 	var claims []*claim
 	for n := range 3 {
 		claims = append(claims, g.newClaim(n))
-		require.NoError(t, claims[n].acquire())
+		require.NoError(t, claims[n].acquire(""))
 	}
 	all := g.begin(t.Context(), claims)
 	errs := slices.Collect(func(yield func(bool) bool) {

@@ -3,13 +3,13 @@ package group
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
@@ -29,7 +29,7 @@ func change(t *testing.T, g *Group, edit func(*offsets.Entry)) {
 // take claims one partition.
 func (g *Group) take(ctx context.Context, number int) (*claim, *LostError, error) {
 	c := g.newClaim(number)
-	if err := c.acquire(); err != nil {
+	if err := c.acquire(""); err != nil {
 		return nil, nil, err
 	}
 	b := g.begin(ctx, []*claim{c})[0]
@@ -44,7 +44,7 @@ func taken(t *testing.T, g *Group) (*claim, *LostError, error) {
 	t.Helper()
 	c, lost, err := g.take(t.Context(), 0)
 	if err == nil {
-		require.NoError(t, c.release())
+		require.NoError(t, c.close())
 	}
 	return c, lost, err
 }
@@ -117,7 +117,7 @@ func TestClaimIsExclusive(t *testing.T) {
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
 	_, _, err := taken(t, g)
-	require.ErrorIs(t, err, errBusy)
+	require.ErrorIs(t, err, fs.ErrExist)
 	require.Equal(t, uint64(1), entry(t, g).Gen, "who does not get it changes nothing")
 	require.NoError(t, m.Close())
 	_, _, err = taken(t, g)
@@ -238,8 +238,8 @@ func TestFenced(t *testing.T) {
 	g := open(t, mem, "log", Options{CommitEvery: -1})
 	m := join(t, g)
 	s := (*m.list.Load())[0]
-	require.NoError(t, mem.Remove(g.claimDir(0)+"/"+filename.Holder))
-	require.NoError(t, mem.Remove(g.claimDir(0)))
+	require.NoError(t, mem.Remove(g.holderFile(0).Path()))
+	require.NoError(t, mem.Remove(g.holderFile(0).Dir().Path()))
 	c, _, err := g.take(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), c.gen)
@@ -247,7 +247,7 @@ func TestFenced(t *testing.T) {
 	require.ErrorIs(t, m.CommitSync(), ErrFenced)
 	require.Empty(t, m.Partitions())
 	require.Equal(t, offsets.Entry{Gen: 2}, entry(t, g))
-	require.NoError(t, errors.Join(c.release(), m.Close()))
+	require.NoError(t, errors.Join(c.close(), m.Close()))
 }
 
 // A member that was fenced does not begin to deliver.

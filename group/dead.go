@@ -1,10 +1,10 @@
 package group
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -56,7 +56,7 @@ const (
 // deadLetters writes the dead letters of one partition. It is opened when there
 // is the first one. It is safe for concurrent use.
 type deadLetters struct {
-	dir    string
+	dir    store.Location
 	model  string // the file of the log whose owner, group and mode new files get
 	opts   *Options
 	mu     sync.Mutex
@@ -67,7 +67,7 @@ type deadLetters struct {
 }
 
 func (g *Group) deadLetters(number int) *deadLetters {
-	return &deadLetters{dir: g.DeadPath(number), model: g.src.place.Model(), opts: &g.opts}
+	return &deadLetters{dir: g.src.place.DeadDir(g.name, number), model: g.src.place.Model(), opts: &g.opts}
 }
 
 // letterOf is the dead letter of a message.
@@ -105,7 +105,7 @@ func (d *deadLetters) write(l *Letter) error {
 	if d.opts.NoCommit {
 		return nil // it comes again next time
 	}
-	line, err := l.line(min(maxLetter, remote.MaxBytes(d.dir)))
+	line, err := l.line(min(maxLetter, d.dir.MaxBytes()))
 	if err != nil {
 		return err
 	}
@@ -144,17 +144,17 @@ func (l *Letter) line(limit int) ([]byte, error) {
 }
 
 func (d *deadLetters) open() (*partition.Partition, error) {
-	if d.p != nil || d.closed {
-		if d.closed {
-			return nil, errReleased
-		}
+	if d.closed {
+		return nil, errReleased
+	}
+	if d.p != nil {
 		return d.p, nil
 	}
 	mode, err := d.create()
 	if err != nil {
 		return nil, err
 	}
-	p, err := partition.Open(d.dir, &partition.Options{
+	p, err := partition.Open(d.dir.Path(), &partition.Options{
 		MaxRecordBytes: maxLetter, Override: partition.AllSettings, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
 	})
 	d.p = p
@@ -163,16 +163,24 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 
 // create prepares the dead-letter partition, and returns the permission of its files.
 func (d *deadLetters) create() (fs.FileMode, error) {
-	if remote.IsURL(d.dir) {
-		if _, err := remote.OpenOrCreate(d.dir, 0); err != nil {
+	if !d.dir.Can(store.Segments) {
+		if _, err := d.dir.OpenOrCreateLog(context.Background(), 0); err != nil {
 			return 0, err
 		}
 		return 0, d.change(func(*marks) {}) // a cluster lists a directory only if it has a file
 	}
-	if err := mkdirsDurably(vfs.Like(d.opts.FS, d.model), d.opts.dirMode(), parents(d.dir, 3)...); err != nil {
-		return 0, err
+	// A power loss must not remove the directories of a dead letter. Those that exist are
+	// synced too, because their creator may have been killed before its sync.
+	fsys := d.dir.Like(d.model).FS()
+	for _, dir := range []store.Location{d.dir.Dir().Dir(), d.dir.Dir(), d.dir} {
+		if err := fsys.Mkdir(dir.Path(), store.DirMode(d.opts.Mode)); err != nil && !errors.Is(err, fs.ErrExist) {
+			return 0, err
+		}
+		if err := fsys.SyncDir(dir.Dir().Path()); err != nil {
+			return 0, err
+		}
 	}
-	return vfs.PermLike(d.opts.FS, d.model, d.opts.Mode)
+	return vfs.PermLike(d.dir.FS(), d.model, d.opts.Mode)
 }
 
 // recover opens the letters where there are any, once: what a power loss took of
@@ -180,10 +188,10 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 func (d *deadLetters) recover() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.recovered || d.closed || remote.IsURL(d.dir) {
+	if d.recovered || d.closed || !d.dir.Can(store.Segments) {
 		return nil
 	}
-	_, err := d.opts.FS.Stat(d.dir)
+	_, err := d.dir.Stat()
 	if err == nil {
 		_, err = d.open()
 	}
@@ -216,19 +224,4 @@ func (d *deadLetters) close() error {
 		return nil
 	}
 	return p.Close()
-}
-
-// mkdirsDurably is mkdirs for directories that must not be lost: a letter in
-// one that a power loss takes away would be none. Those that are there already
-// are synced as well: whoever made them may have been killed before.
-func mkdirsDurably(fsys vfs.FS, perm fs.FileMode, dirs ...string) error {
-	for _, dir := range dirs {
-		if err := fsys.Mkdir(dir, perm); err != nil && !errors.Is(err, fs.ErrExist) {
-			return err
-		}
-		if err := fsys.SyncDir(filepath.Dir(dir)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -18,7 +18,9 @@ func TestLetterInADirectoryOfAKilledMember(t *testing.T) {
 			mem := vfstest.NewMem()
 			fill(t, mem, "log", 3)
 			g := open(t, mem, "log", Options{MaxAttempts: 1})
-			require.NoError(t, mkdirs(mem, 0o700, parents(g.DeadPath(0), 3)[:made]...))
+			for _, dir := range []string{"log/dead", "log/dead/g", "log/dead/g/0"}[:made] {
+				require.NoError(t, mem.Mkdir(dir, 0o700))
+			}
 			m := join(t, g)
 			for _, msg := range take(t, m, 1) {
 				msg.Nack(errors.New("it is poison"))

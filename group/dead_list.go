@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
-	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -44,7 +43,7 @@ func (g *Group) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 
 // deadNumbers returns the partitions that have dead letters.
 func (g *Group) deadNumbers() (out []int, err error) {
-	names, err := g.src.fs.List(filepath.Dir(g.DeadPath(0)))
+	names, err := g.src.place.Dead.Join(g.name).List()
 	if err != nil {
 		return nil, ifExists(err)
 	}
@@ -67,7 +66,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
-	p, err := partition.OpenReader(d.dir, &partition.Options{MaxRecordBytes: maxLetter, FS: g.opts.FS, Logger: g.opts.Logger})
+	p, err := partition.OpenReader(d.dir.Path(), &partition.Options{MaxRecordBytes: maxLetter, FS: g.opts.FS, Logger: g.opts.Logger})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
 		return true, nil // the writer crashed before the first dead letter
 	}
@@ -86,7 +85,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err != nil {
 			return false, err
 		}
-		l := DeadLetter{Number: rec.Offset, From: number, Path: d.dir}
+		l := DeadLetter{Number: rec.Offset, From: number, Path: d.dir.Path()}
 		if err := rec.Decode(&l.Letter); err != nil {
 			return false, fmt.Errorf("%s: dead letter %d: %w", d.dir, rec.Offset, err)
 		}

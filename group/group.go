@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -26,16 +27,12 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if err := offsets.CheckName(name); err != nil {
 		return nil, fmt.Errorf("group: %w", err)
 	}
-	place, err := offsets.Locate(store.Resolve(o.FS, path))
+	src, err := newSource(store.Resolve(o.FS, path))
 	if err != nil {
 		return nil, err
 	}
-	return &Group{name: name, opts: o, files: vfs.OpenLimit(), src: source{fs: o.FS, path: path, place: place}}, nil
+	return &Group{name: name, opts: o, files: vfs.OpenLimit(), src: src}, nil
 }
-
-// inherit returns the file system through which the group creates files, so that
-// they get the owner, group and mode of the log.
-func (g *Group) inherit() vfs.FS { return vfs.Like(g.src.fs, g.src.place.Model()) }
 
 // OpenOn is like [Open] for a partition that is already open in this process.
 // Members read recent records from the writer's memory, and appends wake them
@@ -52,10 +49,15 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 // Name returns the name of the group.
 func (g *Group) Name() string { return g.name }
 
-// claimDir returns the directory that a member locks to claim a partition.
-func (g *Group) claimDir(number int) string { return g.src.place.ClaimDir(g.name, number).Path() }
+// holderFile returns the lock of a partition. Like all files that the group creates, it
+// gets the owner, group and mode of the log.
+func (g *Group) holderFile(number int) store.Location {
+	return g.src.place.ClaimDir(g.name, number).Join(filename.Holder).Like(g.src.place.Model())
+}
 
-func (g *Group) membersDir() string { return g.src.place.MembersDir(g.name).Path() }
+func (g *Group) membersDir() store.Location {
+	return g.src.place.MembersDir(g.name).Like(g.src.place.Model())
+}
 
 // DeadPath returns the directory that holds the group's dead letters for a
 // partition. The directory may not exist.

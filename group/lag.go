@@ -74,7 +74,7 @@ func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
 // name. It reads the offsets file and opens each partition only once.
 func Lags(ctx context.Context, path string, opts *Options) (map[string][]PartitionLag, error) {
 	o := opts.withDefaults()
-	src, file, err := readGroups(path, &o)
+	src, file, err := readGroups(store.Resolve(o.FS, path), &o)
 	if err != nil || len(file.Groups) == 0 {
 		return nil, err
 	}
@@ -176,24 +176,24 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 
 // Members returns the live members of the group, oldest first. It includes
 // members that hold no partition or whose process is suspended.
-func (g *Group) Members() ([]MemberInfo, error) { return newRoster(g, nil).live() }
+func (g *Group) Members() ([]MemberInfo, error) { return newRoster(g, "").live() }
 
 // List returns the sorted names of the groups registered on the log at path.
 func List(path string, opts *Options) ([]string, error) {
 	o := opts.withDefaults()
-	_, file, err := readGroups(path, &o)
+	_, file, err := readGroups(store.Resolve(o.FS, path), &o)
 	return slices.Sorted(maps.Keys(file.Groups)), err
 }
 
-// readGroups locates and reads the offsets file of the log at path.
-func readGroups(path string, o *Options) (source, offsets.File, error) {
-	place, err := offsets.Locate(store.Resolve(o.FS, path))
+// readGroups locates and reads the offsets file of a log.
+func readGroups(loc store.Location, o *Options) (source, offsets.File, error) {
+	src, err := newSource(loc)
 	if err != nil {
 		return source{}, offsets.File{}, err
 	}
-	file, fallback, err := offsets.Read(place)
+	file, fallback, err := offsets.Read(src.place)
 	if fallback != nil {
 		o.Logger.Warn(fallback.String())
 	}
-	return source{fs: o.FS, path: path, place: place}, file, err
+	return src, file, err
 }

@@ -10,26 +10,6 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// A directory that is replaced between finding and locking it is not the one
-// that the next one will lock.
-func TestLockOfAReplacedDirectory(t *testing.T) {
-	mem := vfstest.NewMem()
-	require.NoError(t, mem.Mkdir("dir", 0o700))
-	replaced := false
-	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpStat && op.Path == "dir" && !replaced { // it is locked by now
-			replaced = true
-			return errors.Join(mem.Remove("dir"), mem.Mkdir("dir", 0o700))
-		}
-		return nil
-	})
-	_, err := lockNamed(fault, "dir")
-	require.ErrorIs(t, err, errMoved)
-	l, err := lockNamed(fault, "dir")
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
-}
-
 // Who lost its claim leaves the directory to its successor.
 func TestReleaseLeavesTheSuccessors(t *testing.T) {
 	mem := vfstest.NewMem()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Member is one consumer in a group. Only one goroutine at a time may iterate
@@ -46,13 +47,13 @@ type Member struct {
 	list atomic.Pointer[[]*stream] // streams, in order, for who delivers
 
 	// These belong to the member's goroutine, before it to Join, behind it to Close.
-	ship   *membership // nil with Options.NoCommit
-	roster *roster
-	said   [chores]string // the last error of each chore
-	seen   []int          // the partitions that are registered
-	full   bool           // that it takes no more was told
-	lacks  int            // partitions that it should have and has not
-	pause  time.Duration  // before it looks for them again
+	presence store.Lock // nil with Options.NoCommit
+	roster   *roster
+	said     [chores]string // the last error of each chore
+	seen     []int          // the partitions that are registered
+	full     bool           // that it takes no more was told
+	lacks    int            // partitions that it should have and has not
+	pause    time.Duration  // before it looks for them again
 }
 
 // failure is a partition that could not be taken: why, and when it is tried
@@ -103,34 +104,13 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.seen = numbers
-	if err := m.appear(); err != nil {
+	if err := m.announce(); err != nil {
 		return err
 	}
 	if err := m.refuseWait(numbers); err != nil {
 		return err
 	}
 	return m.balance(ctx)
-}
-
-// appear announces the member.
-func (m *Member) appear() (err error) {
-	g, dir := m.g, m.g.membersDir()
-	var ship *membership
-	err = again(func() (err error) {
-		if !g.src.leased() {
-			err = mkdirs(g.inherit(), g.opts.dirMode(), parents(dir, 3)...)
-		}
-		if err == nil {
-			ship, err = g.announce()
-		}
-		return err
-	})
-	if err != nil {
-		return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
-	}
-	m.ship, m.roster = ship, newRoster(g, ship)
-	m.info.Store(&ship.info)
-	return nil
 }
 
 // refuseWait is the answer to Options.NoWait: an error where nothing is left
@@ -143,7 +123,7 @@ func (m *Member) refuseWait(numbers []int) error {
 	if err != nil {
 		return err
 	}
-	s := shareOf(m.ship.info.ID, numbers, members)
+	s := shareOf(m.Info().ID, numbers, members)
 	if len(s.Own)+s.Any > 0 {
 		return nil
 	}
@@ -153,8 +133,8 @@ func (m *Member) refuseWait(numbers []int) error {
 // leave ends what appear began, and closes what is still claimed.
 func (m *Member) leave() error {
 	err := m.dropAll()
-	if m.ship != nil {
-		err = errors.Join(err, m.ship.leave())
+	if m.presence != nil {
+		err = errors.Join(err, m.presence.Close())
 	}
 	return err
 }

@@ -35,21 +35,21 @@ func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 	require.Equal(t, "worker", members[0].Name)
 	require.Equal(t, os.Getpid(), members[0].PID)
 
-	require.NoError(t, a.ship.lock.Close(), "as if it had died")
+	require.NoError(t, a.dropPresence(), "as if it had died")
 	members, err = g.Members()
 	require.NoError(t, err)
 	require.Equal(t, []string{b.Info().ID}, ids(members))
-	names, err := mem.List(g.membersDir())
+	names, err := mem.List(g.membersDir().Path())
 	require.NoError(t, err)
 	require.Len(t, names, 2, "who only looks removes nothing")
 	_, err = b.roster.live()
 	require.NoError(t, err)
-	names, err = mem.List(g.membersDir())
+	names, err = mem.List(g.membersDir().Path())
 	require.NoError(t, err)
 	require.Equal(t, []string{b.Info().ID}, names, "a member clears away what a dead one left")
 	require.NoError(t, b.Close())
 	require.ErrorIs(t, a.Close(), os.ErrClosed)
-	names, err = mem.List(g.membersDir())
+	names, err = mem.List(g.membersDir().Path())
 	require.NoError(t, err)
 	require.Empty(t, names)
 }
@@ -85,9 +85,9 @@ func TestForeignFilesAmongMembers(t *testing.T) {
 	g := open(t, mem, "log", Options{})
 	m := join(t, g)
 	for _, name := range []string{"README", ".hidden", "lock", "zzzzzzzzzzzzzzzz-1-1"} {
-		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir()+"/"+name, nil, 0o600))
+		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Path()+"/"+name, nil, 0o600))
 	}
-	f, err := mem.Open(m.ship.path, os.O_RDWR, 0)
+	f, err := mem.Open(m.g.membersDir().Join(m.Info().ID).Path(), os.O_RDWR, 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(0))
 	require.NoError(t, f.Close())
@@ -95,7 +95,7 @@ func TestForeignFilesAmongMembers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []MemberInfo{{ID: m.Info().ID}}, members)
 	require.NoError(t, m.Close())
-	names, err := mem.List(g.membersDir())
+	names, err := mem.List(g.membersDir().Path())
 	require.NoError(t, err)
 	require.Len(t, names, 4)
 }
@@ -108,8 +108,15 @@ func TestInfoWhileAMemberAppearsAgain(t *testing.T) {
 	fill(t, mem, "log", 1)
 	m := join(t, open(t, mem, "log", Options{}))
 	was := m.Info()
-	require.NoError(t, mem.Remove(m.ship.path))
+	require.NoError(t, mem.Remove(m.g.membersDir().Join(m.Info().ID).Path()))
 	require.Eventually(t, func() bool { return m.Info().ID != was.ID }, time.Minute, time.Millisecond)
 	require.Equal(t, was.Name, m.Info().Name)
 	require.NoError(t, m.Close())
+}
+
+// dropPresence unlocks the membership file but leaves it, as the end of a process does.
+func (m *Member) dropPresence() error {
+	fsys, path := m.g.src.fs, m.g.membersDir().Join(m.Info().ID).Path()
+	away := m.g.membersDir().Join("away").Path()
+	return errors.Join(fsys.Rename(path, away), m.presence.Close(), fsys.Rename(away, path))
 }

@@ -157,7 +157,7 @@ func (x *modelMember) die(t *rapid.T) {
 	for _, s := range x.remove(x.Partitions()) {
 		require.NoError(t, errors.Join(s.dead.close(), s.claim.close()))
 	}
-	require.NoError(t, x.ship.lock.Close())
+	require.NoError(t, x.dropPresence())
 }
 
 // take has a member take what is there, and answer some of it.

@@ -59,7 +59,7 @@ func (m *Member) dropDeleted() error {
 		if slices.Contains(numbers, n) {
 			return true
 		}
-		_, err := src.fs.Stat(src.logPath(n))
+		_, err := src.log(n).Stat()
 		return !errors.Is(err, fs.ErrNotExist)
 	})
 	for _, n := range deleted {

@@ -125,8 +125,9 @@ type Options struct {
 	// damaged offsets file. Nil disables logging.
 	Logger *slog.Logger
 
-	// FS replaces the operating system's file system in tests. It is not for use
-	// outside this module.
+	// FS replaces the operating system's file system.
+	//
+	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 }
 
@@ -142,9 +143,6 @@ func (o *Options) withDefaults() Options {
 	out.TagField = cmp.Or(out.TagField, "tag")
 	out.Member = cmp.Or(out.Member, filepath.Base(os.Args[0]))
 	out.Logger = cmp.Or(out.Logger, slog.New(slog.DiscardHandler))
-	if out.FS == nil {
-		out.FS = vfs.OS
-	}
 	if out.Workers <= 0 && out.Parallel {
 		out.Workers = runtime.GOMAXPROCS(0)
 	}
@@ -153,12 +151,4 @@ func (o *Options) withDefaults() Options {
 		out.OnError = func(err error) { logger.Error("cannot consume a partition", "error", err) }
 	}
 	return out
-}
-
-// dirMode is the permission of new directories; 0 means that of the log.
-func (o *Options) dirMode() fs.FileMode {
-	if o.Mode == 0 {
-		return 0
-	}
-	return vfs.DirPerm(o.Mode) | 0o300
 }

@@ -8,19 +8,19 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
 // redrive is a stream's state for redriving dead letters.
 type redrive struct {
-	wanted     []uint64  // offsets in the dead-letter partition
-	open       int       // delivered and not finished
-	done       []uint64  // finished and not yet marked as settled
-	next       time.Time // when to poll again
-	seen       vfs.Info  // version of redrive.json that wanted was read from
-	failed     string    // last delivery error reported to the consumer
-	pollFailed string    // the same for polls; only the delivery loop uses it, without the lock
+	wanted     []uint64   // offsets in the dead-letter partition
+	open       int        // delivered and not finished
+	done       []uint64   // finished and not yet marked as settled
+	next       time.Time  // when to poll again
+	seen       store.Info // version of redrive.json that wanted was read from
+	failed     string     // last delivery error reported to the consumer
+	pollFailed string     // the same for polls; only the delivery loop uses it, without the lock
 
 	saving sync.Mutex // held while done is saved, before the stream's lock
 }
@@ -35,7 +35,7 @@ func (r *redrive) finish(letter uint64) {
 }
 
 // void discards the deliveries in flight. Their requests remain in redrive.json.
-func (r *redrive) void() { r.open, r.wanted, r.seen = 0, nil, vfs.Info{} }
+func (r *redrive) void() { r.open, r.wanted, r.seen = 0, nil, store.Info{} }
 
 // redrivePoll is the polling interval for redrive requests.
 const redrivePoll = time.Second
@@ -90,7 +90,7 @@ func (s *stream) saveRedrive() error {
 
 // loadRedrive reads the redrive requests if redrive.json has changed.
 func (s *stream) loadRedrive() error {
-	info, err := s.opts.FS.Stat(s.dead.marksPath())
+	info, err := s.dead.redriveFile().Stat()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (s *stream) loadRedrive() error {
 		return err
 	}
 	s.mu.Lock()
-	same := info.Same(s.redrive.seen) && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)
+	same := info.Version == s.redrive.seen.Version && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)
 	busy := s.redrive.open > 0 || len(s.redrive.done) > 0
 	s.mu.Unlock()
 	if same || busy {
@@ -139,7 +139,7 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 // redriveFailed reports each distinct error once and makes the next poll reload the
 // requests.
 func (s *stream) redriveFailed(number uint64, err error) {
-	s.redrive.seen = vfs.Info{}
+	s.redrive.seen = store.Info{}
 	if s.redrive.failed == err.Error() {
 		return
 	}

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -26,7 +23,6 @@ type marks struct {
 const (
 	marksFormat   = 1
 	maxMarksBytes = 256 << 20
-	lockTimeout   = 10 * time.Second
 )
 
 func (m *marks) want(n uint64) {
@@ -52,11 +48,11 @@ func (m *marks) try(n uint64) {
 	m.Tried[n]++
 }
 
-func (d *deadLetters) marksPath() string { return remote.Join(d.dir, filename.Redrive) }
+func (d *deadLetters) redriveFile() store.Location { return d.dir.Join(filename.Redrive) }
 
 // marks reads redrive.json.
 func (d *deadLetters) marks() (marks, error) {
-	data, err := vfs.ReadFile(d.opts.FS, d.marksPath(), maxMarksBytes)
+	data, err := d.redriveFile().Read(maxMarksBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return d.parseMarks(nil)
 	}
@@ -73,57 +69,24 @@ func (d *deadLetters) parseMarks(data []byte) (marks, error) {
 	}
 	var m marks
 	if err := json.Unmarshal(data, &m); err != nil || m.Format < 1 {
-		return m, &partition.CorruptError{Path: d.marksPath(), End: int64(len(data)),
+		return m, &partition.CorruptError{Path: d.redriveFile().String(), End: int64(len(data)),
 			Err: errors.Join(errors.New("invalid redrive state; restore the file, or remove it to make all dead letters pending again"), err)}
 	}
 	if m.Format > marksFormat {
-		return m, fmt.Errorf("%s: %w", d.marksPath(), partition.ErrNewerFormat)
+		return m, fmt.Errorf("%s: %w", d.redriveFile(), partition.ErrNewerFormat)
 	}
 	return m, nil
 }
 
-// change updates redrive.json durably. It takes a lock because members and
-// Redrive calls update the file concurrently.
-func (d *deadLetters) change(do func(*marks)) (err error) {
-	apply := func(m marks, err error) ([]byte, error) {
+// change updates redrive.json durably. Members and Redrive calls may do so concurrently.
+func (d *deadLetters) change(do func(*marks)) error {
+	return d.redriveFile().Like(d.model).UpdateShared(d.opts.Mode, func(old []byte) ([]byte, error) {
+		m, err := d.parseMarks(old)
 		if err != nil {
 			return nil, err
 		}
 		do(&m)
 		data, err := json.Marshal(&m)
 		return append(data, '\n'), err
-	}
-	if remote.IsURL(d.dir) {
-		return remote.Update(d.marksPath(), func(old []byte) ([]byte, error) { return apply(d.parseMarks(old)) })
-	}
-	lock, err := d.lockMarks()
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, lock.Close()) }()
-	data, err := apply(d.marks())
-	if err != nil {
-		return err
-	}
-	return vfs.ReplaceFile(vfs.Like(d.opts.FS, d.model), d.marksPath(), data, d.opts.Mode)
-}
-
-// lockMarks waits for the lock. The lock file is never removed, so all processes
-// lock the same file.
-func (d *deadLetters) lockMarks() (vfs.Lock, error) {
-	name := d.marksPath() + filename.LockExt
-	f, err := vfs.Like(d.opts.FS, d.model).Open(name, os.O_RDWR|os.O_CREATE, d.opts.Mode)
-	if err == nil {
-		err = f.Close()
-	}
-	if err != nil {
-		return nil, err
-	}
-	for waited := time.Duration(0); ; waited += 2 * time.Millisecond {
-		lock, err := lockNamed(d.opts.FS, name)
-		if err == nil || !errors.Is(err, vfs.ErrLocked) || waited >= lockTimeout {
-			return lock, err
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
+	})
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"io/fs"
 	"iter"
 	"slices"
 	"strings"
@@ -37,7 +38,7 @@ func TestGiveUpInOrder(t *testing.T) {
 		g := open(t, mem, "log", Options{CommitEvery: -1, DrainTimeout: time.Minute})
 		unlocked := 0
 		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if op.Kind == vfstest.OpClose && op.Path == g.claimDir(0) {
+			if op.Kind == vfstest.OpClose && op.Path == g.holderFile(0).Dir().Path() {
 				unlocked++
 				require.Equal(t, uint64(2), place(t, g), "committed before it is unlocked")
 				require.False(t, entry(t, g).Held, "nobody died")
@@ -55,7 +56,7 @@ func TestGiveUpInOrder(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		require.Zero(t, unlocked, "a record is in flight")
 		_, _, err := taken(t, g)
-		require.ErrorIs(t, err, errBusy)
+		require.ErrorIs(t, err, fs.ErrExist)
 		msg.Ack()
 		require.NoError(t, <-closed)
 		require.Equal(t, 1, unlocked)

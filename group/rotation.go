@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -235,14 +234,14 @@ func (m *Member) Rotating() bool { return m.rotating.Load() }
 // relinked returns an error if the log was named by a symbolic link that now leads to
 // another log. That log has its own offsets file.
 func (s *source) relinked() error {
-	if s.path == s.place.Path {
+	if s.loc.Path() == s.place.Path {
 		return nil
 	}
-	now, err := offsets.Locate(store.Local(s.fs, s.path))
+	now, err := offsets.Locate(s.loc)
 	if err != nil || now.File == s.place.File {
 		return ifExists(err)
 	}
-	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.path, now.Path)
+	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
 }
 
 // lateWrites reports records that were appended to the previous file after the group left it.

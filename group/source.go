@@ -2,20 +2,27 @@ package group
 
 import (
 	"slices"
+	"strconv"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// source is what a group consumes.
+// source is the topic, partition or plain file that a group consumes.
 type source struct {
-	fs     vfs.FS
-	path   string // as it was named
+	loc    store.Location // as the caller named it
+	fs     vfs.FS         // of loc
 	place  offsets.Place
-	shared *reader.Log // of a partition that the process has open, or nil
+	shared *reader.Log // the log of a partition that is open in this process, or nil
+}
+
+func newSource(loc store.Location) (source, error) {
+	place, err := offsets.Locate(loc)
+	return source{loc: loc, fs: loc.FS(), place: place}, err
 }
 
 // pinned reports whether one partition of a topic was asked for, and which.
@@ -42,12 +49,12 @@ func (s *source) numbers() ([]int, error) {
 	return shown, nil
 }
 
-// logPath is where partition number lies.
-func (s *source) logPath(number int) string {
+// log returns the location of a partition.
+func (s *source) log(number int) store.Location {
 	if s.place.Topic == "" {
-		return s.path
+		return s.loc
 	}
-	return topic.PartitionPath(s.place.Dir.Path(), number)
+	return s.place.Dir.Join(strconv.Itoa(number))
 }
 
 // key names partition number in the offsets file.
@@ -60,7 +67,7 @@ func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err er
 	if s.shared != nil {
 		return s.shared, false, nil
 	}
-	log, err = reader.Open(s.logPath(number), o.forReader(s.fs))
+	log, err = reader.Open(s.log(number).Path(), o.forReader(s.fs))
 	return log, true, err
 }
 

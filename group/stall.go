@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 // stallAfter is how long an error must last to be considered permanent. An editor's save
@@ -27,7 +27,7 @@ type streak struct {
 
 func (k *streak) add(err error) {
 	transient := []error{
-		remote.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
+		store.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
 		syscall.ENOSPC, syscall.EDQUOT,
 	}
 	k.count++

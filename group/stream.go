@@ -203,7 +203,7 @@ func (s *stream) awaitsAck() bool {
 // release closes the dead-letter partition before it releases the claim, because the
 // next holder needs to write to it.
 func (s *stream) release() error {
-	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.release())
+	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.close())
 }
 
 // tailState tracks the end of a plain file. It belongs to the goroutine that pulls.

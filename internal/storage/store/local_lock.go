@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -18,6 +19,8 @@ import (
 const (
 	lockDepth    = 3 // directories above the name of a lock that may be missing
 	lockAttempts = 8 // another process may remove those directories while they are empty
+	lockTimeout  = 10 * time.Second
+	lockPoll     = 2 * time.Millisecond
 )
 
 var errReplaced = errors.New("was replaced while it was being locked")
@@ -176,4 +179,31 @@ func (b local) Present(name string, reap bool) (bool, error) {
 	default:
 		return false, err
 	}
+}
+
+// UpdateShared is like [Location.Update] for a file that several processes update. The
+// local backend holds a lock file meanwhile, and waits up to ten seconds for it.
+func (l Location) UpdateShared(perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
+	b, ok := l.backend.(local)
+	if !ok {
+		return l.Update(perm, change)
+	}
+	// The lock file is never removed, so all processes lock the same file.
+	lock := &fileLock{fs: b.fs, locked: l.name + filename.LockExt}
+	f, err := b.fs.Open(lock.locked, os.O_RDWR|os.O_CREATE, perm)
+	if err != nil {
+		return err
+	}
+	if err := f.Close(); err != nil {
+		return err
+	}
+	err = lock.takeExisting()
+	for waited := lockPoll; errors.Is(err, vfs.ErrLocked) && waited <= lockTimeout; waited += lockPoll {
+		time.Sleep(lockPoll)
+		err = lock.takeExisting()
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.Update(perm, change), lock.Close())
 }
