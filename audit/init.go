@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -60,7 +59,7 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 		}
 	}
 	for _, dir := range dirs {
-		o, err := ingest.Inherit(dir, o)
+		o, err := private.Of(&o).Inherit(dir)
 		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
@@ -91,7 +90,7 @@ func refuseDamage(ctx context.Context, dirs []string, o partition.Options) error
 		} else if !errors.Is(err, ErrNotAudit) {
 			return err
 		}
-		p, err := ingest.Reopen(dir, o)
+		p, err := private.Of(&o).Reopen(dir)
 		if err != nil {
 			return err
 		}
@@ -165,7 +164,7 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 		err := context.Cause(ctx)
 		if err == nil && pending[i] {
 			var p *partition.Partition
-			if p, err = ingest.Reopen(dir, o); err == nil {
+			if p, err = private.Of(&o).Reopen(dir); err == nil {
 				err = errors.Join(p.RotateKey(next), p.Close())
 			}
 		}

@@ -41,7 +41,9 @@ type VerifyOptions struct {
 	// in dir. It is called on another goroutine, but never concurrently.
 	Progress func(dir string, done, total int64)
 
-	// FS replaces the file system in tests. It is not for use outside this module.
+	// FS replaces the file system.
+	//
+	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 }
 

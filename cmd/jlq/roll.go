@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 )
@@ -42,7 +41,7 @@ func (a *app) roll(path string) error {
 	if err := refuseForeign(path); err != nil {
 		return err
 	}
-	p, err := ingest.Reopen(path, partition.Options{Logger: a.logger()})
+	p, err := private.Of(&partition.Options{Logger: a.logger()}).Reopen(path)
 	if err != nil {
 		return damaged(path, noLog(path, err))
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/partition"
 )
@@ -119,7 +119,7 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 	}
 	if n, _, _ := plan.Dropped(); c.execute && n > 0 {
 		var p *partition.Partition
-		if p, err = ingest.Reopen(path, partition.Options{Logger: c.logger(), AllowNetwork: c.network}); err == nil {
+		if p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network}).Reopen(path); err == nil {
 			plan, err = p.ApplyTrim(policy)
 			err = cmp.Or(err, p.Close())
 		}

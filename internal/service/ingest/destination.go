@@ -1,10 +1,8 @@
 package ingest
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -34,39 +32,6 @@ func Open(path string, opts *partition.Options) (*partition.Partition, error) {
 		return nil, errors.Join(errors.Unwrap(err), p.Close())
 	}
 	return p, nil
-}
-
-// Reopen opens an existing partition directory for writing, with the options
-// that [Inherit] returns.
-func Reopen(path string, opts partition.Options) (*partition.Partition, error) {
-	place, err := segment.Locate(cmp.Or(opts.FS, vfs.OS), path)
-	if err != nil {
-		return nil, err
-	}
-	if place.Bare {
-		return nil, fmt.Errorf("%s: %w", path, partition.ErrNoSegments)
-	}
-	if opts, err = Inherit(path, opts); err != nil {
-		return nil, err
-	}
-	return partition.Open(path, &opts)
-}
-
-// Inherit returns opts with the sync mode, validation and record limit of the last
-// writer of the partition in dir, so that maintenance does not change the guarantees
-// recorded in partition.json. The result overrides the stored settings, so nothing is
-// dropped or compressed in the background.
-func Inherit(dir string, opts partition.Options) (partition.Options, error) {
-	opts.Override = partition.AllSettings
-	meta, known, err := segment.ReadMeta(cmp.Or(opts.FS, vfs.OS), dir)
-	if err != nil || !known {
-		return opts, err
-	}
-	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
-	if opts.Sync, err = partition.ParseSync(meta.Sync); err == nil {
-		opts.Validate, err = partition.ParseValidate(meta.Validate)
-	}
-	return opts, err
 }
 
 // CheckOutside returns an error if f, opened as name, is a file of one of logs.

@@ -1,0 +1,44 @@
+package partition
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Reopen opens an existing partition directory for writing, with the options that Inherit returns.
+func (o *privateOptions) Reopen(dir string) (*Partition, error) {
+	place, err := segment.Locate(cmp.Or(o.FS, vfs.OS), dir)
+	if err != nil {
+		return nil, err
+	}
+	if place.Bare {
+		return nil, fmt.Errorf("%s: %w", dir, ErrNoSegments)
+	}
+	opts, err := o.Inherit(dir)
+	if err != nil {
+		return nil, err
+	}
+	return Open(dir, &opts)
+}
+
+// Inherit returns a copy of o with the sync mode, validation and record limit of the last
+// writer of the partition in dir, so that maintenance does not change the guarantees
+// recorded in partition.json. The result overrides the stored settings, so nothing is
+// dropped or compressed in the background.
+func (o *privateOptions) Inherit(dir string) (Options, error) {
+	opts := Options(*o)
+	opts.Override = AllSettings
+	meta, known, err := segment.ReadMeta(cmp.Or(o.FS, vfs.OS), dir)
+	if err != nil || !known {
+		return opts, err
+	}
+	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
+	if opts.Sync, err = ParseSync(meta.Sync); err == nil {
+		opts.Validate, err = ParseValidate(meta.Validate)
+	}
+	return opts, err
+}
