@@ -2,21 +2,17 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"net/http"
-	"os"
 	"slices"
-	"strings"
 
-	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/ingest"
-	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -43,18 +39,25 @@ type run struct {
 	Count uint64 `json:"count"`
 }
 
-// add counts a record. The records of one partition must be added in order.
-func (s *stored) add(id topic.ID, inTopic bool) {
-	if !inTopic {
-		s.addOffset(id.Offset)
-		return
+// newStored describes the result of an append. The IDs of one partition must be in order.
+func newStored(ids []topic.ID, total *ingest.Result) *stored {
+	s := &stored{Keyless: total.Keyless}
+	for line := 0; line < len(ids) && total.Stored > 0; line++ {
+		switch id := ids[line]; {
+		case id == ingest.NotStored:
+			s.Missing = append(s.Missing, line+1)
+		case id.Topic == "":
+			s.addOffset(id.Offset)
+		default:
+			s.Count++
+			i, found := slices.BinarySearchFunc(s.Partitions, id.Partition, func(p stored, n int) int { return *p.Partition - n })
+			if !found {
+				s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition)})
+			}
+			s.Partitions[i].addOffset(id.Offset)
+		}
 	}
-	s.Count++
-	i, found := slices.BinarySearchFunc(s.Partitions, id.Partition, func(p stored, n int) int { return *p.Partition - n })
-	if !found {
-		s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition)})
-	}
-	s.Partitions[i].addOffset(id.Offset)
+	return s
 }
 
 // addOffset counts a record of one partition. On a cluster, the records of other producers
@@ -76,19 +79,17 @@ func (s *stored) addOffset(offset uint64) {
 	}
 }
 
-func (s *Server) appendRecords(c *call) (err error) {
-	a := &ingest.Appender{Key: c.field("key")}
-	var result stored
-	defer func() {
-		if err != nil && c.status == 0 && (result.Count > 0 || a.Result.Unknown || errors.Is(err, remote.ErrUnavailable)) {
-			e := classify(err)
-			e.Stored, e.Unknown, err = &result, a.Result.Unknown, e
-		}
-	}()
+func (s *Server) appendRecords(c *call) error {
+	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key")}}
 	if expect := c.number("expect", 0, 0, math.MaxInt64); c.has("expect") {
-		a.Expect = &expect
+		batch.Expect = &expect
 	}
-	number := int(c.number("partition", 0, 0, topic.MaxPartitions))
+	if number := int(c.number("partition", 0, 0, topic.MaxPartitions)); c.has("partition") {
+		batch.Partition = &number
+	}
+	if c.has("key") && batch.Key == "" {
+		c.reject("key", errEmptyValue)
+	}
 	if c.has("key") && (c.has("partition") || c.has("expect")) {
 		c.reject("key", errors.New("the parameter cannot be combined with partition or expect"))
 	}
@@ -110,76 +111,32 @@ func (s *Server) appendRecords(c *call) (err error) {
 		return err
 	}
 
-	l, err := c.openLog()
-	if err != nil && s.catalog.only == "" && (classify(err).status == http.StatusNotFound || errors.Is(err, partition.ErrNotLog)) {
-		if c.has("key") || c.has("partition") {
-			return failure(http.StatusNotFound, "no topic is named %q; create it with 'jlq topic create'", c.req.PathValue("log"))
-		}
-		// Without a log, the check lacks the limit of a cluster.
-		a.Options.MaxRecordBytes = min(remote.MaxBytes(s.catalog.dir), jsonl.DefaultMaxBytes)
-		if err := a.CheckWhole("body", body); err != nil {
-			return c.invalidLine(err)
-		}
-		if err = s.catalog.create(c.req.PathValue("log"), a.Expect); err == nil {
-			l, err = c.openLog()
-		}
+	var total ingest.Result
+	batch.Records = ingest.Lines(body)
+	// A complete body is stored even if its client has disconnected.
+	err = s.catalog.append(context.WithoutCancel(c.ctx), c.req.PathValue("log"), batch, &total)
+	result := newStored(batch.IDs, &total)
+	if err == nil {
+		return c.reply(result)
 	}
-	if err != nil {
-		return err
+	if total.Stored > 0 || total.Unknown || errors.Is(err, store.ErrUnavailable) {
+		e := classify(c.appendError(err))
+		e.Stored, e.Unknown = result, total.Unknown
+		return e
 	}
-	inTopic := l.kind == inspect.KindTopic
-	if !inTopic && (c.has("key") || c.has("partition")) {
-		return failure(http.StatusBadRequest, "key and partition require a topic, and %s is not one", l.name)
-	}
-	if inTopic && c.has("expect") && !c.has("partition") {
-		return failure(http.StatusBadRequest, "%s is a topic, so expect requires partition", l.name)
-	}
-
-	a.Ack = func(ids []topic.ID) error {
-		for i, id := range ids {
-			if id == ingest.NotStored {
-				result.Missing = append(result.Missing, i+1)
-				continue
-			}
-			if c.has("partition") {
-				id.Partition = number
-			}
-			result.add(id, inTopic)
-		}
-		return nil
-	}
-	store := func(d *destination) (err error) {
-		if a.Partition, a.Topic = d.partition, d.topic; !inTopic {
-			return a.AppendWhole("body", body)
-		}
-		// The topic would notice a new or hidden partition only within a second.
-		if err := d.topic.Refresh(); err != nil {
-			return err
-		}
-		if c.has("partition") {
-			if a.Partition, err = d.topic.Partition(number); err != nil {
-				return err
-			}
-			if a.Topic = nil; slices.Contains(d.topic.Meta().Hidden.Producers, number) {
-				return failure(http.StatusConflict, "partition %d is hidden from producers", number)
-			}
-		}
-		return a.AppendWhole("body", body)
-	}
-	if err = l.write(&s.opts, store); needsReopen(err) && result.Count == 0 && !a.Result.Unknown {
-		err = l.write(&s.opts, store)
-	}
-	if errors.Is(err, partition.ErrNoKey) && s.catalog.cluster { // a signing key would not help
-		return failure(http.StatusConflict, "%v", err)
-	}
-	if result.Keyless = a.Result.Keyless; err != nil {
-		return c.invalidLine(err)
-	}
-	return c.reply(result)
+	return c.appendError(err)
 }
 
-// invalidLine adds the line and column to an [*ingest.InvalidError]. It returns other errors unchanged.
-func (c *call) invalidLine(err error) error {
+// appendError words an error in terms of the request's parameters and body.
+func (c *call) appendError(err error) error {
+	switch name := c.req.PathValue("log"); {
+	case errors.Is(err, ingest.ErrNeedsTopic):
+		return failure(http.StatusBadRequest, "key and partition require a topic, and %s is not one", name)
+	case errors.Is(err, ingest.ErrNeedsPartition):
+		return failure(http.StatusBadRequest, "%s is a topic, so expect requires partition", name)
+	case errors.Is(err, partition.ErrNoKey) && !c.server.catalog.dir.Can(store.Signing): // a signing key would not help
+		return failure(http.StatusConflict, "%v", err)
+	}
 	invalid, ok := errors.AsType[*ingest.InvalidError](err)
 	if !ok {
 		return err
@@ -200,42 +157,4 @@ func (c *call) invalidLine(err error) error {
 	}
 	e.Message = fmt.Sprintf("line %d, column %d: %s; nothing was stored%s", e.Line, e.Column, reason, hint)
 	return e
-}
-
-// create creates an empty log, unless another request has just done so.
-func (c *catalog) create(name string, expect *uint64) error {
-	if !c.cluster { // a stream is created atomically
-		c.creating.Lock()
-		defer c.creating.Unlock()
-	}
-	l, err := c.acquire(name)
-	if err == nil {
-		c.release(l)
-		return nil
-	} else if errors.Is(err, remote.ErrUnavailable) {
-		return err
-	}
-	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
-	unfinished := errors.Is(err, partition.ErrNotLog)
-	if err := topic.CheckName(name); err != nil && c.cluster {
-		return fmt.Errorf("cannot create the log: %w", err)
-	} else if err != nil || !c.cluster && strings.Contains(name, ".") && !foreign.LinesName(name) {
-		// Other names with a dot could be taken for the index or the groups of a plain file.
-		return failure(http.StatusBadRequest, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
-	}
-	path := remote.Join(c.dir, name)
-	if entries, err := os.ReadDir(path); !c.cluster && (len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist)) {
-		return failure(http.StatusConflict, "cannot create a log named %q, because another file has that name", name)
-	}
-	if err := refuseLinks(path); err != nil {
-		return err
-	}
-	if expect != nil && *expect != 0 {
-		return &partition.ConflictError{Expect: *expect}
-	}
-	p, err := partition.Open(path, &partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger})
-	if err != nil {
-		return err
-	}
-	return p.Close()
 }

@@ -35,7 +35,7 @@ func TestAppend(t *testing.T) {
 	require.JSONEq(t, `{"first":13,"count":2}`, f.expect(http.StatusOK, "POST app/records?expect=13", gzipped(t, "\ufeff[1, 2]\r\n3\n\n \n"), "Content-Encoding", "gzip"))
 	require.Contains(t, f.expect(http.StatusConflict, "POST app/records?expect=13", "1"), `"next":15`)
 	require.Equal(t, records(0, 13)+"[1, 2]\r\n3\n", f.get("app/records"))
-	require.EqualValues(t, 2, f.catalog.logs["app"].writer.stats().fsync.Count)
+	require.EqualValues(t, 2, f.catalog.logs["app"].destination.Stats().Fsync.Count)
 
 	// The server holds no lock between requests.
 	appendLines(t, f.path("app"), nil, "4\n")

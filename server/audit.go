@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
 
-var errClusterAudit = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", remote.ErrNeedsFiles)
+var errNoSigning = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", store.ErrNeedsFiles)
 
 func (s *Server) verifyAudit(c *call) error {
 	const maxProblems = 100
@@ -21,10 +21,10 @@ func (s *Server) verifyAudit(c *call) error {
 	if err != nil {
 		return err
 	}
-	if s.catalog.cluster {
-		return errClusterAudit
+	if !l.loc.Can(store.Signing) {
+		return errNoSigning
 	}
-	report, err := audit.Verify(c.ctx, l.path, &audit.VerifyOptions{UseLogKey: true})
+	report, err := audit.Verify(c.ctx, l.loc.Path(), &audit.VerifyOptions{UseLogKey: true})
 	if err != nil && !errors.Is(err, audit.ErrMismatch) {
 		return err
 	}
@@ -53,14 +53,14 @@ func (s *Server) proof(c *call) error {
 	if err != nil {
 		return err
 	}
-	if s.catalog.cluster {
-		return errClusterAudit
+	if !l.loc.Can(store.Signing) {
+		return errNoSigning
 	}
 	rec, err := l.source.Get(c.ctx, &query.Query{Range: position}, nil)
 	if err != nil {
 		return err
 	}
-	path := l.path
+	path := l.loc.Path()
 	if l.kind == inspect.KindTopic {
 		path = topic.PartitionPath(path, rec.ID.Partition)
 	}

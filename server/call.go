@@ -171,3 +171,15 @@ func encodeJSON(v any) ([]byte, error) {
 	err := encoder.Encode(v)
 	return text.Bytes(), err
 }
+
+// openLog checks the parameters, and returns the log of the request until the call returns.
+func (c *call) openLog() (*openLog, error) {
+	if err := c.checkParams(); err != nil {
+		return nil, err
+	}
+	l, err := c.server.catalog.acquire(c.req.PathValue("log"))
+	if err == nil {
+		c.onReturn(func() { c.server.catalog.release(l) })
+	}
+	return l, err
+}

@@ -1,40 +1,32 @@
 package server
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"unicode/utf8"
 
-	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/record/foreign"
-	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
-	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
 
-// catalog decides which names are served, and keeps their logs open between requests.
+// catalog decides which names are served, keeps their logs open between requests, and appends
+// to them. It is independent of the protocol.
 type catalog struct {
-	cluster bool // dir is a URL
-	dir     string
-	only    string // the one name that is served; "" for all logs in dir
-	opts    *Options
-
-	creating sync.Mutex // hides a half-created log from other appends
+	dir   store.Location
+	only  string // the one name that is served; "" for all logs in dir
+	opts  *Options
+	space namespace
 
 	mu   sync.Mutex
 	logs map[string]*openLog
@@ -42,43 +34,70 @@ type catalog struct {
 
 // openLog is a log that requests share.
 type openLog struct {
-	name, path, kind string
-	source           *query.Source
-	writer           writer
+	name, kind  string
+	loc         store.Location
+	source      *query.Source
+	destination *ingest.Destination
+	pin         pin
 
-	// The log is reopened if its name refers to another file. Keeping the file open stops the
-	// system from reusing its inode number. On a cluster, pinned and info are nil.
-	pinned  *os.File
-	info    fs.FileInfo     // guarded by catalog.mu
 	dropped context.Context // ends when the name no longer refers to this log
 	drop    context.CancelFunc
 	users   int // requests, plus one while the log is in catalog.logs
 }
 
-func newCatalog(path string, opts *Options) (*catalog, error) {
-	c := &catalog{cluster: remote.IsURL(path), dir: path, opts: opts, logs: map[string]*openLog{}}
-	if c.cluster && opts.SigningKey != nil {
-		return nil, fmt.Errorf("%s: a log on a cluster cannot be signed; omit the signing key", remote.Redact(path))
+// The reasons of a [refusal].
+var (
+	errNoLog     = fmt.Errorf("no such log: %w", fs.ErrNotExist)
+	errNotServed = fmt.Errorf("not served: %w", fs.ErrNotExist)
+	errLink      = errors.New("symbolic link")
+	errNotLines  = errors.New("not JSON lines")
+	errNameTaken = errors.New("name taken")
+)
+
+// refusal is an error of the catalog. It matches its reason, which is not part of the message.
+type refusal struct {
+	reason  error
+	message string
+}
+
+func (r *refusal) Error() string { return r.message }
+func (r *refusal) Unwrap() error { return r.reason }
+
+func refuse(reason error, format string, args ...any) error {
+	return &refusal{reason, fmt.Sprintf(format, args...)}
+}
+
+func noLog(name string) error { return refuse(errNoLog, "no log is named %q", name) }
+
+func newCatalog(loc store.Location, opts *Options) (_ *catalog, err error) {
+	if opts.SigningKey != nil && !loc.Can(store.Signing) {
+		return nil, fmt.Errorf("%s: a log on a cluster cannot be signed; omit the signing key", loc)
 	}
-	info, err := os.Stat(path)
-	if c.cluster || err == nil && info.IsDir() {
-		var kind string
-		if kind, err = inspect.DirKind(path); kind == "" {
+	c := &catalog{dir: loc, opts: opts, logs: map[string]*openLog{}}
+	c.space = streamNames{c}
+	isDir := true
+	if loc.Can(store.Segments) {
+		c.space = &fileNames{catalog: c}
+		info, err := os.Stat(loc.Path())
+		if err != nil {
+			return nil, err
+		}
+		// The operator chose this path, so it may be a link.
+		path, err := filepath.EvalSymlinks(loc.Path())
+		if err == nil {
+			path, err = filepath.Abs(path)
+		}
+		if err != nil {
+			return nil, err
+		}
+		loc, isDir = store.Resolve(nil, path), info.IsDir()
+	}
+	if isDir {
+		if kind, err := inspect.DirKind(c.dir); kind == "" {
 			return c, err
 		}
 	}
-	if c.cluster {
-		path = remote.Join(path) // without a final slash
-	} else if err == nil {
-		// The operator chose this path, so it may be a link.
-		if path, err = filepath.EvalSymlinks(path); err == nil {
-			path, err = filepath.Abs(path)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.dir, c.only = filepath.Split(path)
+	c.dir, c.only = loc.Dir(), filepath.Base(loc.Name())
 	l, err := c.acquire(c.only)
 	if err != nil {
 		return nil, err
@@ -87,101 +106,28 @@ func newCatalog(path string, opts *Options) (*catalog, error) {
 	return c, nil
 }
 
-// identify returns the kind of the log with a name. The error has the status 404 if that is
-// not a log, or must not be served.
-func (c *catalog) identify(name string) (kind string, info fs.FileInfo, err error) {
-	notFound := failure(http.StatusNotFound, "no log is named %q; GET /v1/logs lists the topics, partitions and JSON-lines files", name)
-	plain := filepath.IsLocal(name) && filepath.Base(name) == name && name[0] != '.' && utf8.ValidString(name)
-	if name != c.only && (c.only != "" || !plain || c.cluster && topic.CheckName(name) != nil) {
-		return "", nil, notFound
-	}
-	path := remote.Join(c.dir, name)
-	if c.cluster {
-		if kind, err = inspect.DirKind(path); errors.Is(err, fs.ErrNotExist) {
-			err = notFound
-		}
-		return kind, nil, err
-	}
-	switch info, err = os.Lstat(path); {
-	case errors.Is(err, fs.ErrPermission):
-	case err != nil || name == filename.LostAndFound:
-		return "", nil, notFound
-	case info.IsDir():
-		kind, err = inspect.DirKind(path)
-	case info.Mode().IsRegular() && (c.only != "" || foreign.LinesName(name) || filepath.Ext(name) == ".log"):
-		kind, err = c.identifyFile(path, info)
-	}
-	// Any other error is reported, because a log that cannot be read must not seem deleted.
-	if kind == "" && c.only != "" && err == nil {
-		err = failure(http.StatusNotFound, "%s is not a log, or holds a key or token", path)
-	} else if kind == "" && (err == nil || errors.Is(err, fs.ErrNotExist)) {
-		err = notFound
-	}
-	return kind, info, err
-}
-
-// identifyFile returns KindFile, or "" for a secret or for a .log file of plain text.
-func (c *catalog) identifyFile(path string, info fs.FileInfo) (string, error) {
-	for _, secret := range c.opts.Secrets {
-		if other, err := os.Stat(secret); err == nil && os.SameFile(info, other) {
-			return "", nil
-		}
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close() // read-only
-	start, err := io.ReadAll(io.LimitReader(f, 512))
-	if err != nil {
-		return "", err
-	}
-	start = bytes.TrimSpace(jsonl.SkipBOM(start))
-	secret := slices.ContainsFunc([]string{merkle.SecretPrefix, "-----BEGIN ", c.opts.Token}, func(prefix string) bool {
-		return bytes.HasPrefix(start, []byte(prefix))
-	})
-	if secret || c.only == "" && filepath.Ext(path) == ".log" && len(start) > 0 && start[0] != '{' {
-		return "", nil
-	}
-	return inspect.KindFile, nil
-}
-
-// refuseLinks fails if reading or writing a log could follow a symbolic link.
-func refuseLinks(path string) error {
-	link, err := inspect.FindSymlink(path)
-	if link != "" {
-		return failure(http.StatusForbidden, "%s is a symbolic link, which the server does not follow; replace it with the file", link)
-	}
-	return err
-}
-
 // acquire returns the log with a name. The caller must release it. It holds no lock during
 // I/O, because a cluster can take its whole timeout to fail.
 func (c *catalog) acquire(name string) (*openLog, error) {
-	path := remote.Join(c.dir, name)
-	kind, info, err := c.identify(name)
-	if err == nil {
-		err = refuseLinks(path)
+	plain := filepath.IsLocal(name) && filepath.Base(name) == name && name[0] != '.' && utf8.ValidString(name)
+	if name != c.only && (c.only != "" || !plain) {
+		return nil, noLog(name)
 	}
-	if errors.Is(err, remote.ErrUnavailable) {
+	kind, info, err := c.space.identify(name)
+	if errors.Is(err, store.ErrUnavailable) {
 		return nil, err // the log stays open, so that its consumers do not take the outage for a deletion
 	}
 
 	c.mu.Lock()
 	l := c.logs[name]
-	same := l != nil && err == nil && l.kind == kind &&
-		(c.cluster || os.SameFile(l.info, info) && (kind != inspect.KindFile || info.Size() >= l.info.Size()))
+	same := l != nil && err == nil && l.kind == kind
 	if same {
-		l.info = info
 		l.users++
 	}
 	c.mu.Unlock()
 	if same {
-		var probeErr error
-		if c.cluster {
-			probeErr = l.probe()
-		}
-		if !isReplaced(probeErr) && !errors.Is(probeErr, remote.ErrUnavailable) {
+		probeErr := l.pin.check(info)
+		if !isReplaced(probeErr) && !errors.Is(probeErr, store.ErrUnavailable) {
 			return l, nil // any other error is left to the request, which may not be affected
 		}
 		if c.release(l); !isReplaced(probeErr) {
@@ -195,8 +141,8 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 		return nil, err
 	}
 
-	l = &openLog{name: name, path: path, kind: kind, info: info, users: 2} // the catalog and the caller
-	if err := l.open(c); err != nil {
+	l = &openLog{name: name, kind: kind, loc: c.dir.Join(name), users: 2} // the catalog and the caller
+	if err := c.open(l, info); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -214,34 +160,70 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	return c.acquire(name)
 }
 
-func (l *openLog) open(c *catalog) (err error) {
-	if !c.cluster {
-		if l.pinned, err = os.Open(l.path); err != nil {
-			return err
-		}
+func (c *catalog) open(l *openLog, info fs.FileInfo) (err error) {
+	if l.pin, err = c.space.pin(l, info); err != nil {
+		return err
 	}
-	if l.source, err = query.Open(l.path, &query.Options{Logger: c.opts.Logger}); err != nil {
-		return errors.Join(err, l.unpin())
+	if l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger}); err != nil {
+		return errors.Join(err, l.pin.Close())
 	}
+	l.destination = c.destination(l.name, l.kind)
 	if l.source.Streamed() {
-		err := failure(http.StatusUnprocessableEntity, "%s is compressed or is not one JSON value per line; convert it with 'jlq append NEW FILE'", l.path)
+		err := refuse(errNotLines, "%s is compressed or is not one JSON value per line; convert it with 'jlq append NEW FILE'", l.loc)
 		return errors.Join(err, l.close())
 	}
 	l.dropped, l.drop = context.WithCancel(context.Background())
 	return nil
 }
 
-// probe asks a cluster about the log, whose streams have no inode to compare. One partition
-// stands for a topic; the monitor finds any other that was replaced.
-func (l *openLog) probe() error {
-	inputs, err := l.source.Inputs()
-	if len(inputs) > 0 {
-		_, _, err = inputs[0].Log.Bounds(context.Background())
+// destination uses shared writers, so that the server does not lock out the commands of jlq.
+func (c *catalog) destination(name, kind string) *ingest.Destination {
+	log := partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
+	return ingest.NewDestination(c.dir.Join(name), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
+}
+
+// append is [ingest.Destination.Append] for the log with a name. It creates a missing log,
+// unless that would reject the batch.
+func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, total *ingest.Result) error {
+	l, err := c.acquire(name)
+	damaged := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err)
+	if c.only == "" && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
+		l, err = c.create(name, b)
 	}
+	if err != nil {
+		return err
+	}
+	defer c.release(l)
+	_, err = l.destination.Append(ctx, b, total)
 	return err
 }
 
-// isReplaced reports whether err means that a log on a cluster must be opened again.
+// create creates an empty log for b, unless another request has just done so, and acquires it.
+func (c *catalog) create(name string, b *ingest.Batch) (*openLog, error) {
+	d := c.destination(name, inspect.KindPartition)
+	if d.CheckRouting(b.Routing) != nil {
+		return nil, refuse(errNotServed, "no topic is named %q; create it with 'jlq topic create'", name)
+	}
+	if err := d.CheckRecords(b.Records); err != nil {
+		return nil, err
+	}
+	c.space.Lock()
+	defer c.space.Unlock()
+	l, err := c.acquire(name)
+	if err == nil || errors.Is(err, store.ErrUnavailable) {
+		return l, err
+	}
+	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
+	if err := c.space.checkNew(name, errors.Is(err, partition.ErrNotLog)); err != nil {
+		return nil, err
+	}
+	if err := d.Create(b.Routing); err != nil {
+		return nil, err
+	}
+	return c.acquire(name)
+}
+
+// isReplaced reports whether err means that a log must be opened again.
 func isReplaced(err error) bool {
 	return errors.Is(err, partition.ErrReplaced) || hasType[*topic.GoneError](err)
 }
@@ -269,19 +251,12 @@ func (c *catalog) release(l *openLog) {
 		return
 	}
 	if err := l.close(); err != nil {
-		c.opts.Logger.Warn("cannot close the log", "log", l.path, "error", err)
+		c.opts.Logger.Warn("cannot close the log", "log", l.loc.String(), "error", err)
 	}
 }
 
 func (l *openLog) close() error {
-	return errors.Join(l.writer.discard(l.writer.open), l.source.Close(), l.unpin())
-}
-
-func (l *openLog) unpin() error {
-	if l.pinned == nil {
-		return nil
-	}
-	return l.pinned.Close()
+	return errors.Join(l.destination.Close(), l.source.Close(), l.pin.Close())
 }
 
 // names returns the sorted names that may be logs. It includes those of open logs, so that
@@ -290,7 +265,7 @@ func (c *catalog) names() ([]string, error) {
 	if c.only != "" {
 		return []string{c.only}, nil
 	}
-	names, err := inspect.Names(c.dir)
+	names, err := c.dir.List()
 	if err != nil {
 		names, err = nil, fmt.Errorf("cannot list the logs: %w", err)
 	}
@@ -301,39 +276,10 @@ func (c *catalog) names() ([]string, error) {
 	return slices.Compact(names), err
 }
 
-// kindOf returns the most likely kind of a log that cannot be opened.
-func (c *catalog) kindOf(name string) string {
-	if c.cluster { // asking again would take another timeout
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if l := c.logs[name]; l != nil {
-			return l.kind
-		}
-		return inspect.KindPartition
-	}
-	kind, info, _ := c.identify(name) // the caller has the cause
-	if kind == "" && info != nil && info.IsDir() {
-		kind = inspect.KindPartition // or a topic whose directory cannot be read
-	}
-	return cmp.Or(kind, inspect.KindFile)
-}
-
 // close closes all logs. No request may be active.
 func (c *catalog) close() (err error) {
 	for _, l := range c.logs {
 		err = errors.Join(err, l.close())
 	}
 	return err
-}
-
-// openLog checks the parameters, and returns the log of the request until the call returns.
-func (c *call) openLog() (*openLog, error) {
-	if err := c.checkParams(); err != nil {
-		return nil, err
-	}
-	l, err := c.server.catalog.acquire(c.req.PathValue("log"))
-	if err == nil {
-		c.onReturn(func() { c.server.catalog.release(l) })
-	}
-	return l, err
 }

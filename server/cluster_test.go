@@ -128,7 +128,7 @@ func TestClusterLogIsReplaced(t *testing.T) {
 func TestStoredRuns(t *testing.T) {
 	var s stored
 	for _, offset := range []uint64{5, 6, 9, 10, 11, 20} {
-		s.add(topic.ID{Offset: offset}, false)
+		s.addOffset(offset)
 	}
 	require.Equal(t, stored{First: new(uint64(5)), Count: 6, Runs: []run{{5, 2}, {9, 3}, {20, 1}}}, s)
 }

@@ -44,7 +44,7 @@ func (c *call) openGroup(opts group.Options) (*group.Group, *consumer, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	g, err := group.Open(l.path, c.req.PathValue("group"), &opts)
+	g, err := group.Open(l.loc.Path(), c.req.PathValue("group"), &opts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -234,7 +234,7 @@ func (s *Server) seek(c *call) error {
 	if err != nil {
 		return err
 	}
-	g, err := group.Open(l.path, c.req.PathValue("group"), &group.Options{CreateOnReset: create, Logger: s.opts.Logger})
+	g, err := group.Open(l.loc.Path(), c.req.PathValue("group"), &group.Options{CreateOnReset: create, Logger: s.opts.Logger})
 	if err != nil {
 		return err
 	}

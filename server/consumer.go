@@ -61,7 +61,7 @@ type lease struct {
 
 // consumer returns the consumer of the request's group, which stays in use until the call returns.
 func (c *call) consumer(l *openLog) *consumer {
-	s, key := c.server, consumerKey{l.path, l, c.req.PathValue("group")}
+	s, key := c.server, consumerKey{l.loc.Path(), l, c.req.PathValue("group")}
 	if l.kind == inspect.KindFile {
 		key.log = nil
 	}

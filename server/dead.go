@@ -22,10 +22,10 @@ func (c *call) openDead() (*group.Group, error) {
 		return nil, err
 	}
 	name := c.req.PathValue("group")
-	if err := inspect.CheckDeadLetterGroup(l.path, name, nil); err != nil {
+	if err := inspect.CheckDeadLetterGroup(l.loc.Path(), name, nil); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", l.name, err, name)
 	}
-	return group.Open(l.path, name, &group.Options{Logger: c.server.opts.Logger})
+	return group.Open(l.loc.Path(), name, &group.Options{Logger: c.server.opts.Logger})
 }
 
 func (s *Server) listDead(c *call) error {

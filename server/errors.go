@@ -10,7 +10,8 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -41,7 +42,7 @@ var errShutdown = &apiError{status: http.StatusServiceUnavailable, Message: "the
 // statusClientClosed is nginx's status for a client that disconnected. Only metrics show it.
 const statusClientClosed = 499
 
-// classify converts an error of the library to a response.
+// classify converts an error of the library or the catalog to a response.
 func classify(err error) *apiError {
 	if e, ok := errors.AsType[*apiError](err); ok {
 		return e
@@ -62,11 +63,15 @@ func classify(err error) *apiError {
 	switch {
 	case errors.Is(err, context.Canceled):
 		e.status = statusClientClosed
-	case errors.Is(err, remote.ErrUnavailable):
+	case errors.Is(err, store.ErrUnavailable):
 		e.status = http.StatusServiceUnavailable
-	case errors.Is(err, remote.ErrNeedsFiles):
+	case errors.Is(err, errNoLog):
+		return with(http.StatusNotFound, "GET /v1/logs lists the topics, partitions and JSON-lines files")
+	case errors.Is(err, errLink):
+		e.status = http.StatusForbidden
+	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines):
 		e.status = http.StatusUnprocessableEntity
-	case errors.Is(err, remote.ErrTooLarge):
+	case errors.Is(err, store.ErrTooLarge):
 		e.status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, query.ErrNoPartition):
 		return with(http.StatusBadRequest, "use a record ID such as orders-0@42")
@@ -90,7 +95,7 @@ func classify(err error) *apiError {
 	case errors.Is(err, partition.ErrNoKey), errors.Is(err, partition.ErrWrongKey):
 		return with(http.StatusConflict, "start the server with the log's --signing-key")
 	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
-		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord):
+		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken):
 		e.status = http.StatusConflict
 	case errors.Is(err, syscall.ENOSPC):
 		e.status = http.StatusInsufficientStorage

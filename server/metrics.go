@@ -11,8 +11,9 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 )
 
 // counters counts the finished requests.
@@ -60,7 +61,7 @@ func (e *exposition) sample(suffix string, value any, labels ...string) {
 
 func (s *Server) metrics(c *call) error {
 	all, err := s.statusOfAll(c.ctx)
-	if err != nil && !errors.Is(err, remote.ErrUnavailable) { // jlq_log_up reports an outage
+	if err != nil && !errors.Is(err, store.ErrUnavailable) { // jlq_log_up reports an outage
 		return err
 	}
 	var e exposition
@@ -80,14 +81,14 @@ func (s *Server) metrics(c *call) error {
 	}
 	perLog("log_records", "gauge", "Retained records.", func(l *logStatus) any { return l.Records })
 	perLog("log_size_bytes", "gauge", "Size of the retained records before compression.", func(l *logStatus) any { return l.Bytes })
-	written := map[string]writerStats{}
+	written := map[string]ingest.Stats{}
 	for _, l := range all {
-		if l.writer != nil {
-			written[l.Name] = l.writer.stats()
+		if l.destination != nil {
+			written[l.Name] = l.destination.Stats()
 		}
 	}
-	perLog("server_appended_records_total", "counter", "Records appended through this server.", func(l *logStatus) any { return written[l.Name].records })
-	perLog("server_appended_bytes_total", "counter", "Bytes appended through this server.", func(l *logStatus) any { return written[l.Name].bytes })
+	perLog("server_appended_records_total", "counter", "Records appended through this server.", func(l *logStatus) any { return written[l.Name].Records })
+	perLog("server_appended_bytes_total", "counter", "Bytes appended through this server.", func(l *logStatus) any { return written[l.Name].Bytes })
 
 	e.family("partition_appended_records_total", "counter", "Records appended by any process, which is the next offset.")
 	for _, l := range all {
@@ -98,7 +99,7 @@ func (s *Server) metrics(c *call) error {
 
 	e.family("fsync_duration_seconds", "histogram", "Duration of this server's syncs of records.")
 	for _, l := range all {
-		h, below := written[l.Name].fsync, uint64(0)
+		h, below := written[l.Name].Fsync, uint64(0)
 		if h.Count == 0 {
 			continue
 		}

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server/internal/alert"
 )
 
@@ -42,7 +42,7 @@ func (s *Server) monitor() {
 		now := time.Now()
 		all, err := s.statusOfAll(s.life)
 		// In an outage every log has an error, so its alerts show that and keep their state.
-		if err == nil || errors.Is(err, remote.ErrUnavailable) {
+		if err == nil || errors.Is(err, store.ErrUnavailable) {
 			s.history.add(now, all)
 			var groups []alert.Group
 			failed := map[string]error{}

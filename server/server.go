@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server/internal/alert"
 )
 
@@ -133,7 +134,7 @@ func New(path string, opts *Options) (*Server, error) {
 		o.Secrets = append(o.Secrets, rules.Files()...)
 	}
 	s := &Server{opts: o, consumers: consumers{byKey: map[consumerKey]*consumer{}}}
-	if s.catalog, err = newCatalog(path, &s.opts); err != nil {
+	if s.catalog, err = newCatalog(store.Resolve(nil, path), &s.opts); err != nil {
 		return nil, err
 	}
 	s.queries.init(int64(cmp.Or(o.MaxQueries, 32)), "%d queries are running")

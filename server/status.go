@@ -8,8 +8,9 @@ import (
 	"net/http"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 )
 
 // logStatus is an overview with the name and rate that only the server knows.
@@ -19,17 +20,17 @@ type logStatus struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
 	Error            string  `json:"error,omitempty"`
 
-	writer *writer // nil if the log cannot be opened
+	destination *ingest.Destination // nil if the log cannot be opened
 }
 
 // status describes a log as far as it can be read.
 func (s *Server) status(ctx context.Context, l *openLog) logStatus {
-	overview, err := inspect.Describe(ctx, l.path, l.source)
-	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), writer: &l.writer}
+	overview, err := inspect.Describe(ctx, l.loc.Path(), l.source)
+	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), destination: l.destination}
 	if err != nil {
 		status.Error = err.Error()
 	}
-	if s.catalog.cluster && isReplaced(err) {
+	if isReplaced(err) && !l.loc.Can(store.Segments) { // a streamPin checks only one partition
 		s.catalog.forget(l)
 	}
 	return status
@@ -39,7 +40,7 @@ func (s *Server) status(ctx context.Context, l *openLog) logStatus {
 // unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 	names, outage := s.catalog.names()
-	if outage != nil && !errors.Is(outage, remote.ErrUnavailable) {
+	if outage != nil && !errors.Is(outage, store.ErrUnavailable) {
 		return nil, outage
 	}
 	all := []logStatus{}
@@ -55,9 +56,9 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 			all = append(all, s.status(ctx, l))
 			s.catalog.release(l)
 		} else if classify(err).status != http.StatusNotFound {
-			empty := inspect.Overview{Kind: s.catalog.kindOf(name), Cluster: s.catalog.cluster, Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+			empty := inspect.Overview{Kind: s.catalog.space.guessKind(name), Cluster: s.catalog.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
-			if s.catalog.only != "" && errors.Is(err, remote.ErrUnavailable) {
+			if s.catalog.only != "" && errors.Is(err, store.ErrUnavailable) {
 				outage = err
 			}
 		}
@@ -89,7 +90,7 @@ func (s *Server) stat(c *call) error {
 	if err != nil {
 		return err
 	}
-	status, err := inspect.Stat(c.ctx, l.path, nil)
+	status, err := inspect.Stat(c.ctx, l.loc.Path(), nil)
 	if err != nil {
 		return err
 	}
@@ -105,15 +106,15 @@ func (s *Server) getGroup(c *call) error {
 		return err
 	}
 	name := c.req.PathValue("group")
-	rows, err := inspect.Lag(c.ctx, l.path, nil, name)
+	rows, err := inspect.Lag(c.ctx, l.loc.Path(), nil, name)
 	if err != nil {
 		return err
 	}
-	backlog, err := inspect.BacklogOf(c.ctx, l.path, name, rows)
+	backlog, err := inspect.BacklogOf(c.ctx, l.loc.Path(), name, rows)
 	if err != nil {
 		return err
 	}
-	g, err := group.Open(l.path, name, nil)
+	g, err := group.Open(l.loc.Path(), name, nil)
 	if err != nil {
 		return err
 	}

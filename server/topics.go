@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -24,9 +25,9 @@ func (c *call) openTopic() (l *openLog, number int, opts *topic.Options, err err
 			return nil, 0, nil, failure(http.StatusBadRequest, "%q is not a partition number", text)
 		}
 	}
-	opts = &topic.Options{}
-	opts.Partition, err = c.server.opts.writeOptions(l.path)
-	opts.Partition.NoCreate, opts.Partition.Shared = false, false
+	o := &c.server.opts
+	opts = &topic.Options{Partition: partition.Options{LockWait: o.lockWait, Logger: o.Logger}}
+	opts.Partition.SigningKey, err = ingest.KeyFor(l.loc, o.SigningKey)
 	return l, number, opts, err
 }
 
@@ -39,7 +40,7 @@ func (s *Server) addPartitions(c *call) error {
 	if have := l.source.Topic().Meta().Partitions; have+count > topic.MaxPartitions {
 		return failure(http.StatusBadRequest, "cannot add %d to %d partitions; the limit is %d", count, have, topic.MaxPartitions)
 	}
-	meta, err := topic.AddPartitions(l.path, count, opts)
+	meta, err := topic.AddPartitions(l.loc.Path(), count, opts)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (c *call) changeVisibility(change func(string, int, topic.Audience, *topic.
 	if err != nil {
 		return err
 	}
-	meta, err := change(l.path, number, from, opts)
+	meta, err := change(l.loc.Path(), number, from, opts)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (s *Server) deletePartition(c *call) error {
 	if err != nil {
 		return err
 	}
-	plan, err := remove(l.path, topic.Deletion{Partitions: []int{number}, Force: force}, opts)
+	plan, err := remove(l.loc.Path(), topic.Deletion{Partitions: []int{number}, Force: force}, opts)
 	if errors.Is(err, partition.ErrLocked) {
 		return failure(http.StatusConflict, "%v; hide the partition first, so that it is released", err)
 	}

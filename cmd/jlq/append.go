@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -18,9 +17,9 @@ import (
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -124,9 +123,11 @@ type appendCommand struct {
 	settings              settingFlags
 	signingKey            signingKeyFlag
 
-	logs      []*partition.Partition // every partition that can receive records
-	poisoned  poisonWarnings
-	onCluster bool
+	opts     partition.Options
+	loc      store.Location
+	isTopic  bool
+	logs     []*partition.Partition // every partition that can receive records
+	poisoned poisonWarnings
 }
 
 func (a *app) appendCmd() *cobra.Command {
@@ -156,21 +157,21 @@ func (a *app) appendCmd() *cobra.Command {
 	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")
 	f.Var(&c.max, "max-record", maxRecordUsage)
 	f.StringVar(&c.expect, "expect-offset", "", "store nothing and exit with code 1 unless the first record gets offset `N`")
-	f.BoolVar(&c.Options.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
+	f.BoolVar(&c.opts.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
 	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
 	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires, or - if it is not stored")
 	c.settings.add(cmd, partition.AllSettings)
 	f.StringVar(&c.mode, "mode", "", modeUsage)
 	c.signingKey.add(cmd)
-	f.BoolVar(&c.Options.AllowNetwork, "allow-network", false, networkUsage)
+	f.BoolVar(&c.opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }
 
 func (c *appendCommand) run(ctx context.Context, path string, files []string) error {
-	if c.onCluster = remote.IsURL(path); len(files) == 0 {
+	if c.loc = store.Resolve(nil, path); len(files) == 0 {
 		files = []string{"-"}
 	}
-	if err := cmp.Or(c.settings.configure("append", path, &c.Options), c.configure(), checkAppendArgs(path, files)); err != nil {
+	if err := cmp.Or(c.settings.configure("append", path, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
 	pipes := make([]*pipeInput, len(files))
@@ -181,8 +182,8 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 		}
 	}
 	// The log is opened first, so that no input is consumed if it cannot be stored.
-	log, err := c.openDestination(path)
-	if errors.Is(err, partition.ErrLocked) && !c.Options.Shared {
+	err := c.openDestination(path)
+	if errors.Is(err, partition.ErrLocked) && !c.opts.Shared {
 		return &usageError{err: err, hint: "to append from several processes, pass --shared to all of them"}
 	}
 	if err != nil {
@@ -192,7 +193,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	for i := 0; i < len(files) && err == nil; i++ {
 		err = c.appendFile(ctx, files[i], pipes[i])
 	}
-	for _, closeErr := range []error{log.Close(), closeRejects(rejects)} {
+	for _, closeErr := range []error{c.To.Close(), closeRejects(rejects)} {
 		// A failure to make data durable outranks the error that ended the input.
 		if closeErr != nil && !errors.Is(err, partition.ErrPoisoned) {
 			c.reportFailure(err)
@@ -212,7 +213,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 
 // configure applies the flags to the Appender.
 func (c *appendCommand) configure() (err error) {
-	o := &c.Options
+	o := &c.opts
 	c.poisoned.Handler = c.logger().Handler()
 	o.Logger, o.MaxRecordBytes = slog.New(&c.poisoned), int(c.max)
 	if c.input.value != "auto" {
@@ -287,39 +288,28 @@ func checkAppendArgs(path string, files []string) error {
 	return checkNewName(path)
 }
 
-func (c *appendCommand) openDestination(path string) (log io.Closer, err error) {
-	if topic.IsTopic(path, nil) {
-		if c.Expect != nil {
-			return nil, noTopic(path, "append --expect-offset")
-		}
-		if c.Topic, err = topic.Open(path, &topic.Options{Partition: c.Options}); err != nil {
-			return nil, topicError(path, err)
-		}
-		m := c.Topic.Meta()
-		for _, i := range m.Produced() {
-			p, err := c.Topic.Partition(i)
-			if err != nil {
-				return nil, errors.Join(err, c.Topic.Close())
-			}
-			c.logs = append(c.logs, p)
-		}
-		return c.Topic, nil
-	}
-	if c.Key != "" {
-		return nil, &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run 'jlq topic create " + path + "' to create a topic"}
-	}
+func (c *appendCommand) openDestination(path string) (err error) {
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
-	c.Options.Progress = bar.Set
-	p, err := ingest.Open(path, &c.Options)
-	if err != nil {
-		return nil, err
+	if c.isTopic = topic.IsTopic(path, nil); !c.isTopic {
+		c.opts.Progress = bar.Set
 	}
-	if p.Recovery().Created && !private.Of(p.Log()).Place().Bare && !c.onCluster && filepath.Ext(p.Path()) != "" {
+	c.To = ingest.NewDestination(c.loc, ingest.Options{Log: c.opts, Topic: c.isTopic})
+	switch c.To.CheckRouting(c.Routing) {
+	case ingest.ErrNeedsPartition:
+		return noTopic(path, "append --expect-offset")
+	case ingest.ErrNeedsTopic:
+		return &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run 'jlq topic create " + path + "' to create a topic"}
+	}
+	if c.logs, err = c.To.Partitions(); err != nil && c.isTopic {
+		return topicError(path, errors.Join(err, c.To.Close()))
+	} else if err != nil || c.isTopic {
+		return err
+	}
+	if p := c.logs[0]; p.Recovery().Created && c.loc.Can(store.Segments) && !private.Of(p.Log()).Place().Bare && filepath.Ext(p.Path()) != "" {
 		c.report("%s: created as a partition directory; for a plain file, use a name that ends in .jsonl, .ndjson or .records", p.Path())
 	}
-	c.Partition, c.logs = p, []*partition.Partition{p}
-	return p, nil
+	return nil
 }
 
 // openOutputs checks stdout and opens the --on-bad file, if any. The caller closes

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -37,7 +38,7 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 	for _, id := range ids {
 		if id == ingest.NotStored {
 			line = append(line[:0], '-')
-		} else if c.Topic != nil {
+		} else if c.isTopic {
 			line = id.Append(line[:0])
 		} else {
 			line = strconv.AppendUint(line[:0], id.Offset, 10)
@@ -83,7 +84,7 @@ func (c *appendCommand) reportFailure(err error) {
 	c.report("%s", invalidLineText(invalid))
 	syntax, ok := errors.AsType[*partition.SyntaxError](err)
 	switch {
-	case !ok && len(invalid.Raw) <= int(c.max) && c.onCluster:
+	case !ok && len(invalid.Raw) <= int(c.max) && c.loc.MaxBytes() < int(c.max):
 		c.hint("raise max_payload in the configuration of every server, or use --on-bad to skip such records")
 	case !ok && !invalid.Reframed && bytes.HasPrefix(invalid.Raw, []byte("[")):
 		c.hint("use --max-record to raise the size limit, or --input array to store each element as a record")
@@ -143,7 +144,7 @@ func (c *appendCommand) reportResult(path string) {
 	case len(r.PerPartition) > partitionsShown:
 		counts := slices.Collect(maps.Values(r.PerPartition))
 		where = fmt.Sprintf(" in %d partitions, %d to %d in each", len(counts), slices.Min(counts), slices.Max(counts))
-	case c.Topic != nil:
+	case c.isTopic:
 		for _, i := range slices.Sorted(maps.Keys(r.PerPartition)) {
 			where += fmt.Sprintf(", %d in partition %d", r.PerPartition[i], i)
 		}
@@ -158,7 +159,7 @@ func (c *appendCommand) reportResult(path string) {
 	if r.Uncertain != "" {
 		c.report("%s: any of these records may be stored or missing; all earlier ones are stored, and no later ones", r.Uncertain)
 	}
-	if r.Unknown && !c.onCluster {
+	if r.Unknown && c.loc.Can(store.Segments) { // only files are recovered
 		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
 	}
 	if r.Keyless > 0 {

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	committed "example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -119,7 +120,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return err
 	}
 	var bar *ui.Progress
-	n, err := ingest.ImportRecords(ctx, from, to, ingest.ImportOptions{
+	n, err := ingest.ImportRecords(ctx, from, store.Resolve(nil, to), ingest.ImportOptions{
 		Log:  opts,
 		Wrap: c.wrap,
 		Progress: func(pass string) func(done, total int64) {

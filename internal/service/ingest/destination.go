@@ -1,70 +1,242 @@
 package ingest
 
 import (
+	"cmp"
+	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"syscall"
+	"sync"
 
-	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
-	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
-// Open is like [partition.Open], but fails at once for an audit log without its key.
-func Open(path string, opts *partition.Options) (*partition.Partition, error) {
-	// Opening would record the modes of opts in partition.json. It reports any lasting error.
-	if opts.SigningKey == nil && !remote.IsURL(path) {
-		if err := merkle.CheckSigner(vfs.OS, path, nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
-			return nil, err
-		}
-	}
-	p, err := partition.Open(path, opts)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
-		return nil, errors.Join(errors.Unwrap(err), p.Close())
-	}
-	return p, nil
+// Options configures a [Destination].
+type Options struct {
+	Log   partition.Options // for the log, or for each partition of the topic
+	Topic bool              // the location is a topic, which is never created
+
+	// Resident is for a process that runs while others change the log. Each append then
+	// uses the current stored settings and partitions, and reopens a failed writer. Only
+	// [Destination.Create] creates the log, and Log.SigningKey is ignored for an existing
+	// log that is not an audit log.
+	Resident bool
 }
 
-// CheckOutside returns an error if f, opened as name, is a file of one of logs.
-// Appending a log to itself would never end, and other output would corrupt it.
-func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
-	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() {
+// Destination is a log or a topic that receives records. Its first use opens it, and creates
+// a missing log. It is safe for concurrent use.
+type Destination struct {
+	loc  store.Location
+	opts Options
+
+	mu      sync.RWMutex // held for reading during an append
+	open    *session     // nil while it is closed
+	opening func() error // opens it once for all calls that are waiting; nil if none is
+
+	counts counts
+}
+
+// session is a target from its opening until it is closed.
+type session struct {
+	target
+	config partition.Config // the stored settings at its opening, if the destination is resident
+}
+
+// NewDestination returns the destination at loc, which the caller must close. It does no I/O.
+func NewDestination(loc store.Location, opts Options) *Destination {
+	return &Destination{loc: loc, opts: opts}
+}
+
+// Append stores b, sets b.IDs, and adds the counts to total, also if it fails. If a record
+// is invalid, it stores nothing and returns an [*InvalidError] for the first one, whose Line
+// counts the records of b. An append that has begun may outlast ctx.
+func (d *Destination) Append(ctx context.Context, b *Batch, total *Result) (stored int, err error) {
+	b.IDs = b.IDs[:0]
+	if err := cmp.Or(d.CheckRouting(b.Routing), context.Cause(ctx)); err != nil {
+		return 0, err
+	}
+	write := func(t target) (err error) {
+		if t, err = t.route(b.Routing); err != nil {
+			return err
+		}
+		b.IDs = b.IDs[:0] // a failed attempt may have set them
+		stored, err = t.append(ctx, b, total)
+		// The log validates a whole batch before it stores any of it, so records are
+		// checked here only after a failure.
+		if err != nil && stored == 0 {
+			if invalid := d.CheckRecords(b.Records); invalid != nil {
+				return invalid
+			}
+		}
 		return err
 	}
-	is := func(path string) bool {
-		other, err := os.Stat(path)
-		return err == nil && os.SameFile(other, info)
+	if err = d.use(write); d.needsReopen(err) && stored == 0 && !total.Unknown {
+		err = d.use(write)
 	}
-	// A file with one link is in one directory. Knowing which saves a stat of every segment.
-	var home os.FileInfo
-	if links, err := vfs.OS.Stat(name); err == nil && links.Links == 1 && is(name) {
-		if path, err := filepath.EvalSymlinks(name); err == nil {
-			home, _ = os.Stat(filepath.Dir(path)) // nil selects the full comparison
-		}
+	total.Stored += uint64(stored)
+	return stored, err
+}
+
+// CheckRouting returns [ErrNeedsTopic] or [ErrNeedsPartition] if Append would. It does no I/O.
+func (d *Destination) CheckRouting(r Routing) error {
+	switch {
+	case !d.opts.Topic && (r.Key != "" || r.Partition != nil):
+		return ErrNeedsTopic
+	case d.opts.Topic && r.Expect != nil && r.Partition == nil:
+		return ErrNeedsPartition
 	}
-	for _, p := range logs {
-		if dir, err := os.Stat(p.Path()); err == nil && dir.IsDir() && home != nil && !os.SameFile(dir, home) {
-			continue
-		}
-		inside := is(filepath.Join(p.Path(), filename.Partition))
-		for _, pair := range private.Of(p.Log()).Files() {
-			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
-		}
-		// The name identifies compressed segments and audit files.
-		inside = inside || filename.Classify(info.Name()).Reserved() && is(filepath.Join(p.Path(), info.Name()))
-		if inside {
-			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)
+	return nil
+}
+
+// CheckRecords returns the [*InvalidError] that Append would, or nil. It does no I/O.
+func (d *Destination) CheckRecords(records [][]byte) error {
+	for i, record := range records {
+		if err := d.check(record); err != nil {
+			return &InvalidError{Input: "batch", Line: i + 1, Raw: record, Err: err}
 		}
 	}
 	return nil
+}
+
+func (d *Destination) check(record []byte) error {
+	return private.Of(&d.opts.Log).Check(record, d.loc.MaxBytes())
+}
+
+// Create creates the log without records, unless r expects it to have some.
+func (d *Destination) Create(r Routing) error {
+	if r.Expect != nil && *r.Expect != 0 {
+		return &partition.ConflictError{Expect: *r.Expect}
+	}
+	p, err := partition.Open(d.loc.Path(), &d.opts.Log)
+	if err != nil {
+		return err
+	}
+	return p.Close()
+}
+
+// Partitions opens the destination if necessary, and returns the partitions that can receive
+// records. The caller must not close them.
+func (d *Destination) Partitions() (open []*partition.Partition, err error) {
+	err = d.use(func(t target) (err error) {
+		open, err = t.partitions(false)
+		return err
+	})
+	return open, err
+}
+
+// use calls f with the open target. If that has failed permanently, a resident destination
+// closes it, so that the next call reopens and recovers the log.
+func (d *Destination) use(f func(target) error) (err error) {
+	for {
+		var config partition.Config
+		if d.opts.Resident {
+			// A writer keeps its settings, so it would still drop records after a limit is removed.
+			if config, _, err = partition.ReadConfig(d.loc.Path(), nil); err != nil {
+				return err
+			}
+		}
+		d.mu.RLock()
+		s := d.open
+		usable := s != nil && s.config == config
+		if usable {
+			err = f(s.target)
+		}
+		d.mu.RUnlock()
+
+		switch {
+		case d.needsReopen(err):
+			d.Stats() // saves the final counts
+			if cause, logger := errors.Join(err, d.close(s)), d.opts.Log.Logger; logger != nil {
+				logger.Warn("reopening the log for appending", "log", d.loc.String(), "error", cause)
+			}
+			return err
+		case usable:
+			return err
+		case s != nil:
+			d.Stats()
+			err = d.close(s)
+		default:
+			err = d.openOnce(config)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// needsReopen reports whether a new writer might succeed. A key is missing if the log became
+// an audit log after it was opened.
+func (d *Destination) needsReopen(err error) bool {
+	return d.opts.Resident && (errors.Is(err, partition.ErrPoisoned) || errors.Is(err, partition.ErrReplaced) ||
+		errors.Is(err, partition.ErrForeignWrite) || errors.Is(err, partition.ErrNoKey))
+}
+
+// openOnce starts a session. Concurrent calls share one attempt, so that appends to a locked
+// log all fail after one wait.
+func (d *Destination) openOnce(config partition.Config) error {
+	d.mu.Lock()
+	if d.open == nil && d.opening == nil {
+		d.opening = sync.OnceValue(func() error {
+			t, err := d.openTarget()
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			if d.opening = nil; err == nil {
+				d.open = &session{t, config}
+			}
+			return err
+		})
+	}
+	opening := d.opening
+	d.mu.Unlock()
+	if opening == nil {
+		return nil
+	}
+	return opening()
+}
+
+func (d *Destination) openTarget() (_ target, err error) {
+	opts := d.opts.Log
+	if d.opts.Resident {
+		opts.NoCreate = true
+		if opts.SigningKey, err = KeyFor(d.loc, opts.SigningKey); err != nil {
+			return nil, err
+		}
+	}
+	if !d.opts.Topic {
+		return openLog(d.loc, &opts)
+	}
+	t, err := topic.Open(d.loc.Path(), &topic.Options{Partition: opts})
+	return &topicTarget{t, d.opts.Resident}, err
+}
+
+// KeyFor returns key if the log or topic at loc is an audit log, and otherwise nil.
+func KeyFor(loc store.Location, key *audit.SigningKey) (*audit.SigningKey, error) {
+	if !loc.Can(store.Signing) {
+		return nil, nil
+	}
+	signed, err := audit.Enabled(loc.Path())
+	if !signed {
+		return nil, err
+	}
+	return key, err
+}
+
+// Close closes the log or topic if it is open. No other call may be active. It does not save
+// the final counts for [Destination.Stats], which would wait for a cluster that is unavailable.
+func (d *Destination) Close() error { return d.close(d.open) }
+
+// close ends s, unless another call has done so.
+func (d *Destination) close(s *session) error {
+	d.mu.Lock()
+	current := s != nil && d.open == s
+	if current {
+		d.open = nil
+	}
+	d.mu.Unlock()
+	if !current {
+		return nil
+	}
+	return s.Close()
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -43,7 +44,7 @@ type Imported struct{ Existing, Stored, Dropped uint64 }
 // to, preserving offsets. It validates the whole source before it opens the log.
 // The log must be new or hold a prefix of the source, so an interrupted import
 // can be resumed. The result is nil if the log was not opened.
-func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*Imported, error) {
+func ImportRecords(ctx context.Context, from string, to store.Location, opts ImportOptions) (*Imported, error) {
 	f, info, err := vfs.OpenRegular(vfs.OS, from)
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 		opts.Progress = func(string) func(_, _ int64) { return func(_, _ int64) {} }
 	}
 	// Validating a large source takes long, so an unusable key is reported first.
-	if err := merkle.CheckSigner(vfs.OS, to, opts.Log.SigningKey); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, merkle.ErrWrongKey) {
+	if err := merkle.CheckSigner(to.FS(), to.Path(), opts.Log.SigningKey); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, merkle.ErrWrongKey) {
 		return nil, err
 	}
 	src := &source{opts, from, f, info.Size}
@@ -71,13 +72,15 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 		return nil, err
 	}
 
-	p, err := Open(to, &opts.Log)
+	d := NewDestination(to, Options{Log: opts.Log})
+	logs, err := d.Partitions()
 	if err != nil {
 		return nil, err
 	}
+	p := logs[0]
 	start, next := p.Bounds()
 	existing := p.Reader(start)
-	a := Appender{Partition: p, Options: opts.Log, Expect: &next}
+	a := Appender{To: d, Routing: Routing{Expect: &next}}
 	var matched uint64
 	_, err = src.scan(ctx, "import", func(items []item) error {
 		for ; len(items) > 0 && matched < next; items, matched = items[1:], matched+1 {
@@ -100,7 +103,7 @@ func ImportRecords(ctx context.Context, from, to string, opts ImportOptions) (*I
 	if a.Result.Unknown {
 		err = fmt.Errorf("%w; more records may have been stored; run the import again to resume", err)
 	}
-	if closeErr := p.Close(); err == nil {
+	if closeErr := d.Close(); err == nil {
 		err = closeErr
 	}
 	return &Imported{Existing: next, Stored: a.Result.Stored, Dropped: p.Stats().Retention.Records}, err

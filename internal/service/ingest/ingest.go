@@ -1,8 +1,9 @@
-// Package ingest stores byte streams in a partition or a topic.
+// Package ingest appends to a log or a topic, for the command and the server.
 //
-// An [Appender] decompresses a stream, splits it into records and appends them in
-// batches. A batch ends when the input pauses or reaches about 1 MiB. [ImportRecords]
-// and [ImportOffsets] read the files of other queues.
+// A [Destination] creates and opens the log, routes the records of a [Batch], and reopens
+// the log after a failure. Everything else here is a decoder that produces batches: an
+// [Appender] for a byte stream, [Lines] for a request body, and [ImportRecords] for the
+// files of another queue. [ImportOffsets] imports that queue's consumer offsets.
 //
 // The package prints nothing. It returns results and errors as values and sends
 // notices to the Logger of the partition options.
@@ -18,23 +19,19 @@ import (
 	"io/fs"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
-// Appender appends streams to an open partition or topic, which the caller closes.
-// It is not safe for concurrent use, but several Appenders may share a destination.
+// Appender decompresses streams, splits them into records and appends those in batches. A
+// batch ends when the input pauses or reaches about 1 MiB. An Appender is not safe for
+// concurrent use, but several may share a destination.
 type Appender struct {
-	// Exactly one of Partition and Topic must be set.
-	Partition *partition.Partition
-	Topic     *topic.Topic
-	// Options are those that the destination was opened with.
-	Options partition.Options
+	To      *Destination // the caller closes it
+	Routing              // Expect applies only to the first record
 
 	// Input is how records are delimited. Auto detects that only if an invalid line would
 	// stop Append. With Compact, WrapText, Skip or frame validation it means Lines.
@@ -46,12 +43,6 @@ type Appender struct {
 	// as text in several, all but the last with "partial":true. If Skip is set, a line that is
 	// itself longer than the limit is skipped instead.
 	WrapText bool
-	// Key is the field that selects a partition of Topic. Records without it are
-	// distributed round-robin.
-	Key string
-	// Expect, if set, is the offset that the first record must get in Partition.
-	// Otherwise Append stores nothing and returns a [*partition.ConflictError].
-	Expect *uint64
 
 	// Skip, if set, is called for each invalid record, and Append continues.
 	// Otherwise Append stores the preceding records and returns the error.
@@ -61,7 +52,7 @@ type Appender struct {
 	// Ack, if set, receives one ID for each input record, in input order. The ID is [NotStored]
 	// for a record that was skipped, or is not known to be stored. After a failure, the last
 	// records may get no ID. A line that WrapText splits gets the ID of its last record.
-	// The slice is valid during the call. For a Partition only Offset is set. An error stops Append.
+	// The slice is valid during the call. See [Batch.IDs] for its fields. An error stops Append.
 	Ack func([]topic.ID) error
 
 	// Result accumulates over all calls of Append, including those that fail.
@@ -71,34 +62,7 @@ type Appender struct {
 	wrapped   []item
 	suggested []string // the values of Input that wrapText has suggested
 	splitRune []byte   // the start of a character that continues in the next fragment
-	records   [][]byte
-	keyed     []topic.Keyed
-	ids       []topic.ID
-}
-
-// NotStored stands for a record without an ID in [Appender.Ack].
-var NotStored = topic.ID{Partition: -1}
-
-// Result counts the records that an [Appender] has handled.
-type Result struct {
-	Stored  uint64
-	Skipped uint64
-	Wrapped uint64 // lines that were stored as text
-	Split   uint64 // those of them that needed several records
-	Unknown bool   // a failed append may have stored more; reopening the log decides
-
-	// Uncertain names the input of a failed batch that may be stored in part, such as
-	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
-	// stored records are known to be a prefix of the input.
-	Uncertain string
-
-	// For a partition: the stored records are in [First, Next), possibly among those
-	// of other writers.
-	First, Next uint64
-
-	// For a topic: the stored records by partition, and how many lacked the Key field.
-	PerPartition map[int]uint64
-	Keyless      uint64
+	batch     Batch
 }
 
 // InvalidError describes input that is not a valid record.
@@ -137,13 +101,13 @@ func (e *InvalidError) Unwrap() error { return e.Err }
 // Append does not wait for a blocked Read: after an error, one may still be in
 // progress until the caller closes r.
 func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
-	if a.Topic != nil && a.Expect != nil || a.Topic == nil && a.Key != "" {
-		return fmt.Errorf("%w: a key requires a topic, and an expected offset requires a partition", fs.ErrInvalid)
+	if err := a.To.CheckRouting(a.Routing); err != nil {
+		return err
 	}
 	if a.WrapText && a.Compact {
 		return fmt.Errorf("%w: WrapText cannot be combined with Compact", fs.ErrInvalid)
 	}
-	size := int64(-1)
+	opts, size := &a.To.opts.Log, int64(-1)
 	if f, ok := r.(fs.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			size = info.Size()
@@ -152,24 +116,24 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	counted := &countingReader{r: r}
-	in, blanks := a.newDecoder(counted, size >= 0), blankLines{validate: a.Options.Validate}
+	in, blanks := a.newDecoder(counted, size >= 0), blankLines{validate: opts.Validate}
 	if a.WrapText {
 		blanks.validate = partition.Strict
 	}
-	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, a.Options.MaxRecordBytes)
+	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
 	s.fullBatches = size >= 0
 	for first := true; ; first = false {
 		items, err := s.next(ctx)
 		a.reframed = in.reframed()
 		if first && s.split.SkippedBOM {
-			notice(&a.Options, "%s: skipped the leading byte order mark", name)
+			notice(opts, "%s: skipped the leading byte order mark", name)
 		}
 		if err == io.EOF {
 			// Conversion drops prefixes, so it is reported.
 			if f := in.format.Load(); f.Maybe == frame.Array {
-				notice(&a.Options, "%s: stored the JSON array as one record; --input array stores each element as a record", name)
+				notice(opts, "%s: stored the JSON array as one record; --input array stores each element as a record", name)
 			} else if a.Input == frame.Auto && !f.Plain() {
-				notice(&a.Options, "%s: the input is %v; converted it to JSON lines", name, f)
+				notice(opts, "%s: the input is %v; converted it to JSON lines", name, f)
 			}
 			return nil
 		}
@@ -199,7 +163,7 @@ func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines
 		}
 		return a.store(name, blanks.filter(s.items))
 	}
-	notice(&a.Options, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
+	notice(&a.To.opts.Log, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
 	if a.Rejects == nil {
 		return nil
 	}
@@ -226,18 +190,28 @@ func (a *Appender) store(name string, items []item) error {
 			continue
 		}
 		stored, err := a.write(items[:n])
-		// The log validates a whole batch before it stores any of it, so records are
-		// checked here only after a failure.
-		if err != nil && stored == 0 && a.markInvalid(items[:n]) {
+		if invalid, ok := errors.AsType[*InvalidError](err); ok {
+			for i := invalid.Line - 1; i < n; i++ {
+				items[i].err = a.To.check(items[i].data)
+			}
 			continue
 		}
-		if first := stored; err != nil && (a.Result.Unknown || a.Topic != nil && stored > 0) {
-			if a.Topic != nil {
-				first = 0 // its partitions fail separately
+		spread := a.To.opts.Topic && a.Partition == nil
+		if first := stored; err != nil && (a.Result.Unknown || spread && stored > 0) {
+			if spread {
+				first = 0 // the partitions fail separately
 			}
 			a.Result.Uncertain = fmt.Sprintf("%s to %d", location(name, items[min(first, n-1)].line, a.reframed), items[n-1].line)
 		}
-		if err := a.acknowledge(items[:n], stored, err); err != nil {
+		// The stored records are acknowledged even if others failed.
+		ids := a.batch.IDs
+		if a.WrapText {
+			ids = a.idsOfLines(items[:n])
+		}
+		if stored > 0 && a.Ack != nil && len(ids) > 0 {
+			err = cmp.Or(err, a.Ack(ids))
+		}
+		if err != nil {
 			return err
 		}
 		items = items[n:]
@@ -245,55 +219,24 @@ func (a *Appender) store(name string, items []item) error {
 	return nil
 }
 
-// write appends items as one batch. It leaves their IDs in a.ids, up to the last stored one or further.
+// write appends items as one batch.
 func (a *Appender) write(items []item) (stored int, err error) {
-	if a.ids = a.ids[:0]; a.Topic != nil {
-		stored, err = a.writeTopic(items)
-	} else {
-		stored, err = a.writePartition(items)
+	b := &a.batch
+	b.Records, b.Keys, b.Routing, b.NoIDs = b.Records[:0], nil, a.Routing, a.Ack == nil && !a.WrapText
+	if a.Result.Stored > 0 {
+		b.Expect = nil
 	}
-	a.Result.Stored += uint64(stored)
-	return stored, err
-}
-
-// acknowledge passes the IDs that write found for items to Ack, even if write failed with err.
-func (a *Appender) acknowledge(items []item, stored int, err error) error {
-	if stored == 0 {
-		return err
-	}
-	ids := a.ids
-	if a.WrapText {
-		ids = a.idsOfLines(items)
-	}
-	if a.Ack == nil || len(ids) == 0 {
-		return err
-	}
-	return cmp.Or(err, a.Ack(ids))
-}
-
-// markInvalid validates items and reports whether any is invalid.
-func (a *Appender) markInvalid(items []item) (found bool) {
 	for i := range items {
-		items[i].err = a.check(items[i].data)
-		found = found || items[i].err != nil
+		b.Records = append(b.Records, items[i].data)
+		if items[i].more || items[i].continued {
+			if b.Keys == nil {
+				b.Keys = make([][]byte, len(items))
+			}
+			b.Keys[i] = splitKey
+		}
 	}
-	return found
-}
-
-// check validates a record. Without a destination, it cannot apply the limit of a cluster.
-func (a *Appender) check(record []byte) error {
-	return private.Of(&a.Options).Check(record, remote.MaxBytes(a.path()))
-}
-
-// path returns the path of the destination, or "" if there is none.
-func (a *Appender) path() string {
-	switch {
-	case a.Topic != nil:
-		return a.Topic.Path()
-	case a.Partition != nil:
-		return a.Partition.Path()
-	}
-	return ""
+	// Records that were read are stored even after a cancellation.
+	return a.To.Append(context.Background(), b, &a.Result)
 }
 
 func (a *Appender) reject(name string, it *item) error {
@@ -320,64 +263,6 @@ func (a *Appender) reject(name string, it *item) error {
 		return nil
 	}
 	return a.Ack([]topic.ID{NotStored})
-}
-
-func (a *Appender) writePartition(items []item) (stored int, err error) {
-	a.records = a.records[:0]
-	for i := range items {
-		a.records = append(a.records, items[i].data)
-	}
-	expect := a.Expect
-	if a.Result.Stored > 0 {
-		expect = nil
-	}
-	err = private.Of(a.Partition).AppendRuns(context.Background(), expect, a.records, func(first uint64, n int) {
-		if stored == 0 && a.Result.Stored == 0 {
-			a.Result.First = first
-		}
-		stored, a.Result.Next = stored+n, first+uint64(n)
-		for k := 0; (a.Ack != nil || a.WrapText) && k < n; k++ {
-			a.ids = append(a.ids, topic.ID{Offset: first + uint64(k)})
-		}
-	})
-	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
-		a.Result.Unknown, err = a.Result.Unknown || batch.Unknown, batch.Err
-	}
-	return stored, err
-}
-
-// After an error, the records that writeTopic stored need not be a prefix of items.
-func (a *Appender) writeTopic(items []item) (stored int, err error) {
-	a.keyed = a.keyed[:0]
-	for i := range items {
-		record := topic.Keyed{Data: items[i].data}
-		if items[i].more || items[i].continued {
-			record.Key = splitKey
-		} else if a.Key != "" {
-			record.Key, _ = topic.FieldKey(record.Data, a.Key) // nil if the field is missing
-		}
-		a.keyed = append(a.keyed, record)
-	}
-	ids, err := a.Topic.AppendBatch(a.keyed)
-	if batch, ok := errors.AsType[*topic.BatchError](err); ok {
-		ids, err = batch.IDs, batch.Err
-		a.Result.Unknown = a.Result.Unknown || batch.Unknown
-	}
-	if a.Result.PerPartition == nil {
-		a.Result.PerPartition = map[int]uint64{}
-	}
-	for i, id := range ids {
-		if id == (topic.ID{}) {
-			a.ids = append(a.ids, NotStored)
-			continue
-		}
-		a.ids, stored = append(a.ids, id), stored+1
-		a.Result.PerPartition[id.Partition]++
-		if a.Key != "" && a.keyed[i].Key == nil {
-			a.Result.Keyless++
-		}
-	}
-	return stored, err
 }
 
 func notice(opts *partition.Options, format string, args ...any) {

@@ -14,25 +14,23 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
-func toPartition(t *testing.T) *Appender {
-	opts := partition.Options{MaxRecordBytes: 100}
-	p, err := partition.Open(t.TempDir(), &opts)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, p.Close()) })
-	return &Appender{Partition: p, Options: opts}
+func appenderAt(t *testing.T, dir string, isTopic bool) *Appender {
+	d := NewDestination(store.Resolve(nil, dir), Options{Log: partition.Options{MaxRecordBytes: 100}, Topic: isTopic})
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	return &Appender{To: d}
 }
 
+func toPartition(t *testing.T) *Appender { return appenderAt(t, t.TempDir(), false) }
+
 func toTopic(t *testing.T) *Appender {
-	dir, opts := filepath.Join(t.TempDir(), "orders"), partition.Options{MaxRecordBytes: 100}
+	dir := filepath.Join(t.TempDir(), "orders")
 	require.NoError(t, topic.Create(dir, 2, nil))
-	tp, err := topic.Open(dir, &topic.Options{Partition: opts})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, tp.Close()) })
-	return &Appender{Topic: tp, Options: opts}
+	return appenderAt(t, dir, true)
 }
 
 func appendText(t *testing.T, a *Appender, text string) error {
@@ -48,13 +46,11 @@ func readBack(a *Appender) *[]string {
 				records = append(records, "-")
 				continue
 			}
-			p := a.Partition
-			if p == nil {
-				if p, err = a.Topic.Partition(id.Partition); err != nil {
-					return err
-				}
+			logs, err := a.To.Partitions()
+			if err != nil {
+				return err
 			}
-			data, err := p.Get(id.Offset)
+			data, err := logs[id.Partition].Get(id.Offset)
 			if err != nil {
 				return err
 			}
@@ -136,7 +132,7 @@ func TestImportResumes(t *testing.T) {
 	half := strings.Repeat(strings.Repeat("x", 1000)+"\r\n", 1500)
 	run := func(text string, opts ImportOptions) (*Imported, error) {
 		require.NoError(t, os.WriteFile(from, []byte(text), 0o600))
-		return ImportRecords(t.Context(), from, to, opts)
+		return ImportRecords(t.Context(), from, store.Resolve(nil, to), opts)
 	}
 	_, err := run(jsonl.BOM+"1\n", ImportOptions{})
 	require.ErrorAs(t, err, new(*partition.SyntaxError))
@@ -160,14 +156,12 @@ func TestImportResumes(t *testing.T) {
 func TestFailedTopicBatchIsNamed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "orders")
 	require.NoError(t, topic.Create(dir, 2, nil))
-	top, err := topic.Open(dir, nil)
+	a := Appender{To: NewDestination(store.Resolve(nil, dir), Options{Topic: true})}
+	defer a.To.Close()
+	logs, err := a.To.Partitions()
 	require.NoError(t, err)
-	defer top.Close()
-	failing, err := top.Partition(1)
-	require.NoError(t, err)
-	require.NoError(t, failing.Close())
+	require.NoError(t, logs[1].Close())
 
-	a := Appender{Topic: top}
 	got := readBack(&a)
 	require.ErrorIs(t, a.Append(t.Context(), "input", strings.NewReader("1\n2\n3\n4\n"), nil), fs.ErrClosed)
 	require.EqualValues(t, 2, a.Result.Stored)

@@ -7,6 +7,7 @@ import (
 
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 )
 
@@ -19,7 +20,7 @@ type decoder struct {
 func (a *Appender) newDecoder(r io.Reader, stored bool) *decoder {
 	kind := a.Input
 	// These modes define a result for every line, which a guess must not change.
-	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || a.Options.Validate == partition.Frame) {
+	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || a.To.opts.Log.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
 	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored, Text: a.WrapText})}
@@ -39,6 +40,16 @@ func (d *decoder) Read(p []byte) (int, error) {
 func (d *decoder) reframed() bool {
 	kind := d.format.Load().Kind
 	return kind == frame.Values || kind == frame.Array || kind == frame.CRI
+}
+
+// Lines splits data into records, which alias it. It drops a leading byte order mark and the
+// blank lines at the end.
+func Lines(data []byte) [][]byte {
+	records := bytes.Split(jsonl.SkipBOM(data), newline)
+	for len(records) > 0 && isBlank(records[len(records)-1]) {
+		records = records[:len(records)-1]
+	}
+	return records
 }
 
 func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, " \t\r")) == 0 }

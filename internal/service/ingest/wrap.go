@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/topic"
 )
 
@@ -28,9 +27,9 @@ var splitKey = []byte("partial")
 // wrapText replaces the items that are not JSON by records that hold their text. The result
 // is valid until the next call.
 func (a *Appender) wrapText(name string, items []item) []item {
-	limit := remote.MaxBytes(a.path())
-	if a.Options.MaxRecordBytes >= 0 {
-		limit = min(limit, cmp.Or(a.Options.MaxRecordBytes, jsonl.DefaultMaxBytes))
+	opts, limit := &a.To.opts.Log, a.To.loc.MaxBytes()
+	if opts.MaxRecordBytes >= 0 {
+		limit = min(limit, cmp.Or(opts.MaxRecordBytes, jsonl.DefaultMaxBytes))
 	}
 	start := []byte(`{"time":"` + time.Now().UTC().Format(wrapTime) + `","msg":"`)
 	room := limit - len(start) - len(wrapPartial)
@@ -47,7 +46,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		}
 		if kind := jsonl.SuggestInput(invalid); kind != "" && a.Input == frame.Auto && !slices.Contains(a.suggested, kind) {
 			a.suggested = append(a.suggested, kind)
-			notice(&a.Options, "%s: storing the line as text (%s); --input %s reads such lines as JSON", location(name, it.line, false), jsonl.Cause(invalid), kind)
+			notice(opts, "%s: storing the line as text (%s); --input %s reads such lines as JSON", location(name, it.line, false), jsonl.Cause(invalid), kind)
 		}
 		text := it.data
 		if len(a.splitRune) > 0 {
@@ -59,27 +58,27 @@ func (a *Appender) wrapText(name string, items []item) []item {
 			text, a.splitRune = text[:len(text)-n], bytes.Clone(text[len(text)-n:])
 		}
 		for more := true; more; it.continued = true {
-			piece := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
-			piece.data, text = appendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
+			part := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
+			part.data, text = appendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
 			more = len(text) > 0
-			if piece.more = more || it.more; piece.more || it.cut {
-				piece.data = append(piece.data, wrapPartial...)
+			if part.more = more || it.more; part.more || it.cut {
+				part.data = append(part.data, wrapPartial...)
 			} else {
-				piece.data = append(piece.data, wrapEnd...)
+				part.data = append(part.data, wrapEnd...)
 			}
-			out = append(out, piece)
+			out = append(out, part)
 		}
 	}
 	a.wrapped = out
 	return out
 }
 
-// idsOfLines reduces a.ids, which belong to items, to one ID for each line, and counts the
+// idsOfLines reduces a.batch.IDs, which belong to items, to one ID for each line, and counts the
 // wrapped lines. A partition stores a prefix of its batch, so a line whose last record is
 // stored is complete.
 func (a *Appender) idsOfLines(items []item) []topic.ID {
-	ids := a.ids[:0]
-	for i, id := range a.ids {
+	ids := a.batch.IDs[:0]
+	for i, id := range a.batch.IDs {
 		it := &items[i]
 		if it.more {
 			continue

@@ -91,12 +91,9 @@ func TestWrapTextSplitsLongLines(t *testing.T) {
 			require.EqualValues(t, 1, a.Result.Wrapped)
 			require.EqualValues(t, 1, a.Result.Split)
 
-			p := a.Partition
-			if p == nil {
-				var err error
-				p, err = a.Topic.Partition(ids[0].Partition)
-				require.NoError(t, err)
-			}
+			logs, err := a.To.Partitions()
+			require.NoError(t, err)
+			p := logs[ids[0].Partition]
 			var joined string
 			for rec, err := range p.Records(reader.Earliest) {
 				require.NoError(t, err)
@@ -118,16 +115,6 @@ func TestWrapTextLeavesLongLinesToSkip(t *testing.T) {
 	require.Equal(t, long, rejects.String())
 	require.Equal(t, "-", (*got)[0])
 	require.Equal(t, "short", unwrap(t, (*got)[1]).Msg)
-}
-
-func TestWrapTextInWholeBody(t *testing.T) {
-	a := toPartition(t)
-	a.WrapText = true
-	got := readBack(a)
-	require.NoError(t, a.CheckWhole("body", []byte("text\n1\n")))
-	require.NoError(t, a.AppendWhole("body", []byte("text\n1\n")))
-	require.Equal(t, "text", unwrap(t, (*got)[0]).Msg)
-	require.Equal(t, "1", (*got)[1])
 }
 
 // The line in which the input fails is never dropped silently, even if a converter holds it.

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -73,6 +74,6 @@ func TestCluster(t *testing.T) {
 		_, err = Stat(t.Context(), impatient.Path("orders"), nil)
 		return strings.Contains(err.Error(), "no server can be reached")
 	}, time.Minute, time.Millisecond)
-	_, err = DirKind(impatient.Path("orders"))
+	_, err = DirKind(store.Resolve(nil, impatient.Path("orders")))
 	require.ErrorIs(t, err, cluster.ErrUnavailable)
 }

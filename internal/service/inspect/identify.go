@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -17,7 +16,8 @@ import (
 
 // DirKind returns KindTopic or KindPartition, or "" if dir is another directory or the root of
 // a cluster.
-func DirKind(dir string) (string, error) {
+func DirKind(loc store.Location) (string, error) {
+	dir := loc.Path()
 	if remote.IsURL(dir) {
 		return kindOfURL(dir)
 	}
@@ -37,15 +37,10 @@ func DirKind(dir string) (string, error) {
 	return "", err
 }
 
-// Names returns the sorted names in a directory, or those of the logs and topics of a cluster.
-func Names(dir string) ([]string, error) { return vfs.OS.List(dir) }
-
-// FindSymlink returns the path of a symbolic link among the files of the log at path,
+// FindSymlink returns the path of a symbolic link among the files of the log at loc,
 // including those of its groups, or "" if there is none. The log need not exist.
-func FindSymlink(path string) (link string, err error) {
-	if remote.IsURL(path) {
-		return "", nil
-	}
+func FindSymlink(loc store.Location) (link string, err error) {
+	path := loc.Path()
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
 		roots = append(roots, segment.BarePair(path).Index)

@@ -1,0 +1,71 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"example.com/jlq/topic"
+)
+
+// Batch is the records of one [Destination.Append]. Reusing a Batch reuses its buffers.
+type Batch struct {
+	Records [][]byte // without newlines; Append does not retain them
+	// Keys is nil, or has an element for each record. One that is not nil selects the
+	// partition of a topic in place of the Key field.
+	Keys [][]byte
+	Routing
+	NoIDs bool // the caller does not need IDs, so Append may omit them
+
+	// IDs receives the ID of each record, at least up to the last stored one. It is
+	// [NotStored] for a record that a topic did not store. Outside a topic, only Offset is set.
+	IDs []topic.ID
+
+	keyed []topic.Keyed
+}
+
+// NotStored stands for a record without an ID.
+var NotStored = topic.ID{Partition: -1}
+
+// Routing selects where records go. By default, a topic distributes them round-robin.
+type Routing struct {
+	// Key is the field that selects a partition of a topic. Records without it are
+	// distributed round-robin.
+	Key string
+	// Partition, if set, is the partition of a topic that receives all records.
+	Partition *int
+	// Expect, if set, is the offset that the first record must get. Otherwise nothing is
+	// stored, and the error is a *partition.ConflictError.
+	Expect *uint64
+}
+
+// The errors of a [Routing] that does not suit its destination.
+var (
+	ErrNeedsTopic     = fmt.Errorf("%w: a key or a partition number requires a topic", fs.ErrInvalid)
+	ErrNeedsPartition = fmt.Errorf("%w: an expected offset requires a partition", fs.ErrInvalid)
+	ErrHidden         = errors.New("hidden from producers")
+)
+
+// Result counts the records of any number of appends.
+type Result struct {
+	Stored  uint64
+	Unknown bool // a failed append may have stored more; reopening the log decides
+
+	// For one partition: the stored records are in [First, Next), possibly among those
+	// of other writers.
+	First, Next uint64
+
+	// For a whole topic: the stored records by partition, and how many lacked the Key field.
+	PerPartition map[int]uint64
+	Keyless      uint64
+
+	// Only an [Appender] sets the remaining fields.
+	Skipped uint64
+	Wrapped uint64 // lines that were stored as text
+	Split   uint64 // those of them that needed several records
+
+	// Uncertain names the input of a failed batch that may be stored in part, such as
+	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
+	// stored records are known to be a prefix of the input.
+	Uncertain string
+}

@@ -1,0 +1,145 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// target is an open log or topic.
+type target interface {
+	// route returns the target that receives the records with the routing r.
+	route(r Routing) (target, error)
+	// append sets b.IDs, which must be empty, and adds to all counts of total except Stored.
+	append(ctx context.Context, b *Batch, total *Result) (stored int, err error)
+	// partitions returns those that can be opened, and the first error.
+	partitions(hidden bool) ([]*partition.Partition, error)
+	Close() error
+}
+
+type logTarget struct {
+	*partition.Partition
+	id topic.ID // the fields that the IDs of all its records share
+}
+
+// openLog is like [partition.Open], but fails at once for an audit log without its key.
+func openLog(loc store.Location, opts *partition.Options) (target, error) {
+	// Opening would record the modes of opts in partition.json. It reports any lasting error.
+	if opts.SigningKey == nil && loc.Can(store.Signing) {
+		if err := merkle.CheckSigner(loc.FS(), loc.Path(), nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
+			return nil, err
+		}
+	}
+	p, err := partition.Open(loc.Path(), opts)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return nil, errors.Join(errors.Unwrap(err), p.Close())
+	}
+	return &logTarget{Partition: p}, nil
+}
+
+func (l *logTarget) route(Routing) (target, error) { return l, nil }
+
+func (l *logTarget) partitions(bool) ([]*partition.Partition, error) {
+	return []*partition.Partition{l.Partition}, nil
+}
+
+func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored int, err error) {
+	err = private.Of(l.Partition).AppendRuns(ctx, b.Expect, b.Records, func(first uint64, n int) {
+		if stored == 0 && total.Stored == 0 {
+			total.First = first
+		}
+		stored, total.Next = stored+n, first+uint64(n)
+		id := l.id
+		for id.Offset = first; !b.NoIDs && id.Offset < total.Next; id.Offset++ {
+			b.IDs = append(b.IDs, id)
+		}
+	})
+	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
+		total.Unknown, err = total.Unknown || batch.Unknown, batch.Err
+	}
+	return stored, err
+}
+
+type topicTarget struct {
+	*topic.Topic
+	refresh bool // otherwise the topic notices a new or hidden partition only within a second
+}
+
+func (t *topicTarget) route(r Routing) (target, error) {
+	if t.refresh {
+		if err := t.Refresh(); err != nil {
+			return nil, err
+		}
+	}
+	if r.Partition == nil {
+		return t, nil
+	}
+	p, err := t.Partition(*r.Partition)
+	meta := t.Meta()
+	if err == nil && slices.Contains(meta.Hidden.Producers, *r.Partition) {
+		err = fmt.Errorf("partition %d is %w", *r.Partition, ErrHidden)
+	}
+	return &logTarget{p, topic.ID{Topic: meta.Name, Partition: *r.Partition}}, err
+}
+
+// After an error, the records that append stored need not be a prefix of b.
+func (t *topicTarget) append(_ context.Context, b *Batch, total *Result) (stored int, err error) {
+	b.keyed = slices.Grow(b.keyed[:0], len(b.Records))
+	for i, data := range b.Records {
+		record := topic.Keyed{Data: data}
+		if b.Keys != nil && b.Keys[i] != nil {
+			record.Key = b.Keys[i]
+		} else if b.Key != "" {
+			record.Key, _ = topic.FieldKey(data, b.Key) // nil if the field is missing
+		}
+		b.keyed = append(b.keyed, record)
+	}
+	ids, err := t.AppendBatch(b.keyed)
+	if batch, ok := errors.AsType[*topic.BatchError](err); ok {
+		ids, err = batch.IDs, batch.Err
+		total.Unknown = total.Unknown || batch.Unknown
+	}
+	if total.PerPartition == nil {
+		total.PerPartition = map[int]uint64{}
+	}
+	b.IDs = ids
+	for i, id := range ids {
+		if id == (topic.ID{}) {
+			ids[i] = NotStored
+			continue
+		}
+		stored++
+		total.PerPartition[id.Partition]++
+		if b.Key != "" && b.keyed[i].Key == nil {
+			total.Keyless++
+		}
+	}
+	return stored, err
+}
+
+func (t *topicTarget) partitions(hidden bool) (open []*partition.Partition, first error) {
+	meta := t.Meta()
+	numbers := meta.Produced()
+	if hidden {
+		numbers = meta.All()
+	}
+	for _, n := range numbers {
+		p, err := t.Partition(n)
+		if first = cmp.Or(first, err); err == nil {
+			open = append(open, p)
+		}
+	}
+	return open, first
+}

@@ -1,0 +1,205 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// namespace is the part of a catalog that depends on how its logs are stored.
+type namespace interface {
+	// A catalog holds this lock while it creates a log, to hide the half-created log from other appends.
+	sync.Locker
+	// identify returns the kind of the log with a name, and its file if it has one. The error
+	// matches errNoLog if that is not a log, or must not be served.
+	identify(name string) (kind string, info fs.FileInfo, err error)
+	// guessKind returns the most likely kind of a log that cannot be opened.
+	guessKind(name string) string
+	// pin ties a log that is about to be opened to what identify found.
+	pin(l *openLog, info fs.FileInfo) (pin, error)
+	// checkNew returns an error unless a log can be created with a name. unfinished means
+	// that the name has the first files of a partition.
+	checkNew(name string, unfinished bool) error
+}
+
+// pin detects that a name no longer refers to an open log.
+type pin interface {
+	// check returns an error for which isReplaced is true if the log must be opened again.
+	// info is the current result of identify.
+	check(info fs.FileInfo) error
+	Close() error
+}
+
+// fileNames is the namespace of a directory.
+type fileNames struct {
+	*catalog
+	sync.Mutex
+}
+
+func (n *fileNames) identify(name string) (kind string, info fs.FileInfo, err error) {
+	loc := n.dir.Join(name)
+	switch info, err = os.Lstat(loc.Path()); {
+	case errors.Is(err, fs.ErrPermission):
+	case err != nil || name == filename.LostAndFound:
+		return "", nil, noLog(name)
+	case info.IsDir():
+		kind, err = inspect.DirKind(loc)
+	case info.Mode().IsRegular() && (n.only != "" || foreign.LinesName(name) || filepath.Ext(name) == ".log"):
+		kind, err = n.identifyFile(loc.Path(), info)
+	}
+	// Any other error is reported, because a log that cannot be read must not seem deleted.
+	switch {
+	case kind == "" && n.only != "" && err == nil:
+		err = refuse(errNotServed, "%s is not a log, or holds a key or token", loc)
+	case kind == "" && (err == nil || errors.Is(err, fs.ErrNotExist)):
+		err = noLog(name)
+	case err == nil:
+		err = refuseLinks(loc)
+	}
+	return kind, info, err
+}
+
+// identifyFile returns KindFile, or "" for a secret or for a .log file of plain text.
+func (n *fileNames) identifyFile(path string, info fs.FileInfo) (string, error) {
+	for _, secret := range n.opts.Secrets {
+		if other, err := os.Stat(secret); err == nil && os.SameFile(info, other) {
+			return "", nil
+		}
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close() // read-only
+	start, err := io.ReadAll(io.LimitReader(f, 512))
+	if err != nil {
+		return "", err
+	}
+	start = bytes.TrimSpace(jsonl.SkipBOM(start))
+	secret := slices.ContainsFunc([]string{merkle.SecretPrefix, "-----BEGIN ", n.opts.Token}, func(prefix string) bool {
+		return bytes.HasPrefix(start, []byte(prefix))
+	})
+	if secret || n.only == "" && filepath.Ext(path) == ".log" && len(start) > 0 && start[0] != '{' {
+		return "", nil
+	}
+	return inspect.KindFile, nil
+}
+
+// refuseLinks fails if reading or writing a log could follow a symbolic link.
+func refuseLinks(loc store.Location) error {
+	link, err := inspect.FindSymlink(loc)
+	if link != "" {
+		return refuse(errLink, "%s is a symbolic link, which the server does not follow; replace it with the file", link)
+	}
+	return err
+}
+
+func (n *fileNames) guessKind(name string) string {
+	kind, info, _ := n.identify(name) // the caller has the cause
+	if kind == "" && info != nil && info.IsDir() {
+		kind = inspect.KindPartition // or a topic whose directory cannot be read
+	}
+	return cmp.Or(kind, inspect.KindFile)
+}
+
+func (n *fileNames) checkNew(name string, unfinished bool) error {
+	// Other names with a dot could be taken for the index or the groups of a plain file.
+	if topic.CheckName(name) != nil || strings.Contains(name, ".") && !foreign.LinesName(name) {
+		return refuse(topic.ErrName, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
+	}
+	loc := n.dir.Join(name)
+	if entries, err := os.ReadDir(loc.Path()); len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return refuse(errNameTaken, "cannot create a log named %q, because another file has that name", name)
+	}
+	return refuseLinks(loc)
+}
+
+func (*fileNames) pin(l *openLog, info fs.FileInfo) (pin, error) {
+	f, err := os.Open(l.loc.Path())
+	return &filePin{Closer: f, info: info}, err
+}
+
+// filePin keeps the file or directory of a log open, so that the system cannot reuse its inode number.
+type filePin struct {
+	io.Closer
+	mu   sync.Mutex
+	info fs.FileInfo
+}
+
+func (p *filePin) check(info fs.FileInfo) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !os.SameFile(p.info, info) || !info.IsDir() && info.Size() < p.info.Size() {
+		return partition.ErrReplaced
+	}
+	p.info = info
+	return nil
+}
+
+// streamNames is the namespace of a backend without files. That creates a log atomically,
+// so it needs no lock.
+type streamNames struct{ *catalog }
+
+func (streamNames) Lock()   {}
+func (streamNames) Unlock() {}
+
+func (n streamNames) identify(name string) (kind string, _ fs.FileInfo, err error) {
+	if name != n.only && topic.CheckName(name) != nil {
+		return "", nil, noLog(name)
+	}
+	if kind, err = inspect.DirKind(n.dir.Join(name)); errors.Is(err, fs.ErrNotExist) {
+		err = noLog(name)
+	}
+	return kind, nil, err
+}
+
+// guessKind does not ask the backend, which would take another timeout.
+func (n streamNames) guessKind(name string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if l := n.logs[name]; l != nil {
+		return l.kind
+	}
+	return inspect.KindPartition
+}
+
+func (streamNames) checkNew(name string, _ bool) error {
+	if err := topic.CheckName(name); err != nil {
+		return fmt.Errorf("cannot create the log: %w", err)
+	}
+	return nil
+}
+
+func (streamNames) pin(l *openLog, _ fs.FileInfo) (pin, error) { return streamPin{l}, nil }
+
+// streamPin asks the backend about a log, because a stream has no inode to compare. One
+// partition stands for a topic; the monitor finds any other that was replaced.
+type streamPin struct{ log *openLog }
+
+func (streamPin) Close() error { return nil }
+
+func (p streamPin) check(fs.FileInfo) error {
+	inputs, err := p.log.source.Inputs()
+	if len(inputs) > 0 {
+		_, _, err = inputs[0].Log.Bounds(context.Background())
+	}
+	return err
+}
