@@ -78,10 +78,13 @@ func (p *Partition) lastNonEmpty(found []segment.Files) (int, error) {
 // because offsets would be assigned twice. It also rejects a gap, unless inMeta
 // reports that partition.json names the segment.
 func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta bool) error {
-	before := lastWithRecords(sealed)
-	if before == nil || !before.HasIndex {
+	for len(sealed) > 0 && !sealed[len(sealed)-1].HasRecords {
+		sealed = sealed[:len(sealed)-1]
+	}
+	if len(sealed) == 0 || !sealed[len(sealed)-1].HasIndex {
 		return nil
 	}
+	before := sealed[len(sealed)-1]
 	info, err := p.store().StatIndex(before.Pair)
 	if err != nil {
 		return ignoreMissing(err) // the segment may have just been moved
@@ -93,11 +96,7 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	if next == base || inMeta {
 		return nil
 	}
-	return p.checkGap(before, next)
-}
-
-// checkGap rejects a gap after a segment whose index is complete.
-func (p *Partition) checkGap(before *segment.Files, next uint64) error {
+	// There is a gap if the index of the sealed segment is complete.
 	h, err := p.store().Open(before.Pair)
 	if err != nil {
 		return err
@@ -108,15 +107,6 @@ func (p *Partition) checkGap(before *segment.Files, next uint64) error {
 		return nil // the index is incomplete, so trust the next segment's name
 	}
 	return p.away(next)
-}
-
-func lastWithRecords(found []segment.Files) *segment.Files {
-	for i := len(found) - 1; i >= 0; i-- {
-		if found[i].HasRecords {
-			return &found[i]
-		}
-	}
-	return nil
 }
 
 // lockRecords locks the last two existing records files, because recovery may append to
@@ -147,15 +137,10 @@ func (p *Partition) lockActive(chain []segment.Files, a *segment.Active) error {
 			return err
 		}
 	}
-	if !made {
-		return nil
+	if made {
+		if err := p.locks.Take(p.opts.FS, a.Records); err != nil {
+			return err
+		}
 	}
-	return p.locks.Take(p.opts.FS, a.Records)
-}
-
-// upTo returns the segments before active that have a records file, followed by
-// active.
-func upTo(found []segment.Files, active segment.Pair) []segment.Pair {
-	n, _ := segment.FindBase(found, active.Base)
-	return append(segment.WithRecords(found[:n]), active)
+	return a.LockedBy(&p.locks)
 }

@@ -11,58 +11,59 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// lockedDir is the content of a locked partition directory.
-type lockedDir struct {
-	meta  *segment.Meta   // nil without partition.json
-	found []segment.Files // all segments
-	chain []segment.Files // the segments that recovery checks
-}
-
-// lockAndList locks a partition directory and reads its content.
-func (p *Partition) lockAndList() (d lockedDir, err error) {
-	if err = p.locks.Take(p.opts.FS, p.place.Path); err != nil {
-		return d, err
-	}
-	if d.meta, err = p.readMeta(); err != nil {
-		return d, err
-	}
-	if d.found, err = p.store().List(); err != nil {
-		return d, err
-	}
-	if d.chain, err = p.chain(d.meta, d.found); err != nil {
-		return d, err
-	}
-	return d, p.lockRecords(d.chain)
-}
-
 // recoverDir locks a partition directory and recovers its active segment.
 func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error) {
-	d, err := p.lockAndList()
+	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	meta, err := p.readMeta()
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
-	if err := p.detectAudit(d.meta); err != nil {
-		return nil, 0, RecoveryReport{}, err
-	}
-	mode := p.mode()
-	if d.meta == nil {
-		mode.Start = firstBase(d.found, d.chain)
-	}
-	if err := p.syncName(d.meta); err != nil {
-		return nil, 0, RecoveryReport{}, err
-	}
-	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, d.chain, p.recoverOptions(d.meta, mode))
+	found, err := p.store().List()
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
-	if err := p.lockRecovered(d.chain, a); err != nil {
+	chain, err := p.chain(meta, found)
+	if err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	if err := p.lockRecords(chain); err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	if err := p.detectAudit(meta); err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	mode, limit := p.mode(), p.lineLimit(meta)
+	if meta == nil {
+		mode.Start = firstBase(found, chain)
+	} else {
+		found = found[len(segment.FilesBelow(found, meta.Start)):]
+	}
+	opts := segment.RecoverOptions{
+		Meta: meta, Mode: mode, MaxLine: limit, Perm: p.opts.Mode.Perm(),
+		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
+	}
+	if err := p.syncName(meta); err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, chain, opts)
+	if err != nil {
+		return nil, 0, RecoveryReport{}, err
+	}
+	if err := p.lockActive(chain, a); err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
 	}
 	if err := a.SaveChecksums(true); err != nil {
 		p.warn(err.Error())
 	}
-	report.Created = report.Created && d.meta == nil
-	p.initMeta(d, mode.Takeover(d.meta, segment.Mark{Base: a.Base, Position: a.End()}), a)
+	report.Created = report.Created && meta == nil
+	sealed, _ := segment.FindBase(found, a.Base)
+	p.pairs = append(segment.WithRecords(found[:sealed]), a.Pair)
+	if p.meta == nil {
+		p.meta = &metaWriter{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.Mode.Perm()}
+	}
+	p.meta.restart(mode.Takeover(meta, segment.Mark{Base: a.Base, Position: a.End()}))
 	if err := p.recoverAudit(next, &report); err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
 	}
@@ -72,27 +73,6 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 		p.logTrim(&TrimPlan{}, err)
 	}
 	return a, next, report, nil
-}
-
-// lockRecovered locks the segment that recovery chose, which may be a new one.
-func (p *Partition) lockRecovered(chain []segment.Files, a *segment.Active) error {
-	if err := p.lockActive(chain, a); err != nil {
-		return err
-	}
-	return a.LockedBy(&p.locks)
-}
-
-// initMeta records the retained segments and the metadata after recovery.
-func (p *Partition) initMeta(d lockedDir, m segment.Meta, a *segment.Active) {
-	kept := d.found
-	if d.meta != nil {
-		kept = kept[len(segment.FilesBelow(kept, d.meta.Start)):]
-	}
-	p.pairs = upTo(kept, a.Pair)
-	if p.meta == nil {
-		p.meta = &metaWriter{fs: p.opts.FS, dir: p.place.Path, perm: p.opts.Mode.Perm()}
-	}
-	p.meta.restart(m)
 }
 
 func (p *Partition) readMeta() (*segment.Meta, error) {
@@ -155,14 +135,6 @@ func (p *Partition) mode() segment.Meta {
 	return segment.Meta{
 		Format: segment.Format, Sync: w.Sync.String(), Validate: w.Validate.String(), Batch: w.BatchBytes(),
 		Audit: p.audited.Load(),
-	}
-}
-
-func (p *Partition) recoverOptions(meta *segment.Meta, mode segment.Meta) segment.RecoverOptions {
-	limit := p.lineLimit(meta)
-	return segment.RecoverOptions{
-		Meta: meta, Mode: mode, MaxLine: limit, Perm: p.opts.Mode.Perm(),
-		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 	}
 }
 

@@ -25,11 +25,7 @@ type metaWriter struct {
 
 // change applies do and durably replaces partition.json. After an error, the
 // change may or may not be on disk, and the next one starts from the old value.
-func (w *metaWriter) change(do func(*segment.Meta)) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.write("", do)
-}
+func (w *metaWriter) change(do func(*segment.Meta)) error { return w.changeOver("", do) }
 
 // changeOver is change for a full disk. It uses up the file spare; see [segment.WriteMetaOver].
 func (w *metaWriter) changeOver(spare string, do func(*segment.Meta)) error {

@@ -277,8 +277,10 @@ func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, erro
 	if err := foreign.Check(context.Background(), p.opts.FS, pair.Records, pair.Index, use); err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
+	limit := p.lineLimit(nil)
 	a, next, report, err := segment.RecoverBare(p.opts.FS, pair, segment.BareOptions{
-		Complete: p.complete, MaxLine: p.lineLimit(nil), Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress,
+		Complete: func(rec []byte) bool { return jsonl.CheckStrict(rec, limit) == nil },
+		MaxLine:  limit, Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress,
 	})
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
@@ -291,8 +293,6 @@ func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, erro
 	}
 	return a, next, report, nil
 }
-
-func (p *Partition) complete(rec []byte) bool { return jsonl.CheckStrict(rec, p.lineLimit(nil)) == nil }
 
 // lineLimit returns the longest record that this writer, or the one that wrote
 // meta, can store.

@@ -102,9 +102,14 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	if err := p.signing.sign(); err != nil {
 		return nil, err
 	}
-	if err := p.removeLeftovers(); err != nil {
-		return nil, err
+	// Remove the files of failed rolls. After a successful roll, recovery would not find
+	// them, and readers would take them for the end of the old segment.
+	for _, pair := range p.rollLeftovers {
+		if err := segment.RemoveEmpty(p.opts.FS, pair); err != nil {
+			return nil, err
+		}
 	}
+	p.rollLeftovers = nil
 	if err := p.clearWithin(old.Base, base); err != nil {
 		return nil, err
 	}
@@ -125,19 +130,6 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	}
 	p.rollError = ""
 	return next, nil
-}
-
-// removeLeftovers removes the files of failed rolls. After a successful roll,
-// recovery would not find them, and readers would take them for the end of the
-// old segment.
-func (p *Partition) removeLeftovers() error {
-	for _, pair := range p.rollLeftovers {
-		if err := segment.RemoveEmpty(p.opts.FS, pair); err != nil {
-			return err
-		}
-	}
-	p.rollLeftovers = nil
-	return nil
 }
 
 // errWithin reports a foreign file that is named like a segment.

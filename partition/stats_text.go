@@ -16,20 +16,21 @@ func (s Stats) String() string {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	line("offsets", "%d to %d (next), durable below %d", s.Start, s.Next, s.Durable)
-	if w := s.Written; w.Batches > 0 {
+	w := s.Written
+	if w.Batches > 0 {
 		line("appended", "%d records, %d bytes in %d batches (records: %s)", w.Records, w.Bytes, w.Batches, numbersText(w.BatchRecords))
 		line("index", "%d entries in %d writes (entries: %s)", w.Published, w.IndexEntries.Count, numbersText(w.IndexEntries))
 	}
-	if w := s.Written; w.Fsync.Count > 0 {
+	if w.Fsync.Count > 0 {
 		line("fsyncs", "%d (%s)", w.Fsync.Count, latencyText(w.Fsync))
 	}
-	if w := s.Written; w.Group.Count > 0 {
+	if w.Group.Count > 0 {
 		line("groups", "%d (%s)", w.Group.Count, latencyText(w.Group))
 	}
-	if w := s.Written; w.Stalls > 0 {
+	if w.Stalls > 0 {
 		line("stalls", "%d", w.Stalls)
 	}
-	if w := s.Written; w.Rolls+w.RollsPutOff > 0 {
+	if w.Rolls+w.RollsPutOff > 0 {
 		line("rolls", "%d, deferred %d%s", w.Rolls, w.RollsPutOff, becauseText(w.RollError))
 	}
 	if r := s.Retention; r.Rounds+r.Segments > 0 {

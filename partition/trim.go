@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,13 +30,7 @@ func (p *Partition) Trim(before uint64) error {
 // PlanTrim reports what [Partition.ApplyTrim] would do, and why. It changes
 // nothing, and also works on a read-only partition.
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
-	if p.place.Bare {
-		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
-	}
-	if err := p.loc.Need("trim", store.Retention); err != nil {
-		return TrimPlan{}, err
-	}
-	if err := policy.check(); err != nil {
+	if err := cmp.Or(p.checkTrimmable(), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
 	preview := func(holds []Hold) (TrimPlan, error) { return p.planTrim(&policy, holds, true) }
@@ -59,16 +54,18 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 // reports whether segments were dropped. If a file cannot be removed, the next trim
 // or [Open] tries again.
 func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
-	if p.place.Bare {
-		return TrimPlan{}, &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
-	}
-	if err := p.needWriter("trim", store.Retention); err != nil {
-		return TrimPlan{}, err
-	}
-	if err := policy.check(); err != nil {
+	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Retention), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
 	return p.trim(&policy, true)
+}
+
+// checkTrimmable returns an error unless the log has segments that a trim could drop.
+func (p *Partition) checkTrimmable() error {
+	if p.place.Bare {
+		return &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
+	}
+	return p.loc.Need("trim", store.Retention)
 }
 
 // trim applies policy. It may drop the active segment only if seal is set.

@@ -56,14 +56,12 @@ func (o *Options) explain(err error) error {
 // check checks every record and returns the first that is none, with what is
 // wrong with it; len(data) where all are good.
 func (o *Options) check(data [][]byte) (bad int, err error) {
-	if len(data) < 2 || lineBytes(data) < shareBytes {
-		return o.checkPart(data)
+	if len(data) > 1 && lineBytes(data) >= shareBytes {
+		if procs := runtime.GOMAXPROCS(0); procs > 1 { // GOMAXPROCS takes a lock, so it comes last
+			return o.checkShared(data, min(procs, len(data)))
+		}
 	}
-	procs := runtime.GOMAXPROCS(0) // it takes a lock
-	if procs < 2 {
-		return o.checkPart(data)
-	}
-	return o.checkShared(data, min(procs, len(data)))
+	return o.checkPart(data)
 }
 
 func (o *Options) checkPart(data [][]byte) (bad int, err error) {

@@ -58,8 +58,10 @@ func (w *Writer) writeBatch(data [][]byte) result {
 	if room != nil && w.opts.Sync == SyncBuffered {
 		w.live.Buffer(w.ends, buf)
 	} else {
-		if err := w.active.Write(buf); err != nil {
-			return w.writeFailed(first, err)
+		if err := w.active.Write(buf); errors.Is(err, segment.ErrUncertain) {
+			return result{first: first, unknown: true, err: w.poison(err)}
+		} else if err != nil {
+			return result{first: first, err: err} // the write was rolled back
 		}
 		w.active.Accept(size)
 		w.active.AddChecksums(first, buf, w.ends, w.opts.Validate == Strict)
@@ -84,21 +86,16 @@ func (w *Writer) room(size int64, lines int) ([]byte, error) {
 	return w.live.Room(size, lines), nil
 }
 
-// writeFailed: the file was cut back, so nothing of the batch is stored and
-// the writer goes on; or it could not be, and then it does not.
-func (w *Writer) writeFailed(first uint64, err error) result {
-	if errors.Is(err, segment.ErrUncertain) {
-		return result{first: first, unknown: true, err: w.poison(err)}
-	}
-	return result{first: first, err: err}
-}
-
 // encode lays the lines of data one behind the other, in room where that is
 // not nil, and their ends.
 func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 	buf := room
 	if buf == nil {
-		buf = w.ownBuffer(size)
+		if cap(w.buf) > bufferBytes && size <= bufferBytes {
+			w.buf = nil // release the memory of an earlier, large batch
+		}
+		w.buf = slices.Grow(w.buf[:0], int(size))
+		buf = w.buf
 	}
 	w.ends = w.ends[:0]
 	at := w.end()
@@ -107,15 +104,6 @@ func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 		w.ends = append(w.ends, at+int64(len(buf)))
 	}
 	return buf
-}
-
-// ownBuffer returns memory for a batch that the tail does not take.
-func (w *Writer) ownBuffer(size int64) []byte {
-	if cap(w.buf) > bufferBytes && size <= bufferBytes {
-		w.buf = nil // a huge batch must not keep its memory for ever
-	}
-	w.buf = slices.Grow(w.buf[:0], int(size))
-	return w.buf
 }
 
 // afterWrite sets in motion what follows an acknowledged batch.

@@ -175,16 +175,11 @@ func (w *Writer) outcome(g *group, stored int, err error) {
 		w.accept(g.ends[:stored], g.buf, start)
 		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))
 	}
-	w.spare = g.buffers()
-}
-
-// buffers keeps the buffers of a finished group for the next one, unless they
-// are huge.
-func (g *group) buffers() *group {
-	if cap(g.buf) > minBatch {
-		return nil
+	if cap(g.buf) <= minBatch { // larger buffers are released
+		w.spare = &group{buf: g.buf, ends: g.ends}
+	} else {
+		w.spare = nil
 	}
-	return &group{buf: g.buf, ends: g.ends}
 }
 
 // accept acknowledges what is on the disk and in the index.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -40,10 +41,8 @@ func (m SyncMode) String() string {
 
 // ParseSync is the inverse of [SyncMode.String].
 func ParseSync(name string) (SyncMode, error) {
-	for i, n := range segment.SyncNames {
-		if n == name {
-			return SyncMode(i), nil
-		}
+	if i := slices.Index(segment.SyncNames[:], name); i >= 0 {
+		return SyncMode(i), nil
 	}
 	return 0, fmt.Errorf("unknown sync mode %q; use always, interval, os or buffered", name)
 }
@@ -71,10 +70,8 @@ func (v Validate) String() string {
 
 // ParseValidate is the inverse of [Validate.String].
 func ParseValidate(name string) (Validate, error) {
-	for i, n := range segment.ValidateNames {
-		if n == name {
-			return Validate(i), nil
-		}
+	if i := slices.Index(segment.ValidateNames[:], name); i >= 0 {
+		return Validate(i), nil
 	}
 	return 0, fmt.Errorf("unknown validation mode %q; use strict or frame", name)
 }
@@ -176,5 +173,8 @@ func (o Options) Check() error {
 	if int64(o.MaxRecordBytes) >= segment.MaxBatch {
 		return fmt.Errorf("%w: MaxRecordBytes is %d; the maximum is %d", fs.ErrInvalid, o.MaxRecordBytes, int64(segment.MaxBatch-1))
 	}
-	return o.checkRolls()
+	if o.SegmentBytes < 0 || o.SegmentAge < 0 {
+		return fmt.Errorf("%w: SegmentBytes (%d) and SegmentAge (%v) must not be negative", fs.ErrInvalid, o.SegmentBytes, o.SegmentAge)
+	}
+	return nil
 }

@@ -2,8 +2,6 @@ package writer
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
 	"time"
 
 	"example.com/jlq/internal/storage/segment"
@@ -35,7 +33,7 @@ type rolling struct {
 	unsaved bool      // created is not in partition.json, where others look for it
 	ahead   bool      // a sync ahead of the roll was asked for
 	retryAt time.Time // a roll was put off until then; zero where none was
-	timer   roller
+	timer   goroutines
 }
 
 // Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
@@ -113,18 +111,15 @@ func (w *Writer) roll() error {
 	if err == nil || w.Err() != nil {
 		return err
 	}
-	w.putOff(err)
-	return err
-}
-
-func (w *Writer) putOff(err error) {
 	if w.owner.PutOff != nil {
 		w.owner.PutOff(err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.rolling.retryAt = time.Now().Add(rollRetry)
-	w.stats.putOff(err)
+	w.stats.rollsPutOff++
+	w.stats.rollError = err.Error()
+	return err
 }
 
 // rollFiles holds syncMu: a sync of the old segment ends before its files are
@@ -151,7 +146,8 @@ func (w *Writer) rollFiles() error {
 	w.live.Roll()
 	w.synced, w.dirty = target{0, base}, dirty{}
 	w.rolling.created, w.rolling.old, w.rolling.ahead, w.rolling.retryAt = time.Now(), false, false, time.Time{}
-	w.stats.rolled()
+	w.stats.rolls++
+	w.stats.rollError = ""
 	w.changed.Broadcast()
 	if w.owner.Rolled != nil {
 		w.owner.Rolled()
@@ -202,14 +198,6 @@ func (w *Writer) syncAhead() bool {
 	}
 	w.rolling.ahead = true
 	return true
-}
-
-// checkRolls reports options of rolling that are none.
-func (o *Options) checkRolls() error {
-	if o.SegmentBytes < 0 || o.SegmentAge < 0 {
-		return fmt.Errorf("%w: SegmentBytes (%d) and SegmentAge (%v) must not be negative", fs.ErrInvalid, o.SegmentBytes, o.SegmentAge)
-	}
-	return nil
 }
 
 // rolls reports whether anything limits a segment.

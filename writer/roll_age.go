@@ -1,16 +1,6 @@
 package writer
 
-import (
-	"sync"
-	"time"
-)
-
-// roller is the goroutine that rolls by age.
-type roller struct {
-	quit    chan struct{}
-	once    sync.Once
-	running sync.WaitGroup
-}
+import "time"
 
 // begun notes when an empty segment gets its first record: one that was empty
 // for long is not old. The caller holds mu.
@@ -65,12 +55,6 @@ func (w *Writer) startRoller() {
 // mu.
 func (w *Writer) noteAge() {
 	w.rolling.old = w.inSegment() > 0 && time.Since(w.rolling.created) >= w.opts.SegmentAge
-}
-
-// stop ends the goroutine, and waits for it.
-func (r *roller) stop() {
-	r.once.Do(func() { close(r.quit) })
-	r.running.Wait()
 }
 
 func (w *Writer) rollByAge() {

@@ -126,38 +126,23 @@ func (w *Writer) takeIn(t hooks.Taken) {
 		w.active = t.Active
 	}
 	w.live.Restart(t.Active.Base, t.Next, t.Active.End())
-	w.takeInSynced(t)
-	w.takeInAge(t)
-}
-
-// takeInSynced notes how far the log is on the disk. The caller holds mu.
-func (w *Writer) takeInSynced(t hooks.Taken) {
-	switch end := t.Active.End(); {
-	case t.Recovered:
-		w.synced, w.dirty = target{end, t.Next}, dirty{}
-		w.durable.Store(t.Next)
-		return
-	case t.Position == end:
+	if end := t.Active.End(); t.Recovered || t.Position == end {
 		w.synced, w.dirty = target{end, t.Next}, dirty{}
 		w.raiseDurable(t.Next)
-	case t.Position > w.synced.position:
+	} else if t.Position > w.synced.position {
 		w.synced.position = t.Position
 	}
-	if w.opts.Sync == SyncAlways {
-		// Whoever published them had brought them to the disk.
-		w.raiseDurable(t.Next)
+	if t.Recovered {
+		w.durable.Store(t.Next) // recovery may have shortened the log
+	} else if w.opts.Sync == SyncAlways {
+		w.raiseDurable(t.Next) // the other writers synced their records before they published them
 	}
-}
-
-// takeInAge notes since when the segment holds records. The caller holds mu.
-func (w *Writer) takeInAge(t hooks.Taken) {
-	if w.opts.SegmentAge <= 0 {
-		return
+	if w.opts.SegmentAge > 0 {
+		if c := t.Created; !c.IsZero() && c.Before(time.Now()) {
+			w.rolling.created = c
+		}
+		w.noteAge()
 	}
-	if c := t.Created; !c.IsZero() && c.Before(time.Now()) {
-		w.rolling.created = c
-	}
-	w.noteAge()
 }
 
 // syncBehind is what the goroutine that syncs does. Where others append as

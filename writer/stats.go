@@ -81,18 +81,6 @@ func (c *counts) seal(base uint64) {
 	c.before = SegmentStats{Records: c.batchRecords.Sum, Bytes: c.batchBytes.Sum, Batches: c.batchRecords.Count}
 }
 
-// rolled counts a successful roll.
-func (c *counts) rolled() {
-	c.rolls++
-	c.rollError = ""
-}
-
-// putOff counts a deferred roll.
-func (c *counts) putOff(err error) {
-	c.rollsPutOff++
-	c.rollError = err.Error()
-}
-
 // Stats returns a snapshot of the counters.
 func (w *Writer) Stats() Stats {
 	w.mu.Lock()

@@ -137,25 +137,18 @@ func (s *stream) storeAll() {
 			s.mu.Unlock()
 			first, err := s.put(batch)
 			s.mu.Lock()
-			s.outcome(len(batch), first, err)
+			if s.stored == 0 {
+				s.first = first
+			}
+			if s.failure = err; err == nil {
+				s.stored += len(batch)
+			} else if failed, ok := errors.AsType[*BatchError](err); ok {
+				s.stored += failed.Stored
+			}
 		}
 		s.done += len(batch)
 		s.moved.Broadcast()
 	}
-}
-
-// outcome records the result of storing n lines. The caller holds mu.
-func (s *stream) outcome(n int, first uint64, err error) {
-	if s.failure = err; err != nil {
-		n = 0
-		if batch, ok := errors.AsType[*BatchError](err); ok {
-			n = batch.Stored
-		}
-	}
-	if s.stored == 0 {
-		s.first = first
-	}
-	s.stored += n
 }
 
 // readAll reads, splits and validates lines until r ends or an error occurs.

@@ -20,13 +20,11 @@ const (
 // tasks are the writer's goroutines, which publish index entries, sync, save
 // checksums and watch for editors. They live from New to Close.
 type tasks struct {
+	goroutines
 	publish   chan struct{}
 	sync      chan struct{}
 	checksums chan struct{} // nil without a checksummer
-	quit      chan struct{}
-	once      sync.Once // of closing it
-	running   sync.WaitGroup
-	publishOn bool // a publication is on its way; guarded by the writer's mu
+	publishOn bool          // a publication is on its way; guarded by the writer's mu
 	syncMu    sync.Mutex
 }
 
@@ -48,19 +46,26 @@ func (w *Writer) start() {
 	}
 }
 
-func (t *tasks) stop() {
-	t.once.Do(func() { close(t.quit) })
-	t.running.Wait()
+// goroutines is a set of goroutines that end when quit is closed.
+type goroutines struct {
+	quit    chan struct{}
+	once    sync.Once
+	running sync.WaitGroup
+}
+
+// stop ends the goroutines and waits for them. It may be called again.
+func (g *goroutines) stop() {
+	g.once.Do(func() { close(g.quit) })
+	g.running.Wait()
 }
 
 // wantPublish makes sure that a publication is on its way. The caller holds
 // the writer's mu.
 func (t *tasks) wantPublish() {
-	if t.publishOn {
-		return
+	if !t.publishOn {
+		t.publishOn = true
+		signal(t.publish)
 	}
-	t.publishOn = true
-	signal(t.publish)
 }
 
 // wantSync makes sure that a sync is on its way.
@@ -181,8 +186,14 @@ func (w *Writer) syncNow() error {
 		defer w.mu.Unlock()
 		return w.poison(err)
 	}
-	w.endSync(to, unpublished == nil)
-	return errors.Join(unpublished, w.Err())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if unpublished == nil {
+		w.synced = to
+	}
+	w.dirty.syncing = time.Time{}
+	w.changed.Broadcast()
+	return errors.Join(unpublished, w.err)
 }
 
 // syncRecords makes the records durable that are accepted when it begins, and
@@ -256,16 +267,6 @@ func (w *Writer) syncFiles(to target, published bool) error {
 	}
 	w.saveChecksums(true)
 	return w.owner.Save(to.position, w.createdAt())
-}
-
-func (w *Writer) endSync(to target, published bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if published {
-		w.synced = to
-	}
-	w.dirty.syncing = time.Time{}
-	w.changed.Broadcast()
 }
 
 // raiseDurable moves the durable offset up, never down: a group commit may

@@ -98,10 +98,13 @@ func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
 	default:
 		r = w.appendDirect(data)
 	}
-	if r.err != nil {
-		return r.first, r.batchError()
+	if r.err == nil {
+		return r.first, nil
 	}
-	return r.first, nil
+	if conflict, ok := errors.AsType[*ConflictError](r.err); ok {
+		return r.first, conflict
+	}
+	return r.first, &BatchError{First: r.first, Stored: r.stored, Unknown: r.unknown, Err: r.err}
 }
 
 // checkOwner returns the owner's reason to refuse an append, if it has one.
@@ -127,13 +130,6 @@ type result struct {
 	stored  int
 	unknown bool
 	err     error
-}
-
-func (r result) batchError() error {
-	if conflict, ok := errors.AsType[*ConflictError](r.err); ok {
-		return conflict
-	}
-	return &BatchError{First: r.first, Stored: r.stored, Unknown: r.unknown, Err: r.err}
 }
 
 // poison ends all writing. The first reason stays.
@@ -236,13 +232,9 @@ type dirty struct {
 	syncing time.Time // of those that one covers
 }
 
-// oldest is how long the oldest unsynced byte has been waiting.
-func (d *dirty) oldest(now time.Time) time.Duration {
-	if !d.syncing.IsZero() {
-		return now.Sub(d.syncing)
-	}
-	if !d.since.IsZero() {
-		return now.Sub(d.since)
+func (d *dirty) age() time.Duration {
+	if oldest := cmp.Or(d.syncing, d.since); !oldest.IsZero() {
+		return time.Since(oldest)
 	}
 	return 0
 }
