@@ -18,31 +18,13 @@ import (
 // openSidecar opens or creates the sidecar for writing, with the owner and mode of the records.
 func (r *recordsFile) openSidecar() (vfs.File, error) {
 	fsys, path := r.store.FS, r.Search()
-	records, _, err := r.store.StatStored(r.Pair)
-	if err != nil {
+	if _, _, err := r.store.StatStored(r.Pair); err != nil {
 		return nil, err
 	}
 	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	}
-	like := vfs.Like(fsys, r.Records, r.Compressed())
-	var perm fs.FileMode // 0 copies the mode
-	if records.Mode&0o200 == 0 {
-		// The records are read-only, but later updates must be able to write.
-		if perm, err = vfs.PermLike(fsys, r.stored(), 0); err != nil {
-			return nil, err
-		}
-		perm |= 0o200
-	}
-	return like.Open(path, os.O_RDWR|os.O_CREATE, perm)
-}
-
-// stored returns the path that the records have now.
-func (r *recordsFile) stored() string {
-	if _, compressed, err := r.store.StatStored(r.Pair); err == nil && compressed {
-		return r.Compressed()
-	}
-	return r.Records
+	return vfs.Like(fsys, r.Records, r.Compressed()).Open(path, os.O_RDWR|os.O_CREATE, 0)
 }
 
 // lock waits for the lock of the open sidecar and describes the file. It returns errSidecarRemoved
