@@ -59,10 +59,3 @@ func (f *Filter) scan(block []byte, valid bool, notes *filter.Notes, yield func(
 		f.compiled.Scan(block, valid, yield)
 	}
 }
-
-// observe accepts the notes of the next task in reading order. f may be nil.
-func (f *Filter) observe(notes *filter.Notes) {
-	if f != nil && f.watch != nil {
-		f.watch.Observe(notes)
-	}
-}

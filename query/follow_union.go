@@ -27,8 +27,12 @@ func (r *run) followSources(emit func(*row) error) error {
 		case in.pipe() || in.source.grows():
 			streams = append(streams, in)
 		case !in.source.streamed:
+			// Leave an unterminated last line to the follower, which waits for its newline.
+			if last, ok := in.lastLine(); ok && in.next > 0 && last.Position+int64(len(last.Data)) >= in.fileSize() {
+				in.next--
+				in.clip(reader.Span{To: in.next})
+			}
 			// The follower starts now, so that it holds the file if that is rotated soon.
-			in.excludeUnterminated()
 			follower := &input{run: r, source: in.source, member: in.member, path: in.path, id: in.id}
 			follower.openViews(in.log)
 			live.add(follower.arrivals(follower.log.Follow(r.ctx, in.next)))
@@ -56,15 +60,6 @@ func (r *run) followSources(emit func(*row) error) error {
 		}
 		return r.follow(live.all)(emit)
 	})(emit)
-}
-
-// excludeUnterminated ends a plain file before a last line that has no newline yet,
-// because a follower waits for that newline.
-func (in *input) excludeUnterminated() {
-	if last, ok := in.lastLine(); ok && in.next > 0 && last.Position+int64(len(last.Data)) >= in.fileSize() {
-		in.next--
-		in.clip(reader.Span{To: in.next})
-	}
 }
 
 // fanIn combines several sequences in order of arrival.

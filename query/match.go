@@ -82,14 +82,9 @@ func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) { g.matcher.Find(record, yield) }
 }
 
-// classify matches one line. valid reports that the line is known to be JSON. An
-// error is the reason to pass the line to skipInvalid.
-func (r *run) classify(line []byte, valid bool) (rowKind, error) {
-	return r.classifyAhead(line, valid, nil)
-}
-
-// classifyAhead is classify for a worker, which defers filter warnings to notes.
-func (r *run) classifyAhead(line []byte, valid bool, notes *filter.Notes) (rowKind, error) {
+// classify matches one line. valid reports that the line is known to be JSON. A worker
+// passes notes, to defer filter warnings. An error is the reason to call skipInvalid.
+func (r *run) classify(line []byte, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.filler(line); err != nil {
 		return excluded, err
 	}

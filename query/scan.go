@@ -58,7 +58,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
-			in.run.Filter.observe(&t.notes)
+			if f := in.run.Filter; f != nil && f.watch != nil {
+				f.watch.Observe(&t.notes)
+			}
 			in.reportChanged(t.changed)
 			out.partial = t.partial
 			start := 0
@@ -259,7 +261,7 @@ func (t *task) add(lines reader.Lines) {
 					t.key = at
 				}
 			}
-			if kind, err := r.classifyAhead(block[start:end:end], lines.Valid, &t.notes); kind != excluded || err != nil {
+			if kind, err := r.classify(block[start:end:end], lines.Valid, &t.notes); kind != excluded || err != nil {
 				t.addLine(start, end, kind, err)
 			}
 			start = end + 1

@@ -16,20 +16,11 @@ func Guard() (was bool) { return debug.SetPanicOnFault(true) }
 func Unguard(was bool, fault *bool) {
 	debug.SetPanicOnFault(was)
 	if r := recover(); r != nil {
-		if !isFault(r) {
+		// Only a memory fault has an address, unlike a nil dereference or a bad index.
+		_, ofRuntime := r.(runtime.Error)
+		if _, hasAddr := r.(interface{ Addr() uintptr }); !ofRuntime || !hasAddr {
 			panic(r)
 		}
 		*fault = true
 	}
-}
-
-// isFault distinguishes a memory fault from other panics, such as a nil dereference or an index out
-// of range.
-func isFault(r any) bool {
-	e, ok := r.(runtime.Error)
-	if !ok {
-		return false
-	}
-	_, ok = e.(interface{ Addr() uintptr })
-	return ok
 }

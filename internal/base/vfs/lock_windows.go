@@ -26,10 +26,15 @@ func (o osFS) Lock(name string) (Lock, error) {
 	if err != nil {
 		return nil, withOp(err, "lock")
 	}
-	f, err := openLock(name, info)
+	path, flag := name, os.O_RDONLY
+	if info.Mode.IsDir() {
+		path, flag = filepath.Join(name, filename.DirLock), os.O_RDWR|os.O_CREATE
+	}
+	file, err := OS.Open(path, flag, 0o600)
 	if err != nil {
 		return nil, withOp(err, "lock")
 	}
+	f := file.(*osFile)
 	if !info.Mode.IsDir() {
 		info, err = f.Stat()
 	}
@@ -47,18 +52,6 @@ func (o osFS) Lock(name string) (Lock, error) {
 		return nil, err
 	}
 	return &osLock{f, info}, nil
-}
-
-func openLock(name string, info Info) (*osFile, error) {
-	flag := os.O_RDONLY
-	if info.Mode.IsDir() {
-		name, flag = filepath.Join(name, filename.DirLock), os.O_RDWR|os.O_CREATE
-	}
-	f, err := OS.Open(name, flag, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	return f.(*osFile), nil
 }
 
 func (l *osLock) Info() Info { return l.info }

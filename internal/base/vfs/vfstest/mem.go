@@ -156,10 +156,6 @@ func (c nameChange) makeDurable() {
 	}
 }
 
-func (c nameChange) touches(dir *node) bool {
-	return slices.ContainsFunc(c, func(e entry) bool { return e.dir == dir })
-}
-
 // Mkdir implements [vfs.FS].
 func (m *Mem) Mkdir(name string, perm fs.FileMode) error {
 	return m.do("mkdir", name, func() error {
@@ -303,7 +299,7 @@ func (m *Mem) SyncDir(dir string) error {
 			return err
 		}
 		m.names = slices.DeleteFunc(m.names, func(c nameChange) bool {
-			if !c.touches(n) {
+			if !slices.ContainsFunc(c, func(e entry) bool { return e.dir == n }) {
 				return false
 			}
 			c.makeDurable()

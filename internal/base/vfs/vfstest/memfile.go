@@ -79,7 +79,12 @@ func (m *Mem) Open(name string, flag int, perm fs.FileMode) (f vfs.File, err err
 func (m *Mem) open(name string, flag int, perm fs.FileMode) (*node, error) {
 	n, err := m.find(name)
 	if err == syscall.ENOENT && flag&os.O_CREATE != 0 {
-		return m.create(name, perm)
+		dir, base, err := m.parent(name)
+		if err == nil {
+			n = m.newNode(perm.Perm())
+			m.set(entry{dir, base, n})
+		}
+		return n, err
 	}
 	if err != nil {
 		return nil, err
@@ -96,16 +101,6 @@ func (m *Mem) open(name string, flag int, perm fs.FileMode) (*node, error) {
 	if write && flag&os.O_TRUNC != 0 {
 		n.change(change{cut: true})
 	}
-	return n, nil
-}
-
-func (m *Mem) create(name string, perm fs.FileMode) (*node, error) {
-	dir, base, err := m.parent(name)
-	if err != nil {
-		return nil, err
-	}
-	n := m.newNode(perm.Perm())
-	m.set(entry{dir, base, n})
 	return n, nil
 }
 
