@@ -212,3 +212,6 @@ func (osFS) Network(dir string) (string, error) {
 	}
 	return "", nil
 }
+
+// OpenLimit returns 0, which means that the limit on open files is unknown.
+func OpenLimit() int { return 0 }
