@@ -62,9 +62,9 @@ func (t *Topic) takes(v *view) error {
 	case !t.writes:
 		return partition.ErrReadOnly
 	case v.meta.Audit && t.opts.Partition.SigningKey == nil:
-		return &fs.PathError{Op: "append", Path: t.dir, Err: partition.ErrNoKey}
+		return t.dir.Error("append", partition.ErrNoKey)
 	case len(v.targets) == 0:
-		return &fs.PathError{Op: "append", Path: t.dir, Err: ErrNoPartition}
+		return t.dir.Error("append", ErrNoPartition)
 	}
 	return nil
 }

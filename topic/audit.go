@@ -32,12 +32,15 @@ func RequireAudit(dir string, opts *Options) error {
 func (opts *privateOptions) RequireAudit(loc store.Location) error {
 	o, dir := (*Options)(opts).withDefaults(), loc.Path()
 	if o.Partition.SigningKey == nil {
-		return fmt.Errorf("%s: %w", dir, partition.ErrNoKey)
+		return fmt.Errorf("%s: %w", loc, partition.ErrNoKey)
+	}
+	if err := loc.Need("sign", store.Signing); err != nil {
+		return err
 	}
 	if err := refuseNetwork(dir, &o); err != nil {
 		return err
 	}
-	_, err := change(dir, &o, func(m *Meta) error {
+	_, err := change(loc, &o, func(m *Meta) error {
 		for _, i := range m.All() {
 			// A conversion that cannot start must not stop a running producer.
 			var locks segment.Locks

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -126,7 +125,7 @@ func (b *batch) check() error {
 		return nil
 	}
 	b.checked = true
-	maxBytes := remote.MaxBytes(b.t.dir)
+	maxBytes := b.t.dir.MaxBytes()
 	for i := range b.records {
 		if err := private.Of(opts).Check(b.records[i].Data, maxBytes); err != nil {
 			return &partition.RecordError{Index: i, Err: err}

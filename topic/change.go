@@ -8,7 +8,8 @@ import (
 	"reflect"
 	"slices"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Audience selects the clients from which a partition is hidden.
@@ -30,53 +31,44 @@ func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone
 // call reuses.
 func AddPartitions(dir string, n int, opts *Options) (Meta, error) {
 	o := opts.withDefaults()
+	loc := store.Resolve(o.fs(), dir)
 	before := 0
-	return change(dir, &o, func(m *Meta) error {
-		// On a cluster, a repeated call may see the result of the first.
+	return change(loc, &o, func(m *Meta) error {
+		// A repeated call may see the result of the first.
 		if before = cmp.Or(before, m.Partitions); before != m.Partitions {
-			return fmt.Errorf("%s: the number of partitions changed from %d to %d during the call; check it before adding more", dir, before, m.Partitions)
+			return fmt.Errorf("%s: the number of partitions changed from %d to %d during the call; check it before adding more", loc, before, m.Partitions)
 		}
 		if n < 1 || n > MaxPartitions-m.Partitions {
-			return &fs.PathError{Op: "add partitions", Path: dir, Err: fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions)}
+			return loc.Error("add partitions", fmt.Errorf("cannot add %d to %d partitions; add at least 1, up to a total of %d", n, m.Partitions, MaxPartitions))
 		}
-		if from := m.Partitions; remote.IsURL(dir) {
-			m.Partitions += n
-			return makeRemotePartitions(dir, m, from)
-		}
-		if err := checkSigner(dir, m, &o); err != nil {
-			return err
-		}
-		m.Audit = o.Partition.SigningKey != nil
-		from := m.Partitions
-		m.Partitions += n
-		for i := from; i < m.Partitions; i++ {
-			if err := refuseStranger(&o, dir, i); err != nil {
-				return err
-			}
-		}
-		return makePartitions(&o, dir, m, from, 0)
+		return backendOf(loc, &o).addPartitions(m, n)
 	})
 }
 
-// refuseStranger refuses a directory with files that has the name of a new
-// partition: nobody knows whose they are.
-func refuseStranger(o *Options, dir string, i int) error {
-	path := PartitionPath(dir, i)
-	ok, err := blank(o.fs(), path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+func (d directory) addPartitions(m *Meta, n int) error {
+	if err := checkSigner(d.Path(), m, d.o); err != nil {
+		return err
 	}
-	if err == nil && !ok {
-		err = &fs.PathError{Op: "add partition", Path: path, Err: ErrNotEmpty}
+	from := m.Partitions
+	m.Partitions, m.Audit = from+n, d.o.Partition.SigningKey != nil
+	for i := from; i < m.Partitions; i++ {
+		// Files under the name of a new partition may belong to someone else.
+		path := PartitionPath(d.Path(), i)
+		if ok, err := blank(d.FS(), path); err == nil && !ok {
+			return &fs.PathError{Op: "add partition", Path: path, Err: ErrNotEmpty}
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	return err
+	return makePartitions(d.o, d.Path(), m, from, 0)
 }
 
 // Hide hides a partition from producers, consumers or both, and returns the new
 // metadata. Producers then append to the other partitions. Open topics apply the
 // change within [Options.Reload].
 func Hide(dir string, partition int, from Audience, opts *Options) (Meta, error) {
-	return setHidden(dir, partition, from, opts, func(list []int) []int {
+	o := opts.withDefaults()
+	return setHidden(store.Resolve(o.fs(), dir), partition, from, &o, func(list []int) []int {
 		i, found := slices.BinarySearch(list, partition)
 		if found {
 			return list
@@ -87,14 +79,14 @@ func Hide(dir string, partition int, from Audience, opts *Options) (Meta, error)
 
 // Unhide is the inverse of [Hide].
 func Unhide(dir string, partition int, from Audience, opts *Options) (Meta, error) {
-	return setHidden(dir, partition, from, opts, func(list []int) []int {
+	o := opts.withDefaults()
+	return setHidden(store.Resolve(o.fs(), dir), partition, from, &o, func(list []int) []int {
 		return slices.DeleteFunc(list, func(n int) bool { return n == partition })
 	})
 }
 
-func setHidden(dir string, partition int, from Audience, opts *Options, set func([]int) []int) (Meta, error) {
-	o := opts.withDefaults()
-	return change(dir, &o, func(m *Meta) error {
+func setHidden(dir store.Location, partition int, from Audience, o *Options, set func([]int) []int) (Meta, error) {
+	return change(dir, o, func(m *Meta) error {
 		if err := m.need(dir, partition); err != nil {
 			return err
 		}
@@ -106,4 +98,41 @@ func setHidden(dir string, partition int, from Audience, opts *Options, set func
 		}
 		return nil
 	})
+}
+
+// errUnchanged ends an update that has nothing to write.
+var errUnchanged = errors.New("unchanged")
+
+// change applies edit to the topic.json of dir, atomically and durably, and returns the
+// result. It calls edit again if the backend detects a concurrent update.
+func change(dir store.Location, o *Options, edit func(*Meta) error) (m Meta, err error) {
+	locks, err := backendOf(dir, o).lock()
+	if err != nil {
+		return Meta{}, err
+	}
+	file := dir.Join(filename.Topic)
+	err = file.Update(o.Partition.Mode, func(old []byte) (_ []byte, err error) {
+		if old == nil {
+			return nil, missingMeta(dir)
+		}
+		if m, err = decodeMeta(file, old); err != nil {
+			return nil, err
+		}
+		edited := m.clone()
+		if err := edit(&edited); err != nil {
+			return nil, err
+		}
+		if edited.equal(&m) {
+			return nil, errUnchanged
+		}
+		if err := edited.check(); err != nil {
+			return nil, file.Error("change", err)
+		}
+		m = edited
+		return m.encode()
+	})
+	if err == errUnchanged {
+		err = nil
+	}
+	return m, errors.Join(err, locks.Release())
 }

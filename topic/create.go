@@ -10,10 +10,10 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -42,43 +42,41 @@ func Create(dir string, partitions int, opts *Options) error {
 		}
 		m.Name = filepath.Base(abs)
 	}
+	loc := store.Resolve(o.fs(), dir)
 	if err := m.check(); err != nil {
-		return &fs.PathError{Op: "create", Path: dir, Err: err}
+		return loc.Error("create", err)
 	}
-	if remote.IsURL(dir) {
-		return createRemote(dir, m)
-	}
-	if err := refuseNetwork(dir, &o); err != nil {
-		return err
-	}
-	return create(dir, m, &o)
+	return backendOf(loc, &o).create(m)
 }
 
-func create(dir string, m Meta, o *Options) error {
-	fsys := o.fs()
-	err := fsys.Mkdir(dir, o.dirPerm())
-	made := err == nil
+func (d directory) create(m Meta) (err error) {
+	fsys, dir, o := d.FS(), d.Path(), d.o
+	if err := refuseNetwork(dir, o); err != nil {
+		return err
+	}
+	err = fsys.Mkdir(dir, vfs.DirPerm(o.filePerm()))
+	created := err == nil
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	// A lock is not put among the files of others.
-	if err := refuseUsed(fsys, dir); err != nil {
-		return undo(fsys, dir, made, err)
+	locks := &segment.Locks{}
+	defer func() {
+		if err != nil && created {
+			err = errors.Join(err, removeUnfinished(fsys, dir))
+		}
+		err = errors.Join(err, locks.Release())
+	}()
+	// No lock file is put among unrelated files.
+	if err := d.refuseUsed(); err != nil {
+		return err
 	}
-	locks, err := lockTopic(fsys, dir, o.filePerm())
-	if err == nil {
-		err = fill(dir, m, o)
+	if locks, err = lockTopic(fsys, dir, o.filePerm()); err != nil {
+		return err
 	}
-	return errors.Join(undo(fsys, dir, made, err), locks.Release())
-}
-
-// fill makes what a topic is, topic.json last. The lock is held.
-func fill(dir string, m Meta, o *Options) error {
-	fsys := o.fs()
-	if err := refuseUsed(fsys, dir); err != nil {
-		return err // another process made it first
+	if err := d.refuseUsed(); err != nil {
+		return err // another process created the topic first
 	}
-	if err := makePartitions(o, dir, &m, 0, o.dirPerm()); err != nil {
+	if err := makePartitions(o, dir, &m, 0, vfs.DirPerm(o.filePerm())); err != nil {
 		return err
 	}
 	if err := writeMeta(fsys, dir, m, o.filePerm()); err != nil {
@@ -124,25 +122,25 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 
 // refuseUsed returns nil where dir holds nothing but what a Create that was
 // cut short left.
-func refuseUsed(fsys vfs.FS, dir string) error {
-	_, err := ReadMeta(fsys, dir)
+func (d directory) refuseUsed() error {
+	_, err := readMeta(d.Location)
 	switch {
 	case err == nil:
-		return &fs.PathError{Op: "create", Path: dir, Err: ErrExists}
+		return d.Error("create", ErrExists)
 	case !errors.Is(err, ErrNotTopic) && !errors.Is(err, segment.ErrTopicLost):
 		return err
 	}
-	names, err := fsys.List(dir)
+	names, err := d.List()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		ok, err := leftOver(fsys, dir, name)
+		ok, err := leftOver(d.FS(), d.Path(), name)
 		if err != nil {
 			return err
 		}
 		if !ok {
-			return &fs.PathError{Op: "create", Path: dir, Err: fmt.Errorf("%w: %s", ErrNotEmpty, name)}
+			return d.Error("create", fmt.Errorf("%w: %s", ErrNotEmpty, name))
 		}
 	}
 	return nil
@@ -183,17 +181,9 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 	return true, nil
 }
 
-// undo removes what a Create made that failed.
-func undo(fsys vfs.FS, dir string, made bool, err error) error {
-	if err == nil || !made {
-		return err
-	}
-	return errors.Join(err, takeBack(fsys, dir))
-}
-
-// takeBack removes a directory that Create made, unless topic.json has come to
+// removeUnfinished removes a directory that Create made, unless topic.json has come to
 // be there: then it is a topic.
-func takeBack(fsys vfs.FS, dir string) error {
+func removeUnfinished(fsys vfs.FS, dir string) error {
 	if _, err := fsys.Lstat(filepath.Join(dir, filename.Topic)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

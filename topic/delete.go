@@ -37,38 +37,27 @@ const giveUpWait = 3 * time.Second
 //	remove locks and directory        no topic; Create can reuse the directory
 func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err error) {
 	o := opts.withDefaults()
-	if info, err := o.fs().Lstat(dir); err == nil && !info.Mode.IsDir() && what.Partitions == nil {
-		return plan, &fs.PathError{Op: "delete", Path: dir, Err: errors.New("is a symbolic link; specify the directory that it points to")}
-	}
-	if _, err := ReadMeta(o.fs(), dir); err != nil {
+	loc := store.Resolve(o.fs(), dir)
+	if err := loc.Need("delete", store.Segments); err != nil {
 		return plan, err
 	}
-	locks, err := lockTopic(o.fs(), dir, o.Partition.Mode)
+	if info, err := o.fs().Lstat(dir); err == nil && !info.Mode.IsDir() && what.Partitions == nil {
+		return plan, loc.Error("delete", errors.New("is a symbolic link; specify the directory that it points to"))
+	}
+	locks, err := directory{loc, &o}.lock()
 	if err != nil {
 		return plan, err
 	}
 	defer func() { err = errors.Join(err, locks.Release()) }()
-	d := &deletion{o: &o, dir: dir, what: what}
-	if d.meta, err = settle(o.fs(), dir); err != nil {
-		return plan, err
-	}
-	return d.do(locks)
-}
-
-// do decides and deletes. What holds the decision up, the writers' locks, the
-// claims and the groups' offsets, is taken first and kept to the end.
-func (d *deletion) do(locks *segment.Locks) (plan DeletePlan, err error) {
-	list, err := d.numbers()
+	d, err := newDeletion(loc, what, &o)
 	if err != nil {
 		return plan, err
 	}
-	if d.place, err = offsets.Locate(store.Local(d.o.fs(), d.dir)); err != nil {
+	// The locks of the writers, the claims and the offsets keep the plan valid to the end.
+	if err := d.seize(locks); err != nil {
 		return plan, err
 	}
-	if err := d.seize(list, locks); err != nil {
-		return plan, err
-	}
-	release, err := d.holdOffsets(list)
+	release, err := d.holdOffsets()
 	if err != nil {
 		return plan, err
 	}
@@ -80,7 +69,7 @@ func (d *deletion) do(locks *segment.Locks) (plan DeletePlan, err error) {
 		return plan, &RefusedError{Path: d.dir, Plan: plan}
 	}
 	m := d.meta.clone()
-	for _, i := range list {
+	for _, i := range d.numbers {
 		m.delete(i)
 	}
 	if !m.equal(&d.meta) {
@@ -90,7 +79,7 @@ func (d *deletion) do(locks *segment.Locks) (plan DeletePlan, err error) {
 	}
 	// From here on the partitions are gone, whatever becomes of their files.
 	plan.Done = true
-	return plan, d.remove(list)
+	return plan, d.remove()
 }
 
 // delete makes partition i one that was.
@@ -105,13 +94,13 @@ func (m *Meta) delete(i int) {
 
 // seize takes the locks of all who could have the partitions: their writers,
 // and the members of groups that have claimed them.
-func (d *deletion) seize(list []int, locks *segment.Locks) error {
+func (d *deletion) seize(locks *segment.Locks) error {
 	fsys, end := d.o.fs(), time.Now().Add(giveUpWait)
-	groups, err := d.list(d.place.Groups.Path())
+	groups, err := listIfExists(d.place.Groups)
 	if err != nil {
 		return err
 	}
-	for _, i := range list {
+	for _, i := range d.numbers {
 		if err := seizeOne(locks, fsys, PartitionPath(d.dir, i), end); err != nil {
 			return fmt.Errorf("partition %d is being written: %w", i, err)
 		}
@@ -135,11 +124,11 @@ func seizeOne(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) err
 
 // holdOffsets keeps groups from changing what they have consumed until release
 // is called. Where it is not known what they have, the plan says so.
-func (d *deletion) holdOffsets(list []int) (release func() error, err error) {
-	if len(list) == 0 {
+func (d *deletion) holdOffsets() (release func() error, err error) {
+	if len(d.numbers) == 0 {
 		return func() error { return nil }, nil
 	}
-	_, release, err = offsets.Holds(d.place, list[0])
+	_, release, err = offsets.Holds(d.place, d.numbers[0])
 	if errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat) {
 		err = nil
 	}
@@ -147,8 +136,8 @@ func (d *deletion) holdOffsets(list []int) (release func() error, err error) {
 }
 
 // remove removes the files.
-func (d *deletion) remove(list []int) error {
-	for _, i := range list {
+func (d *deletion) remove() error {
+	for _, i := range d.numbers {
 		if err := removeTree(d.o.fs(), PartitionPath(d.dir, i)); err != nil {
 			return err
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -91,55 +90,52 @@ func (e *RefusedError) Error() string {
 
 // PlanDelete is a dry run of [Delete]. It takes no lock and changes nothing.
 func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
-	if remote.IsURL(dir) {
-		return DeletePlan{}, remote.Error("delete", dir, remote.ErrNeedsFiles)
-	}
 	o := opts.withDefaults()
-	m, err := ReadMeta(o.fs(), dir)
-	if err != nil {
+	loc := store.Resolve(o.fs(), dir)
+	if err := loc.Need("delete", store.Segments); err != nil {
 		return DeletePlan{}, err
 	}
-	d := deletion{o: &o, dir: dir, what: what, meta: m}
-	if d.place, err = offsets.Locate(store.Local(o.fs(), dir)); err != nil {
+	d, err := newDeletion(loc, what, &o)
+	if err != nil {
 		return DeletePlan{}, err
 	}
 	return d.plan()
 }
 
-// deletion is one deletion.
+// deletion is one call of Delete or PlanDelete.
 type deletion struct {
-	o     *Options
-	dir   string
-	what  Deletion
-	meta  Meta
-	place offsets.Place
+	o       *Options
+	dir     string
+	what    Deletion
+	meta    Meta
+	numbers []int // the partitions to delete, in ascending order
+	place   offsets.Place
 }
 
-// numbers are the partitions that go.
-func (d *deletion) numbers() ([]int, error) {
-	if d.what.Partitions == nil {
-		return d.meta.All(), nil
+func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, err error) {
+	d := &deletion{o: o, dir: dir.Path(), what: what, numbers: slices.Compact(slices.Sorted(slices.Values(what.Partitions)))}
+	if d.meta, err = readMeta(dir); err != nil {
+		return nil, err
 	}
-	list := slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
-	for _, i := range list {
-		if err := d.meta.need(d.dir, i); err != nil {
+	if what.Partitions == nil {
+		d.numbers = d.meta.All()
+	}
+	for _, i := range d.numbers {
+		if err := d.meta.need(dir, i); err != nil {
 			return nil, err
 		}
 	}
-	return list, nil
+	d.place, err = offsets.Locate(dir)
+	return d, err
 }
 
-func (d *deletion) plan() (DeletePlan, error) {
-	plan := DeletePlan{Topic: d.meta.Name, Whole: d.what.Partitions == nil, Partitions: []DeletedPart{}}
-	list, err := d.numbers()
-	if err != nil {
-		return plan, err
-	}
+func (d *deletion) plan() (plan DeletePlan, err error) {
+	plan = DeletePlan{Topic: d.meta.Name, Whole: d.what.Partitions == nil, Partitions: []DeletedPart{}}
 	groups, _, unreadable := offsets.Read(d.place)
 	if unreadable != nil && !errors.Is(unreadable, offsets.ErrDamaged) && !errors.Is(unreadable, offsets.ErrNewerFormat) {
 		return plan, unreadable
 	}
-	for _, i := range list {
+	for _, i := range d.numbers {
 		part, err := d.part(i, &groups, unreadable)
 		if err != nil {
 			return plan, err
@@ -236,10 +232,10 @@ func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 
 // dead finds the dead letters that go with the topic.
 func (d *deletion) dead() (found []DeletedDead, err error) {
-	groups, err := d.list(d.place.Dead.Path())
+	groups, err := listIfExists(d.place.Dead)
 	for _, group := range groups {
 		var numbers []string
-		if numbers, err = d.list(filepath.Join(d.place.Dead.Path(), group)); err != nil {
+		if numbers, err = listIfExists(d.place.Dead.Join(group)); err != nil {
 			return nil, err
 		}
 		for _, name := range numbers {
@@ -259,9 +255,8 @@ func (d *deletion) dead() (found []DeletedDead, err error) {
 	return found, err
 }
 
-// list is the names in a directory that may not be there.
-func (d *deletion) list(dir string) ([]string, error) {
-	names, err := d.o.fs().List(dir)
+func listIfExists(dir store.Location) ([]string, error) {
+	names, err := dir.List()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

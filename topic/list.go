@@ -2,10 +2,9 @@ package topic
 
 import (
 	"errors"
-	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Listed is one topic that [List] found.
@@ -19,22 +18,23 @@ type Listed struct {
 // with an unreadable topic.json is included with Err set.
 func List(root string, opts *Options) ([]Listed, error) {
 	o := opts.withDefaults()
-	names, err := o.fs().List(root)
+	parent := store.Resolve(o.fs(), root)
+	names, err := parent.List()
 	if err != nil {
 		return nil, err
 	}
 	var found []Listed
 	for _, name := range names {
-		dir := remote.Join(root, name)
-		info, err := o.fs().Stat(dir)
-		if errors.Is(err, remote.ErrUnavailable) {
+		dir := parent.Join(name)
+		info, err := dir.Stat()
+		if errors.Is(err, store.ErrUnavailable) {
 			return nil, err
 		}
-		if err != nil || !info.Mode.IsDir() {
+		if err != nil || !info.Dir {
 			continue // a dangling link, a file: no topic
 		}
-		t := Listed{Dir: dir}
-		t.Meta, t.Err = ReadMeta(o.fs(), dir)
+		t := Listed{Dir: dir.Path()}
+		t.Meta, t.Err = readMeta(dir)
 		if errors.Is(t.Err, ErrNotTopic) {
 			continue
 		}
@@ -46,6 +46,6 @@ func List(root string, opts *Options) ([]Listed, error) {
 // IsTopic reports whether dir contains a topic.json, even a damaged one.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
-	_, err := o.fs().Stat(filepath.Join(dir, filename.Topic))
+	_, err := store.Resolve(o.fs(), dir).Join(filename.Topic).Stat()
 	return err == nil
 }

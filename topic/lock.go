@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -46,49 +45,27 @@ func takeWithin(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) e
 	}
 }
 
-// settle returns what topic.json says, and makes sure that it goes on saying so:
-// whoever changed it last may have been killed before that was on the disk, and
-// from here on somebody relies on it. Then it does what a deletion that was cut
-// short left to do. The caller holds the lock.
-func settle(fsys vfs.FS, dir string) (Meta, error) {
-	m, err := ReadMeta(fsys, dir)
+// lock locks topic.json and completes an interrupted change. It syncs the directory,
+// because the previous holder may have been killed before its change was durable, and the
+// caller relies on that change. Then it removes the files that a deletion left.
+func (d directory) lock() (*segment.Locks, error) {
+	if _, err := readMeta(d.Location); err != nil {
+		return nil, err // only a topic gets a lock file
+	}
+	fsys, dir := d.FS(), d.Path()
+	locks, err := lockTopic(fsys, dir, d.o.Partition.Mode)
+	if err != nil {
+		return nil, err
+	}
+	m, err := readMeta(d.Location)
 	if err == nil {
 		err = fsys.SyncDir(dir)
 	}
+	if err == nil {
+		err = sweep(fsys, dir, &m)
+	}
 	if err != nil {
-		return Meta{}, err
+		return nil, errors.Join(err, locks.Release())
 	}
-	return m, sweep(fsys, dir, &m)
-}
-
-// change changes the topic.json of dir, under its lock: do gets what is there,
-// and where it returns nil, what it made of that is written, durably.
-func change(dir string, o *Options, do func(*Meta) error) (m Meta, err error) {
-	if remote.IsURL(dir) {
-		return changeRemote(dir, do)
-	}
-	fsys := o.fs()
-	if _, err := ReadMeta(fsys, dir); err != nil {
-		return Meta{}, err // nothing is made in what is no topic
-	}
-	locks, err := lockTopic(fsys, dir, o.Partition.Mode)
-	if err != nil {
-		return Meta{}, err
-	}
-	defer func() { err = errors.Join(err, locks.Release()) }()
-	was, err := settle(fsys, dir)
-	if err != nil {
-		return was, err
-	}
-	m = was.clone()
-	if err := do(&m); err != nil {
-		return was, err
-	}
-	if m.equal(&was) {
-		return was, nil
-	}
-	if err := m.check(); err != nil {
-		return was, &fs.PathError{Op: "change", Path: filepath.Join(dir, filename.Topic), Err: err}
-	}
-	return m, writeMeta(fsys, dir, m, o.Partition.Mode)
+	return locks, nil
 }

@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -87,11 +86,11 @@ func (m *Meta) without(hidden []int) []int {
 }
 
 // need returns nil where partition i is there.
-func (m *Meta) need(dir string, i int) error {
+func (m *Meta) need(dir store.Location, i int) error {
 	if m.Has(i) {
 		return nil
 	}
-	return &PartitionError{Path: dir, Partition: i, Count: m.Partitions, Deleted: i >= 0 && i < m.Partitions}
+	return &PartitionError{Path: dir.String(), Partition: i, Count: m.Partitions, Deleted: i >= 0 && i < m.Partitions}
 }
 
 // clone shares nothing with m.
@@ -104,7 +103,9 @@ func (m *Meta) clone() Meta {
 }
 
 // PartitionPath returns the directory of partition i of the topic in dir.
-func PartitionPath(dir string, i int) string { return remote.Join(dir, strconv.Itoa(i)) }
+func PartitionPath(dir string, i int) string {
+	return store.Resolve(nil, dir).Join(strconv.Itoa(i)).Path()
+}
 
 // ReadMeta reads the topic.json in dir, where a nil fsys means the operating system.
 //

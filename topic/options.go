@@ -64,8 +64,3 @@ func (o *Options) filePerm() fs.FileMode {
 	}
 	return o.Partition.Mode.Perm()
 }
-
-// dirPerm is filePerm with a search bit for everyone who may read.
-func (o *Options) dirPerm() fs.FileMode {
-	return vfs.DirPerm(o.filePerm())
-}

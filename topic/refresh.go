@@ -5,13 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -27,7 +25,7 @@ func (t *Topic) lookOut() {
 		case <-tick.C:
 			err := t.Refresh()
 			if err != nil && !failing && !errors.Is(err, fs.ErrClosed) {
-				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("cannot read topic.json; keeping the previous partition list", "topic", t.dir, "error", err)
+				cmp.Or(t.opts.Partition.Logger, slog.New(slog.DiscardHandler)).Warn("cannot read topic.json; keeping the previous partition list", "topic", t.dir.String(), "error", err)
 			}
 			failing = err != nil
 		}
@@ -40,8 +38,8 @@ func (t *Topic) lookOut() {
 // by [Open] refreshes itself periodically.
 func (t *Topic) Refresh() error {
 	// Outside the lock, so that callers do not wait in turn for a cluster.
-	info, err := t.opts.fs().Stat(filepath.Join(t.dir, filename.Topic))
-	if errors.Is(err, remote.ErrUnavailable) {
+	info, err := t.dir.Join(filename.Topic).Stat()
+	if errors.Is(err, store.ErrUnavailable) {
 		return err
 	}
 	t.mu.Lock()
@@ -50,8 +48,8 @@ func (t *Topic) Refresh() error {
 	if v.gone != nil {
 		return v.gone
 	}
-	if err == nil && sameFile(info, t.info) {
-		return nil
+	if err == nil && info.Version == t.info.Version && info.Size == t.info.Size && info.ModTime.Equal(t.info.ModTime) {
+		return nil // it was neither replaced nor edited
 	}
 	info, m, err := t.read()
 	if err != nil {
@@ -59,11 +57,6 @@ func (t *Topic) Refresh() error {
 	}
 	t.info = info
 	return t.become(v, m)
-}
-
-// sameFile reports whether a file was neither replaced nor written to.
-func sameFile(a, b vfs.Info) bool {
-	return a.Same(b) && a.Size == b.Size && a.ModTime.Equal(b.ModTime)
 }
 
 // become goes over to another topic.json.
@@ -96,7 +89,7 @@ func (t *Topic) vanished(v *view, err error) error {
 		return err
 	}
 	c := newView(v.meta)
-	c.gone = &GoneError{Path: t.dir, Err: err}
+	c.gone = &GoneError{Path: t.dir.String(), Err: err}
 	t.now.Store(c)
 	return errors.Join(c.gone, closeAll(v.parts))
 }

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -19,7 +20,7 @@ var errClosed = fmt.Errorf("topic: %w", fs.ErrClosed)
 // Topic is a topic opened by [Open] or [OpenReader]. It is safe for concurrent use
 // and must be closed.
 type Topic struct {
-	dir    string
+	dir    store.Location
 	opts   Options
 	writes bool
 
@@ -27,7 +28,7 @@ type Topic struct {
 	turn atomic.Uint64 // whose turn it is among those that records without a key go to
 
 	mu    sync.Mutex // opening, closing and reading topic.json
-	info  vfs.Info   // of the topic.json that was read
+	info  store.Info // of the topic.json that was read
 	ended bool
 	writers
 	stop  chan struct{}
@@ -70,14 +71,17 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 // If the partitions exceed the open-file limit, Open returns a [*CrowdedError]. A
 // shared topic instead opens partitions on demand and closes the one that has been
 // open longest.
-func Open(dir string, opts *Options) (*Topic, error) { return openFor(dir, opts, vfs.OpenLimit()) }
-
-// openFor is Open where the system allows so many files.
-func openFor(dir string, opts *Options, files int) (*Topic, error) {
-	t, err := open(dir, opts, true)
+func Open(dir string, opts *Options) (*Topic, error) {
+	t, err := OpenReader(dir, opts)
 	if err != nil {
 		return nil, err
 	}
+	return t.openWriters(vfs.OpenLimit())
+}
+
+// openWriters turns a new reader into a producer. files is the open-file limit, or 0.
+func (t *Topic) openWriters(files int) (*Topic, error) {
+	t.writes = true
 	if err := t.takes(t.now.Load()); errors.Is(err, partition.ErrNoKey) {
 		return nil, err
 	}
@@ -100,10 +104,9 @@ func openFor(dir string, opts *Options, files int) (*Topic, error) {
 
 // OpenReader opens a topic for reading. It takes no lock and writes nothing.
 // Partitions are opened on demand.
-func OpenReader(dir string, opts *Options) (*Topic, error) { return open(dir, opts, false) }
-
-func open(dir string, opts *Options, writes bool) (*Topic, error) {
-	t := &Topic{dir: dir, opts: opts.withDefaults(), writes: writes, stop: make(chan struct{})}
+func OpenReader(dir string, opts *Options) (*Topic, error) {
+	o := opts.withDefaults()
+	t := &Topic{dir: store.Resolve(o.fs(), dir), opts: o, stop: make(chan struct{})}
 	info, m, err := t.read()
 	if err != nil {
 		return nil, err
@@ -115,17 +118,17 @@ func open(dir string, opts *Options, writes bool) (*Topic, error) {
 
 // read reads topic.json, and which file that was. It is asked before, so that a
 // change between the two is read again the next time.
-func (t *Topic) read() (vfs.Info, Meta, error) {
-	info, err := t.opts.fs().Stat(filepath.Join(t.dir, filename.Topic))
+func (t *Topic) read() (store.Info, Meta, error) {
+	info, err := t.dir.Join(filename.Topic).Stat()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return info, Meta{}, err
 	}
-	m, err := ReadMeta(t.opts.fs(), t.dir)
+	m, err := readMeta(t.dir)
 	return info, m, err
 }
 
 // Path returns the topic directory.
-func (t *Topic) Path() string { return t.dir }
+func (t *Topic) Path() string { return t.dir.Path() }
 
 // Meta returns a copy of the most recently loaded metadata; see [Topic.Refresh].
 func (t *Topic) Meta() Meta { return t.now.Load().meta.clone() }
@@ -188,7 +191,7 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 	if skip := t.opts.Skip; skip != nil {
 		opts.Skip = func(d partition.Damage) error { return skip(i, d) }
 	}
-	p, err := do(PartitionPath(t.dir, i), &opts)
+	p, err := do(t.dir.Join(strconv.Itoa(i)).Path(), &opts)
 	if err != nil {
 		return nil, t.lost(i, err)
 	}
@@ -211,7 +214,7 @@ func (t *Topic) lost(i int, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if m, read := ReadMeta(t.opts.fs(), t.dir); read == nil && !m.Has(i) {
+	if m, read := readMeta(t.dir); read == nil && !m.Has(i) {
 		return m.need(t.dir, i) // it was deleted a moment ago
 	}
 	return fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)

@@ -115,5 +115,5 @@ func (t *Topic) tooMany(i int, err error) error {
 	if !vfs.Exhausted(err) {
 		return err
 	}
-	return &CrowdedError{Path: t.dir, Partitions: len(t.now.Load().targets), Opened: i, Files: vfs.OpenLimit(), Err: err}
+	return &CrowdedError{Path: t.dir.String(), Partitions: len(t.now.Load().targets), Opened: i, Files: vfs.OpenLimit(), Err: err}
 }

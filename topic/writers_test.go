@@ -23,7 +23,7 @@ func TestFewWriters(t *testing.T) {
 	mem, opts := newTopic(t, partitions)
 	counted := vfstest.NewFault(mem, nil)
 	opts.Partition.FS, opts.Partition.Shared = counted, true
-	top, err := openFor("orders", opts, 4*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 4*filesOfWriter)
 	require.NoError(t, err)
 	require.Equal(t, 4, top.most)
 
@@ -89,7 +89,7 @@ func TestCloseOfWriterIsTold(t *testing.T) {
 		return nil
 	})
 	opts.Partition.Shared, opts.Partition.Sync = true, partition.SyncOS
-	top, err := openFor("orders", opts, 2*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 2*filesOfWriter)
 	require.NoError(t, err)
 	append1 := func(i int) error {
 		_, err := top.appendTo(i, rec(i))
@@ -112,7 +112,7 @@ func TestCloseOfWriterIsTold(t *testing.T) {
 func TestWriterInUseStays(t *testing.T) {
 	_, opts := newTopic(t, 8)
 	opts.Partition.Shared = true
-	top, err := openFor("orders", opts, 4*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 4*filesOfWriter)
 	require.NoError(t, err)
 	defer top.Close()
 	done := top.using(0)
@@ -148,4 +148,12 @@ func TestCrowded(t *testing.T) {
 	require.ErrorIs(t, err, syscall.EMFILE)
 	require.NotErrorIs(t, err, partition.ErrLocked)
 	require.Contains(t, err.Error(), "ulimit -n")
+}
+
+func openWithLimit(dir string, opts *Options, files int) (*Topic, error) {
+	t, err := OpenReader(dir, opts)
+	if err != nil {
+		return nil, err
+	}
+	return t.openWriters(files)
 }

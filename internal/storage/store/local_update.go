@@ -8,7 +8,9 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Update requires the caller to exclude other writers.
+// Update calls change once. The caller must hold the lock that guards the file: that lock
+// also covers other files, so it outlasts the update. The new version keeps the owner,
+// group and mode of the old one. A first version gets them as [vfs.Like] describes.
 func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
 	old, err := vfs.ReadFile(b.fs, name, math.MaxInt32)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -18,5 +20,5 @@ func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(b.fs, name, data, perm)
+	return vfs.ReplaceFile(vfs.Like(b.fs), name, data, perm)
 }

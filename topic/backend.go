@@ -1,0 +1,85 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// backend has the administrative steps that depend on how a topic is stored.
+type backend interface {
+	// create creates the partitions of m, and then topic.json. It can be repeated after an
+	// interruption.
+	create(m Meta) error
+	// addPartitions creates n more partitions and adds them to m. It reuses the empty ones
+	// that an interrupted call left.
+	addPartitions(m *Meta, n int) error
+	// lock prepares an update of topic.json. The caller releases the locks, unless it fails.
+	lock() (*segment.Locks, error)
+}
+
+func backendOf(dir store.Location, o *Options) backend {
+	if dir.Can(store.Segments) {
+		return directory{dir, o}
+	}
+	return streams{dir}
+}
+
+// directory is a topic whose partitions are directories of segments.
+type directory struct {
+	store.Location
+	o *Options
+}
+
+// streams is a topic whose partitions are [store.Log] values.
+type streams struct{ store.Location }
+
+// lock takes no lock, because the backend detects concurrent updates.
+func (streams) lock() (*segment.Locks, error) { return &segment.Locks{}, nil }
+
+func (s streams) create(m Meta) error {
+	_, err := s.OpenLog(context.Background())
+	switch {
+	case err == nil:
+		return s.Error("create", errors.New("a log with this name exists"))
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, segment.ErrTopic):
+		return err
+	}
+	return s.Join(filename.Topic).Update(0, func(old []byte) ([]byte, error) {
+		if old != nil {
+			return nil, s.Error("create", ErrExists)
+		}
+		created := Meta{Name: m.Name, Audit: m.Audit}
+		if err := s.addPartitions(&created, m.Partitions); err != nil {
+			return nil, err
+		}
+		return created.encode()
+	})
+}
+
+func (s streams) addPartitions(m *Meta, n int) error {
+	if err := s.Need("sign", store.Signing); m.Audit && err != nil {
+		return err
+	}
+	for end := m.Partitions + n; m.Partitions < end; m.Partitions++ {
+		part := s.Join(strconv.Itoa(m.Partitions))
+		log, err := part.OpenOrCreateLog(context.Background(), 0)
+		if err != nil {
+			return err
+		}
+		state, err := log.State(context.Background())
+		if err == nil && state.Next > 0 {
+			err = fmt.Errorf("%w: stream %s has records; remove it with 'nats stream rm'", ErrNotEmpty, state.Stream)
+		}
+		if err != nil {
+			return part.Error("create", err)
+		}
+	}
+	return nil
+}
