@@ -6,12 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
@@ -39,7 +39,7 @@ func refuseForeign(path string) error { return integrity.Format(path, foreign.Re
 // checkNewName rejects a new log that would be named like a compressed file.
 func checkNewName(path string) error {
 	ext := filepath.Ext(path)
-	if !slices.Contains([]string{".gz", ".zst", ".bz2", ".xz"}, strings.ToLower(ext)) {
+	if !compress.IsExt(strings.ToLower(ext)) {
 		return nil
 	}
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -23,6 +23,9 @@ var (
 	errTrailing = errors.New("other data follows the last member")
 )
 
+// IsExt reports whether ext is the usual file extension of a format that [NewReader] reads.
+func IsExt(ext string) bool { return ext == ".gz" || ext == ".zst" || ext == ".bz2" || ext == ".xz" }
+
 // NewReader returns a reader that decompresses r if it is compressed, and passes it
 // through otherwise. Concatenated members are read as one stream.
 //

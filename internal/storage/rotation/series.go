@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"example.com/jlq/internal/record/compress"
 )
 
 // A series is the rotated files that are named in the same way. Its names decide its order,
@@ -21,15 +23,14 @@ const maxStep = 9
 
 var (
 	// logrotate adds a date and .backup to a file that appears just before it creates one.
-	tagPattern   = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
-	datePattern  = regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) // or a Unix time
-	digits       = regexp.MustCompile(`\d+`)
-	compressions = []string{".gz", ".zst", ".bz2", ".xz"}
+	tagPattern  = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
+	datePattern = regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) // or a Unix time
+	digits      = regexp.MustCompile(`\d+`)
 )
 
 // parseName reports whether name is that of a rotated file of the log called base.
 func parseName(base, name string) (s Sibling, ok bool) {
-	if ext := filepath.Ext(name); slices.Contains(compressions, ext) {
+	if ext := filepath.Ext(name); compress.IsExt(ext) {
 		s.Compressed, name = true, strings.TrimSuffix(name, ext)
 	}
 	tag, ok := strings.CutPrefix(name, base)
