@@ -7,13 +7,14 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Checkpoint returns the latest signed checkpoint of a partition. For a topic, it
 // concatenates the checkpoints of all partitions, including hidden ones. It checks
 // neither signatures nor records; [Verify] does.
 func Checkpoint(path string) ([]byte, error) {
-	dirs, _, err := partitions(vfs.OS, path)
+	dirs, _, err := partitions(store.Resolve(nil, path))
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,8 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 	if err != nil {
 		return err
 	}
-	dirs, m, err := partitions(o.FS, path)
+	loc := store.Resolve(o.FS, path)
+	dirs, m, err := partitions(loc)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		o.Sync = partition.SyncAlways
@@ -43,18 +44,18 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 	case err != nil:
 		return err
 	}
-	if err := refuseMember(o.FS, path); err != nil {
+	if err := refuseMember(loc); err != nil {
 		return err
 	}
 	if err := refuseDamage(ctx, dirs, o); err != nil {
 		return err
 	}
 	if m != nil {
-		if err := private.Of(&topic.Options{Partition: o}).RequireAudit(store.Resolve(o.FS, path)); err != nil {
+		if err := private.Of(&topic.Options{Partition: o}).RequireAudit(loc); err != nil {
 			return err
 		}
 		// Partitions may have been added meanwhile. From here on, new ones are signed.
-		if dirs, _, err = partitions(o.FS, path); err != nil {
+		if dirs, _, err = partitions(loc); err != nil {
 			return err
 		}
 	}
@@ -72,10 +73,10 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 }
 
 // refuseMember rejects one partition of a topic, because all partitions share a key.
-func refuseMember(fsys vfs.FS, path string) error {
-	place, err := offsets.Locate(store.Resolve(fsys, path))
+func refuseMember(loc store.Location) error {
+	place, err := offsets.Locate(loc)
 	if err == nil && place.Topic != "" && place.Partition >= 0 {
-		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", path, place.Path)
+		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", loc, place.Path)
 	}
 	return err
 }
@@ -126,11 +127,12 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 	if next == nil || next.Public().String() == o.SigningKey.Public().String() {
 		return nil, fmt.Errorf("%s: %w: the new key must differ from the current key", path, fs.ErrInvalid)
 	}
-	dirs, _, err := partitions(o.FS, path)
+	loc := store.Resolve(o.FS, path)
+	dirs, _, err := partitions(loc)
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseMember(o.FS, path); err != nil {
+	if err := refuseMember(loc); err != nil {
 		return nil, err
 	}
 	// All keys are checked first, so that a mistake cannot leave a topic with three keys.

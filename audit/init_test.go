@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -65,7 +66,7 @@ func TestInterruptedTopicChange(t *testing.T) {
 				if err := c.do(mem); !errors.Is(err, topic.ErrExists) {
 					require.NoError(t, err, "%+v", op)
 				}
-				dirs, m, err := partitions(mem, "t")
+				dirs, m, err := partitions(store.Resolve(mem, "t"))
 				require.NoError(t, err)
 				require.True(t, m.Audit)
 				for i, dir := range dirs {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -29,9 +28,13 @@ var (
 	ErrUnsigned = errors.New("not signed yet")
 )
 
-// partitions returns the partition directories of the log at path. For a topic,
+// partitions returns the partition directories of the log at loc. For a topic,
 // dirs[k] is partition m.All()[k]. Otherwise m is nil.
-func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err error) {
+func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
+	if err := loc.Need("open", store.Signing); err != nil {
+		return nil, nil, err
+	}
+	fsys, path := loc.FS(), loc.Path()
 	switch place, err := segment.Locate(fsys, path); {
 	case errors.Is(err, segment.ErrTopic):
 	case err != nil:
@@ -43,7 +46,7 @@ func partitions(fsys vfs.FS, path string) (dirs []string, m *topic.Meta, err err
 	default:
 		return []string{path}, nil, segment.CheckTopicLost(fsys, path)
 	}
-	meta, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, path))
+	meta, err := private.Of(&topic.Options{}).ReadMeta(loc)
 	if err != nil {
 		return nil, nil, err
 	}

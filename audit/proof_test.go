@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -45,7 +46,7 @@ func provableLog(t testing.TB, n uint64) (*vfstest.Mem, *partition.Partition, *S
 
 func requireProvable(t testing.TB, fsys vfs.FS, key *SigningKey, offset uint64) []byte {
 	t.Helper()
-	proof, err := prove(t.Context(), fsys, "log", offset)
+	proof, err := prove(t.Context(), store.Resolve(fsys, "log"), offset)
 	require.NoError(t, err)
 	in, err := Check(proof, numberedRecord(offset), key.Public())
 	require.NoError(t, err)
@@ -61,7 +62,7 @@ func TestProveAndCheck(t *testing.T) {
 			_, err := Check(requireProvable(t, mem, key, offset), numberedRecord(offset+1), key.Public())
 			require.ErrorIs(t, err, ErrMismatch)
 		}
-		_, err := prove(t.Context(), mem, "log", n)
+		_, err := prove(t.Context(), store.Resolve(mem, "log"), n)
 		require.ErrorAs(t, err, new(*partition.RangeError))
 	}
 }
@@ -177,7 +178,7 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 		requireProvable(t, mem, key, 1)
 
 		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, old.Note, 0))
-		_, err = prove(t.Context(), mem, "log", 1)
+		_, err = prove(t.Context(), store.Resolve(mem, "log"), 1)
 		require.ErrorIs(t, err, ErrUnsigned)
 	})
 }
@@ -195,7 +196,7 @@ func TestProveDuringTrim(t *testing.T) {
 				}
 				return err
 			})
-			proof, err := prove(t.Context(), fsys, "log", offset)
+			proof, err := prove(t.Context(), store.Resolve(fsys, "log"), offset)
 			if offset < 200 && err != nil {
 				require.ErrorAs(t, err, new(*partition.RangeError), n)
 				continue

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -29,11 +30,12 @@ const (
 // error is a [*partition.RangeError]. If it was changed, the error matches
 // [ErrMismatch], or is the error of reading a damaged record.
 func Prove(ctx context.Context, path string, offset uint64) ([]byte, error) {
-	return prove(ctx, vfs.OS, path, offset)
+	return prove(ctx, store.Resolve(nil, path), offset)
 }
 
-func prove(ctx context.Context, fsys vfs.FS, path string, offset uint64) ([]byte, error) {
-	if _, m, err := partitions(fsys, path); err != nil {
+func prove(ctx context.Context, loc store.Location, offset uint64) ([]byte, error) {
+	fsys, path := loc.FS(), loc.Path()
+	if _, m, err := partitions(loc); err != nil {
 		return nil, err
 	} else if m != nil {
 		return nil, fmt.Errorf("%s: %w", path, partition.ErrTopic)

@@ -70,14 +70,15 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 			return r, cmp.Or(err, fmt.Errorf("%w: the saved checkpoint is empty", ErrMismatch))
 		}
 	}
-	dirs, m, err := partitions(o.FS, path)
+	loc := store.Resolve(o.FS, path)
+	dirs, m, err := partitions(loc)
 	if err != nil {
 		return r, err
 	}
 	if ok, err := audited(o.FS, dirs, m); !ok {
 		return r, cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNotAudit))
 	}
-	place, err := offsets.Locate(store.Resolve(o.FS, path))
+	place, err := offsets.Locate(loc)
 	if err != nil {
 		return r, err
 	}
@@ -119,7 +120,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		return r, r.Err()
 	}
 
-	now, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(o.FS, path)) // partitions may have been added meanwhile
+	now, err := private.Of(&topic.Options{}).ReadMeta(loc) // partitions may have been added meanwhile
 	if err != nil {
 		return r, err
 	}
@@ -142,7 +143,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 // Enabled reports whether the partition or topic at path has a checkpoint, or is marked
 // as an audit log. It verifies nothing.
 func Enabled(path string) (bool, error) {
-	dirs, m, err := partitions(vfs.OS, path)
+	dirs, m, err := partitions(store.Resolve(nil, path))
 	if errors.Is(err, ErrNotAudit) {
 		return false, nil
 	} else if err != nil {

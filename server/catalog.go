@@ -90,7 +90,7 @@ func newCatalog(loc store.Location, opts *Options) (_ *catalog, err error) {
 		if err != nil {
 			return nil, err
 		}
-		loc, isDir = store.Resolve(nil, path), info.IsDir()
+		loc, isDir = store.Local(loc.FS(), path), info.IsDir()
 	}
 	if isDir {
 		if kind, err := inspect.DirKind(c.dir); kind == "" {

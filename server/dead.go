@@ -22,7 +22,7 @@ func (c *call) openDead() (*group.Group, error) {
 		return nil, err
 	}
 	name := c.req.PathValue("group")
-	if err := inspect.CheckDeadLetterGroup(l.loc.Path(), name, nil); err != nil {
+	if err := inspect.CheckDeadLetterGroup(l.loc, name, nil); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", l.name, err, name)
 	}
 	return group.Open(l.loc.Path(), name, &group.Options{Logger: c.server.opts.Logger})

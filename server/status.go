@@ -25,7 +25,7 @@ type logStatus struct {
 
 // status describes a log as far as it can be read.
 func (s *Server) status(ctx context.Context, l *openLog) logStatus {
-	overview, err := inspect.Describe(ctx, l.loc.Path(), l.source)
+	overview, err := inspect.Describe(ctx, l.loc, l.source)
 	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), destination: l.destination}
 	if err != nil {
 		status.Error = err.Error()
@@ -90,7 +90,7 @@ func (s *Server) stat(c *call) error {
 	if err != nil {
 		return err
 	}
-	status, err := inspect.Stat(c.ctx, l.loc.Path(), nil)
+	status, err := inspect.Stat(c.ctx, l.loc, nil)
 	if err != nil {
 		return err
 	}
@@ -106,11 +106,11 @@ func (s *Server) getGroup(c *call) error {
 		return err
 	}
 	name := c.req.PathValue("group")
-	rows, err := inspect.Lag(c.ctx, l.loc.Path(), nil, name)
+	rows, err := inspect.Lag(c.ctx, l.loc, nil, name)
 	if err != nil {
 		return err
 	}
-	backlog, err := inspect.BacklogOf(c.ctx, l.loc.Path(), name, rows)
+	backlog, err := inspect.BacklogOf(c.ctx, l.loc, name, rows)
 	if err != nil {
 		return err
 	}

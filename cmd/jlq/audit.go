@@ -11,7 +11,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -226,7 +226,7 @@ func auditError(path string, err error) error {
 // auditHint returns a hint if err concerns the key or the signatures of a log.
 func auditHint(path string, err error) string {
 	switch log := human.ShellQuote(path); {
-	case errors.Is(err, audit.ErrNoKey) && remote.IsURL(path):
+	case errors.Is(err, audit.ErrNoKey) && !store.Resolve(nil, path).Can(store.Signing):
 		return "append to the local log that it is a copy of, and run 'jlq mirror' again"
 	case errors.Is(err, audit.ErrNoKey):
 		return "pass the secret key with --signing-key FILE, or set JLQ_SIGNING_KEY to its path"

@@ -13,11 +13,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/cluster"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
-// fileCommands lists the commands that work only on local files, with their subcommands.
-var fileCommands = []string{"audit", "bench", "compress", "config", "import", "index", "repair", "roll", "topic delete", "trim", "verify", "view"}
+// commandNeeds lists the capabilities that a command and its subcommands need of every log.
+var commandNeeds = map[string]store.Capability{
+	"audit": store.Signing, "config": store.Retention, "roll": store.Retention, "trim": store.Retention,
+	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
+	"repair": store.Segments, "topic delete": store.Segments, "verify": store.Segments, "view": store.Segments,
+}
 
 // clusterFlags holds the flags that every command has for logs on a cluster.
 type clusterFlags struct {
@@ -50,15 +54,16 @@ func (a *app) connect(cmd *cobra.Command, args []string) error {
 		return nil
 	case name == "grep" && !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file"):
 		args = args[1:] // the pattern may be a URL
-	case name == "append" && slices.ContainsFunc(args[1:], remote.IsURL):
+	case name == "append" && slices.ContainsFunc(args[1:], store.IsURL):
 		return &usageError{errors.New("append: a FILE cannot be a URL"), "use 'jlq mirror URL LOG', or 'jlq cat URL | jlq append LOG'"}
 	}
 	command := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	parent, _, _ := strings.Cut(command, " ")
 	for i, url := range args {
-		if !remote.IsURL(url) {
+		if !store.IsURL(url) {
 			continue
 		}
-		if slices.ContainsFunc(fileCommands, func(name string) bool { return strings.HasPrefix(command+" ", name+" ") }) {
+		if !store.Resolve(nil, url).Can(commandNeeds[parent] | commandNeeds[command]) {
 			return &usageError{
 				fmt.Errorf("%s works only on local files, and %s is on a cluster", command, url),
 				"run 'jlq help cluster' for the alternatives",

@@ -13,9 +13,9 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -191,8 +191,8 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if c.printer != nil && c.printer.Layout.Positions() && remote.IsURL(c.path) {
-		return withPath(c.path, remote.ErrNoPositions)
+	if c.printer != nil && c.printer.Layout.Positions() && !store.Resolve(nil, c.path).Can(store.Positions) {
+		return withPath(c.path, store.ErrNoPositions)
 	}
 	if err := refuseForeign(c.path); err != nil {
 		return err

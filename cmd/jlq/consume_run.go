@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/record/jq"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -119,7 +118,7 @@ func (c *consumeCommand) finish(dead uint64, err error) error {
 	if err == nil && !c.follow && c.limit != 0 {
 		// Other commands print this line, so it would otherwise seem lost.
 		var unterminated bool
-		if unterminated, err = inspect.Unterminated(c.path); unterminated {
+		if unterminated, err = inspect.Unterminated(store.Resolve(nil, c.path)); unterminated {
 			c.report("%s: the last line will not be consumed until it ends with a newline", c.path)
 		}
 	}
@@ -201,7 +200,7 @@ func (c *consumeCommand) explain(err error) error {
 		err = one.Err // its path already names the partition
 	}
 	err = withPath(c.path, err)
-	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && !errors.Is(err, remote.ErrUnavailable) {
+	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && !errors.Is(err, store.ErrUnavailable) {
 		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
 	}
 	return groupError(err, c.path)

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -81,9 +82,9 @@ original records stay in the log.`,
 // rejects an unknown group, because an empty list would hide a misspelled name.
 func (c *deadCommand) groups(path string) ([]string, error) {
 	if c.group != "" {
-		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(path, c.group, c.warner()), path, c.group)
+		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(store.Resolve(nil, path), c.group, c.warner()), path, c.group)
 	}
-	names, err := inspect.DeadLetterGroups(path)
+	names, err := inspect.DeadLetterGroups(store.Resolve(nil, path))
 	return names, groupError(err, path)
 }
 

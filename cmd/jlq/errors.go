@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -111,7 +111,7 @@ func exitCode(err error) int {
 		return exitMissing
 	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
 		return exitInvalid
-	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, remote.ErrUnavailable):
+	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
 		return exitLocked
 	}
 	return exitUsage

@@ -12,8 +12,8 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/record/jq"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -48,7 +48,7 @@ func (s *source) explain(err error) error {
 	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
-	case corrupt && remote.IsURL(path):
+	case corrupt && !store.Resolve(nil, path).Can(store.Segments): // verify and repair do not apply
 		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = !errors.Is(err, reader.ErrTruncated)

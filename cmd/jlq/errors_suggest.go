@@ -14,7 +14,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
 
@@ -114,7 +114,7 @@ func turned(cmd *cobra.Command, what, log string, rest []string) error {
 // exists reports whether an argument names a file or has the form of a URL.
 func exists(path string) bool {
 	_, err := os.Lstat(path)
-	return err == nil || remote.IsURL(path)
+	return err == nil || store.IsURL(path)
 }
 
 func takes(cmd *cobra.Command, flag string) bool { return cmd.Flags().Lookup(flag) != nil }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 // singleSelectors are the flags that take one value, but that a user may repeat to select more.
@@ -48,7 +48,7 @@ var (
 func (a *app) checkEmpty(cmd *cobra.Command, args []string) error {
 	for _, name := range slices.Concat(neverEmpty, warnIfEmpty) {
 		f := cmd.Flags().Lookup(name)
-		if f == nil || name == "tlsca" && !slices.ContainsFunc(args, remote.IsURL) {
+		if f == nil || name == "tlsca" && !slices.ContainsFunc(args, store.IsURL) {
 			continue
 		}
 		var empty string

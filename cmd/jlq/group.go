@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	groupfiles "example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 )
 
 func (a *app) groupCmd() *cobra.Command {
@@ -75,7 +76,7 @@ own name as the topic name. 'jlq import' reads this format.`,
   jlq group export orders | jq .billing`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			data, err := inspect.ExportOffsets(args[0], a.warner())
+			data, err := inspect.ExportOffsets(store.Resolve(nil, args[0]), a.warner())
 			if err != nil {
 				return groupError(err, args[0])
 			}
@@ -93,7 +94,7 @@ func (a *app) openGroup(path, name string, opts group.Options) (*group.Group, er
 
 // lag returns the progress of the named group, or of all groups.
 func (a *app) lag(ctx context.Context, path string, name ...string) ([]inspect.GroupLag, error) {
-	rows, err := inspect.Lag(ctx, path, a.warner(), name...)
+	rows, err := inspect.Lag(ctx, store.Resolve(nil, path), a.warner(), name...)
 	return rows, groupError(err, path, name...)
 }
 

@@ -153,7 +153,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 }
 
 func (c *importCommand) importOffsets(from, to string) error {
-	imported, skipped, err := ingest.ImportOffsets(from, to, c.topic, &partition.Options{Logger: c.logger()})
+	imported, skipped, err := ingest.ImportOffsets(from, store.Resolve(nil, to), c.topic, &partition.Options{Logger: c.logger()})
 	switch selection, ok := errors.AsType[*ingest.SelectionError](err); {
 	case ok && len(selection.Choices) > 0:
 		return &usageError{err: err, hint: "use --topic to select one of: " + strings.Join(selection.Choices, ", ")}

@@ -8,7 +8,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
@@ -16,9 +15,6 @@ import (
 
 // runSearch builds, checks or removes the search index of a file, partition or topic.
 func (c *indexCommand) runSearch(ctx context.Context, path string) error {
-	if remote.IsURL(path) {
-		return remote.Error("index", path, remote.ErrNeedsFiles)
-	}
 	// Dropping must work even if the file has been compressed in place since.
 	if c.isStdin(path) || !c.drop && c.isStream(path, readFlags{}) {
 		return &usageError{

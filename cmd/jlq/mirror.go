@@ -12,8 +12,8 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
 )
 
@@ -112,7 +112,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	if r.Group != "" {
 		a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellQuote(from))
 	}
-	if err == nil && r.Records > 0 && remote.IsURL(to) && !remote.IsURL(from) {
+	if err == nil && r.Records > 0 && store.Resolve(nil, to).Can(store.Replication) && !store.Resolve(nil, from).Can(store.Replication) {
 		// An error only loses the hint.
 		had, _ := group.List(from, nil)
 		if has, _ := group.List(to, nil); len(has) == 0 && slices.ContainsFunc(had, func(name string) bool { return !strings.HasPrefix(name, "mirror-") }) {

@@ -10,8 +10,7 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/service/inspect"
 	groups "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -25,7 +24,8 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if in == nil {
 		return path, isTopic, nil
 	}
-	place, err := groups.Locate(store.Resolve(nil, path))
+	loc := store.Resolve(nil, path)
+	place, err := groups.Locate(loc)
 	if err != nil {
 		return path, false, noLog(path, err)
 	}
@@ -40,7 +40,7 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if !isTopic {
 		return path, false, nil
 	}
-	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
+	m, err := inspect.ReadTopic(loc)
 	if err == nil && !m.Has(in.Partition) {
 		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
 	}
@@ -54,7 +54,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 	if !topic.IsTopic(path, nil) {
 		return do(path)
 	}
-	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
+	m, err := inspect.ReadTopic(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 
 // ambiguousOffset rejects an offset that names no partition of the topic at path.
 func ambiguousOffset(path, text string) error {
-	m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, path))
+	m, err := inspect.ReadTopic(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func noTopic(path, command string) error {
 
 // topicError adds a hint if path does not exist or is not a topic.
 func topicError(path string, err error) error {
-	if errors.Is(err, topic.ErrNotTopic) && !remote.IsURL(path) {
+	if errors.Is(err, topic.ErrNotTopic) && store.Resolve(nil, path).Can(store.Segments) {
 		return &usageError{err: err, hint: "run 'jlq topic create " + path + "' to create a topic in a new or empty directory"}
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -129,7 +130,7 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}
-	dirs, err := inspect.DeadLetterLogs(path)
+	dirs, err := inspect.DeadLetterLogs(store.Resolve(nil, path))
 	for _, dir := range dirs {
 		if failed := c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true); failed != nil {
 			c.complain(result)

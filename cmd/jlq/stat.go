@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 // shownProblems is the number of problems printed for each partition.
@@ -125,7 +124,7 @@ reports the problems on stderr and exits with code 4.`,
 		Example: "  jlq topic show orders\n  jlq topic show --json orders | jq .records",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(nil, args[0])); err != nil {
+			if _, err := inspect.ReadTopic(store.Resolve(nil, args[0])); err != nil {
 				return topicError(args[0], err)
 			}
 			return c.showStatus(cmd.Context(), args[0])
@@ -143,14 +142,14 @@ func (c *statCommand) inspectOptions() *inspect.Options {
 // status describes the log at path or, for a stream, its decoded records.
 func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status, error) {
 	if !c.isStream(path, c.readFlags) {
-		status, err := inspect.Stat(ctx, path, c.inspectOptions())
+		status, err := inspect.Stat(ctx, store.Resolve(nil, path), c.inspectOptions())
 		return status, noLog(path, err)
 	}
 	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
 	if err != nil {
 		return nil, err
 	}
-	status, err := inspect.Stat(ctx, private.Of(s.inputs[0].Log).Place().Path, c.inspectOptions())
+	status, err := inspect.Stat(ctx, private.Of(s.inputs[0].Log).Location(), c.inspectOptions())
 	if err == nil {
 		log := status.Partitions[0].Log
 		status.Path, log.Path, log.Kind, log.Segments = s.path, s.path, "stream", log.Segments[:0]

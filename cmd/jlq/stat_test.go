@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -29,7 +30,7 @@ func writeSegments(t testing.TB, dir string, n int) {
 func TestStatusText(t *testing.T) {
 	dir := t.TempDir()
 	writeSegments(t, dir, 14)
-	s, err := inspect.Stat(t.Context(), dir, nil)
+	s, err := inspect.Stat(t.Context(), store.Resolve(nil, dir), nil)
 	require.NoError(t, err)
 
 	all := statusText(s, false)
@@ -82,7 +83,7 @@ func TestWatchRepeatsTheHeading(t *testing.T) {
 func TestStatusTextOfCluster(t *testing.T) {
 	stream := &inspect.Stream{Name: "jlq~a~0", Leader: "n2", Replicas: 3, Current: 2}
 	l := &inspect.Log{Path: "nats://h/a", Kind: inspect.KindPartition, Next: 5, Records: 5, Bytes: 300, Stream: stream}
-	s := &inspect.Status{Path: l.Path, Kind: l.Kind, Name: "a", Records: 5, Bytes: 300, Partitions: []inspect.Partition{{Log: l}}}
+	s := &inspect.Status{Path: l.Path, Kind: l.Kind, Name: "a", Streams: true, Records: 5, Bytes: 300, Partitions: []inspect.Partition{{Log: l}}}
 	require.Equal(t, `log       nats://h/a (partition)
 records   5, offsets 0 to 5 (next)
 stored    300 (300 B) in one replica

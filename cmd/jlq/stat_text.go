@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
@@ -24,9 +23,8 @@ func statusText(s *inspect.Status, abridge bool) string {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
-	onCluster := remote.IsURL(s.Path)
 	sizes := func() {
-		if onCluster {
+		if s.Streams {
 			line("stored", "%d (%s) in one replica", s.Bytes, ui.Bytes(s.Bytes))
 			return
 		}
@@ -45,8 +43,8 @@ func statusText(s *inspect.Status, abridge bool) string {
 		if len(s.Deleted) > 0 {
 			line("deleted", "%v", s.Deleted)
 		}
-		b.WriteString(partitionTable(s.Partitions, onCluster).Text("  "))
-	} else if l := s.Partitions[0].Log; onCluster {
+		b.WriteString(partitionTable(s.Partitions, s.Streams).Text("  "))
+	} else if l := s.Partitions[0].Log; s.Streams {
 		line("log", "%s (%s)", l.Path, l.Kind)
 		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
 		sizes()
@@ -96,9 +94,9 @@ func statusText(s *inspect.Status, abridge bool) string {
 	return b.String()
 }
 
-func partitionTable(partitions []inspect.Partition, onCluster bool) *ui.Table {
+func partitionTable(partitions []inspect.Partition, streams bool) *ui.Table {
 	t := ui.NewTable("rrrrrrllll")
-	if onCluster {
+	if streams {
 		t.Add("partition", "records", "start", "next", "stored", "replicas", "last append", "stream", "leader", "hidden")
 	} else {
 		t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -23,7 +24,7 @@ var watchEvents = map[inspect.Event]string{
 
 // showRates implements stat --watch.
 func (c *statCommand) showRates(ctx context.Context, path string) error {
-	w, err := inspect.Watch(path, c.inspectOptions(), func(path string, e inspect.Event) { c.report("%s: %s", path, watchEvents[e]) })
+	w, err := inspect.Watch(store.Resolve(nil, path), c.inspectOptions(), func(path string, e inspect.Event) { c.report("%s: %s", path, watchEvents[e]) })
 	if err != nil {
 		return noLog(path, err)
 	}

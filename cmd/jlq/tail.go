@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
 
@@ -101,8 +101,9 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 		kind := filename.Classify(e.Name()).Kind
 		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(e.Name(), filename.ZstdExt)) == filename.RecordsExt
 	}
+	hasFiles := store.Resolve(nil, path).Can(store.Segments)
 	for first := true; ; first = false {
-		if remote.IsURL(path) {
+		if !hasFiles {
 			log, err := query.Open(path, nil)
 			if err == nil {
 				return log.Close()

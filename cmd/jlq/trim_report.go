@@ -8,13 +8,14 @@ import (
 
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
 // printPlan prints the plan on stdout and a summary on stderr.
 func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partition.TrimPlan) (err error) {
 	n, records, bytes := plan.Dropped()
-	copies, copiesErr := inspect.Copies(ctx, path, plan.NewStart)
+	copies, copiesErr := inspect.Copies(ctx, store.Resolve(nil, path), plan.NewStart)
 	var copiesUnknown string
 	if copiesErr != nil {
 		copiesUnknown = copiesErr.Error()

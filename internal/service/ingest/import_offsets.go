@@ -40,7 +40,7 @@ type GroupOffset struct {
 // If the log is a topic or part of one, name selects a topic in the file and
 // defaults to the log's own. Otherwise it selects one partition, as in orders-3, and
 // may be empty if the file has only one. Only the Logger of opts is used.
-func ImportOffsets(from, to, name string, opts *partition.Options) (imported []GroupOffset, skipped int, err error) {
+func ImportOffsets(from string, to store.Location, name string, opts *partition.Options) (imported []GroupOffset, skipped int, err error) {
 	data, err := vfs.ReadFile(vfs.OS, from, maxOffsetsBytes)
 	if err != nil {
 		return nil, 0, err
@@ -49,7 +49,7 @@ func ImportOffsets(from, to, name string, opts *partition.Options) (imported []G
 	if err != nil {
 		return nil, 0, fmt.Errorf("import %s: %w: %w", from, ErrNotOffsets, err)
 	}
-	place, err := offsets.Locate(store.Resolve(nil, to))
+	place, err := offsets.Locate(to)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -69,7 +69,7 @@ func ImportOffsets(from, to, name string, opts *partition.Options) (imported []G
 		}
 	}
 	if len(selected) == 0 || name == "" && len(choices) > 1 {
-		return nil, 0, fmt.Errorf("import %s: %w", from, &SelectionError{cmp.Or(name, to), slices.Sorted(maps.Keys(choices))})
+		return nil, 0, fmt.Errorf("import %s: %w", from, &SelectionError{cmp.Or(name, to.String()), slices.Sorted(maps.Keys(choices))})
 	}
 
 	fallback, err := offsets.Import(place, 0, selected, func(number int, next uint64) (string, error) {

@@ -28,7 +28,7 @@ func TestCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, p.Close())
 	}
-	_, err = Stat(t.Context(), c.Path("app"), nil)
+	_, err = Stat(t.Context(), store.Resolve(nil, c.Path("app")), nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	appendTwo("app")
 	require.NoError(t, topic.Create(c.Path("orders"), 2, nil))
@@ -37,7 +37,7 @@ func TestCluster(t *testing.T) {
 		g, err := group.Open(c.Path(name), "g", &group.Options{Start: group.ToEnd()})
 		require.NoError(t, err)
 		require.NoError(t, g.Register(t.Context()))
-		w, err := Watch(c.Path(name), nil, func(string, Event) { t.Error("unexpected event") })
+		w, err := Watch(store.Resolve(nil, c.Path(name)), nil, func(string, Event) { t.Error("unexpected event") })
 		require.NoError(t, err)
 		appendTwo(partition)
 		rows, err := w.Sample()
@@ -48,7 +48,7 @@ func TestCluster(t *testing.T) {
 			require.Positive(t, row.Bytes)
 		}
 
-		s, err := Stat(t.Context(), c.Path(name), nil)
+		s, err := Stat(t.Context(), store.Resolve(nil, c.Path(name)), nil)
 		require.NoError(t, err)
 		require.Empty(t, s.Errors)
 		require.EqualValues(t, 2, Summarize(s.Groups)[0].Lag)
@@ -68,10 +68,10 @@ func TestCluster(t *testing.T) {
 	require.NoError(t, err)
 	defer impatient.Close()
 	nats.Nodes[0].Kill()
-	_, err = Stat(t.Context(), impatient.Path("orders"), nil)
+	_, err = Stat(t.Context(), store.Resolve(nil, impatient.Path("orders")), nil)
 	require.ErrorIs(t, err, cluster.ErrUnavailable)
 	require.Eventually(t, func() bool { // once the client has noticed
-		_, err = Stat(t.Context(), impatient.Path("orders"), nil)
+		_, err = Stat(t.Context(), store.Resolve(nil, impatient.Path("orders")), nil)
 		return strings.Contains(err.Error(), "no server can be reached")
 	}, time.Minute, time.Millisecond)
 	_, err = DirKind(store.Resolve(nil, impatient.Path("orders")))

@@ -36,12 +36,13 @@ type Copy struct {
 }
 
 // Copies lists the dead letters, quarantine files and restored segments that hold records from
-// below offset start of the partition at path. After an error, it returns what it could read.
-func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err error) {
+// below offset start of the partition at loc. After an error, it returns what it could read.
+func Copies(ctx context.Context, loc store.Location, start uint64) (copies []Copy, err error) {
 	if start == 0 {
 		return nil, nil
 	}
-	names, listErr := vfs.OS.List(path)
+	path := loc.Path()
+	names, listErr := loc.List()
 	for _, name := range names {
 		if n := filename.Classify(name); n.Kind == filename.Quarantine && n.Base < start {
 			file := filepath.Join(path, name)
@@ -50,11 +51,11 @@ func Copies(ctx context.Context, path string, start uint64) (copies []Copy, err 
 	}
 	restored, err := restoredSegments(path, names)
 	copies, listErr = append(copies, restored...), errors.Join(listErr, err)
-	place, err := offsets.Locate(store.Resolve(nil, path))
+	place, err := offsets.Locate(loc)
 	if err != nil {
 		return copies, errors.Join(listErr, err)
 	}
-	groups, err := DeadLetterGroups(path)
+	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
 		c := Copy{Kind: CopyDeadLetters, Path: place.DeadDir(name, place.Partition).Path(), Group: name}
 		c.Remove = "jlq trim --keep-records 0 --execute " + human.ShellQuote(c.Path)

@@ -12,16 +12,14 @@ import (
 	"syscall"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
 
 // DeadLetterGroups returns the sorted names of the groups that have written dead
 // letters, including groups that were deleted since.
-func DeadLetterGroups(path string) ([]string, error) {
-	place, err := offsets.Locate(store.Resolve(nil, path))
+func DeadLetterGroups(loc store.Location) ([]string, error) {
+	place, err := offsets.Locate(loc)
 	if err != nil {
 		return nil, err
 	}
@@ -32,20 +30,20 @@ func DeadLetterGroups(path string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
 }
 
-// DeadLetterLogs returns the directories of the dead letters of the partition at path. It
+// DeadLetterLogs returns the directories of the dead letters of the partition at loc. It
 // returns none for a plain file, or if a damaged topic.json hides where they are.
-func DeadLetterLogs(path string) (dirs []string, err error) {
-	place, err := offsets.Locate(store.Resolve(nil, path))
+func DeadLetterLogs(loc store.Location) (dirs []string, err error) {
+	place, err := offsets.Locate(loc)
 	if errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	} else if err != nil || place.Bare {
 		return nil, nil
 	}
-	groups, err := DeadLetterGroups(path)
+	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
-		dir := place.DeadDir(name, place.Partition).Path()
-		if info, failed := vfs.OS.Stat(dir); failed == nil && info.Mode.IsDir() {
-			dirs = append(dirs, dir)
+		dir := place.DeadDir(name, place.Partition)
+		if info, failed := dir.Stat(); failed == nil && info.Dir {
+			dirs = append(dirs, dir.Path())
 		} else if !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, syscall.ENOTDIR) {
 			err = errors.Join(err, failed)
 		}
@@ -55,10 +53,10 @@ func DeadLetterLogs(path string) (dirs []string, err error) {
 
 // CheckDeadLetterGroup returns [group.ErrNotRegistered] unless a group exists or has written
 // dead letters. logger may be nil.
-func CheckDeadLetterGroup(path, name string, logger *slog.Logger) error {
-	names, err := DeadLetterGroups(path)
+func CheckDeadLetterGroup(loc store.Location, name string, logger *slog.Logger) error {
+	names, err := DeadLetterGroups(loc)
 	if err == nil && !slices.Contains(names, name) {
-		names, err = group.List(path, &group.Options{Logger: logger})
+		names, err = group.List(loc.Path(), &group.Options{Logger: logger})
 	}
 	if err == nil && !slices.Contains(names, name) {
 		return group.ErrNotRegistered
@@ -68,8 +66,8 @@ func CheckDeadLetterGroup(path, name string, logger *slog.Logger) error {
 
 // ExportOffsets encodes the offsets of all groups in EQueue's format. A log outside
 // a topic uses its file name as the topic name. logger may be nil.
-func ExportOffsets(path string, logger *slog.Logger) ([]byte, error) {
-	place, err := offsets.Locate(store.Resolve(nil, path))
+func ExportOffsets(loc store.Location, logger *slog.Logger) ([]byte, error) {
+	place, err := offsets.Locate(loc)
 	if err != nil {
 		return nil, err
 	}
@@ -80,22 +78,22 @@ func ExportOffsets(path string, logger *slog.Logger) ([]byte, error) {
 	if fallback != nil && logger != nil {
 		logger.Warn(fallback.String())
 	}
-	name := filepath.Base(path)
+	name := filepath.Base(loc.Name())
 	return offsets.EncodeFlat(&file, strings.TrimSuffix(name, filepath.Ext(name)))
 }
 
-// Unterminated reports whether path is a plain file whose last line has no newline.
+// Unterminated reports whether loc is a plain file whose last line has no newline.
 // Groups do not consume that line, because it may still grow. A file that is
 // removed or truncated concurrently has no such line.
-func Unterminated(path string) (bool, error) {
-	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || remote.IsURL(path) {
+func Unterminated(loc store.Location) (bool, error) {
+	info, err := os.Stat(loc.Path())
+	if errors.Is(err, fs.ErrNotExist) || !loc.Can(store.Segments) {
 		return false, nil
 	}
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false, err
 	}
-	f, err := os.Open(path)
+	f, err := os.Open(loc.Path())
 	if err != nil {
 		return false, err
 	}

@@ -7,23 +7,26 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/topic"
 )
 
 // DirKind returns KindTopic or KindPartition, or "" if dir is another directory or the root of
 // a cluster.
-func DirKind(loc store.Location) (string, error) {
+func DirKind(dir store.Location) (string, error) { return gaugeFor(dir).kind(dir) }
+
+// isTopic ignores errors, because opening the path as a log reports them.
+func (fileGauge) isTopic(loc store.Location) (bool, error) {
+	_, err := loc.Join(filename.Topic).Stat()
+	return err == nil, nil
+}
+
+func (g fileGauge) kind(loc store.Location) (string, error) {
+	if ok, err := g.isTopic(loc); ok {
+		return KindTopic, err
+	}
 	dir := loc.Path()
-	if remote.IsURL(dir) {
-		return kindOfURL(dir)
-	}
-	if topic.IsTopic(dir, nil) {
-		return KindTopic, nil
-	}
 	if _, err := os.Lstat(filepath.Join(dir, filename.Partition)); err == nil {
 		return KindPartition, nil
 	}
@@ -37,14 +40,14 @@ func DirKind(loc store.Location) (string, error) {
 	return "", err
 }
 
-// FindSymlink returns the path of a symbolic link among the files of the log at loc,
+// FindSymlink returns the path of a symbolic link among the files of the local log at loc,
 // including those of its groups, or "" if there is none. The log need not exist.
 func FindSymlink(loc store.Location) (link string, err error) {
 	path := loc.Path()
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
 		roots = append(roots, segment.BarePair(path).Index)
-		if p, err := offsets.Locate(store.Resolve(nil, path)); err == nil { // otherwise the groups cannot be opened either
+		if p, err := offsets.Locate(loc); err == nil { // otherwise the groups cannot be opened either
 			roots = append(roots, p.File, p.Prev(), p.Lock, p.Groups.Path(), p.Dead.Path())
 		}
 	}

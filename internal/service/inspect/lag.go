@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // GroupLag is the progress of one consumer group in one partition.
@@ -22,16 +23,16 @@ type GroupLag struct {
 
 // Lag returns the progress of the named groups, or of all groups if none is
 // named, sorted by group and partition. logger receives warnings and may be nil.
-func Lag(ctx context.Context, path string, logger *slog.Logger, names ...string) (rows []GroupLag, err error) {
+func Lag(ctx context.Context, loc store.Location, logger *slog.Logger, names ...string) (rows []GroupLag, err error) {
 	opts := &group.Options{Logger: logger}
 	lags := map[string][]group.PartitionLag{}
 	if len(names) == 0 {
-		if lags, err = group.Lags(ctx, path, opts); err != nil {
+		if lags, err = group.Lags(ctx, loc.Path(), opts); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range names {
-		g, err := group.Open(path, name, opts)
+		g, err := group.Open(loc.Path(), name, opts)
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -18,7 +18,7 @@ type Overview struct {
 	Kind       string    `json:"kind"`
 	Topic      string    `json:"topic,omitempty"` // the name in record IDs
 	Records    uint64    `json:"records"`
-	Bytes      int64     `json:"bytes"` // before compression; on a cluster, as in [remote.State]
+	Bytes      int64     `json:"bytes"` // before compression; on a cluster, as in [store.State]
 	LastAppend time.Time `json:"last_append,omitzero"`
 	Audit      bool      `json:"audit,omitempty"`
 	Cluster    bool      `json:"cluster,omitempty"`
@@ -44,29 +44,21 @@ type Backlog struct {
 	Active      bool    `json:"active"` // a member holds a partition
 }
 
-// Describe returns the overview of the log at path, which s has open. With an error, the
+// Describe returns the overview of the log at loc, which s has open. With an error, the
 // result covers the partitions and groups that could be read.
-func Describe(ctx context.Context, path string, s *query.Source) (o Overview, err error) {
-	o = Overview{Kind: KindPartition, Cluster: remote.IsURL(path), Partitions: []Extent{}, Groups: []Backlog{}}
-	add := func(log *reader.Log, e Extent) (err error) {
-		var appended time.Time
-		if stream := private.Of(log).Remote(); stream != nil {
-			state, err := stream.State(ctx)
-			if err != nil {
-				return remote.Error("stat", log.Path(), err)
-			}
-			e.Start, e.Next, e.Bytes, appended = state.Start, state.Next, state.Bytes, appendTime(state.LastAppend)
-		} else if e.Start, e.Next, err = log.Bounds(ctx); err != nil {
+func Describe(ctx context.Context, loc store.Location, s *query.Source) (o Overview, err error) {
+	o = Overview{Kind: KindPartition, Cluster: loc.Can(store.Replication), Partitions: []Extent{}, Groups: []Backlog{}}
+	g := gaugeFor(loc)
+	add := func(log *reader.Log, number int, hidden string) error {
+		e, appended, err := g.extent(ctx, log)
+		if e == nil {
 			return err
-		} else {
-			info := log.Info()
-			e.Bytes, _, appended = totalOf(info.Segments)
-			err = cmp.Or(info.Err, log.CheckEnd())
 		}
+		e.Partition, e.Hidden = number, hidden
 		if appended.After(o.LastAppend) {
 			o.LastAppend = appended
 		}
-		o.Records, o.Bytes, o.Partitions = o.Records+e.Next-e.Start, o.Bytes+e.Bytes, append(o.Partitions, e)
+		o.Records, o.Bytes, o.Partitions = o.Records+e.Next-e.Start, o.Bytes+e.Bytes, append(o.Partitions, *e)
 		return err
 	}
 	inputs, err := s.Inputs() // also reloads topic.json
@@ -74,35 +66,35 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 		meta := t.Meta()
 		o.Kind, o.Topic, o.Audit = KindTopic, meta.Name, meta.Audit
 		for _, n := range meta.All() {
-			if errors.Is(err, remote.ErrUnavailable) {
+			if errors.Is(err, store.ErrUnavailable) {
 				break
 			}
 			p, partitionErr := t.Partition(n)
 			if partitionErr == nil {
-				partitionErr = add(p.Log(), Extent{Partition: n, Hidden: hiddenFrom(&meta, n)})
+				partitionErr = add(p.Log(), n, hiddenFrom(&meta, n))
 			}
 			err = cmp.Or(err, partitionErr)
 		}
 	} else if err == nil {
 		in := inputs[0]
-		if o.Topic, err = in.ID.Topic, add(in.Log, Extent{Partition: in.ID.Partition}); private.Of(in.Log).Place().Bare {
+		if o.Topic, err = in.ID.Topic, add(in.Log, in.ID.Partition, ""); private.Of(in.Log).Place().Bare {
 			o.Kind = KindFile
-		} else if !o.Cluster {
-			checkpoint, auditErr := readAudit(path)
+		} else if loc.Can(store.Signing) {
+			checkpoint, auditErr := readAudit(loc)
 			o.Audit, err = checkpoint != nil, cmp.Or(err, auditErr)
 		}
 	}
-	if errors.Is(err, remote.ErrUnavailable) { // each further request would wait as long
+	if errors.Is(err, store.ErrUnavailable) { // each further request would wait as long
 		return o, err
 	}
 
-	rows, lagErr := Lag(ctx, path, nil)
+	rows, lagErr := Lag(ctx, loc, nil)
 	err = cmp.Or(err, lagErr)
 	for _, g := range Summarize(rows) {
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]
-		backlog, deadErr := BacklogOf(ctx, path, g.Group, own)
-		if o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr); errors.Is(deadErr, remote.ErrUnavailable) {
+		backlog, deadErr := BacklogOf(ctx, loc, g.Group, own)
+		if o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr); errors.Is(deadErr, store.ErrUnavailable) {
 			break
 		}
 		for _, row := range own {
@@ -112,14 +104,24 @@ func Describe(ctx context.Context, path string, s *query.Source) (o Overview, er
 	return o, err
 }
 
+func (fileGauge) extent(ctx context.Context, log *reader.Log) (*Extent, time.Time, error) {
+	start, next, err := log.Bounds(ctx)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	info := log.Info()
+	bytes, _, appended := totalOf(info.Segments)
+	return &Extent{Start: start, Next: next, Bytes: bytes}, appended, cmp.Or(info.Err, log.CheckEnd())
+}
+
 // BacklogOf totals the rows that [Lag] returned for one group, and counts its dead letters.
 // That reads all of the group's dead letters.
-func BacklogOf(ctx context.Context, path, name string, rows []GroupLag) (Backlog, error) {
+func BacklogOf(ctx context.Context, loc store.Location, name string, rows []GroupLag) (Backlog, error) {
 	b := Backlog{Group: name}
 	for _, s := range Summarize(rows) {
 		b.Lag, b.AgeSeconds, b.Active = s.Lag, s.Age.Seconds(), s.Members > 0
 	}
-	g, err := group.Open(path, name, nil)
+	g, err := group.Open(loc.Path(), name, nil)
 	if err != nil {
 		return b, err
 	}

@@ -7,14 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -38,6 +38,7 @@ type Status struct {
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
 	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
+	Streams    bool        `json:"-"` // each partition has a Stream instead of segments
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -118,8 +119,8 @@ type Audit struct {
 }
 
 // readAudit returns nil for an ordinary partition.
-func readAudit(dir string) (*Audit, error) {
-	switch c, err := merkle.ReadCheckpoint(vfs.OS, dir); {
+func readAudit(dir store.Location) (*Audit, error) {
+	switch c, err := merkle.ReadCheckpoint(dir.FS(), dir.Path()); {
 	case err == nil:
 		return &Audit{c.Origin, c.First, c.Next(), c.Time}, nil
 	case errors.Is(err, merkle.ErrNotAudit):
@@ -164,22 +165,30 @@ func (l *Log) addProblems(errs ...error) {
 	}
 }
 
-// Stat returns the status of the topic, partition or plain file at path. It fails
-// only if path cannot be opened, its cluster is unavailable or ctx is done. Other errors
+// Stat returns the status of the topic, partition or plain file at loc. It fails
+// only if that cannot be opened, its cluster is unavailable or ctx is done. Other errors
 // are part of the result, in Log.Problems and Status.Errors.
-func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
-	o := opts.withDefaults()
-	meta, err := readTopic(o.fs, path)
+func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, error) {
+	o, g := cmp.Or(opts, &Options{}), gaugeFor(loc)
+	statLog := func(loc store.Location) (*Log, error) {
+		log, err := o.open(loc)
+		if err != nil {
+			return nil, err
+		}
+		defer log.Close() // read-only
+		return g.stat(ctx, loc, log)
+	}
+	meta, err := topicAt(g, loc)
 	if err != nil {
 		return nil, err
 	}
-	s := &Status{Path: path, Partitions: []Partition{}}
+	s := &Status{Path: loc.String(), Streams: g == streamGauge{}, Partitions: []Partition{}}
 	var groupErr error
-	if s.Groups, groupErr = Lag(ctx, path, o.Logger); errors.Is(groupErr, remote.ErrUnavailable) {
+	if s.Groups, groupErr = Lag(ctx, loc, o.Logger); errors.Is(groupErr, store.ErrUnavailable) {
 		return nil, groupErr
 	}
 	if meta == nil {
-		l, err := statLog(ctx, path, &o)
+		l, err := statLog(loc)
 		if err != nil {
 			return nil, err
 		}
@@ -188,11 +197,11 @@ func Stat(ctx context.Context, path string, opts *Options) (*Status, error) {
 	} else {
 		s.Kind, s.Name, s.Deleted = KindTopic, meta.Name, meta.Deleted
 		for _, n := range meta.All() {
-			l, err := statLog(ctx, topic.PartitionPath(path, n), &o)
+			l, err := statLog(loc.Join(strconv.Itoa(n)))
 			switch {
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
-			case errors.Is(err, remote.ErrUnavailable): // each further partition would wait as long
+			case errors.Is(err, store.ErrUnavailable): // each further partition would wait as long
 				return nil, err
 			case err != nil:
 				s.Errors = append(s.Errors, fmt.Errorf("partition %d: %w", n, err))
@@ -231,20 +240,12 @@ func hiddenFrom(m *topic.Meta, n int) string {
 // than a count because, on a busy machine, many passes can each overlap a roll.
 const retryFor = 10 * time.Second
 
-// statLog describes one log. A concurrent roll or trim can look like damage, so it
-// retries if it finds problems and the list of segments has changed.
-func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
-	log, err := o.open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close() // read-only
-	if stream := private.Of(log).Remote(); stream != nil {
-		return statStream(ctx, path, stream)
-	}
+// stat retries if it finds problems and the list of segments has changed, because a
+// concurrent roll or trim can look like damage.
+func (fileGauge) stat(ctx context.Context, loc store.Location, log *reader.Log) (*Log, error) {
 	info := log.Info()
 	for deadline := time.Now().Add(retryFor); ; {
-		l := describe(ctx, path, log, info)
+		l := describe(ctx, loc, log, info)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -259,17 +260,17 @@ func statLog(ctx context.Context, path string, o *Options) (*Log, error) {
 }
 
 // describe makes one pass over the segments in info.
-func describe(ctx context.Context, path string, log *reader.Log, info reader.Info) *Log {
+func describe(ctx context.Context, loc store.Location, log *reader.Log, info reader.Info) *Log {
 	start, next, boundsErr := log.Bounds(ctx)
 	if n := len(info.Segments); n > 0 && !info.Bare {
 		// Take the offsets from the same snapshot as the segments.
 		last := info.Segments[n-1]
 		start, next = info.Start, max(info.Start, last.Base+last.Count)
 	}
-	sizes := newMeasurer(ctx, private.Of(log).Place().Segments(vfs.OS), next-start)
+	sizes := newMeasurer(ctx, private.Of(log).Place().Segments(loc.FS()), next-start)
 	sum := integrity.Summarize(ctx, log, info, next, sizes.addIndex)
 	l := &Log{
-		Path: path, Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
+		Path: loc.String(), Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
 		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
 		Diagnosis: sum.Diagnosis,
 	}
@@ -281,7 +282,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 		}
 	} else if sum.Meta == nil || sum.Meta.Audit {
 		var err error
-		l.Audit, err = readAudit(path)
+		l.Audit, err = readAudit(loc)
 		problems = append(problems, err)
 	}
 	l.addProblems(problems...)
@@ -295,7 +296,7 @@ func describe(ctx context.Context, path string, log *reader.Log, info reader.Inf
 	}
 	for _, pair := range private.Of(log).Files() {
 		// Queries report a search index that cannot be read, and work without it.
-		if file, err := vfs.OS.Stat(pair.Search()); err == nil {
+		if file, err := loc.FS().Stat(pair.Search()); err == nil {
 			l.SearchBytes += file.Size
 		}
 	}

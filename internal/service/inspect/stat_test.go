@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -46,7 +47,7 @@ func writeSegments(t testing.TB, dir string, n int) {
 
 func mustStat(t testing.TB, dir string) *Log {
 	t.Helper()
-	s, err := Stat(t.Context(), dir, nil)
+	s, err := Stat(t.Context(), store.Resolve(nil, dir), nil)
 	require.NoError(t, err)
 	return s.Partitions[0].Log
 }
@@ -243,7 +244,7 @@ func TestStatTopic(t *testing.T) {
 	writeSegments(t, topic.PartitionPath(path, 2), 2)
 	require.NoError(t, os.RemoveAll(topic.PartitionPath(path, 1)))
 
-	s, err := Stat(t.Context(), path, nil)
+	s, err := Stat(t.Context(), store.Resolve(nil, path), nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 30, s.Records)
 	require.Len(t, s.Partitions, 2)
@@ -253,6 +254,6 @@ func TestStatTopic(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = Stat(ctx, path, nil)
+	_, err = Stat(ctx, store.Resolve(nil, path), nil)
 	require.ErrorIs(t, err, context.Canceled)
 }

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"io/fs"
 	"sort"
+	"strconv"
 	"time"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/topic"
 )
 
 // Growth is the data appended during one interval to a segment, to a partition of
@@ -69,25 +67,24 @@ const (
 type Watcher struct {
 	Topic bool // the path is a topic
 
-	fs      vfs.FS
-	path    string
+	gauge   gauge
+	loc     store.Location
 	notify  func(path string, e Event)
-	logs    map[string]*watchedLog // by path
-	removed map[string]bool        // by path
+	logs    map[int]*watchedLog // by partition
+	removed map[string]bool     // by path
 	sampled time.Time
 }
 
-// Watch checks that the log at path is readable and takes the baseline for the
+// Watch checks that the log at loc is readable and takes the baseline for the
 // first [Watcher.Sample]. Sample calls notify for each event.
-func Watch(path string, opts *Options, notify func(path string, e Event)) (*Watcher, error) {
-	o := opts.withDefaults()
-	w := &Watcher{fs: o.fs, path: path, notify: notify, removed: map[string]bool{}}
-	meta, err := readTopic(o.fs, path)
+func Watch(loc store.Location, opts *Options, notify func(path string, e Event)) (*Watcher, error) {
+	w := &Watcher{gauge: gaugeFor(loc), loc: loc, notify: notify, removed: map[string]bool{}}
+	meta, err := topicAt(w.gauge, loc)
 	if err != nil {
 		return nil, err
 	}
 	if w.Topic = meta != nil; !w.Topic {
-		log, err := o.open(path)
+		log, err := opts.open(loc)
 		if err != nil {
 			return nil, err
 		}
@@ -110,23 +107,23 @@ func (w *Watcher) Sample() ([]Growth, error) {
 
 	numbers := []int{0}
 	if w.Topic {
-		meta, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(w.fs, w.path))
-		if err := w.track(w.path, err, false); err != nil || w.removed[w.path] {
+		meta, err := ReadTopic(w.loc)
+		if err := w.track(w.loc.String(), err, false); err != nil || w.removed[w.loc.String()] {
 			return nil, err
 		}
 		numbers = meta.All()
 	}
 	var rows, partitions []Growth
-	logs := map[string]*watchedLog{}
+	logs := map[int]*watchedLog{}
 	for _, n := range numbers {
-		path := w.path
+		loc := w.loc
 		if w.Topic {
-			path = topic.PartitionPath(w.path, n)
+			loc = loc.Join(strconv.Itoa(n))
 		}
-		l := cmp.Or(w.logs[path], &watchedLog{})
-		logs[path] = l
-		segments, replaced, err := l.sample(w.fs, path, now)
-		if err := w.track(path, err, replaced); err != nil {
+		l := cmp.Or(w.logs[n], &watchedLog{sampler: w.gauge.sampler(loc)})
+		logs[n] = l
+		segments, replaced, err := l.sample(now)
+		if err := w.track(loc.String(), err, replaced); err != nil {
 			return nil, err
 		}
 		if !w.Topic {
@@ -181,25 +178,35 @@ func (w *Watcher) track(path string, err error, replaced bool) error {
 	return nil
 }
 
+// watchedLog is the state of one partition or plain file.
+type watchedLog struct {
+	sampler
+	idle *Growth // its share of a topic's total while it cannot be sampled
+}
+
+// sampler returns the growth of one log since the previous sample, without rates. It returns
+// no rows on the first call, or after the log was missing or replaced.
+type sampler interface {
+	sample(now time.Time) (rows []Growth, replaced bool, err error)
+}
+
 // timestampTick bounds the granularity of file times. A directory that changed more
 // recently than this can change again without getting a new modification time.
 const timestampTick = 2 * time.Second
 
-// watchedLog is the state of one partition or plain file. Only the last segment
-// can grow, so no other is remembered.
-type watchedLog struct {
+// fileSampler returns a row for each segment that grew. Only the last segment can grow, so
+// no other is remembered.
+type fileSampler struct {
+	loc      store.Location
 	store    segment.Set
 	dir      vfs.Info
 	pairs    []segment.Pair
 	cached   bool // pairs is valid until dir changes
 	baseline bool // last can be compared with the next sample
 	last     watchedSegment
-	idle     *Growth // its share of a topic's total while it cannot be sampled
-
-	// A log on a cluster uses only these fields and idle.
-	stream remote.Log   // nil without a baseline
-	state  remote.State // of stream at the last sample
 }
+
+func (fileGauge) sampler(loc store.Location) sampler { return &fileSampler{loc: loc} }
 
 type watchedSegment struct {
 	base     uint64
@@ -208,13 +215,8 @@ type watchedSegment struct {
 	end      int64 // position after the last published record
 }
 
-// sample returns the growth of the segments, without rates. It returns no rows on
-// the first call, or after the partition directory was missing or replaced.
-func (l *watchedLog) sample(fsys vfs.FS, path string, now time.Time) (rows []Growth, replaced bool, err error) {
-	if remote.IsURL(path) {
-		return l.sampleStream(path)
-	}
-	if replaced, err = l.list(fsys, path, now); err != nil {
+func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err error) {
+	if replaced, err = l.list(now); err != nil {
 		// A rotated plain file is often missing briefly. Its successor counts as growth.
 		l.baseline, l.cached = l.baseline && l.store.Place.Bare, false
 		return nil, false, err
@@ -272,7 +274,8 @@ func (l *watchedLog) sample(fsys vfs.FS, path string, now time.Time) (rows []Gro
 }
 
 // list refreshes l.pairs if necessary, and reports whether the directory was replaced.
-func (l *watchedLog) list(fsys vfs.FS, path string, now time.Time) (replaced bool, err error) {
+func (l *fileSampler) list(now time.Time) (replaced bool, err error) {
+	fsys, path := l.loc.FS(), l.loc.Path()
 	place, err := segment.Locate(fsys, path)
 	if err != nil {
 		return false, err
@@ -295,7 +298,7 @@ func (l *watchedLog) list(fsys vfs.FS, path string, now time.Time) (replaced boo
 
 // stat measures a segment. It checks the index first, so that no record is counted
 // before its bytes.
-func (l *watchedLog) stat(pair segment.Pair, old watchedSegment) (s watchedSegment, err error) {
+func (l *fileSampler) stat(pair segment.Pair, old watchedSegment) (s watchedSegment, err error) {
 	s.idx, err = l.store.StatIndex(pair)
 	if s.indexed = err == nil; err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, err

@@ -15,13 +15,14 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
 // watch samples once per second of fake time while do runs.
 func watch(t *testing.T, fsys vfs.FS, path string, intervals int, do func()) (lines []Growth, events []Event) {
 	t.Helper()
-	w, err := Watch(path, &Options{fs: fsys}, func(_ string, e Event) { events = append(events, e) })
+	w, err := Watch(store.Resolve(fsys, path), nil, func(_ string, e Event) { events = append(events, e) })
 	require.NoError(t, err)
 	var sampler sync.WaitGroup
 	sampler.Go(func() {
@@ -178,7 +179,7 @@ func TestWatchCostsStats(t *testing.T) {
 		require.NoError(t, p.Close())
 		time.Sleep(time.Minute)
 		counted := vfstest.NewFault(mem, nil)
-		w, err := Watch("log", &Options{fs: counted}, nil)
+		w, err := Watch(store.Resolve(counted, "log"), nil, nil)
 		require.NoError(t, err)
 		before := len(counted.Ops())
 		for range 10 {
@@ -333,7 +334,7 @@ func TestWatchEnds(t *testing.T) {
 			}
 			return nil
 		})
-		w, err := Watch("log", &Options{fs: failing}, nil)
+		w, err := Watch(store.Resolve(failing, "log"), nil, nil)
 		require.NoError(t, err)
 		denied = true
 		_, err = w.Sample()

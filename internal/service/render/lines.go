@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -38,7 +39,7 @@ func NewLines(ctx context.Context, inputs []query.Input) Lines {
 	lines := Lines{}
 	for _, in := range inputs {
 		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
-		if in.Log != nil && private.Of(in.Log).Remote() != nil {
+		if in.Log != nil && !private.Of(in.Log).Location().Can(store.Segments) {
 			f.log = nil // like a stream, it counts as one file
 		}
 		if f.log != nil {

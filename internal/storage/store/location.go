@@ -87,6 +87,14 @@ func (l Location) Need(op string, c Capability) error {
 	return l.Error(op, ErrNeedsFiles)
 }
 
+// Connected returns an error that matches [ErrNotConnected] if no backend serves l. It does no I/O.
+func (l Location) Connected() error {
+	if _, ok := l.backend.(unmounted); ok {
+		return l.Error("open", ErrNotConnected)
+	}
+	return nil
+}
+
 // MaxBytes returns the size of the largest record or small file that the backend accepts.
 func (l Location) MaxBytes() int { return l.backend.MaxBytes() }
 
