@@ -11,7 +11,6 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -255,28 +254,4 @@ func (c *claim) closeLog() (err error) {
 		err = errors.Join(err, c.file.Close())
 	}
 	return err
-}
-
-// checkBefore is the check of the record before next, or "" where that cannot
-// be read: it was dropped meanwhile, or is damaged, which is told where it is
-// delivered.
-func checkBefore(log *reader.Log, next uint64) (string, error) {
-	if next == 0 {
-		return "", nil
-	}
-	data, err := log.Get(next - 1)
-	switch {
-	case err == nil:
-		return offsets.Check(data), nil
-	case unreadable(err):
-		return "", nil
-	}
-	return "", err
-}
-
-// unreadable reports whether err is about the record, and not about reading.
-func unreadable(err error) bool {
-	_, beyond := errors.AsType[*partition.RangeError](err)
-	_, corrupt := errors.AsType[*partition.CorruptError](err)
-	return beyond || corrupt || errors.Is(err, partition.ErrIndexMismatch) || errors.Is(err, partition.ErrTooLarge)
 }

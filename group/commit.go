@@ -30,65 +30,6 @@ func (v *saving) revert() {
 	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
-// hold makes durable that records of s are about to be in flight. Who delivers
-// counts a record as in flight first, and then calls this unless held is
-// true: so that either this or a commit that takes the mark away sees the other.
-// A crash from here on counts as an attempt.
-//
-// Where the claim is another's by now, the stream ends.
-func (m *Member) hold(s *stream) error {
-	m.saving.Lock()
-	err := m.markHeld(s.claim)
-	m.saving.Unlock()
-	if errors.Is(err, ErrFenced) {
-		return m.lose(s, err)
-	}
-	return err
-}
-
-func (m *Member) markHeld(c *claim) error {
-	if c.held.Load() {
-		return nil
-	}
-	if !c.marked && !m.g.opts.NoCommit {
-		if err := m.markTogether(c); err != nil {
-			return err
-		}
-	}
-	c.held.Store(true)
-	return nil
-}
-
-// markTogether writes the mark, and in the same replacement of the file those
-// that would be written next.
-func (m *Member) markTogether(c *claim) error {
-	others := m.waiting(c)
-	err := m.g.update(func(f *offsets.File) (err error) {
-		others, err = c.markAll(f, others)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	c.marked = true
-	for _, o := range others {
-		o.marked = true
-		o.held.Store(true)
-	}
-	return nil
-}
-
-func (c *claim) mark(f *offsets.File) error {
-	e, err := c.entry(f)
-	if err != nil {
-		return err
-	}
-	e.Held = true
-	c.identify(&e)
-	f.Set(c.g.name, c.key, e)
-	return nil
-}
-
 // saveSoon commits in the background: an error is told, and it is tried again.
 func (m *Member) saveSoon() {
 	m.reportOnce(committing, m.save(*m.list.Load()))
@@ -246,4 +187,21 @@ func (m *Member) drop(s *stream) error {
 		return nil
 	}
 	return s.release()
+}
+
+// store changes the entry of a claim. With Options.NoCommit, it changes a copy in memory.
+// The caller holds m.saving.
+func (m *Member) store(c *claim, change func(*offsets.Entry)) error {
+	if m.g.opts.NoCommit {
+		change(&m.unsaved)
+		return nil
+	}
+	return m.g.update(func(f *offsets.File) error {
+		e, err := c.entry(f)
+		if err == nil {
+			change(&e)
+			f.Set(m.g.name, c.key, e)
+		}
+		return err
+	})
 }

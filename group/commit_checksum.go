@@ -6,6 +6,7 @@ import (
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // checksums returns the checks of the records before next and before end, for a
@@ -68,4 +69,28 @@ func (c *claim) truncated(committed, next uint64) error {
 // consumed.
 func otherLog(err error) bool {
 	return errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten)
+}
+
+// checkBefore is the check of the record before next, or "" where that cannot
+// be read: it was dropped meanwhile, or is damaged, which is told where it is
+// delivered.
+func checkBefore(log *reader.Log, next uint64) (string, error) {
+	if next == 0 {
+		return "", nil
+	}
+	data, err := log.Get(next - 1)
+	switch {
+	case err == nil:
+		return offsets.Check(data), nil
+	case unreadable(err):
+		return "", nil
+	}
+	return "", err
+}
+
+// unreadable reports whether err is about the record, and not about reading.
+func unreadable(err error) bool {
+	_, beyond := errors.AsType[*partition.RangeError](err)
+	_, corrupt := errors.AsType[*partition.CorruptError](err)
+	return beyond || corrupt || errors.Is(err, partition.ErrIndexMismatch) || errors.Is(err, partition.ErrTooLarge)
 }

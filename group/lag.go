@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
@@ -196,4 +197,42 @@ func readGroups(loc store.Location, o *Options) (source, offsets.File, error) {
 		o.Logger.Warn(fallback.String())
 	}
 	return src, file, err
+}
+
+// backlog returns the number of unconsumed records in the rotated files of a plain file.
+// rotated is false if the entry refers to the file at the log's path. Lag is measured too
+// often to decompress files, so one that was written after the commit counts as one record.
+func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, oldest time.Time, rotated bool, err error) {
+	if !g.src.rotates() {
+		return 0, oldest, false, nil
+	}
+	first, _, err := g.locate(e)
+	if err != nil || first.Path == g.src.place.Path {
+		return 0, oldest, false, err
+	}
+	set, err := rotation.Siblings(g.src.fs, g.src.place.Path)
+	if err != nil {
+		return 0, oldest, true, err
+	}
+	for _, s := range append([]rotation.Sibling{first}, rotation.Later(set, first)...) {
+		var n uint64
+		if s.Compressed && s.Info.ModTime.UnixNano() > e.File.Modified {
+			n = 1
+		} else if !s.Compressed {
+			log, err := reader.Open(s.Path, g.opts.forReader(g.src.fs))
+			if err != nil {
+				return 0, oldest, true, err
+			}
+			_, next, err := log.Bounds(ctx)
+			if err = errors.Join(err, log.Close()); err != nil {
+				return 0, oldest, true, err
+			}
+			n = ranges(e.Progress.Acked).missing(min(e.Next, next), next)
+		}
+		if records == 0 && n > 0 {
+			oldest = s.Info.ModTime
+		}
+		records, e = records+n, offsets.Entry{}
+	}
+	return records, oldest, true, nil
 }

@@ -1,6 +1,10 @@
 package group
 
-import "example.com/jlq/internal/storage/offsets"
+import (
+	"errors"
+
+	"example.com/jlq/internal/storage/offsets"
+)
 
 // Marking a partition as held rewrites the offsets file, so all partitions with
 // pending records are marked in one write. If the consumer then crashes, a
@@ -10,6 +14,65 @@ import "example.com/jlq/internal/storage/offsets"
 
 // enoughAttempts is the lowest Options.MaxAttempts that allows early marking.
 const enoughAttempts = 3
+
+// hold makes durable that records of s are about to be in flight. Who delivers
+// counts a record as in flight first, and then calls this unless held is
+// true: so that either this or a commit that takes the mark away sees the other.
+// A crash from here on counts as an attempt.
+//
+// Where the claim is another's by now, the stream ends.
+func (m *Member) hold(s *stream) error {
+	m.saving.Lock()
+	err := m.markHeld(s.claim)
+	m.saving.Unlock()
+	if errors.Is(err, ErrFenced) {
+		return m.lose(s, err)
+	}
+	return err
+}
+
+func (m *Member) markHeld(c *claim) error {
+	if c.held.Load() {
+		return nil
+	}
+	if !c.marked && !m.g.opts.NoCommit {
+		if err := m.markTogether(c); err != nil {
+			return err
+		}
+	}
+	c.held.Store(true)
+	return nil
+}
+
+// markTogether writes the mark, and in the same replacement of the file those
+// that would be written next.
+func (m *Member) markTogether(c *claim) error {
+	others := m.waiting(c)
+	err := m.g.update(func(f *offsets.File) (err error) {
+		others, err = c.markAll(f, others)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.marked = true
+	for _, o := range others {
+		o.marked = true
+		o.held.Store(true)
+	}
+	return nil
+}
+
+func (c *claim) mark(f *offsets.File) error {
+	e, err := c.entry(f)
+	if err != nil {
+		return err
+	}
+	e.Held = true
+	c.identify(&e)
+	f.Set(c.g.name, c.key, e)
+	return nil
+}
 
 // markAll marks c and others as held. It skips a fenced claim among others; that
 // claim reports the error on its own next delivery.

@@ -205,11 +205,3 @@ func (s *stream) awaitsAck() bool {
 func (s *stream) release() error {
 	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.close())
 }
-
-// tailState tracks the end of a plain file. It belongs to the goroutine that pulls.
-type tailState struct {
-	rotating bool      // the file has a successor
-	size     int64     // its size before the last read
-	prevName string    // path of the previous file
-	checked  time.Time // when that file was last checked for growth
-}

@@ -1,0 +1,185 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/rotation"
+)
+
+// tailState tracks the end of a plain file. It belongs to the goroutine that pulls.
+type tailState struct {
+	rotating bool      // the file has a successor
+	size     int64     // its size before the last read
+	prevName string    // path of the previous file
+	checked  time.Time // when that file was last checked for growth
+}
+
+// end handles the end of the claim's log. If a plain file was rotated, its records must be
+// finished before the group moves to the next file. changed reports that the file no longer
+// has the last record that was read.
+func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
+	c := s.claim
+	s.tail.rotating = false
+	if c.file == nil {
+		s.errs.reset()
+		return nil, errEnd
+	}
+	defer func() { s.m.rotating.Store(s.tail.rotating && len(s.retry.queue) == 0) }()
+	if time.Since(s.tail.checked) >= time.Second {
+		s.tail.checked = time.Now()
+		if work, err := s.lateWrites(); work != nil || err != nil {
+			return work, err
+		}
+	}
+	next, err := c.file.Next()
+	if err != nil {
+		return nil, s.fail(err)
+	}
+	if changed = changed && !c.inCopy(); next == nil && !changed {
+		if err := c.g.src.relinked(); err != nil {
+			return nil, s.fail(err)
+		}
+		s.errs.reset()
+		return nil, errEnd
+	}
+	s.tail.rotating = true
+	if s.unacked > 0 {
+		return nil, errBlocked
+	}
+	if changed || !next.Rotated {
+		return func() (*Message, error) { return nil, s.m.reclaim(s) }, nil
+	}
+	info, err := c.file.Stat()
+	if err != nil {
+		return nil, s.fail(err)
+	}
+	if info.Size != s.tail.size { // it may have grown since the last read
+		s.tail.size = info.Size
+		if s.until != noEnd {
+			if _, s.until, err = c.log.Bounds(s.m.life); err != nil {
+				s.tail.size = -1
+				return nil, s.fail(err)
+			}
+		}
+		return nil, errMore
+	}
+	if !next.Settled || len(s.retry.queue) > 0 {
+		return nil, errEnd
+	}
+	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
+}
+
+// Rotating reports whether the member is waiting to move from a rotated plain file to the
+// next one. More records may then be available although none is being delivered.
+func (m *Member) Rotating() bool { return m.rotating.Load() }
+
+// relinked returns an error if the log was named by a symbolic link that now leads to
+// another log. That log has its own offsets file.
+func (s *source) relinked() error {
+	if s.loc.Path() == s.place.Path {
+		return nil
+	}
+	now, err := offsets.Locate(s.loc)
+	if err != nil || now.File == s.place.File {
+		return ifExists(err)
+	}
+	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
+}
+
+// lateWrites reports records that were appended to the previous file after the group left it.
+func (s *stream) lateWrites() (work func() (*Message, error), _ error) {
+	c, g := s.claim, s.m.g
+	left := c.place.Left
+	if left.Head == "" {
+		return nil, nil
+	}
+	name, size, err := rotation.Size(g.src.fs, g.src.place.Path, left.Mark, s.tail.prevName)
+	if err != nil && !errors.Is(err, rotation.ErrMoved) {
+		return nil, s.fail(err)
+	}
+	if s.tail.prevName = name; name == "" && err == nil {
+		s.tail.checked = time.Now().Add(time.Hour) // it was compressed or removed
+	}
+	if size <= left.Size {
+		return nil, nil
+	}
+	s.tail.checked = time.Now().Add(time.Minute) // the writer may continue
+	s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: fmt.Errorf(
+		"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
+		c.path, name, g.name, left.Next)})
+	return func() (*Message, error) {
+		s.m.saving.Lock()
+		defer s.m.saving.Unlock()
+		c.place.Left.Size = size
+		return nil, s.m.store(c, c.identify)
+	}, nil
+}
+
+// rotate moves the group from a finished file to the start of the next one.
+func (m *Member) rotate(s *stream, next *rotation.Successor) error {
+	c := s.claim
+	// This calls Options.BeforeCommit, without which the records are not finished.
+	if err := m.save([]*stream{s}); err != nil || s.over() {
+		return err
+	}
+	mark, err := rotation.MarkOf(m.g.src.fs, m.g.src.place.Path, next.Sibling)
+	if errors.Is(err, rotation.ErrMoved) {
+		return nil // the stream looks again
+	} else if err != nil {
+		return err
+	}
+	place := offsets.PlainFile{Mark: mark, Rotations: c.place.Rotations + 1}
+	state, end := c.file.State(), s.position()
+	if !state.Copied {
+		place.Left = offsets.LeftFile{Mark: state.Mark, Size: s.tail.size, Next: end}
+	}
+	var last [1]byte
+	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' { // the reader has just read it
+		next.Missed = errors.Join(next.Missed, fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, state.Name))
+	}
+
+	m.saving.Lock()
+	err = m.store(c, func(e *offsets.Entry) {
+		// The new generation rejects any later commit of an offset of the old file.
+		*e = offsets.Entry{Gen: e.Gen + 1, File: place}
+	})
+	m.saving.Unlock()
+	if errors.Is(err, ErrFenced) {
+		return m.lose(s, err)
+	} else if err != nil {
+		return err
+	}
+	m.g.opts.Logger.Warn("the file was rotated; finished the old file and continuing with the next", "path", c.path, "group", m.g.name)
+	if next.Missed != nil {
+		m.report(&PartitionError{Err: next.Missed})
+	}
+	s.finish()
+	defer poke(m.vacant)
+	return m.drop(s)
+}
+
+// reclaim commits and releases a plain file that was edited. The next claim continues in
+// the new file if that has the consumed records. Otherwise the group can be reset, because
+// no member holds the partition.
+func (m *Member) reclaim(s *stream) error {
+	if m.g.opts.NoCommit {
+		c, next := s.claim, s.position()
+		check, err := checkBefore(c.log, next)
+		m.saving.Lock()
+		m.unsaved = offsets.Entry{Next: next, Check: check}
+		c.identify(&m.unsaved)
+		m.saving.Unlock()
+		if err == nil && c.file.State().Rewritten && next > 0 {
+			err = c.truncated(next, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.void()
+	defer poke(m.vacant)
+	return errors.Join(m.save([]*stream{s}), m.drop(s))
+}
