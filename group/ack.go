@@ -9,19 +9,19 @@ import (
 // ack finishes a message that could not take the lock-free path of Message.Ack.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()
-	ok := m.answer()
+	ok := m.resolve()
 	if ok {
-		s.forget(m)
-		s.settle(m)
+		s.clearCurrent(m)
+		s.finish(m)
 	}
 	s.mu.Unlock()
 	if ok {
-		poke(s.m.wake)
+		notify(s.m.wake)
 	}
 }
 
-// forget clears the current message if it is m, so that the next read skips it.
-func (s *stream) forget(m *Message) {
+// clearCurrent clears the current message if it is m, so that the next read skips it.
+func (s *stream) clearCurrent(m *Message) {
 	if s.cur == m {
 		s.cur = nil
 	}
@@ -30,7 +30,7 @@ func (s *stream) forget(m *Message) {
 // nack schedules a retry of m, or dead-letters it after its last attempt.
 func (s *stream) nack(m *Message, err error) {
 	s.mu.Lock()
-	if !m.answer() || m.session != s.now {
+	if !m.resolve() || m.session != s.session {
 		s.mu.Unlock()
 		return
 	}
@@ -39,21 +39,21 @@ func (s *stream) nack(m *Message, err error) {
 		s.writeDead(m, err)
 		return
 	}
-	if _, redriven := m.letter(); !redriven {
+	if _, redriven := m.redriven(); !redriven {
 		s.retry.nacks[m.Offset]++
 	}
-	s.wait(m, time.Now().Add(s.backoff().delay(m.Attempts-s.attemptsBefore(m))), m.Attempts+1)
+	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(m.Attempts-s.attemptsBefore(m))), m.Attempts+1)
 	s.mu.Unlock()
-	poke(s.m.wake)
+	notify(s.m.wake)
 }
 
 // requeue schedules m for immediate redelivery with the same attempt count.
 func (s *stream) requeue(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.answer() && m.session == s.now {
-		s.wait(m, time.Now(), m.Attempts)
-		poke(s.m.wake)
+	if m.resolve() && m.session == s.session {
+		s.scheduleRetry(m, time.Now(), m.Attempts)
+		notify(s.m.wake)
 	}
 }
 
@@ -68,25 +68,25 @@ func (s *stream) attemptsBefore(m *Message) int {
 
 func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax} }
 
-// wait schedules the record of m for redelivery as a new message. The record
+// scheduleRetry schedules the record of m for redelivery as a new message. The record
 // stays in flight, so the committed offset cannot pass it.
-func (s *stream) wait(m *Message, due time.Time, attempts int) *Message {
+func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message {
 	m.detach()
-	s.forget(m)
-	again := &Message{
-		Record: m.Record, Attempts: attempts, Value: m.Value, own: true,
-		session: m.session, more: m.more,
+	s.clearCurrent(m)
+	retry := &Message{
+		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
+		session: m.session, extra: m.extra,
 	}
 	s.unacked--
-	s.retry.queue.add(due, again)
-	s.answered()
-	return again
+	s.retry.queue.add(due, retry)
+	s.wakeDrain()
+	return retry
 }
 
 // deadLetter dead-letters m without further attempts.
 func (s *stream) deadLetter(m *Message, reason error) {
 	s.mu.Lock()
-	ok := m.answer() && m.session == s.now
+	ok := m.resolve() && m.session == s.session
 	s.mu.Unlock()
 	if ok {
 		s.writeDead(m, reason)
@@ -97,23 +97,23 @@ func (s *stream) deadLetter(m *Message, reason error) {
 // durable. After a crash between the write and the next commit, the record is
 // delivered again and may produce a second dead letter.
 func (s *stream) writeDead(m *Message, reason error) {
-	err := s.dead.write(s.letterOf(m, reason))
+	err := s.dead.write(s.newLetter(m, reason))
 	s.mu.Lock()
-	if m.session == s.now {
+	if m.session == s.session {
 		if err == nil {
 			s.errs.deadStreak = streak{}
-			s.forget(m)
-			s.settle(m)
+			s.clearCurrent(m)
+			s.finish(m)
 		} else {
 			s.writeDeadLater(m, reason, err)
 		}
 	}
 	s.mu.Unlock()
-	if _, deaths := errors.AsType[crashCountError](reason); deaths && err == nil {
+	if _, crashed := errors.AsType[crashCountError](reason); crashed && err == nil {
 		s.opts.Logger.Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
 			"group", s.m.g.name, "offset", m.Offset, "attempts", m.Attempts)
 	}
-	poke(s.m.wake)
+	notify(s.m.wake)
 }
 
 // crashCountError is the dead-letter reason of a record that crashed its consumers
@@ -129,8 +129,8 @@ func (n crashCountError) Error() string {
 func (s *stream) writeDeadLater(m *Message, reason, err error) {
 	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 	s.errs.deadStreak.add(err)
-	again := s.wait(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
-	again.more = m.moreWith(func(x *more) { x.deadReason = reason })
+	retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
+	retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
 }
 
 // keep copies the data of m so that it outlives the read buffer.
@@ -139,6 +139,6 @@ func (s *stream) keep(m *Message) {
 	defer s.mu.Unlock()
 	m.detach()
 	if m.state.CompareAndSwap(current, kept) {
-		s.forget(m)
+		s.clearCurrent(m)
 	}
 }

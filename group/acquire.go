@@ -7,18 +7,21 @@ import (
 	"time"
 )
 
-// takeSome claims up to count free partitions and returns how many it claimed. A
+// claimSome claims up to count free partitions and returns how many it claimed. A
 // failure is reported and affects only its own partition.
-func (m *Member) takeSome(ctx context.Context, numbers []int, count int) (got int) {
+func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got int) {
 	count = m.claimable(numbers, count)
 	for got < count && len(numbers) > 0 && ctx.Err() == nil {
 		var locked []*claim
 		if locked, numbers = m.lockSome(ctx, numbers, count-got); len(locked) == 0 {
 			break // the rest are held by other members or are in backoff
 		}
-		for _, b := range m.g.begin(ctx, locked) {
+		for _, b := range m.g.activate(ctx, locked) {
 			if b.err != nil {
-				m.unknown(b.err)
+				if errors.Is(b.err, ErrNotRegistered) {
+					// The group was unregistered before this member became visible.
+					m.registered = nil
+				}
 				m.fail(b.number, errors.Join(b.err, b.close()))
 				continue
 			}
@@ -77,27 +80,19 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	m.publish()
 }
 
-// unknown makes the member register its partitions again if the group was unregistered.
-// That can happen before the member is visible to other processes.
-func (m *Member) unknown(err error) {
-	if errors.Is(err, ErrNotRegistered) {
-		m.seen = nil
-	}
-}
-
 // fail starts the backoff for a partition that cannot be claimed. It reports err unless
 // it repeats the previous error.
 func (m *Member) fail(number int, err error) {
 	m.mu.Lock()
 	f := m.failed[number]
-	again := f.text == err.Error()
-	f.text, f.until = err.Error(), time.Now().Add(failedFor)
+	repeated := f.text == err.Error()
+	f.text, f.until = err.Error(), time.Now().Add(claimBackoff)
 	if f.add(err); m.g.opts.NoCommit {
 		f.stalled = err // it is not tried again
 	}
 	m.failed[number] = f
 	m.mu.Unlock()
-	if !again {
+	if !repeated {
 		m.report(&PartitionError{Partition: number, Err: err})
 	}
 }

@@ -66,7 +66,7 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 				return &PartitionError{Partition: c.number, Err: err}
 			}
 		}
-		return g.update(func(f *offsets.File) error {
+		return g.updateOffsets(func(f *offsets.File) error {
 			for i, c := range claims {
 				e, _ := f.Lookup(g.name, c.key)
 				e, err := g.atCurrent(e)
@@ -94,7 +94,7 @@ func (g *Group) PlanReset(ctx context.Context, to To, partitions ...int) (moved 
 
 // preview plans a move without claiming the partitions.
 func (g *Group) preview(ctx context.Context, to To, partitions []int, create bool) (moved []Moved, err error) {
-	numbers, err := g.chosen(partitions)
+	numbers, err := g.selectPartitions(partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -113,13 +113,13 @@ func (g *Group) preview(ctx context.Context, to To, partitions []int, create boo
 // plan resolves to in each partition. With create, an unknown group is taken to
 // be at Options.Start.
 func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) ([]Moved, error) {
-	file, err := g.read()
+	file, err := g.readOffsets()
 	if err != nil {
 		return nil, err
 	}
 	known := file.Groups[g.name] != nil
 	if !known && !create {
-		return nil, g.unknown()
+		return nil, g.errNotRegistered()
 	}
 	moved := make([]Moved, len(claims))
 	for i, c := range claims {
@@ -145,12 +145,12 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 // it. It fails with a [*HeldError] while the group has members. The group's dead
 // letters are kept. Its lock directories are removed unless they are in use.
 func (g *Group) Unregister(ctx context.Context) error {
-	file, err := g.read()
+	file, err := g.readOffsets()
 	if err != nil {
 		return err
 	}
 	if file.Groups[g.name] == nil {
-		return g.unknown()
+		return g.errNotRegistered()
 	}
 	members, err := g.Members()
 	if err != nil {
@@ -159,22 +159,22 @@ func (g *Group) Unregister(ctx context.Context) error {
 	if len(members) > 0 {
 		return &HeldError{Group: g.name, Partition: -1, Holder: members[0]}
 	}
-	return g.claimed(ctx, g.entryNumbers(file), func(claims []*claim) error {
-		err := g.update(func(f *offsets.File) error {
+	return g.withClaims(ctx, g.entryNumbers(file), func(claims []*claim) error {
+		err := g.updateOffsets(func(f *offsets.File) error {
 			delete(f.Groups, g.name)
 			return nil
 		})
 		if err == nil {
-			g.clear(claims)
+			g.removeLockDirs(claims)
 		}
 		return err
 	})
 }
 
-// clear removes the empty lock directories of a deleted group. A member that joins
+// removeLockDirs removes the empty lock directories of a deleted group. A member that joins
 // concurrently has its file in one of them or recreates it. Errors are ignored because
 // the directories hold no state, and a backend with leases has none.
-func (g *Group) clear(claims []*claim) {
+func (g *Group) removeLockDirs(claims []*claim) {
 	remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
 	for _, c := range claims {
 		if c.lock.Intact() { // otherwise the directory belongs to another holder
@@ -186,8 +186,8 @@ func (g *Group) clear(claims []*claim) {
 	remove(g.membersDir().Dir())
 }
 
-// entryNumbers are the partitions that the group has entries of, also those
-// that are hidden or deleted now.
+// entryNumbers returns the partitions for which the group has entries, including hidden and
+// deleted ones.
 func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 	for key := range file.Groups[g.name] {
 		name, n, err := offsets.ParseKey(key)
@@ -199,24 +199,24 @@ func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 	return numbers
 }
 
-func (g *Group) unknown() error {
+func (g *Group) errNotRegistered() error {
 	return fmt.Errorf("%s: %w: %s", g.src.loc, ErrNotRegistered, g.name)
 }
 
-// administer runs do with the claims, and open logs, of the partitions.
+// administer claims the partitions, opens their logs and calls do.
 func (g *Group) administer(ctx context.Context, partitions []int, do func([]*claim) error) error {
-	numbers, err := g.chosen(partitions)
+	numbers, err := g.selectPartitions(partitions)
 	if err != nil {
 		return err
 	}
-	file, err := g.read()
+	file, err := g.readOffsets()
 	if err != nil {
 		return err
 	}
 	if file.Groups[g.name] == nil {
-		return g.unknown() // and no directories are made for it
+		return g.errNotRegistered() // before the claims create directories for it
 	}
-	return g.claimed(ctx, numbers, func(claims []*claim) error {
+	return g.withClaims(ctx, numbers, func(claims []*claim) error {
 		for _, c := range claims {
 			if err := c.openLog(); err != nil {
 				return err
@@ -226,13 +226,13 @@ func (g *Group) administer(ctx context.Context, partitions []int, do func([]*cla
 	})
 }
 
-// claimed runs do while it has the claims of the partitions.
-func (g *Group) claimed(ctx context.Context, numbers []int, do func([]*claim) error) (err error) {
+// withClaims calls do while it holds the locks of the partitions.
+func (g *Group) withClaims(ctx context.Context, numbers []int, do func([]*claim) error) (err error) {
 	var claims []*claim
 	defer func() { err = errors.Join(err, closeAll(claims)) }()
 	for _, n := range numbers {
 		c := g.newClaim(n)
-		if err := g.acquireSoon(ctx, c); err != nil {
+		if err := g.acquireWaiting(ctx, c); err != nil {
 			return g.fileLimitHint(len(numbers), err)
 		}
 		claims = append(claims, c)
@@ -240,8 +240,8 @@ func (g *Group) claimed(ctx context.Context, numbers []int, do func([]*claim) er
 	return do(claims)
 }
 
-// acquireSoon takes a claim, or says who has it.
-func (g *Group) acquireSoon(ctx context.Context, c *claim) error {
+// acquireWaiting waits up to adminWait for a claim, and then returns a [*HeldError].
+func (g *Group) acquireWaiting(ctx context.Context, c *claim) error {
 	for end := time.Now().Add(adminWait); ; {
 		err := c.acquire("")
 		if !errors.Is(err, fs.ErrExist) {
@@ -258,7 +258,7 @@ func (g *Group) acquireSoon(ctx context.Context, c *claim) error {
 	}
 }
 
-// heldBy says who has a partition, as far as can be known.
+// heldBy returns a [*HeldError] that identifies the holder of a partition if possible.
 func (g *Group) heldBy(number int, busy error) error {
 	members, err := g.Members()
 	if err != nil {
@@ -271,10 +271,10 @@ func (g *Group) heldBy(number int, busy error) error {
 	return held
 }
 
-// chosen are the partitions that are named, each of which has to be there, or
-// all that consumers see.
-func (g *Group) chosen(partitions []int) ([]int, error) {
-	numbers, err := g.src.numbers()
+// selectPartitions validates and sorts partitions. If there are none, it returns all
+// partitions visible to consumers.
+func (g *Group) selectPartitions(partitions []int) ([]int, error) {
+	numbers, err := g.src.partitions()
 	if err != nil || len(partitions) == 0 {
 		return numbers, err
 	}

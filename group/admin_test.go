@@ -176,7 +176,7 @@ func TestClaimWhileForgotten(t *testing.T) {
 		return nil
 	}), "log", Options{})
 	c := g.newClaim(0)
-	require.NoError(t, g.acquireSoon(t.Context(), c))
+	require.NoError(t, g.acquireWaiting(t.Context(), c))
 	require.Zero(t, left)
 	require.NoError(t, c.close())
 }

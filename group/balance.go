@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	// balanceEvery is how often a member looks who else lives.
+	// balanceEvery is the interval at which a member lists the live members.
 	balanceEvery = 500 * time.Millisecond
-	// shortEvery is how often one that lacks partitions looks whether they are
-	// free, at first.
-	shortEvery = 100 * time.Millisecond
-	// failedFor is how long a partition that could not be taken is left alone.
-	failedFor = 3 * time.Second
+	// fastPoll is the initial interval while a member lacks partitions. It also applies
+	// while a rotation is pending.
+	fastPoll = 100 * time.Millisecond
+	// claimBackoff is the delay before a failed claim is retried.
+	claimBackoff = 3 * time.Second
 )
 
 // ErrHidden reports that a partition was hidden from consumers or deleted.
 var ErrHidden = errors.New("hidden from consumers, or deleted")
 
-// run shares out and commits until the member ends.
+// run rebalances and commits until the member ends.
 func (m *Member) run() {
 	defer close(m.done)
-	look := time.NewTimer(balanceEvery)
-	defer look.Stop()
+	poll := time.NewTimer(balanceEvery)
+	defer poll.Stop()
 	var due <-chan time.Time
 	if every := m.g.opts.CommitEvery; every > 0 && !m.g.opts.NoCommit {
 		tick := time.NewTicker(every)
@@ -39,89 +39,83 @@ func (m *Member) run() {
 	}
 	for {
 		select {
-		case <-m.life.Done():
+		case <-m.ctx.Done():
 			return
-		case <-m.asked:
-			m.saveSoon()
+		case <-m.commitRequest:
+			m.reportOnce(taskCommit, m.commit(*m.list.Load()))
 		case <-due:
-			m.saveSoon()
-		case <-m.vacant:
+			m.reportOnce(taskCommit, m.commit(*m.list.Load()))
+		case <-m.claimRequest:
 			if m.g.opts.NoCommit {
 				m.reopenNoCommit()
 			}
-			look.Reset(m.look())
+			poll.Reset(m.rebalance())
 			m.rotating.Store(false)
-		case <-look.C:
-			look.Reset(m.look())
+		case <-poll.C:
+			poll.Reset(m.rebalance())
 		}
 	}
 }
 
-// look shares out once, and says when to do so again: sooner where partitions
-// are lacking, but not for long where they do not come.
-func (m *Member) look() time.Duration {
+// rebalance runs balance once, and returns the delay until the next run. The delay is short
+// when partitions are missing, and grows while they stay missing.
+func (m *Member) rebalance() time.Duration {
 	if m.g.opts.NoCommit {
-		m.reportOnce(sharing, m.dropDeleted())
+		m.reportOnce(taskBalance, m.dropDeleted())
 		return balanceEvery
 	}
-	err := m.balance(m.life)
-	if m.life.Err() != nil {
+	err := m.balance(m.ctx)
+	if m.ctx.Err() != nil {
 		return balanceEvery
 	}
-	m.reportOnce(sharing, err)
-	if gone(err) {
-		m.end(err)
+	m.reportOnce(taskBalance, err)
+	if errors.Is(err, topic.ErrNotTopic) || errors.Is(err, fs.ErrNotExist) { // the log was deleted
+		m.cancel(err)
 	}
-	if m.lacks == 0 {
-		m.pause = 0
+	if m.missing == 0 {
+		m.pollDelay = 0
 		return balanceEvery
 	}
-	m.pause = min(max(2*m.pause, shortEvery), balanceEvery)
-	return m.pause
+	m.pollDelay = min(max(2*m.pollDelay, fastPoll), balanceEvery)
+	return m.pollDelay
 }
 
-// gone reports whether an error of sharing out is for good: there is nothing
-// to consume any more.
-func gone(err error) bool {
-	return errors.Is(err, topic.ErrNotTopic) || errors.Is(err, fs.ErrNotExist)
-}
-
-// What a member does by itself, again and again.
+// The periodic tasks of a member.
 const (
-	sharing = iota
-	committing
-	chores
+	taskBalance = iota
+	taskCommit
+	taskCount
 )
 
-// reportOnce reports what a chore ended with, and not the same error every time.
-// It belongs to the member's goroutine.
-func (m *Member) reportOnce(chore int, err error) {
+// reportOnce reports the error of a task unless it repeats the previous one. Only the
+// member's goroutine calls it.
+func (m *Member) reportOnce(task int, err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	again := text == m.said[chore]
-	m.said[chore] = text
+	repeated := text == m.lastError[task]
+	m.lastError[task] = text
 	switch {
-	case err == nil || again:
-	case lockedOut(err):
+	case err == nil || repeated:
+	case offsetsLocked(err):
 		m.g.opts.Logger.Warn("the offsets file is locked; consumption continues and the commit will be retried", "group", m.g.name, "error", err)
 	default:
 		m.report(err)
 	}
 }
 
-// lockedOut reports whether err says only that another process keeps the lock of the
-// offsets, as one does that is stopped. That is no reason to end: what is not
-// committed is delivered again at worst.
-func lockedOut(err error) bool {
+// offsetsLocked reports whether err only means that another process, such as a suspended
+// one, keeps the offsets file locked. That is not fatal: at worst, uncommitted records are
+// delivered again.
+func offsetsLocked(err error) bool {
 	save, ok := errors.AsType[*SaveError](err)
 	return ok && errors.Is(save.Err, vfs.ErrLocked)
 }
 
-// balance gives up what the member has too much of and takes what it lacks.
+// balance releases and claims partitions to match the member's share.
 func (m *Member) balance(ctx context.Context) error {
-	numbers, err := m.numbers(ctx)
+	numbers, err := m.refreshPartitions(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,49 +125,50 @@ func (m *Member) balance(ctx context.Context) error {
 			return err
 		}
 	}
-	members, err := m.living()
+	members, err := m.liveMembers()
 	if err != nil {
 		return err
 	}
 	m.releaseExpired()
 	s := shareOf(m.Info().ID, numbers, members)
-	held := m.Partitions()
-	give := s.surplus(held)
-	for _, n := range give {
+	surplus := s.surplus(m.Partitions())
+	for _, n := range surplus {
 		if !slices.Contains(numbers, n) {
 			m.report(&PartitionError{Partition: n, Err: ErrHidden})
 		}
 	}
-	err = m.giveUp(give)
+	err = m.releasePartitions(surplus)
 	own, free, count := s.missing(m.Partitions())
 	m.mu.Lock()
 	maps.DeleteFunc(m.failed, func(n int, _ failure) bool { // it is no longer this member's to claim
 		return !slices.Contains(own, n) && (count == 0 || !slices.Contains(free, n))
 	})
 	m.mu.Unlock()
-	got := m.takeSome(ctx, own, len(own)) + m.takeSome(ctx, free, count)
-	m.lacks = len(own) + count - got
+	got := m.claimSome(ctx, own, len(own)) + m.claimSome(ctx, free, count)
+	m.missing = len(own) + count - got
 	return err
 }
 
-// numbers are those of the partitions, all of them registered.
-func (m *Member) numbers(ctx context.Context) ([]int, error) {
-	numbers, err := m.g.src.numbers()
-	if err != nil || slices.Equal(numbers, m.seen) {
+// refreshPartitions returns the visible partitions, and registers those that are new.
+func (m *Member) refreshPartitions(ctx context.Context) ([]int, error) {
+	numbers, err := m.g.src.partitions()
+	if err != nil || slices.Equal(numbers, m.registered) {
 		return numbers, err
 	}
 	if err := m.g.register(ctx, numbers); err != nil {
 		return nil, err
 	}
-	m.seen = numbers
+	m.registered = numbers
 	return numbers, nil
 }
 
-// living are the members, this one among them: where somebody removed the
-// directory, it appears again, and gives up what others could claim now. Where
-// the group is not registered, because another log came under this name, it makes
-// no directories: these would say that offsets were lost.
-func (m *Member) living() ([]MemberInfo, error) {
+// liveMembers returns the live members, including this one. If the group's lock directory
+// was removed, the member announces itself again, and releases the partitions that others
+// could now claim.
+//
+// If the group is not registered, because another log has taken the name, it creates no
+// directories. They would suggest that the offsets file was lost.
+func (m *Member) liveMembers() ([]MemberInfo, error) {
 	members, err := m.roster.live()
 	if err != nil {
 		return nil, err
@@ -181,21 +176,21 @@ func (m *Member) living() ([]MemberInfo, error) {
 	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.Info().ID }) {
 		return members, nil
 	}
-	if err := m.registered(); err != nil {
-		return nil, errors.Join(err, m.giveUp(m.orphans()))
+	if err := m.checkRegistered(); err != nil {
+		return nil, errors.Join(err, m.releasePartitions(m.orphans()))
 	}
 	old := m.presence
 	if err := m.announce(); err != nil {
 		return nil, err
 	}
-	return append(members, m.Info()), errors.Join(old.Close(), m.giveUp(m.orphans()))
+	return append(members, m.Info()), errors.Join(old.Close(), m.releasePartitions(m.orphans()))
 }
 
-// registered returns an error where the group is not known any more.
-func (m *Member) registered() error {
-	f, err := m.g.read()
+// checkRegistered returns an error if the group is no longer registered.
+func (m *Member) checkRegistered() error {
+	f, err := m.g.readOffsets()
 	if err == nil && f.Groups[m.g.name] == nil {
-		err = m.g.unknown()
+		err = m.g.errNotRegistered()
 	}
 	return err
 }
@@ -209,15 +204,14 @@ func (m *Member) releaseExpired() {
 		}
 		m.g.opts.Logger.Warn("the lease of a partition expired; records since the last commit may be delivered again",
 			"path", s.claim.path, "group", m.g.name)
-		s.void() // waiting for the messages in flight would only prolong their duplication
-		if err := m.giveUp([]int{s.claim.number}); err != nil {
+		s.abort() // waiting for the messages in flight would only prolong their duplication
+		if err := m.releasePartitions([]int{s.claim.number}); err != nil {
 			m.report(err)
 		}
 	}
 }
 
-// orphans are the partitions whose claims lock nothing any more that anybody
-// would find.
+// orphans returns the partitions whose locks no longer exclude other members.
 func (m *Member) orphans() (numbers []int) {
 	for _, s := range *m.list.Load() {
 		if !s.claim.lock.Intact() {
@@ -227,15 +221,18 @@ func (m *Member) orphans() (numbers []int) {
 	return numbers
 }
 
-// giveUp ends the delivery of partitions, waits for what is in flight, for a
-// bounded time, commits, and only then lets others have them.
-func (m *Member) giveUp(numbers []int) error {
+// releasePartitions stops delivery, waits a bounded time for messages in flight, commits,
+// and only then unlocks the partitions.
+func (m *Member) releasePartitions(numbers []int) error {
 	if len(numbers) == 0 {
 		return nil
 	}
 	streams := m.remove(numbers)
 	drainAll(streams, m.g.opts.DrainTimeout)
-	err := m.saveLast(streams)
+	for _, s := range streams {
+		s.abort() // unfinished messages are returned, and count as no crash
+	}
+	err := m.commit(streams)
 	for _, s := range streams {
 		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)
 		err = errors.Join(err, s.release())
@@ -243,7 +240,7 @@ func (m *Member) giveUp(numbers []int) error {
 	return err
 }
 
-// drainAll waits for all of them at the same time.
+// drainAll drains the streams concurrently, within one timeout.
 func drainAll(streams []*stream, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -254,7 +251,7 @@ func drainAll(streams []*stream, timeout time.Duration) {
 	all.Wait()
 }
 
-// remove takes streams out of what is delivered.
+// remove takes partitions out of the delivery loop and returns their streams.
 func (m *Member) remove(numbers []int) (out []*stream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -266,14 +263,4 @@ func (m *Member) remove(numbers []int) (out []*stream) {
 	}
 	m.publish()
 	return out
-}
-
-// dropAll ends every claim as it is: nothing more is committed.
-func (m *Member) dropAll() error {
-	var err error
-	for _, s := range m.remove(m.Partitions()) {
-		s.void()
-		err = errors.Join(err, s.release())
-	}
-	return err
 }

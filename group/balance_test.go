@@ -64,7 +64,7 @@ func settle(t *testing.T, partitions int, members ...*Member) (counts []int) {
 // nothing is written any more.
 func die(t *testing.T, m *Member) {
 	t.Helper()
-	m.end(errMemberClosed)
+	m.cancel(errMemberClosed)
 	<-m.done
 	for _, s := range m.remove(m.Partitions()) {
 		require.NoError(t, s.claim.close())
@@ -100,7 +100,7 @@ func TestStoppedMemberKeepsItsClaims(t *testing.T) {
 		newTopic(t, mem, 4, 0)
 		g := open(t, mem, "orders", Options{})
 		stopped := join(t, g)
-		stopped.end(errMemberClosed) // its goroutine ends, its locks stay
+		stopped.cancel(errMemberClosed) // its goroutine ends, its locks stay
 		<-stopped.done
 		other := join(t, g)
 		require.Equal(t, []int{4, 0}, settle(t, 4, stopped, other))
@@ -172,7 +172,7 @@ func TestTopicGoesAway(t *testing.T) {
 		m := join(t, open(t, mem, "orders", Options{}))
 		require.NoError(t, mem.Rename("orders", "trash"))
 		time.Sleep(rebalanceWithin)
-		<-m.life.Done()
+		<-m.ctx.Done()
 		require.Error(t, m.nextReport())
 		require.NoError(t, m.Close())
 		_, err := mem.Stat("orders")
@@ -249,16 +249,16 @@ func TestLooksSoonerWhereItLacks(t *testing.T) {
 		require.NoError(t, g.register(t.Context(), []int{0}))
 		require.NoError(t, c.acquire(""))
 		m := join(t, g)
-		m.end(errMemberClosed) // its goroutine, but not what this test does in its place
+		m.cancel(errMemberClosed) // its goroutine, but not what this test does in its place
 		<-m.done
-		m.life = t.Context()
+		m.ctx = t.Context()
 		var pauses []time.Duration
 		for range 4 {
-			pauses = append(pauses, m.look())
+			pauses = append(pauses, m.rebalance())
 		}
 		require.NoError(t, c.close())
-		pauses = append(pauses, m.look(), m.pause)
-		require.Equal(t, []time.Duration{shortEvery, 2 * shortEvery, 4 * shortEvery, balanceEvery, balanceEvery, 0}, pauses)
+		pauses = append(pauses, m.rebalance(), m.pollDelay)
+		require.Equal(t, []time.Duration{fastPoll, 2 * fastPoll, 4 * fastPoll, balanceEvery, balanceEvery, 0}, pauses)
 		require.NoError(t, m.Close())
 	})
 }

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// claim is one partition that is held for the group. The lock of its directory
-// is its right to deliver; its generation is its right to commit.
+// claim is a partition that is held for the group. Its lock is the right to deliver, and its
+// generation is the right to commit.
 type claim struct {
 	g       *Group
 	number  int
@@ -28,30 +28,28 @@ type claim struct {
 	gen     uint64
 
 	// For a plain file, log reads only file, even after a rotation.
-	file    *rotation.File
-	rotated bool              // it already had another name when it was claimed
-	place   offsets.PlainFile // from the entry; Member.saving guards changes
-	missed  error             // records may have been missed before file
-	moved   bool              // the file of the stored entry is gone, and file is a later one
+	file        *rotation.File
+	rotated     bool              // it already had another name when it was claimed
+	fileState   offsets.PlainFile // from the entry; Member.commitMu guards changes
+	missed      error             // records may have been missed before file
+	skippedFile bool              // the file of the stored entry is gone, and file is a later one
 
-	// next is where delivery begins. Attempts of the record there ended with
-	// the death of their consumer; where suspect is set, the last holder died
-	// with records in its hands, one of which may be why: they are to be
-	// delivered one at a time, each committed before the next, for as long as
-	// that may be so.
+	// Delivery begins at next. attempts counts the consumer crashes with that record in
+	// flight. suspect means that a record in flight may have crashed an earlier holder,
+	// so those records are delivered and committed one at a time.
 	next     uint64
 	attempts int
 	suspect  bool
 
 	// These fields mirror the claim's entry in the offsets file; marked is its
-	// Held. Member.saving guards them.
+	// Held. Member.commitMu guards them.
 	committed uint64
 	check     string
 	progress  offsets.Progress
 	marked    bool
 
-	// held: records may be in flight, and the offsets file says so. See
-	// Member.hold.
+	// held means that the offsets file has the Held mark, so records may be delivered.
+	// See Member.hold.
 	held atomic.Bool
 }
 
@@ -59,10 +57,9 @@ func (g *Group) newClaim(number int) *claim {
 	return &claim{g: g, number: number, key: g.src.key(number), path: g.src.log(number).String()}
 }
 
-// begun is what came of a claim that was locked: it may deliver, or err says why
-// not. lost is not nil where records were dropped that the group had not
-// consumed.
-type begun struct {
+// claimResult is the outcome of activating a locked claim. The claim may deliver if err is
+// nil. lost is set if unconsumed records were trimmed.
+type claimResult struct {
 	*claim
 	lost *LostError
 	err  error
@@ -81,38 +78,32 @@ func (c *claim) acquire(id string) (err error) {
 // delivering the same records.
 func (c *claim) expired() bool { return c.expires && !c.lock.Held() }
 
-// openLog opens the partition for reading.
 func (c *claim) openLog() (err error) {
 	c.log, c.ownLog, err = c.g.src.open(c.number, &c.g.opts)
 	return err
 }
 
-// begin finds out where claims go on that are locked, and makes their
-// generations durable, in one replacement of the offsets file however many they
-// are. Their locks keep others from moving what is committed meanwhile.
-func (g *Group) begin(ctx context.Context, claims []*claim) []begun {
-	out := make([]begun, len(claims))
-	file, err := g.read()
+// activate finds where each locked claim resumes, and takes its generation. One replacement
+// of the offsets file serves all claims. Their locks keep other processes from moving the
+// committed offsets meanwhile.
+func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
+	out := make([]claimResult, len(claims))
+	file, err := g.readOffsets()
 	for i, c := range claims {
-		out[i] = begun{claim: c, err: err}
-		if err == nil {
-			out[i].lost, out[i].err = c.find(ctx, file)
+		out[i] = claimResult{claim: c, err: err}
+		if err != nil {
+			continue
+		}
+		var e offsets.Entry
+		if e, out[i].err = c.registered(file); out[i].err == nil {
+			out[i].lost, out[i].err = c.resume(ctx, e)
 		}
 	}
-	g.raise(out)
+	g.takeGenerations(out)
 	return out
 }
 
-// find opens the partition and finds out where to go on.
-func (c *claim) find(ctx context.Context, file offsets.File) (*LostError, error) {
-	e, err := c.registered(file)
-	if err != nil {
-		return nil, err
-	}
-	return c.resume(ctx, e)
-}
-
-// registered is the entry of the claim's partition.
+// registered returns the claim's entry in any generation, or [ErrNotRegistered].
 func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	e, ok := file.Lookup(c.g.name, c.key)
 	if !ok {
@@ -121,8 +112,8 @@ func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	return e, nil
 }
 
-// compare validates an entry against the log and sets where delivery resumes.
-func (c *claim) compare(ctx context.Context, e offsets.Entry) (*LostError, error) {
+// validate checks an entry against the log and sets where delivery resumes.
+func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	start, next, err := c.log.Bounds(ctx)
 	if err != nil {
 		return nil, err
@@ -131,16 +122,16 @@ func (c *claim) compare(ctx context.Context, e offsets.Entry) (*LostError, error
 		c.next = next
 		return nil, nil
 	}
-	lost, err := c.compareOffset(e, start, next)
+	lost, err := c.validateOffset(e, start, next)
 	if err != nil {
 		return nil, err
 	}
 	return lost, c.restore(e.Progress, next)
 }
 
-// compareOffset validates the committed offset against a log that holds
+// validateOffset checks the committed offset against a log that holds
 // [start, next).
-func (c *claim) compareOffset(e offsets.Entry, start, next uint64) (*LostError, error) {
+func (c *claim) validateOffset(e offsets.Entry, start, next uint64) (*LostError, error) {
 	truncated := c.truncated(e.Next, next)
 	if e.Next > next {
 		return nil, truncated
@@ -160,21 +151,21 @@ func (c *claim) compareOffset(e offsets.Entry, start, next uint64) (*LostError, 
 	return nil, err
 }
 
-// raise takes the next generation of each claim, durably: a commit of whoever
-// had the last one is refused from here on.
-func (g *Group) raise(all []begun) {
-	good := func(b begun) bool { return b.err == nil }
+// takeGenerations durably increments the generation of each claim. After that, commits of
+// the previous holder are rejected.
+func (g *Group) takeGenerations(all []claimResult) {
+	good := func(b claimResult) bool { return b.err == nil }
 	if !slices.ContainsFunc(all, good) {
 		return
 	}
-	err := g.update(func(f *offsets.File) error {
+	err := g.updateOffsets(func(f *offsets.File) error {
 		for i := range all {
 			if b := &all[i]; b.err == nil {
-				b.err = b.raise(f)
+				b.err = b.takeGeneration(f)
 			}
 		}
 		if !slices.ContainsFunc(all, good) {
-			return ErrNotRegistered // each of them says so; nothing is replaced
+			return ErrNotRegistered // each claim has its own error; leave the file unchanged
 		}
 		return nil
 	})
@@ -185,12 +176,12 @@ func (g *Group) raise(all []begun) {
 	}
 }
 
-func (c *claim) raise(f *offsets.File) error {
+func (c *claim) takeGeneration(f *offsets.File) error {
 	e, err := c.registered(*f)
 	if err != nil {
 		return err
 	}
-	if c.moved {
+	if c.skippedFile {
 		e = offsets.Entry{Gen: e.Gen}
 	}
 	e.Gen++
@@ -204,12 +195,12 @@ func (c *claim) raise(f *offsets.File) error {
 	f.Set(c.g.name, c.key, e)
 	c.gen, c.committed, c.check, c.attempts = e.Gen, e.Next, e.Check, e.Attempts
 	if c.next != c.committed {
-		c.attempts = 0 // they were those of a record that is gone
+		c.attempts = 0 // they belong to a record that was trimmed
 	}
 	return nil
 }
 
-// entry is that of the claim, or [ErrFenced] where it is another's now.
+// entry returns the claim's entry, or [ErrFenced] if its generation was superseded.
 func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
 	e, ok := f.Lookup(c.g.name, c.key)
 	if !ok || e.Gen != c.gen {
@@ -218,8 +209,7 @@ func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
 	return e, nil
 }
 
-// holder is the member, among those that live, that has partition number. A
-// zero PID says that it is not known.
+// holder returns the live member that holds a partition. The PID is zero if it is unknown.
 func (g *Group) holder(number int, members []MemberInfo) MemberInfo {
 	if len(members) == 0 {
 		return MemberInfo{}

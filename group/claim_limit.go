@@ -21,8 +21,8 @@ func (m *Member) claimable(numbers []int, count int) int {
 		return count
 	}
 	room := max(0, most-held)
-	if !m.full {
-		m.full = true
+	if !m.limitReported {
+		m.limitReported = true
 		m.report(&PartitionError{Partition: numbers[room], Err: &CrowdedError{
 			Group: m.g.name, Held: held + room, Left: count - room, Files: m.g.files}})
 	}

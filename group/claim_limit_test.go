@@ -80,7 +80,7 @@ func TestUnregisteredBetween(t *testing.T) {
 		require.True(t, done)
 		require.Empty(t, m.Partitions())
 		require.ErrorIs(t, m.nextReport(), ErrNotRegistered)
-		time.Sleep(failedFor + 2*balanceEvery)
+		time.Sleep(claimBackoff + 2*balanceEvery)
 		require.Equal(t, []int{0}, m.Partitions())
 		require.NoError(t, m.nextReport())
 		require.Equal(t, []uint64{0, 1, 2}, all(t, m))

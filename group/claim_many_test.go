@@ -42,7 +42,7 @@ func TestClaimAmongOthers(t *testing.T) {
 	g := open(t, mem, "orders", Options{})
 	m := join(t, g)
 	require.NoError(t, m.Close())
-	require.NoError(t, g.update(func(f *offsets.File) error {
+	require.NoError(t, g.updateOffsets(func(f *offsets.File) error {
 		delete(f.Groups["g"], g.src.key(1))
 		return nil
 	}))
@@ -51,7 +51,7 @@ func TestClaimAmongOthers(t *testing.T) {
 		claims = append(claims, g.newClaim(n))
 		require.NoError(t, claims[n].acquire(""))
 	}
-	all := g.begin(t.Context(), claims)
+	all := g.activate(t.Context(), claims)
 	errs := slices.Collect(func(yield func(bool) bool) {
 		for _, b := range all {
 			if !yield(b.err == nil) {

@@ -18,7 +18,7 @@ import (
 // change edits the group's entry of partition 0 by hand.
 func change(t *testing.T, g *Group, edit func(*offsets.Entry)) {
 	t.Helper()
-	require.NoError(t, g.update(func(f *offsets.File) error {
+	require.NoError(t, g.updateOffsets(func(f *offsets.File) error {
 		e, _ := f.Lookup("g", "0")
 		edit(&e)
 		f.Set("g", "0", e)
@@ -32,7 +32,7 @@ func (g *Group) take(ctx context.Context, number int) (*claim, *LostError, error
 	if err := c.acquire(""); err != nil {
 		return nil, nil, err
 	}
-	b := g.begin(ctx, []*claim{c})[0]
+	b := g.activate(ctx, []*claim{c})[0]
 	if b.err != nil {
 		return nil, nil, errors.Join(b.err, c.close())
 	}

@@ -8,85 +8,69 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// saving is what a commit writes of one partition.
-type saving struct {
+// commitEntry is what a commit stores for one partition.
+type commitEntry struct {
 	s        *stream
 	next     uint64
 	check    string
 	progress offsets.Progress
 	marked   bool
-	ended    error // why the claim is over: it is another's, or the log is another one
+	lost     error // why the claim has ended: it was fenced, or the log was replaced
 }
 
 // advances reports whether v has acks or nacks that are not committed yet.
-func (v *saving) advances() bool {
+func (v *commitEntry) advances() bool {
 	c := v.s.claim
 	return v.next > c.committed || !slices.Equal(v.progress.Acked, c.progress.Acked) || !slices.Equal(v.progress.Nacks, c.progress.Nacks)
 }
 
 // revert makes v store only the acks and nacks that are already committed.
-func (v *saving) revert() {
+func (v *commitEntry) revert() {
 	c := v.s.claim
 	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
-// saveSoon commits in the background: an error is told, and it is tried again.
-func (m *Member) saveSoon() {
-	m.reportOnce(committing, m.save(*m.list.Load()))
-}
-
-// save commits what is finished of the streams, in one replacement of the file.
-// Those whose claim is another's now, or whose log is another one, end; the
-// error is theirs. One that cannot be read keeps no other from being saved.
-func (m *Member) save(streams []*stream) error {
+// commit stores the finished records of the streams, in one replacement of the offsets file.
+// A stream ends with an error if it was fenced or its log was replaced. A partition that
+// cannot be read does not keep the others from being committed.
+func (m *Member) commit(streams []*stream) error {
 	if m.g.opts.NoCommit {
 		return nil
 	}
-	m.saving.Lock()
-	all, err := m.gather(streams)
+	m.commitMu.Lock()
+	all, err := m.planCommit(streams)
 	if len(all) > 0 {
-		unready := m.ready(all)
-		err = errors.Join(err, unready, m.write(all))
+		flushErr := m.runBeforeCommit(all)
+		err = errors.Join(err, flushErr, m.writeCommit(all))
 	}
-	m.saving.Unlock()
+	m.commitMu.Unlock()
 	for _, v := range all {
-		if v.ended != nil {
-			err = errors.Join(err, m.lose(v.s, v.ended))
+		if v.lost != nil {
+			err = errors.Join(err, m.abandon(v.s, v.lost))
 		}
 	}
 	return err
 }
 
-// ready has the consumer bring what it finished to where it should be. Where
-// that fails, nothing counts as finished; a mark is taken away all the same,
-// since nobody died.
-func (m *Member) ready(all []saving) error {
+// runBeforeCommit lets the consumer flush its output. If that fails, no offset advances. The
+// Held mark is still cleared, because no consumer crashed.
+func (m *Member) runBeforeCommit(all []commitEntry) error {
 	if m.g.opts.BeforeCommit == nil {
 		return nil
 	}
 	err := m.g.opts.BeforeCommit()
-	if err == nil {
-		return nil
-	}
-	for i := range all {
-		all[i].revert()
+	if err != nil {
+		for i := range all {
+			all[i].revert()
+		}
 	}
 	return err
 }
 
-// saveLast commits streams that deliver no more. What was in flight counts as
-// given back: nobody died.
-func (m *Member) saveLast(streams []*stream) error {
+// planCommit returns the entries that have changed.
+func (m *Member) planCommit(streams []*stream) (all []commitEntry, err error) {
 	for _, s := range streams {
-		s.void()
-	}
-	return m.save(streams)
-}
-
-// gather finds out what there is to be written.
-func (m *Member) gather(streams []*stream) (all []saving, err error) {
-	for _, s := range streams {
-		v, ok, failed := gatherOne(s)
+		v, ok, failed := planEntry(s)
 		if failed != nil {
 			err = errors.Join(err, &PartitionError{Partition: s.claim.number, Err: failed})
 		}
@@ -97,14 +81,14 @@ func (m *Member) gather(streams []*stream) (all []saving, err error) {
 	return all, err
 }
 
-func gatherOne(s *stream) (v saving, ok bool, err error) {
+func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	c := s.claim
-	held := c.held.Swap(false) // before looking whether anything is in flight: see Member.hold
+	held := c.held.Swap(false) // before checking for records in flight; see Member.hold
 	next, progress, idle := s.progress()
 	if held && !idle {
 		c.held.Store(true)
 	}
-	v = saving{s: s, next: max(next, c.committed), marked: c.marked && !idle}
+	v = commitEntry{s: s, next: max(next, c.committed), marked: c.marked && !idle}
 	v.progress = progress.From(v.next)
 	if v.advances() {
 		v.check, v.progress.Check, err = s.checksums(v.next, v.progress.End())
@@ -112,49 +96,46 @@ func gatherOne(s *stream) (v saving, ok bool, err error) {
 	if err != nil || !v.advances() {
 		v.revert()
 	}
-	if otherLog(err) {
-		// What is in hands is of the old one. Nobody died of it.
-		s.void()
-		v.marked, v.ended, err = false, err, nil
+	if logReplaced(err) {
+		// In-flight messages belong to the replaced log. Discard them without counting a crash.
+		s.abort()
+		v.marked, v.lost, err = false, err, nil
 	}
-	return v, v.advances() || v.marked != c.marked || v.ended != nil, err
+	return v, v.advances() || v.marked != c.marked || v.lost != nil, err
 }
 
-// write commits them. Its error is about all of them.
-func (m *Member) write(all []saving) error {
-	if len(all) == 0 {
-		return nil
-	}
-	err := m.g.update(func(f *offsets.File) error {
+// writeCommit stores the entries. Its error applies to all of them.
+func (m *Member) writeCommit(all []commitEntry) error {
+	err := m.g.updateOffsets(func(f *offsets.File) error {
 		for i := range all {
 			if err := all[i].put(f); err != nil {
-				all[i].ended = err
+				all[i].lost = err
 			}
 		}
 		return nil
 	})
 	for i := range all {
 		v, c := &all[i], all[i].s.claim
-		if err == nil && v.ended == nil {
+		if err == nil && v.lost == nil {
 			if v.next > c.committed {
 				c.committed, c.check = v.next, v.check
 			}
 			c.progress, c.marked = v.progress, v.marked
 		} else {
-			c.marked = c.marked && v.marked // it is the one or the other
+			c.marked = c.marked && v.marked // after an error, the file may have either value
 		}
 	}
 	return err
 }
 
 // put changes the entry of one claim, or returns [ErrFenced].
-func (v *saving) put(f *offsets.File) error {
+func (v *commitEntry) put(f *offsets.File) error {
 	c := v.s.claim
 	e, err := c.entry(f)
 	if err != nil {
 		return err
 	}
-	// The committed offset moved only if it was read wrong: a reset takes the claim.
+	// A reset needs the claim, so the stored offset differs only if it was misread.
 	if v.next > e.Next {
 		if err := e.Commit(c.gen, v.next, v.check); err != nil {
 			return fmt.Errorf("group %s, partition %d: %w", c.g.name, c.number, err)
@@ -167,14 +148,14 @@ func (v *saving) put(f *offsets.File) error {
 	return nil
 }
 
-// lose ends the delivery of a partition that is another's now.
-func (m *Member) lose(s *stream, err error) error {
-	s.void()
+// abandon ends the delivery of a partition that the member has lost.
+func (m *Member) abandon(s *stream, err error) error {
+	s.abort()
 	return errors.Join(&PartitionError{Partition: s.claim.number, Err: err}, m.drop(s))
 }
 
-// drop releases a stream that delivers no more, unless it was removed by
-// somebody else, who does.
+// drop releases a stream that has stopped. If another goroutine has removed the stream, that
+// one releases it.
 func (m *Member) drop(s *stream) error {
 	m.mu.Lock()
 	mine := m.streams[s.claim.number] == s
@@ -189,14 +170,14 @@ func (m *Member) drop(s *stream) error {
 	return s.release()
 }
 
-// store changes the entry of a claim. With Options.NoCommit, it changes a copy in memory.
-// The caller holds m.saving.
-func (m *Member) store(c *claim, change func(*offsets.Entry)) error {
+// updateEntry changes the entry of a claim. With Options.NoCommit, it changes a copy in memory.
+// The caller holds m.commitMu.
+func (m *Member) updateEntry(c *claim, change func(*offsets.Entry)) error {
 	if m.g.opts.NoCommit {
 		change(&m.unsaved)
 		return nil
 	}
-	return m.g.update(func(f *offsets.File) error {
+	return m.g.updateOffsets(func(f *offsets.File) error {
 		e, err := c.entry(f)
 		if err == nil {
 			change(&e)

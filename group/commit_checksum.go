@@ -9,10 +9,10 @@ import (
 	"example.com/jlq/reader"
 )
 
-// checksums returns the checks of the records before next and before end, for a
-// commit. If the log was truncated or rewritten since the last commit, it
-// returns an error that [otherLog] recognizes: a check taken from the new log
-// would mark its records as consumed.
+// checksums returns the checks of the records before next and before end, for a commit. If
+// the log was truncated or rewritten since the last commit, it returns an error that
+// [logReplaced] recognizes: a check taken from the new log would mark its records as
+// consumed.
 func (s *stream) checksums(next, end uint64) (check, endCheck string, err error) {
 	c := s.claim
 	if err := c.unchanged(c.committed, c.check); err != nil {
@@ -43,7 +43,7 @@ func (c *claim) unchanged(next uint64, stored string) error {
 	return err
 }
 
-// checkAt is checkBefore, but an error where the log ends before.
+// checkAt is like checkBefore, but fails if the log ends before next.
 func (c *claim) checkAt(next uint64) (string, error) {
 	if next == 0 {
 		return "", nil
@@ -65,15 +65,13 @@ func (c *claim) truncated(committed, next uint64) error {
 	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
 }
 
-// otherLog reports whether err says that the log is not the one that is
-// consumed.
-func otherLog(err error) bool {
+// logReplaced reports whether err means that the log no longer has the consumed records.
+func logReplaced(err error) bool {
 	return errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten)
 }
 
-// checkBefore is the check of the record before next, or "" where that cannot
-// be read: it was dropped meanwhile, or is damaged, which is told where it is
-// delivered.
+// checkBefore returns the check of the record before next, or "" if that record was trimmed
+// or is damaged. Delivery reports those cases.
 func checkBefore(log *reader.Log, next uint64) (string, error) {
 	if next == 0 {
 		return "", nil
@@ -88,7 +86,7 @@ func checkBefore(log *reader.Log, next uint64) (string, error) {
 	return "", err
 }
 
-// unreadable reports whether err is about the record, and not about reading.
+// unreadable reports whether err concerns the record itself, unlike an I/O error.
 func unreadable(err error) bool {
 	_, beyond := errors.AsType[*partition.RangeError](err)
 	_, corrupt := errors.AsType[*partition.CorruptError](err)

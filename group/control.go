@@ -27,7 +27,7 @@ func (m *Member) Seek(partition int, offset uint64) error {
 	if found == nil {
 		return fmt.Errorf("group %s: seek: this member does not hold partition %d", m.g.name, partition)
 	}
-	start, next, err := found.claim.log.Bounds(m.life)
+	start, next, err := found.claim.log.Bounds(m.ctx)
 	if err == nil && offset > next {
 		// A commit past the end would later be mistaken for a truncated log.
 		err = &RangeError{Offset: offset, Start: start, Next: next}
@@ -78,7 +78,7 @@ func (m *Member) InFlight() []InFlight {
 func (s *stream) inFlight(now time.Time) InFlight {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notice()
+	s.finishAcked()
 	f := InFlight{
 		Partition: s.claim.number, Next: s.w.next, Done: s.w.frontier(),
 		Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retry.queue),

@@ -49,12 +49,12 @@ func (l *Letter) Data() []byte {
 }
 
 const (
-	maxReason = 4 << 10  // bytes of the text of an error
-	maxLetter = 64 << 20 // bytes of a letter
+	maxReason = 4 << 10  // limit on Letter.Error, in bytes
+	maxLetter = 64 << 20 // limit on an encoded dead letter, in bytes
 )
 
-// deadLetters writes the dead letters of one partition. It is opened when there
-// is the first one. It is safe for concurrent use.
+// deadLetters stores the dead letters of one partition. It opens their partition on first
+// use. It is safe for concurrent use.
 type deadLetters struct {
 	dir    store.Location
 	model  string // the file of the log whose owner, group and mode new files get
@@ -63,15 +63,15 @@ type deadLetters struct {
 	p      *partition.Partition
 	closed bool
 
-	recovered bool // what a crash left of them was looked at
+	recovered bool // crash recovery has run
 }
 
 func (g *Group) deadLetters(number int) *deadLetters {
 	return &deadLetters{dir: g.src.place.DeadDir(g.name, number), model: g.src.place.Model(), opts: &g.opts}
 }
 
-// letterOf is the dead letter of a message.
-func (s *stream) letterOf(m *Message, reason error) *Letter {
+// newLetter returns the dead letter for a message.
+func (s *stream) newLetter(m *Message, reason error) *Letter {
 	text := "no reason was given"
 	if reason != nil {
 		text = strings.ToValidUTF8(reason.Error(), string(utf8.RuneError))
@@ -81,13 +81,13 @@ func (s *stream) letterOf(m *Message, reason error) *Letter {
 	}
 	l := &Letter{
 		Time: time.Now().UTC(), Group: s.m.g.name, Partition: s.claim.key,
-		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.place.Rotations,
+		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.fileState.Rotations,
 	}
-	if m.more != nil {
-		l.Lost = m.more.lost
+	if m.extra != nil {
+		l.Lost = m.extra.lost
 	}
-	if _, redriven := m.letter(); redriven {
-		l.Rotation = m.more.rotation
+	if _, redriven := m.redriven(); redriven {
+		l.Rotation = m.extra.rotation
 	}
 	switch {
 	case l.Lost > 0:
@@ -99,11 +99,10 @@ func (s *stream) letterOf(m *Message, reason error) *Letter {
 	return l
 }
 
-// write stores a letter: it survives a power loss when write returns. With
-// Options.NoCommit nothing is stored.
+// write stores a dead letter durably. With Options.NoCommit it stores nothing.
 func (d *deadLetters) write(l *Letter) error {
 	if d.opts.NoCommit {
-		return nil // it comes again next time
+		return nil // the next run receives the record again
 	}
 	line, err := l.line(min(maxLetter, d.dir.MaxBytes()))
 	if err != nil {
@@ -116,14 +115,14 @@ func (d *deadLetters) write(l *Letter) error {
 		return err
 	}
 	if _, err = p.Append(line); errors.Is(err, partition.ErrPoisoned) {
-		d.p = nil // it is opened again for the next attempt, and recovers
+		d.p = nil // the next attempt reopens and recovers the partition
 		return errors.Join(err, p.Close())
 	}
 	return err
 }
 
-// line encodes a letter. A record is in it as it is stored; one that is nested
-// so deep that the letter would be too deep goes as bytes.
+// line encodes the dead letter in at most limit bytes. It embeds the record verbatim, or as
+// Base64 if the result would be nested too deeply.
 func (l *Letter) line(limit int) ([]byte, error) {
 	// Marshal would remove the record's whitespace, which a redrive must deliver.
 	envelope := *l
@@ -167,7 +166,7 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 		if _, err := d.dir.OpenOrCreateLog(context.Background(), 0); err != nil {
 			return 0, err
 		}
-		return 0, d.change(func(*marks) {}) // a cluster lists a directory only if it has a file
+		return 0, d.updateRedrive(func(*redriveState) {}) // a cluster lists a directory only if it has a file
 	}
 	// A power loss must not remove the directories of a dead letter. Those that exist are
 	// synced too, because their creator may have been killed before its sync.
@@ -183,8 +182,8 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 	return vfs.PermLike(d.dir.FS(), d.model, d.opts.Mode)
 }
 
-// recover opens the letters where there are any, once: what a power loss took of
-// their index, and who lists them goes by that, is made again.
+// recover opens an existing dead-letter partition once. That rebuilds index entries that a
+// power loss removed, without which a listing would miss dead letters.
 func (d *deadLetters) recover() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -199,7 +198,6 @@ func (d *deadLetters) recover() error {
 	return ifExists(err)
 }
 
-// get reads a letter.
 func (d *deadLetters) get(number uint64) (l Letter, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -214,7 +212,6 @@ func (d *deadLetters) get(number uint64) (l Letter, err error) {
 	return l, err
 }
 
-// close ends the writing of letters.
 func (d *deadLetters) close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

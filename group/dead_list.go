@@ -62,7 +62,7 @@ func (g *Group) deadNumbers() (out []int, err error) {
 // stopped the iteration.
 func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter, error) bool) (more bool, err error) {
 	d := g.deadLetters(number)
-	m, err := d.marks()
+	m, err := d.readRedrive()
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +133,7 @@ var ErrNoRecord = errors.New("the dead letter has no record because the log was 
 // more attempts. If those fail, it is dead-lettered again. Nothing is appended
 // to the consumed log.
 func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.mark(ctx, choose, (*marks).want, func(l DeadLetter) error {
+	return g.mark(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
 		if l.Lost > 0 {
 			return fmt.Errorf("%s: %w", l.name(), ErrNoRecord)
 		}
@@ -145,14 +145,14 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 // redriven. It selects and counts them like [Group.Redrive]. They remain in the
 // dead-letter partition until that is trimmed.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.mark(ctx, choose, (*marks).settle, func(DeadLetter) error { return nil })
+	return g.mark(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
 }
 
 func (l *DeadLetter) name() string { return fmt.Sprintf("%s@%d", l.Partition, l.Offset) }
 
 // mark applies do to the selected dead letters that refuse accepts, one
 // partition at a time.
-func (g *Group) mark(ctx context.Context, choose func(DeadLetter) bool, do func(*marks, uint64), refuse func(DeadLetter) error) (n int, err error) {
+func (g *Group) mark(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
 	chosen := map[int][]uint64{}
 	var refused error
 	for l, err := range g.DeadLetters(ctx) {
@@ -169,7 +169,7 @@ func (g *Group) mark(ctx context.Context, choose func(DeadLetter) bool, do func(
 		chosen[l.From] = append(chosen[l.From], l.Number)
 	}
 	for number, letters := range chosen {
-		err := g.deadLetters(number).change(func(m *marks) {
+		err := g.deadLetters(number).updateRedrive(func(m *redriveState) {
 			for _, l := range letters {
 				do(m, l)
 			}

@@ -99,7 +99,7 @@ func crashAt(t *testing.T, n int, kind string) (done bool) {
 // there.
 func requireFinished(t *testing.T, g *Group, acked map[uint64]bool, n int) {
 	t.Helper()
-	f, err := g.read()
+	f, err := g.readOffsets()
 	require.NoError(t, err, "step %d", n)
 	e, _ := f.Lookup("g", "0")
 	dead := map[uint64]bool{}

@@ -5,30 +5,30 @@ package group
 // work. This holds for nearly every record of a consumer that acks in order.
 func (s *stream) fastPath() bool {
 	m := s.cur
-	return m != nil && m.state.Load() == acked && m.session == s.now && m.more == nil && !m.own &&
-		!invariants && s.w.single() && s.unacked == 1 && s.plain()
+	return m != nil && m.state.Load() == acked && m.session == s.session && m.extra == nil && !m.copied &&
+		!invariants && s.w.single() && s.unacked == 1 && s.idle()
 }
 
-// plain reports whether the stream only needs to read the next record.
-func (s *stream) plain() bool {
+// idle reports whether the stream only needs to read the next record.
+func (s *stream) idle() bool {
 	return s.cursor.idle() && s.retry.idle(s.w.next) && s.redrive.idle() && s.errs.idle() &&
 		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.w.next < s.until &&
 		s.claim.held.Load() && !s.claim.expired()
 }
 
-// step finishes the current message and reuses it for the next record. It is
-// equivalent to leave followed by fresh. No other record is in flight, so the
-// size limit does not apply. The lock is held throughout, so no commit can clear
-// the held mark between the two records.
-func (s *stream) step() (*Message, func() (*Message, error), error) {
+// fastNext finishes the current message and reuses it for the next record. It is equivalent
+// to retireCurrent followed by nextRecord. No other record is in flight, so the size limit
+// does not apply. The lock is held throughout, so no commit can clear the held mark between
+// the two records.
+func (s *stream) fastNext() (*Message, deferred, error) {
 	rec, err := s.cursor.r.Next()
 	if err != nil {
-		s.leave()
-		work, err := s.unread(err)
+		s.retireCurrent()
+		work, err := s.readFailed(err)
 		return nil, work, err
 	}
 	if s.claim.expired() { // a read can outlast the lease
-		s.leave()
+		s.retireCurrent()
 		s.cursor.unread(rec)
 		return nil, nil, errBlocked
 	}

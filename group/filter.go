@@ -10,9 +10,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// wanted reports whether a record is to be delivered. An error says that this
-// cannot be told: it becomes a dead letter.
-func (s *stream) wanted(rec reader.Record) (bool, error) {
+// matches reports whether a record passes the filters. An error makes it a dead letter.
+func (s *stream) matches(rec reader.Record) (bool, error) {
 	if len(s.opts.Tags) > 0 && !tagged(rec.Data, s.opts.TagField, s.opts.Tags) {
 		return false, nil
 	}
@@ -22,9 +21,8 @@ func (s *stream) wanted(rec reader.Record) (bool, error) {
 	return s.opts.Where(rec.Data)
 }
 
-// tagged reports whether a field of a record is one of the tags, or is a list
-// that holds one. A name with dots is that of a member, or else leads to a
-// nested one.
+// tagged reports whether a field of a record is one of the tags, or an array that contains
+// one. A name with dots is tried first as one key, and then as a path.
 func tagged(data []byte, field string, tags []string) bool {
 	raw, ok := jsonl.Field(data, field)
 	if !ok && strings.Contains(field, ".") {
@@ -46,8 +44,7 @@ func tagged(data []byte, field string, tags []string) bool {
 	})
 }
 
-// tagOf is the text of a value: of a string what it says, of any other how it
-// is spelled.
+// tagOf returns the content of a JSON string, or the source text of any other value.
 func tagOf(raw []byte) string {
 	if raw[0] != '"' {
 		return string(raw)
@@ -57,7 +54,7 @@ func tagOf(raw []byte) string {
 	}
 	var text string
 	if jsonl.Unmarshal(raw, &text) != nil {
-		return strconv.Quote(string(raw)) // which is nobody's tag
+		return strconv.Quote(string(raw)) // matches no tag
 	}
 	return text
 }

@@ -37,17 +37,17 @@ func (e *PanicError) Error() string {
 // The panic counts as a consumer crash: the next holder of the partition
 // receives the record alone, with its attempt count increased.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
-	return m.handle(ctx, fn, pump{})
+	return m.handle(ctx, fn, loop{})
 }
 
 // HandleToEnd is like [Member.Handle], but stops at the end offset that each
 // partition had when it was first read. It returns nil once all those records
 // are finished.
 func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Message) error) error {
-	return m.handle(ctx, fn, pump{toEnd: true, finish: true})
+	return m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true})
 }
 
-func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how pump) error {
+func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	how.serial = !m.g.opts.Parallel
@@ -133,11 +133,11 @@ func (c *handlerContext) end() {
 func (s *stream) crash(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !m.answer() || m.session != s.now {
+	if !m.resolve() || m.session != s.session {
 		return
 	}
-	s.forget(m)
+	s.clearCurrent(m)
 	s.unacked--
 	s.crashed, s.stopped = true, true
-	s.answered()
+	s.wakeDrain()
 }

@@ -84,12 +84,17 @@ func TestVerdictStandsWhenARecordCouldNotBeHeld(t *testing.T) {
 // would go round without sleeping else.
 func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 	for name, block := range map[string]func(*stream){
-		"paused":                       func(s *stream) { s.pause(true) },
-		"another is in hands":          func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
-		"stopped":                      func(s *stream) { s.stopped = true },
-		"it rests because it failed":   func(s *stream) { _ = s.failed(errors.New("no")); s.errs.resume = time.Now().Add(time.Hour) },
-		"it failed, and goes on":       func(s *stream) { s.retry.queue = nil; _ = s.failed(errors.New("no")); time.Sleep(time.Hour) },
-		"it was moved while it rested": func(s *stream) { _ = s.failed(errors.New("no")); time.Sleep(time.Hour); synctest.Wait(); s.seek(1) },
+		"paused":                     func(s *stream) { s.pause(true) },
+		"another is in hands":        func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
+		"stopped":                    func(s *stream) { s.stopped = true },
+		"it rests because it failed": func(s *stream) { _ = s.lockAndFail(errors.New("no")); s.errs.resume = time.Now().Add(time.Hour) },
+		"it failed, and goes on":     func(s *stream) { s.retry.queue = nil; _ = s.lockAndFail(errors.New("no")); time.Sleep(time.Hour) },
+		"it was moved while it rested": func(s *stream) {
+			_ = s.lockAndFail(errors.New("no"))
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			s.seek(1)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
@@ -101,7 +106,7 @@ func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 				block(s)
 				msg, err := s.pull()
 				require.Nil(t, msg)
-				require.False(t, told(err), "%v", err)
+				require.False(t, isConsumerError(err), "%v", err)
 				soon := time.Now().Add(time.Second)
 				require.Equal(t, soon, s.due(soon))
 				require.NoError(t, m.Close())

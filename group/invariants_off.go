@@ -2,5 +2,5 @@
 
 package group
 
-// invariants is off: finished blocks are used again as they are.
+// invariants is off, so messages are reused.
 const invariants = false

@@ -2,7 +2,5 @@
 
 package group
 
-// invariants makes a reader overwrite what it handed out as soon as the
-// lifetime rule of [Record] says that it is no longer valid, so that a caller
-// who keeps a slice fails its own tests.
+// invariants disables the reuse of messages, so that acking a stale [Message] panics.
 const invariants = true

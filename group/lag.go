@@ -60,12 +60,12 @@ func (l PartitionLag) Age(now time.Time) time.Duration {
 // claims no partition and writes nothing. PartitionLag.Member is nil if the
 // caller lacks permission to read the group's lock files.
 func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
-	file, err := g.read()
+	file, err := g.readOffsets()
 	if err != nil {
 		return nil, err
 	}
 	if file.Groups[g.name] == nil {
-		return nil, g.unknown()
+		return nil, g.errNotRegistered()
 	}
 	lags, err := g.src.lags(ctx, file, []*Group{g})
 	return lags[g.name], err
@@ -88,7 +88,7 @@ func Lags(ctx context.Context, path string, opts *Options) (map[string][]Partiti
 
 // lags computes the lag of one or more groups that have the same options.
 func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (map[string][]PartitionLag, error) {
-	numbers, err := s.numbers()
+	numbers, err := s.partitions()
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 		l.Lag, l.Oldest, l.Estimated = older+l.Next, since, true
 		return
 	}
-	if _, l.Err = c.compareOffset(e, l.Start, l.Next); l.Err == nil {
+	if _, l.Err = c.validateOffset(e, l.Start, l.Next); l.Err == nil {
 		l.Err = c.restore(e.Progress, l.Next)
 	}
 	from, acked := max(e.Next, l.Start), ranges(c.progress.Acked)

@@ -158,7 +158,7 @@ func TestCommitOfOneFails(t *testing.T) {
 func committed(t *testing.T, g *Group) map[int]uint64 {
 	t.Helper()
 	out := map[int]uint64{}
-	f, err := g.read()
+	f, err := g.readOffsets()
 	require.NoError(t, err)
 	for _, n := range g.entryNumbers(f) {
 		e, _ := f.Lookup(g.name, g.src.key(n))
@@ -261,7 +261,7 @@ func TestPartitionLostUnderAMember(t *testing.T) {
 		_, err := mem.Stat(lost)
 		require.ErrorIs(t, err, fs.ErrNotExist)
 		require.NoError(t, mem.Rename("trash", lost))
-		time.Sleep(failedFor + rebalanceWithin)
+		time.Sleep(claimBackoff + rebalanceWithin)
 		require.Equal(t, []int{0, 1}, m.Partitions())
 		require.Equal(t, uint64(4), (*m.list.Load())[0].claim.next)
 		require.NoError(t, m.Close())

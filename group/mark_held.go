@@ -15,18 +15,18 @@ import (
 // enoughAttempts is the lowest Options.MaxAttempts that allows early marking.
 const enoughAttempts = 3
 
-// hold makes durable that records of s are about to be in flight. Who delivers
-// counts a record as in flight first, and then calls this unless held is
-// true: so that either this or a commit that takes the mark away sees the other.
-// A crash from here on counts as an attempt.
+// hold durably marks the partition as held, so that a crash counts as an attempt. The
+// delivery loop first counts a record as in flight, and then calls hold unless claim.held is
+// set. A commit clears claim.held before it checks for records in flight, so one of the two
+// always sees the other.
 //
-// Where the claim is another's by now, the stream ends.
+// If the claim was fenced, the stream ends.
 func (m *Member) hold(s *stream) error {
-	m.saving.Lock()
+	m.commitMu.Lock()
 	err := m.markHeld(s.claim)
-	m.saving.Unlock()
+	m.commitMu.Unlock()
 	if errors.Is(err, ErrFenced) {
-		return m.lose(s, err)
+		return m.abandon(s, err)
 	}
 	return err
 }
@@ -44,11 +44,10 @@ func (m *Member) markHeld(c *claim) error {
 	return nil
 }
 
-// markTogether writes the mark, and in the same replacement of the file those
-// that would be written next.
+// markTogether writes the mark of c, and those that would be needed next.
 func (m *Member) markTogether(c *claim) error {
-	others := m.waiting(c)
-	err := m.g.update(func(f *offsets.File) (err error) {
+	others := m.aboutToDeliver(c)
+	err := m.g.updateOffsets(func(f *offsets.File) (err error) {
 		others, err = c.markAll(f, others)
 		return err
 	})
@@ -88,10 +87,10 @@ func (c *claim) markAll(f *offsets.File, others []*claim) (marked []*claim, err 
 	return marked, nil
 }
 
-// waiting returns the claims other than c that are about to deliver a record. It
+// aboutToDeliver returns the claims other than c that are about to deliver a record. It
 // reads those records, so it must run on the delivery goroutine. The caller
-// holds m.saving.
-func (m *Member) waiting(c *claim) (all []*claim) {
+// holds m.commitMu.
+func (m *Member) aboutToDeliver(c *claim) (all []*claim) {
 	if limit := m.g.opts.MaxAttempts; limit > 0 && limit < enoughAttempts {
 		return nil
 	}

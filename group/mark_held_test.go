@@ -29,7 +29,7 @@ func TestMarkedTogether(t *testing.T) {
 	got := 0
 	for msg, err := range m.MessagesToEnd(t.Context()) {
 		require.NoError(t, err)
-		file, err := g.read()
+		file, err := g.readOffsets()
 		require.NoError(t, err)
 		e, _ := file.Lookup("g", g.src.key(msg.Partition()))
 		require.True(t, e.Held)
@@ -50,9 +50,9 @@ func TestMarkedTogether(t *testing.T) {
 // entriesOf are the group's entries for the partitions of a topic.
 func entriesOf(t *testing.T, g *Group) (all []offsets.Entry) {
 	t.Helper()
-	file, err := g.read()
+	file, err := g.readOffsets()
 	require.NoError(t, err)
-	numbers, err := g.src.numbers()
+	numbers, err := g.src.partitions()
 	require.NoError(t, err)
 	for _, n := range numbers {
 		e, ok := file.Lookup("g", g.src.key(n))

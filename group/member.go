@@ -24,47 +24,45 @@ type Member struct {
 	g    *Group
 	info atomic.Pointer[MemberInfo] // nil with Options.NoCommit
 
-	life    context.Context // ends with Close, or with the error that ends the member
-	end     context.CancelCauseFunc
-	done    chan struct{} // closed when the goroutine has ended
-	asked   chan struct{} // a commit is asked for
-	vacant  chan struct{} // a plain file was released and should be claimed again
-	ranging atomic.Bool   // a loop has the messages
-	wake    chan struct{} // streams changed, or there is an error to tell
-	closed  sync.Once
-	result  error // of Close
+	ctx           context.Context // canceled by Close or by a fatal error
+	cancel        context.CancelCauseFunc
+	done          chan struct{} // closed when the goroutine has ended
+	commitRequest chan struct{} // signaled by Commit
+	claimRequest  chan struct{} // a plain file was released and should be claimed again
+	iterating     atomic.Bool   // an iteration or Puller is active
+	wake          chan struct{} // wakes the delivery loop
+	closeOnce     sync.Once
+	closeErr      error
 
-	saving  sync.Mutex    // one commit at a time; before mu
-	unsaved offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by saving
+	commitMu sync.Mutex    // serializes commits; taken before mu
+	unsaved  offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
 
 	mu      sync.Mutex
-	streams map[int]*stream // what is held, by number
-	reports []error         // to be told by Messages
-	failed  map[int]failure // partitions that could not be taken
+	streams map[int]*stream // held partitions, by number
+	reports []error         // errors for Messages to yield
+	failed  map[int]failure // partitions that could not be claimed
 
 	rotating atomic.Bool // see Rotating
 
-	list atomic.Pointer[[]*stream] // streams, in order, for who delivers
+	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 
-	// These belong to the member's goroutine, before it to Join, behind it to Close.
-	presence store.Lock // nil with Options.NoCommit
-	roster   *roster
-	said     [chores]string // the last error of each chore
-	seen     []int          // the partitions that are registered
-	full     bool           // that it takes no more was told
-	lacks    int            // partitions that it should have and has not
-	pause    time.Duration  // before it looks for them again
+	// These belong to Join, then to the member's goroutine, then to Close.
+	presence      store.Lock // nil with Options.NoCommit
+	roster        *roster
+	lastError     [taskCount]string // of each task
+	registered    []int             // partitions known to be in the offsets file
+	limitReported bool              // a CrowdedError was reported
+	missing       int               // partitions of its share that it does not hold
+	pollDelay     time.Duration     // before it tries to claim them again
 }
 
-// failure is a partition that could not be taken: why, and when it is tried
-// again.
+// failure records why a partition could not be claimed, and when to retry.
 type failure struct {
 	text  string
 	until time.Time
 	streak
 }
 
-// errMemberClosed is the cause of what ends because of Close.
 var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClosed)
 
 // Join adds a member to the group, and registers the group if it is new. A
@@ -74,26 +72,26 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 // applies only to the Join call.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
-		g: g, done: make(chan struct{}), asked: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		vacant: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
+		g: g, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 	}
-	m.life, m.end = context.WithCancelCause(context.Background())
+	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.publish()
 	join := m.join
 	if g.opts.NoCommit {
 		join = m.joinNoCommit
 	}
 	if err := join(ctx); err != nil {
-		m.end(err)
+		m.cancel(err)
 		close(m.done)
-		return nil, errors.Join(err, m.leave())
+		return nil, errors.Join(err, m.releaseAll())
 	}
 	go m.run()
 	return m, nil
 }
 
 func (m *Member) join(ctx context.Context) error {
-	numbers, err := m.g.src.numbers()
+	numbers, err := m.g.src.partitions()
 	if err != nil {
 		return err
 	}
@@ -103,19 +101,18 @@ func (m *Member) join(ctx context.Context) error {
 	if err := m.g.register(ctx, numbers); err != nil {
 		return err
 	}
-	m.seen = numbers
+	m.registered = numbers
 	if err := m.announce(); err != nil {
 		return err
 	}
-	if err := m.refuseWait(numbers); err != nil {
+	if err := m.checkNoWait(numbers); err != nil {
 		return err
 	}
 	return m.balance(ctx)
 }
 
-// refuseWait is the answer to Options.NoWait: an error where nothing is left
-// for this member.
-func (m *Member) refuseWait(numbers []int) error {
+// checkNoWait implements Options.NoWait. It fails if no partition is left for this member.
+func (m *Member) checkNoWait(numbers []int) error {
 	if !m.g.opts.NoWait || len(numbers) == 0 {
 		return nil
 	}
@@ -130,9 +127,12 @@ func (m *Member) refuseWait(numbers []int) error {
 	return &HeldError{Group: m.g.name, Partition: numbers[0], Holder: m.g.holder(numbers[0], members)}
 }
 
-// leave ends what appear began, and closes what is still claimed.
-func (m *Member) leave() error {
-	err := m.dropAll()
+// releaseAll releases the remaining partitions without a commit, and ends the membership.
+func (m *Member) releaseAll() (err error) {
+	for _, s := range m.remove(m.Partitions()) {
+		s.abort()
+		err = errors.Join(err, s.release())
+	}
 	if m.presence != nil {
 		err = errors.Join(err, m.presence.Close())
 	}
@@ -156,13 +156,13 @@ func (m *Member) Partitions() []int {
 }
 
 // Commit requests a background commit of the finished records. It does not wait.
-func (m *Member) Commit() { poke(m.asked) }
+func (m *Member) Commit() { notify(m.commitRequest) }
 
 // CommitSync commits the finished records, including redriven ones, and returns once
 // the commit is durable.
 func (m *Member) CommitSync() error {
 	streams := *m.list.Load()
-	err := m.save(streams)
+	err := m.commit(streams)
 	for i := 0; i < len(streams) && err == nil; i++ {
 		err = streams[i].saveRedrive()
 	}
@@ -172,26 +172,26 @@ func (m *Member) CommitSync() error {
 // Close stops delivery, waits up to Options.DrainTimeout for messages in flight,
 // commits, and releases the partitions. Later calls return the same result.
 func (m *Member) Close() error {
-	m.closed.Do(func() {
-		m.end(errMemberClosed)
+	m.closeOnce.Do(func() {
+		m.cancel(errMemberClosed)
 		<-m.done
-		m.result = errors.Join(m.giveUp(m.Partitions()), m.g.settle(), m.leave())
+		m.closeErr = errors.Join(m.releasePartitions(m.Partitions()), m.g.syncBackup(), m.releaseAll())
 	})
-	return m.result
+	return m.closeErr
 }
 
-// report has Messages tell of err, which ends nothing.
+// report queues a non-fatal error for Messages to yield.
 func (m *Member) report(err error) {
-	const most = 1000 // nobody may be reading
+	const limit = 1000 // no loop may be active
 	m.mu.Lock()
-	if len(m.reports) < most {
+	if len(m.reports) < limit {
 		m.reports = append(m.reports, err)
 	}
 	m.mu.Unlock()
-	poke(m.wake)
+	notify(m.wake)
 }
 
-// nextReport is the next error to tell, or nil.
+// nextReport removes and returns the oldest queued error, or nil.
 func (m *Member) nextReport() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -203,19 +203,18 @@ func (m *Member) nextReport() error {
 	return err
 }
 
-// publish shows who delivers the streams of now. m.mu is held, or nobody else
-// knows m.
+// publish updates m.list. The caller holds m.mu, or is the only user of m.
 func (m *Member) publish() {
 	list := make([]*stream, 0, len(m.streams))
 	for _, n := range slices.Sorted(maps.Keys(m.streams)) {
 		list = append(list, m.streams[n])
 	}
 	m.list.Store(&list)
-	poke(m.wake)
+	notify(m.wake)
 }
 
-// poke makes a channel of one element ready.
-func poke(c chan struct{}) {
+// notify signals a channel of capacity 1 without blocking.
+func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -34,9 +34,9 @@ type Message struct {
 	Attempts int
 
 	*session
-	more  *more // usually nil, which keeps messages small
-	state atomic.Uint32
-	own   bool // Data is a private copy; guarded by the stream's lock
+	extra  *extra // usually nil, which keeps messages small
+	state  atomic.Uint32
+	copied bool // Data is a private copy; guarded by the stream's lock
 }
 
 // States of a Message. Only the change from current to acked happens without the
@@ -46,7 +46,7 @@ const (
 	current  = iota // the most recently delivered message
 	kept            // an ack or nack must notify the stream
 	acked           // acked, but not yet noticed by the stream
-	answered        // the stream has processed or ignored the outcome
+	resolved        // the stream has processed or ignored the outcome
 )
 
 // Ack marks the record as processed.
@@ -91,39 +91,39 @@ func (m *Message) Context() context.Context { return m.ctx }
 // String returns the record's ID, such as orders-0@42.
 func (m *Message) String() string { return fmt.Sprintf("%s@%d", m.stream.claim.key, m.Offset) }
 
-// more holds the fields that few messages need.
-type more struct {
+// extra holds the fields that few messages need.
+type extra struct {
 	letter     uint64 // offset in the dead-letter partition plus 1; 0 unless redriven
 	rotation   uint64 // Letter.Rotation of a redriven message
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
-	raw        bool   // not yet prepared for its first delivery
-	bad        error  // why a raw message must be dead-lettered, or nil
+	unprepared bool   // not yet prepared for its first delivery
+	rejected   error  // why an unprepared message must be dead-lettered, or nil
 }
 
-// moreWith returns a modified copy of m.more, for the message that replaces m.
-func (m *Message) moreWith(change func(*more)) *more {
-	var x more
-	if m.more != nil {
-		x = *m.more
+// extraWith returns a modified copy of m.extra, for the message that replaces m.
+func (m *Message) extraWith(change func(*extra)) *extra {
+	var x extra
+	if m.extra != nil {
+		x = *m.extra
 	}
 	change(&x)
 	return &x
 }
 
-// letter returns the offset of a redriven message in the dead-letter partition.
-func (m *Message) letter() (number uint64, ok bool) {
-	if m.more == nil || m.more.letter == 0 {
+// redriven returns the offset of a redriven message in the dead-letter partition.
+func (m *Message) redriven() (number uint64, ok bool) {
+	if m.extra == nil || m.extra.letter == 0 {
 		return 0, false
 	}
-	return m.more.letter - 1, true
+	return m.extra.letter - 1, true
 }
 
 // limit returns the maximum number of attempts. Zero or less means no limit.
 func (m *Message) limit() int {
-	if m.more != nil && m.more.limit > 0 {
-		return m.more.limit
+	if m.extra != nil && m.extra.limit > 0 {
+		return m.extra.limit
 	}
 	return m.stream.opts.MaxAttempts
 }
@@ -141,16 +141,16 @@ func newSession(s *stream) *session {
 	return x
 }
 
-// answer reports whether this is the first ack or nack of m. The caller holds the
+// resolve reports whether this is the first ack or nack of m. The caller holds the
 // stream's lock.
-func (m *Message) answer() bool {
-	return m.state.CompareAndSwap(current, answered) || m.state.CompareAndSwap(kept, answered)
+func (m *Message) resolve() bool {
+	return m.state.CompareAndSwap(current, resolved) || m.state.CompareAndSwap(kept, resolved)
 }
 
 // detach copies Data, which the next read would overwrite. The caller holds the
 // stream's lock and is the only user of Data.
 func (m *Message) detach() {
-	if !m.own {
-		m.own, m.Data = true, bytes.Clone(m.Data)
+	if !m.copied {
+		m.copied, m.Data = true, bytes.Clone(m.Data)
 	}
 }

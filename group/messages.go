@@ -13,8 +13,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// errRanging: messages of a member go to one loop at a time.
-var errRanging = errors.New("group: another loop or Puller is already reading this member's messages")
+var errIterating = errors.New("group: another loop or Puller is already reading this member's messages")
 
 // Messages yields the records of the member's partitions, and retries of nacked
 // records. Each partition is delivered in offset order, and partitions are
@@ -31,7 +30,7 @@ var errRanging = errors.New("group: another loop or Puller is already reading th
 // Breaking out of the loop loses no records, and the iterator can be reused. A
 // member allows one iteration at a time.
 func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
-	return m.messages(ctx, pump{})
+	return m.messages(ctx, loop{})
 }
 
 // MessagesToEnd is like [Member.Messages], but stops at the end offset that each
@@ -40,20 +39,20 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // one. It also reads the files that follow a rotated plain file, each once all
 // messages of the previous one are finished.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
-	return m.messages(ctx, pump{toEnd: true})
+	return m.messages(ctx, loop{toEnd: true})
 }
 
-func (m *Member) messages(ctx context.Context, how pump) iter.Seq2[*Message, error] {
+func (m *Member) messages(ctx context.Context, how loop) iter.Seq2[*Message, error] {
 	return func(yield func(*Message, error) bool) {
-		if !m.ranging.CompareAndSwap(false, true) {
-			yield(nil, errRanging)
+		if !m.iterating.CompareAndSwap(false, true) {
+			yield(nil, errIterating)
 			return
 		}
-		defer m.ranging.Store(false)
-		p := how // each range has its own
+		defer m.iterating.Store(false)
+		p := how // each iteration has its own state
 		p.m, p.ctx, p.seen = m, ctx, map[*stream]bool{}
 		defer p.close()
-		defer context.AfterFunc(m.life, func() { poke(m.wake) })()
+		defer context.AfterFunc(m.ctx, func() { notify(m.wake) })()
 		for {
 			msg, err := p.next()
 			if err == errEnd || !yield(msg, err) {
@@ -69,68 +68,67 @@ func (m *Member) messages(ctx context.Context, how pump) iter.Seq2[*Message, err
 	}
 }
 
-// turnSize is how many messages of one partition come before the others have
-// their turn.
-const turnSize = 256
+// roundRobinBatch is the most messages that one partition delivers in a row.
+const roundRobinBatch = 256
 
-// idleFor is how long a loop sleeps at most where nothing wakes it.
-const idleFor = time.Second
+// maxSleep limits how long a loop waits without a wakeup.
+const maxSleep = time.Second
 
-// pump is one loop over the messages of a member. It belongs to one goroutine.
-type pump struct {
-	m      *Member
-	ctx    context.Context
-	toEnd  bool // it ends where the partitions ended when it came to them
-	finish bool // and waits there for what is in hands: it may fail
-	serial bool // of each partition, one message at a time
-	noWait bool // it does not wait: ErrNone
+// loop is one iteration over a member's messages. It belongs to one goroutine.
+type loop struct {
+	m         *Member
+	ctx       context.Context
+	toEnd     bool // stop at the end that each partition had when it was first read
+	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
+	serial    bool // deliver one message of a partition at a time
+	noWait    bool // return ErrNone instead of waiting
 
-	s      *stream // whose turn it is
-	left   int     // messages in it
-	i      int     // its number in the list
+	s      *stream // the stream being served
+	quota  int     // messages that it may still deliver in a row
+	i      int     // its index in Member.list, modulo the length
 	seen   map[*stream]bool
-	at     []reader.Place // ends of logs that are waited at
-	due    time.Time      // when something else may be due; zero: never
+	tails  []reader.Place // ends of the logs to wait on
+	due    time.Time      // when to wake up at the latest
 	waiter reader.Waiter
 }
 
-// next returns the next message, waiting for it.
-func (p *pump) next() (*Message, error) {
+// next waits for the next message.
+func (p *loop) next() (*Message, error) {
 	for {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.left > 0 {
-			p.left--
+		if p.quota > 0 {
+			p.quota--
 			msg, err := p.s.pull()
 			if msg != nil {
 				return msg, nil
 			}
-			p.left = 0
-			if told(err) {
+			p.quota = 0
+			if isConsumerError(err) {
 				return nil, err
 			}
 		}
-		if msg, err := p.round(); msg != nil || err != errLater {
+		if msg, err := p.round(); msg != nil || err != errRetryLater {
 			return msg, err
 		}
 	}
 }
 
-// told reports whether an error of pull is one for the consumer.
-func told(err error) bool {
+// isConsumerError reports whether an error of pull must be yielded to the consumer.
+func isConsumerError(err error) bool {
 	switch err {
-	case nil, errEnd, errBlocked, errLater, errMore:
+	case nil, errEnd, errBlocked, errRetryLater, errYield:
 		return false
 	}
 	return true
 }
 
-// round asks each partition once, and waits where none has a message; errLater
-// says that it is to be called again.
-func (p *pump) round() (*Message, error) {
-	if p.m.life.Err() != nil {
-		return nil, context.Cause(p.m.life)
+// round pulls from each partition once, and waits if none has a message. errRetryLater means
+// that the caller must call it again.
+func (p *loop) round() (*Message, error) {
+	if p.m.ctx.Err() != nil {
+		return nil, context.Cause(p.m.ctx)
 	}
 	if err := p.m.nextReport(); err != nil {
 		return nil, err
@@ -138,64 +136,60 @@ func (p *pump) round() (*Message, error) {
 	held := p.m.list.Load()
 	list := *held
 	now := time.Now()
-	p.at, p.due = p.at[:0], now.Add(idleFor)
-	busy, left := false, 0
+	p.tails, p.due = p.tails[:0], now.Add(maxSleep)
+	busy, pending := false, 0
 	for range list {
 		p.i++
 		s := list[p.i%len(list)]
 		if err := s.pollRedrive(now); err != nil {
 			return nil, err
 		}
-		msg, err := p.ask(s)
+		var msg *Message
+		err := p.attach(s)
+		if err == nil {
+			msg, err = s.pull()
+		}
 		switch {
 		case msg != nil:
-			p.s, p.left = s, turnSize-1
+			p.s, p.quota = s, roundRobinBatch-1
 			return msg, nil
-		case told(err):
+		case isConsumerError(err):
 			return nil, err
-		case err == errMore:
+		case err == errYield:
 			busy = true
 		case err == errEnd:
-			p.at = append(p.at, reader.Place{Log: s.claim.log, Next: s.position()})
+			p.tails = append(p.tails, reader.Place{Log: s.claim.log, Next: s.position()})
 		}
 		p.due = s.due(p.due)
-		if !s.ended(p.finish) {
-			left++
+		if !s.caughtUp(p.awaitAcks) {
+			pending++
 		}
 	}
 	if busy || held != p.m.list.Load() {
-		return nil, errLater
+		return nil, errRetryLater
 	}
 	maps.DeleteFunc(p.seen, func(s *stream, _ bool) bool { return len(p.seen) > len(list) && !slices.Contains(list, s) })
-	if p.toEnd && left == 0 && (len(list) > 0 || p.m.nothingComes()) {
+	if p.toEnd && pending == 0 && (len(list) > 0 || p.m.noneExpected()) {
 		return nil, cmp.Or(p.m.nextReport(), errEnd)
 	}
 	if p.noWait {
 		return nil, ErrNone
 	}
-	return nil, cmp.Or(p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.at...), errLater)
+	return nil, cmp.Or(p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.tails...), errRetryLater)
 }
 
-// nothingComes reports whether a member without partitions will not get one by
-// waiting: there is none, or one cannot be consumed.
-func (m *Member) nothingComes() bool {
+// noneExpected reports whether a member without partitions cannot get one by waiting,
+// because there is none or one cannot be consumed.
+func (m *Member) noneExpected() bool {
 	m.mu.Lock()
 	failed := len(m.failed)
 	m.mu.Unlock()
-	numbers, err := m.g.src.numbers()
+	numbers, err := m.g.src.partitions()
 	return failed > 0 || err == nil && len(numbers) == 0
 }
 
-// ask pulls from a stream, which may be new to the loop.
-func (p *pump) ask(s *stream) (*Message, error) {
-	if err := p.meet(s); err != nil {
-		return nil, err
-	}
-	return s.pull()
-}
-
-// meet begins with a stream that is new to the loop. It returns what pull does.
-func (p *pump) meet(s *stream) error {
+// attach prepares a stream that is new to the loop. Its errors are those of pull.
+func (p *loop) attach(s *stream) error {
 	if p.seen[s] {
 		return nil
 	}
@@ -203,25 +197,24 @@ func (p *pump) meet(s *stream) error {
 	if p.toEnd {
 		_, next, err := s.claim.log.Bounds(p.ctx)
 		switch {
-		case err != nil && s.over():
-			return errBlocked // it was given up since the loop looked who has what
+		case err != nil && s.isStopped():
+			return errBlocked // it was released after the loop loaded the list
 		case err != nil:
-			return s.failed(err)
+			return s.lockAndFail(err)
 		}
 		until = next
 		if lost, ok := errors.AsType[*partition.CorruptError](s.claim.log.CheckEnd()); ok {
 			until += max(lost.Records, 1) // read into the loss, so that it is reported
 		}
 	}
-	s.begin(until, p.serial)
+	s.beginLoop(until, p.serial)
 	p.seen[s] = true
 	return nil
 }
 
-// close ends the loop.
-func (p *pump) close() {
+func (p *loop) close() {
 	for s := range p.seen {
-		s.pauseRange()
+		s.endLoop()
 	}
 	if err := p.waiter.Close(); err != nil {
 		p.m.g.opts.Logger.Debug("cannot close the file watcher", "error", err)

@@ -119,7 +119,7 @@ func (m *groupModel) join(t *rapid.T) {
 
 // known are the group's entries, nil where it is not registered.
 func (m *groupModel) known(t *rapid.T) map[string]offsets.Entry {
-	f, err := m.g.read()
+	f, err := m.g.readOffsets()
 	require.NoError(t, err)
 	return f.Groups["g"]
 }
@@ -150,7 +150,7 @@ func (m *groupModel) kill(t *rapid.T) {
 }
 
 func (x *modelMember) die(t *rapid.T) {
-	x.end(errMemberClosed)
+	x.cancel(errMemberClosed)
 	<-x.done
 	x.puller.stop()
 	require.NoError(t, x.puller.p.waiter.Close())

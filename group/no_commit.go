@@ -11,17 +11,17 @@ import (
 
 // joinNoCommit opens every partition at its committed offset without claiming it.
 func (m *Member) joinNoCommit(ctx context.Context) error {
-	numbers, err := m.g.src.numbers()
+	numbers, err := m.g.src.partitions()
 	if err != nil {
 		return err
 	}
-	file, unread := m.g.read()
+	file, unread := m.g.readOffsets()
 	for _, n := range numbers {
 		if unread != nil {
 			m.fail(n, unread)
 			continue
 		}
-		c, lost, err := m.g.peek(ctx, file, n)
+		c, lost, err := m.g.openUnclaimed(ctx, file, n)
 		if err != nil {
 			m.fail(n, err)
 			continue
@@ -34,10 +34,10 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 // reopenNoCommit continues in a plain file that was rotated or edited.
 func (m *Member) reopenNoCommit() {
 	var file offsets.File
-	m.saving.Lock()
+	m.commitMu.Lock()
 	file.Set(m.g.name, m.g.src.key(0), m.unsaved)
-	m.saving.Unlock()
-	if c, lost, err := m.g.peek(m.life, file, 0); err != nil {
+	m.commitMu.Unlock()
+	if c, lost, err := m.g.openUnclaimed(m.ctx, file, 0); err != nil {
 		m.fail(0, err)
 	} else {
 		m.deliverFrom(c, lost)
@@ -51,7 +51,7 @@ func (m *Member) dropDeleted() error {
 	if _, pinned := src.pinned(); pinned || src.place.Topic == "" {
 		return nil
 	}
-	numbers, err := src.numbers()
+	numbers, err := src.partitions()
 	if err != nil {
 		return err
 	}
@@ -65,12 +65,12 @@ func (m *Member) dropDeleted() error {
 	for _, n := range deleted {
 		m.report(&PartitionError{Partition: n, Err: ErrHidden})
 	}
-	return m.giveUp(deleted)
+	return m.releasePartitions(deleted)
 }
 
-// peek opens a partition without locking it. An unregistered group begins at
+// openUnclaimed opens a partition without locking it. An unregistered group begins at
 // Options.Start.
-func (g *Group) peek(ctx context.Context, file offsets.File, number int) (c *claim, lost *LostError, err error) {
+func (g *Group) openUnclaimed(ctx context.Context, file offsets.File, number int) (c *claim, lost *LostError, err error) {
 	c = g.newClaim(number)
 	defer func() {
 		if err != nil {

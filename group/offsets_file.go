@@ -7,30 +7,30 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// read returns the offsets file. It logs any fallback to the previous version.
-func (g *Group) read() (offsets.File, error) {
+// readOffsets returns the offsets file. It logs any fallback to the previous version.
+func (g *Group) readOffsets() (offsets.File, error) {
 	f, fallback, err := offsets.Read(g.src.place)
-	g.tell(fallback)
+	g.logFallback(fallback)
 	return f, err
 }
 
-// update changes the offsets file, durably and under its lock.
-func (g *Group) update(change func(*offsets.File) error) error {
+// updateOffsets changes the offsets file, durably and under its lock.
+func (g *Group) updateOffsets(change func(*offsets.File) error) error {
 	var refused error
 	fallback, err := offsets.Update(g.src.place, g.opts.Mode, func(f *offsets.File) error {
 		refused = change(f)
 		return refused
 	})
-	g.tell(fallback)
+	g.logFallback(fallback)
 	if err == nil || refused != nil || errors.Is(err, offsets.ErrDamaged) {
 		return err
 	}
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }
 
-// settle makes the backup equal to the offsets file, so that no commit is lost if the
+// syncBackup makes the backup equal to the offsets file, so that no commit is lost if the
 // file is damaged while the group is idle.
-func (g *Group) settle() error {
+func (g *Group) syncBackup() error {
 	if g.opts.NoCommit {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (g *Group) settle() error {
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }
 
-func (g *Group) tell(fallback *offsets.Fallback) {
+func (g *Group) logFallback(fallback *offsets.Fallback) {
 	if fallback != nil {
 		g.opts.Logger.Warn(fallback.String(), "group", g.name)
 	}

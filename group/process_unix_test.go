@@ -200,7 +200,7 @@ func TestStoppedProcessIsFenced(t *testing.T) {
 	require.NoError(t, err)
 	until(t, "they are committed", func() bool { return place(t, g) == 5 && !entry(t, g).Held })
 	// What it wrote is seen before it gives the lock up, which is waited for.
-	require.NoError(t, g.update(func(*offsets.File) error { return nil }))
+	require.NoError(t, g.updateOffsets(func(*offsets.File) error { return nil }))
 	old.suspend(t)
 
 	fill(t, vfs.OS, path, 5)

@@ -14,7 +14,7 @@ import (
 func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notice()
+	s.finishAcked()
 	if s.w.open > 0 {
 		s.stuckSince(s.w.frontier(), time.Now())
 	}
@@ -29,7 +29,7 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.retry.nacks[offset], offsets.MaxNacks))})
 		}
 	}
-	return next, p, s.unacked == 0 && s.redrive.open == 0 && !s.crashed
+	return next, p, s.unacked == 0 && s.redrive.inFlight == 0 && !s.crashed
 }
 
 // finished returns the finished records from the window's frontier on,

@@ -10,21 +10,24 @@ import (
 	"example.com/jlq/reader"
 )
 
-// What pull returns where there is no message.
+// The reasons for which pull returns no message.
 var (
-	errEnd     = errors.New("at the end of the log")
-	errBlocked = errors.New("waiting for an ack or nack")
-	errLater   = errors.New("not yet")
-	errMore    = errors.New("ask again")
+	errEnd        = errors.New("at the end of the log")
+	errBlocked    = errors.New("waiting for an ack or nack")
+	errRetryLater = errors.New("not yet")
+	errYield      = errors.New("pull again")
 )
 
-// skipBatch is how many records a filter passes over before the stream looks
-// up again.
+// skipBatch is the most records that a filter skips before pull returns errYield.
 const skipBatch = 4096
 
-// pull returns the next message, or why there is none: errEnd, errBlocked,
-// errLater, errMore, or an error for the consumer. The message that was pulled
-// before is left by then: it is settled, or its Data moves.
+// deferred is a step of pull that writes to disk or calls the consumer's code, and so runs
+// without the stream's lock. If it returns neither a message nor an error, pull continues.
+type deferred func() (*Message, error)
+
+// pull returns the next message. If there is none, it returns errEnd, errBlocked,
+// errRetryLater, errYield or an error for the consumer. It retires the previous message
+// first.
 func (s *stream) pull() (*Message, error) {
 	for {
 		m, work, err := s.next()
@@ -32,7 +35,7 @@ func (s *stream) pull() (*Message, error) {
 			return m, err
 		}
 		if m, err = work(); err != nil {
-			return nil, s.failed(err)
+			return nil, s.lockAndFail(err)
 		}
 		if m != nil {
 			return m, nil
@@ -40,26 +43,26 @@ func (s *stream) pull() (*Message, error) {
 	}
 }
 
-// next is one turn of pull under the lock. What has to be written before a
-// message can be given out is the work it returns, to be done without the lock.
-func (s *stream) next() (m *Message, work func() (*Message, error), err error) {
+// next is the part of pull that holds the lock.
+func (s *stream) next() (m *Message, work deferred, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fastPath() {
-		return s.step()
+		return s.fastNext()
 	}
-	s.leave()
-	if err := s.ready(); err != nil {
+	s.retireCurrent()
+	if err := s.checkDeliverable(); err != nil {
 		return nil, nil, err
 	}
-	if m, work = s.again(); m != nil || work != nil {
+	if m, work = s.nextRedelivery(); m != nil || work != nil {
 		return m, work, nil
 	}
-	return s.fresh()
+	return s.nextRecord()
 }
 
-// leave ends the time of the message that was pulled last.
-func (s *stream) leave() {
+// retireCurrent finishes the current message if it was acked. Otherwise it copies its Data,
+// which the next read would overwrite.
+func (s *stream) retireCurrent() {
 	m := s.cur
 	if m == nil {
 		return
@@ -67,38 +70,37 @@ func (s *stream) leave() {
 	s.cur = nil
 	switch m.state.Load() {
 	case acked:
-		s.settle(m)
+		s.finish(m)
 		s.reuse(m)
 	case current, kept:
-		if s.opts.AutoAck && m.answer() {
-			s.settle(m)
+		if s.opts.AutoAck && m.resolve() {
+			s.finish(m)
 			s.reuse(m)
 			return
 		}
 		m.detach()
-		if !m.state.CompareAndSwap(current, kept) && m.state.CompareAndSwap(acked, answered) {
-			s.settle(m)
+		if !m.state.CompareAndSwap(current, kept) && m.state.CompareAndSwap(acked, resolved) {
+			s.finish(m)
 		}
 	}
 }
 
-// reuse has the memory of a message, which was acked and is left, serve for the
-// next one: allocating one for each record would cost more than reading it. One
-// that was answered in another way, or kept, is left alone. With invariants
-// nothing is used again, and who answers such a message gets a panic.
+// reuse keeps an acked and retired message for the next record, because an allocation costs
+// more than reading a record. A message that was kept or nacked is not reused. With
+// invariants none is, and a later ack or nack panics.
 func (s *stream) reuse(m *Message) {
 	switch {
-	case m.own:
+	case m.copied:
 	case invariants:
 		m.session, m.Record = nil, reader.Record{}
 	default:
-		m.Value, m.more = nil, nil
+		m.Value, m.extra = nil, nil
 		s.spare = m
 	}
 }
 
-// ready reports why nothing may be given out now.
-func (s *stream) ready() error {
+// checkDeliverable returns the reason why nothing may be delivered now, or nil.
+func (s *stream) checkDeliverable() error {
 	switch {
 	case len(s.errs.unreported) > 0:
 		err := s.errs.unreported[0]
@@ -107,26 +109,26 @@ func (s *stream) ready() error {
 	case s.blocked():
 		return errBlocked
 	case time.Now().Before(s.errs.resume):
-		return errLater
+		return errRetryLater
 	}
-	s.errs.resume = time.Time{} // else due would have nobody sleep any more
+	s.errs.resume = time.Time{} // a time in the past would make the loop spin; see due
 	return nil
 }
 
-// blocked reports whether nothing is given out until somebody does something.
+// blocked reports whether delivery waits for an event, such as an ack or Resume.
 func (s *stream) blocked() bool {
 	return s.stopped || s.paused || s.serial && s.unacked > 0 || s.claim.expired()
 }
 
-// again returns a message whose time has come again.
-func (s *stream) again() (*Message, func() (*Message, error)) {
+// nextRedelivery returns a retry that is due, or else a redriven dead letter.
+func (s *stream) nextRedelivery() (*Message, deferred) {
 	if len(s.retry.queue) > 0 {
 		if m := s.retry.queue.take(time.Now()); m != nil {
 			s.unacked++
 			return s.deliverRetry(m)
 		}
 	}
-	if !s.redrive.idle() && s.redrive.open == 0 { // one at a time
+	if !s.redrive.idle() && s.redrive.inFlight == 0 { // one at a time
 		number := s.redrive.wanted[0]
 		s.redrive.wanted = s.redrive.wanted[1:]
 		return nil, func() (*Message, error) { return s.redeliver(number) }
@@ -134,16 +136,15 @@ func (s *stream) again() (*Message, func() (*Message, error)) {
 	return nil, nil
 }
 
-// retry gives a message out that has waited, or does what there was no way to
-// do before.
-func (s *stream) deliverRetry(m *Message) (*Message, func() (*Message, error)) {
-	switch x := m.more; {
+// deliverRetry delivers a message from the retry queue, or repeats the step that failed.
+func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
+	switch x := m.extra; {
 	case x != nil && x.deadReason != nil:
-		m.state.Store(answered)
+		m.state.Store(resolved)
 		return nil, func() (*Message, error) { s.writeDead(m, x.deadReason); return nil, nil }
-	case x != nil && x.raw:
-		x.raw = false
-		return nil, func() (*Message, error) { return s.prepare(m, x.bad) }
+	case x != nil && x.unprepared:
+		x.unprepared = false
+		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
 	case !s.claim.held.Load(): // a commit cleared the mark while m waited
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
@@ -151,8 +152,8 @@ func (s *stream) deliverRetry(m *Message) (*Message, func() (*Message, error)) {
 	return m, nil
 }
 
-// fresh returns the next record of the log that is wanted.
-func (s *stream) fresh() (*Message, func() (*Message, error), error) {
+// nextRecord delivers the next record of the log that passes the filters.
+func (s *stream) nextRecord() (*Message, deferred, error) {
 	for range skipBatch {
 		if len(s.cursor.acked) > 0 {
 			s.skipAcked()
@@ -161,12 +162,12 @@ func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 			if s.claim.file == nil {
 				return nil, nil, errEnd
 			}
-			work, err := s.end(false)
+			work, err := s.atEnd(false)
 			return nil, work, err
 		}
 		rec, err := s.cursor.next()
 		if err != nil {
-			work, err := s.unread(err)
+			work, err := s.readFailed(err)
 			return nil, work, err
 		}
 		if work, err := s.admit(rec); work != nil || err != nil {
@@ -176,22 +177,22 @@ func (s *stream) fresh() (*Message, func() (*Message, error), error) {
 		if !s.filters {
 			return s.deliver(rec, nil)
 		}
-		s.cursor.unread(rec) // it is not lost where the filter panics
-		wanted, bad := s.wanted(rec)
+		s.cursor.unread(rec) // keeps the record if the filter panics
+		match, rejected := s.matches(rec)
 		s.cursor.buffered = false
-		if wanted || bad != nil {
-			return s.deliver(rec, bad)
+		if match || rejected != nil {
+			return s.deliver(rec, rejected)
 		}
 		s.w.pass(rec.Offset + 1)
 	}
-	return nil, nil, errMore
+	return nil, nil, errYield
 }
 
-// admit returns why a record cannot be given out now, or what has to be done
-// before. Behind a consumer that died, records are given out only when nothing
-// else is in flight and all before is committed: one of these may have killed it,
-// and if that happens again, the committed offset says which.
-func (s *stream) admit(rec reader.Record) (work func() (*Message, error), err error) {
+// admit returns why a record cannot be delivered now, or a step that must come first. After
+// a consumer crash, a record is delivered only when nothing is in flight and all earlier
+// records are committed. If the consumer crashes again, the committed offset then identifies
+// the record that caused it.
+func (s *stream) admit(rec reader.Record) (work deferred, err error) {
 	// The read of rec may have outlasted the lease.
 	if s.claim.expired() || !s.w.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil, errBlocked
@@ -203,18 +204,18 @@ func (s *stream) admit(rec reader.Record) (work func() (*Message, error), err er
 		return nil, errBlocked
 	}
 	if rec.Offset != s.retry.committed {
-		return s.save, nil
+		return s.commitToCursor, nil
 	}
 	return nil, nil
 }
 
-// save commits up to the record that is read.
-func (s *stream) save() (*Message, error) {
+// commitToCursor commits all records before the buffered one.
+func (s *stream) commitToCursor() (*Message, error) {
 	s.mu.Lock()
-	s.w.pass(s.cursor.record.Offset) // nothing before it is wanted
+	s.w.pass(s.cursor.record.Offset) // all earlier records are finished or filtered out
 	at := s.cursor.record.Offset
 	s.mu.Unlock()
-	if err := s.m.save([]*stream{s}); err != nil {
+	if err := s.m.commit([]*stream{s}); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
@@ -223,14 +224,14 @@ func (s *stream) save() (*Message, error) {
 	return nil, nil
 }
 
-// deliver makes a message of the record that was read. It is in flight from
-// here on, so that no commit passes it whatever becomes of it.
-func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Message, error), error) {
+// deliver creates the message for a record. The record is in flight from here on, so no
+// commit can pass it. If rejected is not nil, the record becomes a dead letter.
+func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred, error) {
 	m := s.spare
 	if s.spare = nil; m == nil {
 		m = new(Message)
 	}
-	m.Record, m.session, m.Attempts = rec, s.now, 1+s.retry.nacks[rec.Offset]
+	m.Record, m.session, m.Attempts = rec, s.session, 1+s.retry.nacks[rec.Offset]
 	m.state.Store(current)
 	s.w.deliver(rec.Offset, int64(len(rec.Data)))
 	s.unacked++
@@ -240,48 +241,48 @@ func (s *stream) deliver(rec reader.Record, bad error) (*Message, func() (*Messa
 		// with this record alone in flight.
 		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.retry.crashes >= min(limit, 2) {
 			m.Attempts--
-			bad = crashCountError(s.retry.crashes)
+			rejected = crashCountError(s.retry.crashes)
 		}
 	}
 	if s.errs.streak.count > 0 {
 		s.errs.reset()
 	}
-	if bad == nil && s.opts.Decode == nil && s.claim.held.Load() {
+	if rejected == nil && s.opts.Decode == nil && s.claim.held.Load() {
 		s.cur = m
 		return m, nil, nil
 	}
-	return nil, func() (*Message, error) { return s.prepare(m, bad) }, nil
+	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
 }
 
-// prepare does what must be done without the lock before a message, which is in
-// flight already, is given out.
-func (s *stream) prepare(m *Message, bad error) (*Message, error) {
+// prepare marks the partition as held and decodes a message that is already in flight. It
+// runs without the lock.
+func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if !s.claim.held.Load() {
 		// From here on a crash counts as an attempt.
 		if err := s.m.hold(s); err != nil {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if m.session == s.now {
-				again := s.wait(m, time.Now().Add(s.backoff().delay(s.errs.streak.count+1)), m.Attempts)
-				again.more = m.moreWith(func(x *more) { x.raw, x.bad = true, bad })
+			if m.session == s.session {
+				retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.streak.count+1)), m.Attempts)
+				retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 			}
 			return nil, err
 		}
 	}
-	return s.decode(m, bad), nil
+	return s.decode(m, rejected), nil
 }
 
-// decode makes the value of a message, or a dead letter of what cannot become
-// one: no attempt would change that.
-func (s *stream) decode(m *Message, bad error) *Message {
-	if bad == nil && s.opts.Decode != nil && m.Value == nil {
-		if m.Value, bad = s.opts.Decode(m.Data); bad != nil {
-			bad = fmt.Errorf("cannot decode the record: %w", bad)
+// decode sets Message.Value and makes m the current message. A record that is rejected or
+// does not decode becomes a dead letter at once, because a retry would not help.
+func (s *stream) decode(m *Message, rejected error) *Message {
+	if rejected == nil && s.opts.Decode != nil && m.Value == nil {
+		if m.Value, rejected = s.opts.Decode(m.Data); rejected != nil {
+			rejected = fmt.Errorf("cannot decode the record: %w", rejected)
 		}
 	}
-	if bad != nil {
-		m.state.Store(answered)
-		s.writeDead(m, bad)
+	if rejected != nil {
+		m.state.Store(resolved)
+		s.writeDead(m, rejected)
 		return nil
 	}
 	s.mu.Lock()
@@ -290,14 +291,14 @@ func (s *stream) decode(m *Message, bad error) *Message {
 	return m
 }
 
-// unread decides what a failure to read means: the end, records that retention
-// has dropped, damage, or something that may be over by and by.
-func (s *stream) unread(err error) (work func() (*Message, error), _ error) {
+// readFailed handles an error of the reader: the end of the log, trimmed records, damage, or
+// a failure that may pass.
+func (s *stream) readFailed(err error) (work deferred, _ error) {
 	if err == io.EOF {
-		return s.end(false)
+		return s.atEnd(false)
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); s.claim.file != nil && (ok && e.Gone() == 0 || errors.Is(err, reader.ErrChanged)) {
-		return s.end(true)
+		return s.atEnd(true)
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
 		s.w.pass(e.Start)

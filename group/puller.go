@@ -15,18 +15,18 @@ var ErrNone = errors.New("no message available")
 // A Puller counts as the member's one iteration. It is not safe for concurrent
 // use and must be closed.
 type Puller struct {
-	p    pump
+	p    loop
 	stop func() bool
 }
 
 // Puller returns a new Puller. It fails if an iteration or another Puller is
 // active.
 func (m *Member) Puller() (*Puller, error) {
-	if !m.ranging.CompareAndSwap(false, true) {
-		return nil, errRanging
+	if !m.iterating.CompareAndSwap(false, true) {
+		return nil, errIterating
 	}
-	p := &Puller{p: pump{m: m, seen: map[*stream]bool{}}}
-	p.stop = context.AfterFunc(m.life, func() { poke(m.wake) })
+	p := &Puller{p: loop{m: m, seen: map[*stream]bool{}}}
+	p.stop = context.AfterFunc(m.ctx, func() { notify(m.wake) })
 	return p, nil
 }
 
@@ -50,7 +50,7 @@ func (p *Puller) TryNext() (*Message, error) {
 func (p *Puller) Close() {
 	p.stop()
 	p.p.close()
-	p.p.m.ranging.Store(false)
+	p.p.m.iterating.Store(false)
 }
 
 // Waiting returns the number of records still to be delivered from the member's
@@ -58,7 +58,7 @@ func (p *Puller) Close() {
 func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {
 	for _, s := range *m.list.Load() {
 		start, next, err := s.claim.log.Bounds(ctx)
-		if err != nil && s.over() {
+		if err != nil && s.isStopped() {
 			continue // the partition was just released
 		}
 		if err != nil {

@@ -99,9 +99,9 @@ func TestPullerIsTheOneLoop(t *testing.T) {
 		m := join(t, g)
 		p := pull(t, m)
 		_, err := m.Puller()
-		require.ErrorIs(t, err, errRanging)
+		require.ErrorIs(t, err, errIterating)
 		for _, err := range m.Messages(t.Context()) {
-			require.ErrorIs(t, err, errRanging)
+			require.ErrorIs(t, err, errIterating)
 		}
 		p.Close()
 		require.Equal(t, []uint64{0}, offsetsOf(take(t, m, 1)))

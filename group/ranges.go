@@ -5,11 +5,10 @@ import (
 	"sort"
 )
 
-// ranges is a set of numbers: half-open ranges [from, to), ascending, with gaps
-// between them.
+// ranges is a set of numbers, stored as ascending, non-adjacent ranges [from, to).
 type ranges [][2]uint64
 
-// at is the first range that ends behind n.
+// at returns the index of the first range that ends after n.
 func (r ranges) at(n uint64) int { return sort.Search(len(r), func(i int) bool { return r[i][1] > n }) }
 
 func (r ranges) has(n uint64) bool {
@@ -22,14 +21,14 @@ func (r *ranges) add(n uint64) {
 		return
 	}
 	i := r.at(n)
-	before, behind := i > 0 && (*r)[i-1][1] == n, i < len(*r) && (*r)[i][0] == n+1
+	before, after := i > 0 && (*r)[i-1][1] == n, i < len(*r) && (*r)[i][0] == n+1
 	switch {
-	case before && behind:
+	case before && after:
 		(*r)[i-1][1] = (*r)[i][1]
 		*r = slices.Delete(*r, i, i+1)
 	case before:
 		(*r)[i-1][1] = n + 1
-	case behind:
+	case after:
 		(*r)[i][0] = n
 	default:
 		*r = slices.Insert(*r, i, [2]uint64{n, n + 1})
@@ -55,7 +54,7 @@ func (r *ranges) remove(n uint64) {
 	}
 }
 
-// all are the numbers, ascending.
+// all returns the numbers in ascending order.
 func (r ranges) all() (out []uint64) {
 	for _, x := range r {
 		for n := x[0]; n < x[1]; n++ {

@@ -15,9 +15,9 @@ import (
 // redrive is a stream's state for redriving dead letters.
 type redrive struct {
 	wanted     []uint64   // offsets in the dead-letter partition
-	open       int        // delivered and not finished
+	inFlight   int        // delivered and not finished
 	done       []uint64   // finished and not yet marked as settled
-	next       time.Time  // when to poll again
+	nextPoll   time.Time  // when to poll again
 	seen       store.Info // version of redrive.json that wanted was read from
 	failed     string     // last delivery error reported to the consumer
 	pollFailed string     // the same for polls; only the delivery loop uses it, without the lock
@@ -30,12 +30,12 @@ func (r *redrive) idle() bool { return len(r.wanted) == 0 }
 
 // finish records that a redriven dead letter was processed.
 func (r *redrive) finish(letter uint64) {
-	r.open--
+	r.inFlight--
 	r.done = append(r.done, letter)
 }
 
-// void discards the deliveries in flight. Their requests remain in redrive.json.
-func (r *redrive) void() { r.open, r.wanted, r.seen = 0, nil, store.Info{} }
+// discard discards the deliveries in flight. Their requests remain in redrive.json.
+func (r *redrive) discard() { r.inFlight, r.wanted, r.seen = 0, nil, store.Info{} }
 
 // redrivePoll is the polling interval for redrive requests.
 const redrivePoll = time.Second
@@ -43,9 +43,9 @@ const redrivePoll = time.Second
 // pollRedrive saves finished redrives and loads new requests, if a poll is due.
 func (s *stream) pollRedrive(now time.Time) error {
 	s.mu.Lock()
-	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redrive.next)
+	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redrive.nextPoll)
 	if due {
-		s.redrive.next = now.Add(redrivePoll)
+		s.redrive.nextPoll = now.Add(redrivePoll)
 	}
 	s.mu.Unlock()
 	if !due {
@@ -74,7 +74,7 @@ func (s *stream) saveRedrive() error {
 	if len(done) == 0 {
 		return nil
 	}
-	err := s.dead.change(func(m *marks) {
+	err := s.dead.updateRedrive(func(m *redriveState) {
 		for _, n := range done {
 			m.settle(n)
 		}
@@ -99,12 +99,12 @@ func (s *stream) loadRedrive() error {
 	}
 	s.mu.Lock()
 	same := info.Version == s.redrive.seen.Version && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)
-	busy := s.redrive.open > 0 || len(s.redrive.done) > 0
+	busy := s.redrive.inFlight > 0 || len(s.redrive.done) > 0
 	s.mu.Unlock()
 	if same || busy {
 		return nil
 	}
-	m, err := s.dead.marks()
+	m, err := s.dead.readRedrive()
 	if err != nil {
 		return err
 	}
@@ -118,20 +118,20 @@ func (s *stream) loadRedrive() error {
 // new records continue meanwhile.
 func (s *stream) redeliver(number uint64) (*Message, error) {
 	s.mu.Lock()
-	now := s.now
+	now := s.session
 	s.mu.Unlock()
-	m, err := s.messageOf(number, now)
+	m, err := s.loadLetter(number, now)
 	s.mu.Lock()
 	if err != nil {
 		s.redriveFailed(number, err)
 	}
-	if m == nil || s.now != now || s.stopped {
+	if m == nil || s.session != now || s.stopped {
 		s.mu.Unlock()
 		return nil, nil
 	}
 	s.redrive.failed = ""
 	s.unacked++
-	s.redrive.open++
+	s.redrive.inFlight++
 	s.mu.Unlock()
 	return s.prepare(m, nil)
 }
@@ -148,19 +148,19 @@ func (s *stream) redriveFailed(number uint64, err error) {
 	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: err})
 }
 
-// messageOf returns the message for a dead letter, or nil if it has no attempts
+// loadLetter returns the message for a dead letter, or nil if it has no attempts
 // left. It saves the attempt first, so that a record that crashes its consumer
 // is not retried forever.
-func (s *stream) messageOf(number uint64, now *session) (*Message, error) {
+func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	letter, err := s.dead.get(number)
 	if gone, ok := errors.AsType[*partition.RangeError](err); ok && number < gone.Start {
-		return nil, s.dead.change(func(m *marks) { m.settle(number) }) // an operator has trimmed it
+		return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) }) // an operator has trimmed it
 	}
 	if err != nil {
 		return nil, err
 	}
 	tried, limit := 0, s.opts.MaxAttempts
-	err = s.dead.change(func(m *marks) {
+	err = s.dead.updateRedrive(func(m *redriveState) {
 		tried = m.Tried[number] + 1
 		if limit > 0 && tried > limit {
 			m.unwant(number)
@@ -171,12 +171,12 @@ func (s *stream) messageOf(number uint64, now *session) (*Message, error) {
 	if err != nil || limit > 0 && tried > limit {
 		return nil, err
 	}
-	m := &Message{Attempts: letter.Attempts + tried, session: now, more: &more{letter: number + 1, rotation: letter.Rotation}, own: true}
+	m := &Message{Attempts: letter.Attempts + tried, session: now, extra: &extra{letter: number + 1, rotation: letter.Rotation}, copied: true}
 	m.Offset, m.Data = letter.Offset, letter.Data()
 	if limit > 0 {
-		m.more.limit = letter.Attempts + limit
+		m.extra.limit = letter.Attempts + limit
 	}
-	if letter.Left && letter.Rotation != s.claim.place.Rotations {
+	if letter.Left && letter.Rotation != s.claim.fileState.Rotations {
 		err = errors.New("the record was too large to store, and its file has been rotated")
 	} else if letter.Left {
 		m.Data, err = s.claim.log.Get(letter.Offset)

@@ -11,9 +11,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// marks is the content of redrive.json. It identifies dead letters by their
+// redriveState is the content of redrive.json. It identifies dead letters by their
 // offsets in the dead-letter partition. An unlisted dead letter is pending.
-type marks struct {
+type redriveState struct {
 	Format  int            `json:"format"`
 	Wanted  ranges         `json:"wanted,omitempty"`  // redrive requested
 	Settled ranges         `json:"settled,omitempty"` // redriven or dropped
@@ -21,27 +21,27 @@ type marks struct {
 }
 
 const (
-	marksFormat   = 1
-	maxMarksBytes = 256 << 20
+	redriveFormat   = 1
+	maxRedriveBytes = 256 << 20
 )
 
-func (m *marks) want(n uint64) {
+func (m *redriveState) want(n uint64) {
 	if !m.Settled.has(n) {
 		m.Wanted.add(n)
 	}
 }
 
-func (m *marks) settle(n uint64) {
+func (m *redriveState) settle(n uint64) {
 	m.unwant(n)
 	m.Settled.add(n)
 }
 
-func (m *marks) unwant(n uint64) {
+func (m *redriveState) unwant(n uint64) {
 	m.Wanted.remove(n)
 	delete(m.Tried, n)
 }
 
-func (m *marks) try(n uint64) {
+func (m *redriveState) try(n uint64) {
 	if m.Tried == nil {
 		m.Tried = map[uint64]int{}
 	}
@@ -50,38 +50,38 @@ func (m *marks) try(n uint64) {
 
 func (d *deadLetters) redriveFile() store.Location { return d.dir.Join(filename.Redrive) }
 
-// marks reads redrive.json.
-func (d *deadLetters) marks() (marks, error) {
-	data, err := d.redriveFile().Read(maxMarksBytes)
+// readRedrive reads redrive.json.
+func (d *deadLetters) readRedrive() (redriveState, error) {
+	data, err := d.redriveFile().Read(maxRedriveBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return d.parseMarks(nil)
+		return d.parseRedrive(nil)
 	}
 	if err != nil {
-		return marks{}, err
+		return redriveState{}, err
 	}
-	return d.parseMarks(data)
+	return d.parseRedrive(data)
 }
 
-// parseMarks decodes redrive.json. data is nil if the file does not exist.
-func (d *deadLetters) parseMarks(data []byte) (marks, error) {
+// parseRedrive decodes redrive.json. data is nil if the file does not exist.
+func (d *deadLetters) parseRedrive(data []byte) (redriveState, error) {
 	if data == nil {
-		return marks{Format: marksFormat}, nil
+		return redriveState{Format: redriveFormat}, nil
 	}
-	var m marks
+	var m redriveState
 	if err := json.Unmarshal(data, &m); err != nil || m.Format < 1 {
 		return m, &partition.CorruptError{Path: d.redriveFile().String(), End: int64(len(data)),
 			Err: errors.Join(errors.New("invalid redrive state; restore the file, or remove it to make all dead letters pending again"), err)}
 	}
-	if m.Format > marksFormat {
+	if m.Format > redriveFormat {
 		return m, fmt.Errorf("%s: %w", d.redriveFile(), partition.ErrNewerFormat)
 	}
 	return m, nil
 }
 
-// change updates redrive.json durably. Members and Redrive calls may do so concurrently.
-func (d *deadLetters) change(do func(*marks)) error {
+// updateRedrive updates redrive.json durably. Members and Redrive calls may do so concurrently.
+func (d *deadLetters) updateRedrive(do func(*redriveState)) error {
 	return d.redriveFile().Like(d.model).UpdateShared(d.opts.Mode, func(old []byte) ([]byte, error) {
-		m, err := d.parseMarks(old)
+		m, err := d.parseRedrive(old)
 		if err != nil {
 			return nil, err
 		}

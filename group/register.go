@@ -11,7 +11,7 @@ import (
 // on, retention keeps the records that the group has not consumed. [Group.Join]
 // also registers the group; call Register if producers start before consumers.
 func (g *Group) Register(ctx context.Context) error {
-	numbers, err := g.src.numbers()
+	numbers, err := g.src.partitions()
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (g *Group) Register(ctx context.Context) error {
 // It must run before any of the group's directories is created, because a group
 // directory without an offsets file means that the file was lost.
 func (g *Group) register(ctx context.Context, numbers []int) error {
-	file, err := g.read()
+	file, err := g.readOffsets()
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 	if known && len(fresh) == 0 {
 		return nil
 	}
-	return g.update(func(f *offsets.File) error {
+	return g.updateOffsets(func(f *offsets.File) error {
 		f.Register(g.name)
 		for key, e := range fresh {
 			// Another member may have registered the partition first.

@@ -68,7 +68,7 @@ func TestReplacedWhileWaiting(t *testing.T) {
 		require.EqualValues(t, 5, entry(t, g).Next)
 		_, err := g.Reset(t.Context(), ToStart())
 		require.NoError(t, err)
-		time.Sleep(failedFor + rebalanceWithin)
+		time.Sleep(claimBackoff + rebalanceWithin)
 		require.Equal(t, string(lines("new", 1)), string(take(t, m, 1)[0].Data)+"\n")
 		require.NoError(t, m.Close())
 	})

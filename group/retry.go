@@ -22,17 +22,16 @@ func (r *retryState) idle(next uint64) bool {
 	return len(r.queue) == 0 && len(r.nacks) == 0 && r.crashes == 0 && next >= r.isolateTo
 }
 
-// backoff is how long a record that failed waits: twice as long with each
-// attempt, up to most, and of that a random part between a half and all, so that
-// what failed together does not come again together.
+// backoff computes retry delays. The delay doubles with each attempt, up to limit. Jitter
+// removes up to half of it, so records that failed together are not retried together.
 type backoff struct {
-	first, most time.Duration
+	first, limit time.Duration
 }
 
-// delay is the wait behind an attempt, from 1.
+// delay returns the delay after an attempt, counted from 1.
 func (b backoff) delay(attempt int) time.Duration {
-	d := b.most
-	if shift := max(attempt, 1) - 1; shift < 32 && b.first < b.most>>shift {
+	d := b.limit
+	if shift := max(attempt, 1) - 1; shift < 32 && b.first < b.limit>>shift {
 		d = b.first << shift
 	}
 	if d < 2 {
@@ -41,8 +40,7 @@ func (b backoff) delay(attempt int) time.Duration {
 	return d/2 + rand.N(d-d/2)
 }
 
-// retries are the messages that wait for their next attempt, the one that is
-// due first in front.
+// retries holds the messages that wait for their next attempt, earliest first.
 type retries []retry
 
 type retry struct {
@@ -50,10 +48,9 @@ type retry struct {
 	msg *Message
 }
 
-// add lets a message wait until due.
 func (r *retries) add(due time.Time, msg *Message) { heap.Push((*retryHeap)(r), retry{due, msg}) }
 
-// take returns a message that is due, or nil.
+// take removes and returns a message that is due, or nil.
 func (r *retries) take(now time.Time) *Message {
 	if len(*r) == 0 || (*r)[0].due.After(now) {
 		return nil
@@ -61,7 +58,7 @@ func (r *retries) take(now time.Time) *Message {
 	return heap.Pop((*retryHeap)(r)).(retry).msg
 }
 
-// due is when the first of them is due; zero where there is none.
+// due returns the earliest retry time, or zero if there is none.
 func (r *retries) due() time.Time {
 	if len(*r) == 0 {
 		return time.Time{}
@@ -69,7 +66,7 @@ func (r *retries) due() time.Time {
 	return (*r)[0].due
 }
 
-// retryHeap implements [heap.Interface]: by time, then by offset.
+// retryHeap implements [heap.Interface], ordered by time and then by offset.
 type retryHeap retries
 
 func (h retryHeap) Len() int { return len(h) }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestBackoffDoublesUpToItsMost(t *testing.T) {
-	b := backoff{first: 100 * time.Millisecond, most: time.Second}
+	b := backoff{first: 100 * time.Millisecond, limit: time.Second}
 	for attempt, want := range map[int]time.Duration{
 		0: 100 * time.Millisecond, 1: 100 * time.Millisecond, 2: 200 * time.Millisecond, 4: 800 * time.Millisecond,
 		5: time.Second, 31: time.Second, 33: time.Second, math.MaxInt: time.Second,

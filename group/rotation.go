@@ -31,7 +31,7 @@ func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.Sta
 // identify stores in an entry which file the claim reads.
 func (c *claim) identify(e *offsets.Entry) {
 	if c.file != nil {
-		e.File = c.place
+		e.File = c.fileState
 		e.File.Mark = c.file.State().Mark
 	}
 }

@@ -195,7 +195,7 @@ func TestOlderReleaseSawNoRecord(t *testing.T) {
 			g := open(t, a.fs, "app.log", Options{})
 			_, err := consumeOnce(t, g)
 			require.NoError(t, err)
-			require.NoError(t, g.update(func(f *offsets.File) error {
+			require.NoError(t, g.updateOffsets(func(f *offsets.File) error {
 				e, _ := f.Lookup(g.name, "0")
 				f.Set(g.name, "0", offsets.Entry{Next: e.Next, Check: e.Check, Gen: e.Gen})
 				return nil

@@ -17,10 +17,10 @@ type tailState struct {
 	checked  time.Time // when that file was last checked for growth
 }
 
-// end handles the end of the claim's log. If a plain file was rotated, its records must be
+// atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
 // finished before the group moves to the next file. changed reports that the file no longer
 // has the last record that was read.
-func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
+func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	c := s.claim
 	s.tail.rotating = false
 	if c.file == nil {
@@ -30,7 +30,7 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 	defer func() { s.m.rotating.Store(s.tail.rotating && len(s.retry.queue) == 0) }()
 	if time.Since(s.tail.checked) >= time.Second {
 		s.tail.checked = time.Now()
-		if work, err := s.lateWrites(); work != nil || err != nil {
+		if work, err := s.checkLateWrites(); work != nil || err != nil {
 			return work, err
 		}
 	}
@@ -39,7 +39,7 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 		return nil, s.fail(err)
 	}
 	if changed = changed && !c.inCopy(); next == nil && !changed {
-		if err := c.g.src.relinked(); err != nil {
+		if err := c.g.src.checkLink(); err != nil {
 			return nil, s.fail(err)
 		}
 		s.errs.reset()
@@ -59,12 +59,12 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 	if info.Size != s.tail.size { // it may have grown since the last read
 		s.tail.size = info.Size
 		if s.until != noEnd {
-			if _, s.until, err = c.log.Bounds(s.m.life); err != nil {
+			if _, s.until, err = c.log.Bounds(s.m.ctx); err != nil {
 				s.tail.size = -1
 				return nil, s.fail(err)
 			}
 		}
-		return nil, errMore
+		return nil, errYield
 	}
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
@@ -76,9 +76,9 @@ func (s *stream) end(changed bool) (work func() (*Message, error), _ error) {
 // next one. More records may then be available although none is being delivered.
 func (m *Member) Rotating() bool { return m.rotating.Load() }
 
-// relinked returns an error if the log was named by a symbolic link that now leads to
+// checkLink returns an error if the log was named by a symbolic link that now leads to
 // another log. That log has its own offsets file.
-func (s *source) relinked() error {
+func (s *source) checkLink() error {
 	if s.loc.Path() == s.place.Path {
 		return nil
 	}
@@ -89,10 +89,10 @@ func (s *source) relinked() error {
 	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
 }
 
-// lateWrites reports records that were appended to the previous file after the group left it.
-func (s *stream) lateWrites() (work func() (*Message, error), _ error) {
+// checkLateWrites reports records that were appended to the previous file after the group left it.
+func (s *stream) checkLateWrites() (work deferred, _ error) {
 	c, g := s.claim, s.m.g
-	left := c.place.Left
+	left := c.fileState.Left
 	if left.Head == "" {
 		return nil, nil
 	}
@@ -111,10 +111,10 @@ func (s *stream) lateWrites() (work func() (*Message, error), _ error) {
 		"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
 		c.path, name, g.name, left.Next)})
 	return func() (*Message, error) {
-		s.m.saving.Lock()
-		defer s.m.saving.Unlock()
-		c.place.Left.Size = size
-		return nil, s.m.store(c, c.identify)
+		s.m.commitMu.Lock()
+		defer s.m.commitMu.Unlock()
+		c.fileState.Left.Size = size
+		return nil, s.m.updateEntry(c, c.identify)
 	}, nil
 }
 
@@ -122,16 +122,16 @@ func (s *stream) lateWrites() (work func() (*Message, error), _ error) {
 func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	c := s.claim
 	// This calls Options.BeforeCommit, without which the records are not finished.
-	if err := m.save([]*stream{s}); err != nil || s.over() {
+	if err := m.commit([]*stream{s}); err != nil || s.isStopped() {
 		return err
 	}
 	mark, err := rotation.MarkOf(m.g.src.fs, m.g.src.place.Path, next.Sibling)
 	if errors.Is(err, rotation.ErrMoved) {
-		return nil // the stream looks again
+		return nil // the next pull checks again
 	} else if err != nil {
 		return err
 	}
-	place := offsets.PlainFile{Mark: mark, Rotations: c.place.Rotations + 1}
+	place := offsets.PlainFile{Mark: mark, Rotations: c.fileState.Rotations + 1}
 	state, end := c.file.State(), s.position()
 	if !state.Copied {
 		place.Left = offsets.LeftFile{Mark: state.Mark, Size: s.tail.size, Next: end}
@@ -141,14 +141,14 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 		next.Missed = errors.Join(next.Missed, fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, state.Name))
 	}
 
-	m.saving.Lock()
-	err = m.store(c, func(e *offsets.Entry) {
+	m.commitMu.Lock()
+	err = m.updateEntry(c, func(e *offsets.Entry) {
 		// The new generation rejects any later commit of an offset of the old file.
 		*e = offsets.Entry{Gen: e.Gen + 1, File: place}
 	})
-	m.saving.Unlock()
+	m.commitMu.Unlock()
 	if errors.Is(err, ErrFenced) {
-		return m.lose(s, err)
+		return m.abandon(s, err)
 	} else if err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	if next.Missed != nil {
 		m.report(&PartitionError{Err: next.Missed})
 	}
-	s.finish()
-	defer poke(m.vacant)
+	s.stop()
+	defer notify(m.claimRequest)
 	return m.drop(s)
 }
 
@@ -168,10 +168,10 @@ func (m *Member) reclaim(s *stream) error {
 	if m.g.opts.NoCommit {
 		c, next := s.claim, s.position()
 		check, err := checkBefore(c.log, next)
-		m.saving.Lock()
+		m.commitMu.Lock()
 		m.unsaved = offsets.Entry{Next: next, Check: check}
 		c.identify(&m.unsaved)
-		m.saving.Unlock()
+		m.commitMu.Unlock()
 		if err == nil && c.file.State().Rewritten && next > 0 {
 			err = c.truncated(next, next)
 		}
@@ -179,7 +179,7 @@ func (m *Member) reclaim(s *stream) error {
 			return err
 		}
 	}
-	s.void()
-	defer poke(m.vacant)
-	return errors.Join(m.save([]*stream{s}), m.drop(s))
+	s.abort()
+	defer notify(m.claimRequest)
+	return errors.Join(m.commit([]*stream{s}), m.drop(s))
 }

@@ -29,9 +29,9 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		if err := c.openLog(); err != nil {
 			return nil, err
 		}
-		return c.compare(ctx, e)
+		return c.validate(ctx, e)
 	}
-	c.place = e.File
+	c.fileState = e.File
 	marked := e.File.Head != ""
 	if !marked && e.Next <= 1 {
 		var err error
@@ -50,7 +50,7 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.compare(ctx, e)
+	_, err = c.validate(ctx, e)
 	if !found && err == nil && e.Next == 0 && e.File.Rotations > 0 && !e.File.Empty {
 		err = c.truncated(0, 0)
 	}
@@ -84,7 +84,7 @@ func (c *claim) resumeLater(ctx context.Context, e offsets.Entry, failed error) 
 		return err
 	}
 	_, err = c.resume(ctx, offsets.Entry{File: offsets.PlainFile{Mark: mark, Rotations: e.File.Rotations + 1}})
-	c.moved = true
+	c.skippedFile = true
 	c.missed = fmt.Errorf("%s: the file that group %s last read was rotated and deleted; any records after offset %d in it, or in other deleted files, were missed", c.path, c.g.name, e.Next)
 	return err
 }
@@ -133,7 +133,7 @@ func (c *claim) resumeUnmarked(ctx context.Context, e offsets.Entry, failed erro
 		if check, err := checkBefore(c.log, e.Next); err != nil {
 			return errors.Join(failed, err)
 		} else if check == e.Check {
-			_, err = c.compare(ctx, e)
+			_, err = c.validate(ctx, e)
 			return err
 		}
 	}

@@ -124,7 +124,7 @@ func TestRotation(t *testing.T) {
 							require.NoError(t, m.Close())
 						}
 						if mode == "older release" {
-							require.NoError(t, g.update(func(f *offsets.File) error {
+							require.NoError(t, g.updateOffsets(func(f *offsets.File) error {
 								e, _ := f.Lookup(g.name, "0")
 								f.Set(g.name, "0", offsets.Entry{Next: e.Next, Check: e.Check, Gen: e.Gen})
 								return nil

@@ -25,13 +25,13 @@ func newSource(loc store.Location) (source, error) {
 	return source{loc: loc, fs: loc.FS(), place: place}, err
 }
 
-// pinned reports whether one partition of a topic was asked for, and which.
+// pinned returns the partition of a topic on which the group was opened, if any.
 func (s *source) pinned() (number int, ok bool) {
 	return s.place.Partition, s.place.Topic != "" && s.place.Partition >= 0
 }
 
-// numbers are those of the partitions that consumers see now, ascending.
-func (s *source) numbers() ([]int, error) {
+// partitions returns the partitions that are visible to consumers, in ascending order.
+func (s *source) partitions() ([]int, error) {
 	if s.place.Topic == "" {
 		return []int{0}, nil
 	}
@@ -57,12 +57,12 @@ func (s *source) log(number int) store.Location {
 	return s.place.Dir.Join(strconv.Itoa(number))
 }
 
-// key names partition number in the offsets file.
+// key returns the key of a partition in the offsets file.
 func (s *source) key(number int) string { return s.place.Key(number) }
 
-// open opens partition number for reading. A last line without its newline is
-// no record here: it may still grow, and nobody would be given the rest of it.
-// own says whether the caller has to close it.
+// open opens a partition for reading. own reports whether the caller must close it. A last
+// line without a newline is not a record here: it may still grow, and its rest would never
+// be delivered.
 func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
 	if s.shared != nil {
 		return s.shared, false, nil

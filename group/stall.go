@@ -16,7 +16,7 @@ import (
 
 // stallAfter is how long an error must last to be considered permanent. An editor's save
 // or a repair is usually shorter.
-const stallAfter = failedFor
+const stallAfter = claimBackoff
 
 // streak tracks the consecutive failures of a partition.
 type streak struct {

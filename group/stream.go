@@ -20,19 +20,19 @@ type stream struct {
 	dead    *deadLetters
 	filters bool // Options.Where or Options.Tags is set
 
-	mu      sync.Mutex
-	changed chan struct{} // wakes drain after an ack or nack
-	w       window
-	cur     *Message // the most recently delivered message
-	spare   *Message // reused for the next message
-	unacked int      // delivered messages awaiting an ack or nack
-	now     *session // messages of other sessions are invalid
-	paused  bool
-	stopped bool   // delivery has ended
-	crashed bool   // a handler panicked, which counts as a consumer crash
-	left    bool   // no iteration is active, so no ack is expected for cur
-	serial  bool   // the iteration takes one message at a time
-	until   uint64 // the iteration stops before this offset
+	mu        sync.Mutex
+	changed   chan struct{} // wakes drain after an ack or nack
+	w         window
+	cur       *Message // the most recently delivered message
+	spare     *Message // reused for the next message
+	unacked   int      // delivered messages awaiting an ack or nack
+	session   *session // messages of other sessions are invalid
+	paused    bool
+	stopped   bool   // delivery has ended
+	crashed   bool   // a handler panicked, which counts as a consumer crash
+	loopEnded bool   // no iteration is active, so no ack is expected for cur
+	serial    bool   // the iteration takes one message at a time
+	until     uint64 // the iteration stops before this offset
 
 	// The fast path applies only while these four parts are idle.
 	cursor  cursor
@@ -60,7 +60,7 @@ func newStream(m *Member, c *claim) *stream {
 	for _, n := range c.progress.Nacks {
 		s.retry.nacks[n[0]] = int(n[1])
 	}
-	s.now = newSession(s)
+	s.session = newSession(s)
 	if c.suspect {
 		s.retry.isolateTo = s.cursor.acked.skip(c.next, uint64(s.opts.MaxInFlight))
 	}
@@ -74,33 +74,33 @@ func (s *stream) position() uint64 {
 	return s.w.next
 }
 
-// notice settles the current message if it was acked.
-func (s *stream) notice() {
+// finishAcked finishes the current message if it was acked.
+func (s *stream) finishAcked() {
 	if m := s.cur; m != nil && m.state.Load() == acked {
 		s.cur = nil
-		s.settle(m)
+		s.finish(m)
 	}
 }
 
-// settle finishes a message that was acked or durably dead-lettered.
-func (s *stream) settle(m *Message) {
-	if m.session != s.now {
+// finish records that a message was acked or durably dead-lettered.
+func (s *stream) finish(m *Message) {
+	if m.session != s.session {
 		return
 	}
 	s.unacked--
-	if letter, ok := m.letter(); ok {
+	if letter, ok := m.redriven(); ok {
 		s.redrive.finish(letter)
 	} else {
 		s.w.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
 	}
-	s.answered()
+	s.wakeDrain()
 }
 
-// answered wakes drain after the number of unacknowledged messages has dropped.
-func (s *stream) answered() {
+// wakeDrain wakes drain after the number of unacknowledged messages has dropped.
+func (s *stream) wakeDrain() {
 	if s.stopped {
-		poke(s.changed)
+		notify(s.changed)
 	}
 }
 
@@ -114,7 +114,7 @@ var (
 // nacks are ignored.
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
-	s.forgetAll(errSeek)
+	s.invalidate(errSeek)
 	s.retry.crashes, s.cursor.acked = 0, nil
 	clear(s.retry.nacks)
 	s.cursor.seek(offset)
@@ -122,19 +122,19 @@ func (s *stream) seek(offset uint64) {
 	s.retry.isolateTo = 0
 	s.errs.reset()
 	s.mu.Unlock()
-	poke(s.m.wake)
+	notify(s.m.wake)
 }
 
-// forgetAll invalidates the messages in flight. It leaves the current message to the
+// invalidate invalidates the messages in flight. It leaves the current message to the
 // next pull, because its Data may be in use until then.
-func (s *stream) forgetAll(why error) {
+func (s *stream) invalidate(why error) {
 	s.cursor.buffered, s.retry.queue, s.unacked = false, nil, 0
-	s.redrive.void()
+	s.redrive.discard()
 	s.cursor.acked = s.finished() // for the last commit
 	s.w = newWindow(s.w.frontier())
-	s.now.cancel(why)
-	s.now = newSession(s)
-	s.answered()
+	s.session.cancel(why)
+	s.session = newSession(s)
+	s.wakeDrain()
 }
 
 // pause suspends or resumes delivery.
@@ -142,7 +142,7 @@ func (s *stream) pause(on bool) {
 	s.mu.Lock()
 	s.paused = on
 	s.mu.Unlock()
-	poke(s.m.wake)
+	notify(s.m.wake)
 }
 
 // drain stops delivery and waits for unacknowledged messages until ctx is done. The
@@ -164,26 +164,26 @@ func (s *stream) drain(ctx context.Context) {
 	}
 }
 
-// void ends delivery and invalidates unfinished messages, which the next holder
+// abort ends delivery and invalidates unfinished messages, which the next holder
 // delivers again. progress still reports the finished records.
-func (s *stream) void() {
+func (s *stream) abort() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
-	s.notice()
-	s.forgetAll(errReleased)
+	s.finishAcked()
+	s.invalidate(errReleased)
 }
 
-// finish ends delivery after the last record. Unlike void, it leaves the contexts of the
+// stop ends delivery after the last record. Unlike abort, it leaves the contexts of the
 // messages valid, because their acks are committed.
-func (s *stream) finish() {
+func (s *stream) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
 }
 
-// over reports whether delivery has stopped, in which case the log may be closed.
-func (s *stream) over() bool {
+// isStopped reports whether delivery has stopped, in which case the log may be closed.
+func (s *stream) isStopped() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopped
@@ -192,9 +192,9 @@ func (s *stream) over() bool {
 // awaitsAck reports whether an ack or nack is still expected. None is expected for the
 // message at which the caller left its loop.
 func (s *stream) awaitsAck() bool {
-	s.notice()
+	s.finishAcked()
 	n := s.unacked
-	if s.cur != nil && s.cur.session == s.now && s.left {
+	if s.cur != nil && s.cur.session == s.session && s.loopEnded {
 		n--
 	}
 	return n > 0

@@ -29,8 +29,8 @@ func (e *errorState) idle() bool { return e.streak.count == 0 && len(e.unreporte
 // reset ends a series of failures.
 func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.Time{}, "" }
 
-// failed is like fail for a caller that does not hold s.mu.
-func (s *stream) failed(err error) error {
+// lockAndFail is like fail for a caller that does not hold s.mu.
+func (s *stream) lockAndFail(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.fail(err)
@@ -43,7 +43,7 @@ func (s *stream) fail(err error) error {
 	s.errs.streak.add(err)
 	s.errs.resume = time.Now().Add(s.backoff().delay(s.errs.streak.count))
 	if s.errs.reported == err.Error() {
-		return errLater
+		return errRetryLater
 	}
 	s.errs.reported = err.Error()
 	if _, named := errors.AsType[*PartitionError](err); named {
@@ -53,7 +53,7 @@ func (s *stream) fail(err error) error {
 }
 
 // skipDamage skips a run of unreadable records and prepares one dead letter for it.
-func (s *stream) skipDamage(why error) (work func() (*Message, error), err error) {
+func (s *stream) skipDamage(why error) (work deferred, err error) {
 	from := s.cursor.r.Offset()
 	if err := s.cursor.r.Skip(); err != nil {
 		return nil, err
@@ -63,9 +63,9 @@ func (s *stream) skipDamage(why error) (work func() (*Message, error), err error
 		return nil, nil
 	}
 	// The run counts as one record in flight until its dead letter is durable.
-	m := &Message{Attempts: 1, session: s.now, own: true, more: &more{lost: to - from}}
+	m := &Message{Attempts: 1, session: s.session, copied: true, extra: &extra{lost: to - from}}
 	m.Offset = from
-	m.state.Store(answered)
+	m.state.Store(resolved)
 	s.w.deliverRange(from, to)
 	s.unacked++
 	reason := fmt.Errorf("%s cannot be read: %w", segment.Plural(to-from, "record"), why)

@@ -8,19 +8,19 @@ import (
 // noEnd is the end offset of an iteration that follows the log.
 const noEnd = math.MaxUint64
 
-// begin prepares the stream for an iteration that stops before offset until. If serial
+// beginLoop prepares the stream for an iteration that stops before offset until. If serial
 // is set, it delivers one message at a time.
-func (s *stream) begin(until uint64, serial bool) {
+func (s *stream) beginLoop(until uint64, serial bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.until, s.serial, s.left = until, serial, false
+	s.until, s.serial, s.loopEnded = until, serial, false
 }
 
-// pauseRange ends an iteration's use of the stream.
-func (s *stream) pauseRange() {
+// endLoop ends an iteration's use of the stream.
+func (s *stream) endLoop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.until, s.serial, s.left = noEnd, false, true
+	s.until, s.serial, s.loopEnded = noEnd, false, true
 }
 
 // due returns the time of the stream's next retry, or before if that is earlier. A
@@ -35,7 +35,7 @@ func (s *stream) due(before time.Time) time.Time {
 	case at.IsZero():
 		at = s.retry.queue.due()
 	}
-	if soon := time.Now().Add(shortEvery); s.tail.rotating && (at.IsZero() || soon.Before(at)) && s.errs.resume.IsZero() {
+	if soon := time.Now().Add(fastPoll); s.tail.rotating && (at.IsZero() || soon.Before(at)) && s.errs.resume.IsZero() {
 		at = soon
 	}
 	if !at.IsZero() && at.Before(before) {
@@ -44,13 +44,13 @@ func (s *stream) due(before time.Time) time.Time {
 	return before
 }
 
-// ended reports whether all records of the iteration were delivered and no retry or
+// caughtUp reports whether all records of the iteration were delivered and no retry or
 // redrive is pending. If finish is set, they must also be acked or nacked. A stopped,
 // paused or failing stream counts as ended.
-func (s *stream) ended(finish bool) bool {
+func (s *stream) caughtUp(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notice()
+	s.finishAcked()
 	if s.stopped || s.paused || !s.errs.resume.IsZero() {
 		return true
 	}

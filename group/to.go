@@ -90,18 +90,18 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 		}
 		return to.offset, nil
 	case toBy:
-		return moved(committed, to.by, start, next), nil
+		return addClamped(committed, to.by, start, next), nil
 	case toLast:
 		return next - min(to.offset, next-start), nil
 	}
 	return start, nil
 }
 
-// moved is from + by, within [start, next].
-func moved(from uint64, by int64, start, next uint64) uint64 {
+// addClamped returns from + by, clamped to [start, next].
+func addClamped(from uint64, by int64, start, next uint64) uint64 {
 	from = min(max(from, start), next)
 	if by < 0 {
-		return from - min(uint64(-by), from-start) // −MinInt64 is itself, and as uint64 what it should be
+		return from - min(uint64(-by), from-start) // also correct for MinInt64, whose negation wraps
 	}
 	return from + min(uint64(by), next-from)
 }

@@ -5,19 +5,18 @@ import (
 	"sort"
 )
 
-// window is what was delivered of one partition and is not finished, and so
-// how far the group may be committed: never past an unfinished record, in
-// whatever order they are finished. Records that are passed over, because a
-// filter skips them, take no place in it. It is not safe for concurrent use.
+// window tracks the unfinished records of one partition, which may finish in any order. The
+// committed offset must not pass one. Records that a filter skips take no space. It is not
+// safe for concurrent use.
 type window struct {
-	next  uint64 // every record below it was delivered or passed over
-	slots []slot // delivered ones, in order, from the first that is unfinished
-	head  int    // slots before it are gone
-	open  int    // unfinished ones
-	bytes int64  // their bytes
+	next  uint64 // every record below it was delivered or skipped
+	slots []slot // delivered records, in order
+	head  int    // index of the first unfinished slot
+	open  int    // number of unfinished records
+	bytes int64  // their total size
 }
 
-// slot is one record that was delivered.
+// slot is a delivered record.
 type slot struct {
 	offset uint64
 	extra  uint64 // following records that finish with it
@@ -25,11 +24,9 @@ type slot struct {
 	done   bool
 }
 
-// newWindow begins at an offset.
 func newWindow(next uint64) window { return window{next: next} }
 
-// frontier is the offset below which every record is finished: what may be
-// committed.
+// frontier returns the offset below which every record is finished.
 func (w *window) frontier() uint64 {
 	if w.head < len(w.slots) {
 		return w.slots[w.head].offset
@@ -37,14 +34,13 @@ func (w *window) frontier() uint64 {
 	return w.next
 }
 
-// span is how many records are remembered: the unfinished ones, and the
-// finished ones behind the first of them.
-func (w *window) span() int { return len(w.slots) - w.head }
+// tracked returns the number of slots from the first unfinished record on.
+func (w *window) tracked() int { return len(w.slots) - w.head }
 
-// pass says that every record below offset was delivered or is passed over.
+// pass records that every record below offset was delivered or skipped.
 func (w *window) pass(offset uint64) { w.next = max(w.next, offset) }
 
-// deliver adds a record, which lies behind all that were added.
+// deliver adds a record after all earlier ones.
 func (w *window) deliver(offset uint64, size int64) {
 	if w.head == len(w.slots) {
 		w.slots, w.head = w.slots[:0], 0
@@ -78,12 +74,11 @@ func (w *window) finished() (all ranges) {
 	return all
 }
 
-// finish says that a record is finished. It reports false where that is not
-// an unfinished one.
+// finish marks a record as finished. It returns false if the record was not in flight.
 func (w *window) finish(offset uint64) bool {
 	live := w.slots[w.head:]
 	i := 0
-	if len(live) > 0 && live[0].offset != offset { // it is the first, as a rule
+	if len(live) > 0 && live[0].offset != offset { // usually the first one finishes
 		i = sort.Search(len(live), func(i int) bool { return live[i].offset >= offset })
 	}
 	if i >= len(live) || live[i].offset != offset || live[i].done {
@@ -98,8 +93,8 @@ func (w *window) finish(offset uint64) bool {
 	return true
 }
 
-// single reports whether nothing is remembered but one unfinished record.
-func (w *window) single() bool { return w.open == 1 && w.span() == 1 }
+// single reports whether the window tracks exactly one record, which is unfinished.
+func (w *window) single() bool { return w.open == 1 && w.tracked() == 1 }
 
 // replace finishes the only record and adds the next one.
 func (w *window) replace(offset uint64, size int64) {
@@ -107,18 +102,10 @@ func (w *window) replace(offset uint64, size int64) {
 	w.next, w.bytes = offset+1, size
 }
 
-// oldest is the first unfinished record.
-func (w *window) oldest() (offset uint64, ok bool) {
-	if w.open == 0 {
-		return 0, false
-	}
-	return w.slots[w.head].offset, true
-}
-
-// admits reports whether one more record of that size may be in flight. One
-// that is larger than the bound passes alone.
+// admits reports whether another record of this size may be in flight. A record above the
+// size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {
-	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.span() < records*spanFactor
+	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.tracked() < records*spanFactor
 }
 
 // spanFactor bounds the window's memory: delivery waits once it is this many

@@ -21,7 +21,7 @@ func TestWindowModel(t *testing.T) {
 				next++
 			},
 			"replace": func(t *rapid.T) {
-				require.Equal(t, len(open) == 1 && w.span() == 1, w.single())
+				require.Equal(t, len(open) == 1 && w.tracked() == 1, w.single())
 				if !w.single() {
 					t.Skip("there is not just one")
 				}
@@ -55,10 +55,7 @@ func TestWindowModel(t *testing.T) {
 					_, unfinished := open[offset]
 					require.Equal(t, !unfinished && offset < next, finished.has(offset))
 				}
-				oldest, ok := w.oldest()
-				require.Equal(t, len(open) > 0, ok)
-				require.True(t, !ok || oldest == frontier)
-				require.GreaterOrEqual(t, w.span(), w.open)
+				require.GreaterOrEqual(t, w.tracked(), w.open)
 			},
 		})
 	})

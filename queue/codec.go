@@ -89,26 +89,26 @@ func (bytesCodec) AppendRecord(dst []byte, v []byte) ([]byte, error) {
 	if v == nil {
 		return append(dst, `{"base64":null}`...), nil
 	}
-	dst = append(dst, bytesLead...)
+	dst = append(dst, bytesPrefix...)
 	dst = base64.StdEncoding.AppendEncode(dst, v)
-	return append(dst, bytesTail...), nil
+	return append(dst, bytesSuffix...), nil
 }
 
-// A record as AppendRecord makes it.
+// The text that AppendRecord writes around the Base64 data.
 const (
-	bytesLead = `{"base64":"`
-	bytesTail = `"}`
+	bytesPrefix = `{"base64":"`
+	bytesSuffix = `"}`
 )
 
 var strictBase64 = base64.StdEncoding.Strict()
 
-// ownBytes decodes a record as AppendRecord makes it, with nothing else in it:
-// then letters of the alphabet are all that there is to be checked. Line ends are
-// not: the decoder would pass over them, and JSON forbids them.
-func ownBytes(record []byte) (data []byte, ok bool) {
-	text, lead := bytes.CutPrefix(record, []byte(bytesLead))
-	text, tail := bytes.CutSuffix(text, []byte(bytesTail))
-	if !lead || !tail || bytes.ContainsAny(text, "\r\n") {
+// decodeCanonical decodes a record in exactly the form that AppendRecord writes, so only the
+// Base64 alphabet needs checking. It rejects line ends, which the Base64 decoder would skip
+// and JSON forbids.
+func decodeCanonical(record []byte) (data []byte, ok bool) {
+	text, hasPrefix := bytes.CutPrefix(record, []byte(bytesPrefix))
+	text, hasSuffix := bytes.CutSuffix(text, []byte(bytesSuffix))
+	if !hasPrefix || !hasSuffix || bytes.ContainsAny(text, "\r\n") {
 		return nil, false
 	}
 	data = make([]byte, strictBase64.DecodedLen(len(text)))
@@ -117,13 +117,13 @@ func ownBytes(record []byte) (data []byte, ok bool) {
 }
 
 func (bytesCodec) Decode(record []byte) ([]byte, error) {
-	if data, ok := ownBytes(record); ok {
+	if data, ok := decodeCanonical(record); ok {
 		return data, nil
 	}
 	return anyBytes(record)
 }
 
-// anyBytes decodes a record that people may have written.
+// anyBytes decodes a record in any form, such as one that was written by hand.
 func anyBytes(record []byte) ([]byte, error) {
 	raw, ok := jsonl.Field(record, "base64")
 	if err := jsonl.CheckStrict(record, -1); err != nil {

@@ -144,7 +144,7 @@ func TestBytesShortWay(t *testing.T) {
 		`{"base64":"}`: false, `{"base64":"eB=="}`: false, `{"base64":"eA"}`: false, `{"base64":"e-_="}`: false,
 		`{"base64":"eA==","by":"me"}`: false, "{\"base64\":\"eA==\r\"}": false, "{\"base64\":\"eA\n==\"}": false,
 	} {
-		data, ok := ownBytes([]byte(record))
+		data, ok := decodeCanonical([]byte(record))
 		require.Equal(t, short, ok, record)
 		if ok {
 			want, err := anyBytes([]byte(record))

@@ -15,12 +15,12 @@ import (
 // last commit, which is about one second old at most, and includes values in
 // flight.
 func (q *Queue[T]) Len() (int, error) {
-	if err := q.acquireSoon(); err != nil {
+	if err := q.preempt(); err != nil {
 		return 0, err
 	}
 	defer q.release()
 	n, err := q.waiting()
-	if q.ahead() != nil {
+	if q.peekedItem() != nil {
 		n++
 	}
 	return n, err
@@ -30,13 +30,13 @@ func (q *Queue[T]) Len() (int, error) {
 // been acked, nacked or dead-lettered.
 func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
 
-// waiting is what Len says, but for a value that Peek has taken.
+// waiting is like Len, but excludes a value that Peek has fetched.
 func (q *Queue[T]) waiting() (int, error) {
 	if q.consuming() {
-		n, err := q.member.Waiting(q.life)
+		n, err := q.member.Waiting(q.ctx)
 		return int(n), err
 	}
-	lags, err := q.group.Lag(q.life)
+	lags, err := q.group.Lag(q.ctx)
 	if errors.Is(err, group.ErrNotRegistered) {
 		start, next := q.p.Bounds() // nobody has consumed anything yet
 		return int(next - start), nil
@@ -48,5 +48,5 @@ func (q *Queue[T]) waiting() (int, error) {
 	return n, err
 }
 
-// consuming reports whether this Queue is the one that consumes.
+// consuming reports whether this Queue is the consumer.
 func (q *Queue[T]) consuming() bool { return q.member != nil && len(q.member.Partitions()) > 0 }

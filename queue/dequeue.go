@@ -32,36 +32,36 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 		return nil, err
 	}
 	defer q.release()
-	item, err := q.tryTake(ctx)
+	item, err := q.tryNext(ctx)
 	if !errors.Is(err, ErrEmpty) && !errors.Is(err, ErrElsewhere) {
 		return item, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(q.life, func() { cancel(closedError(q.p.Path())) })()
+	defer context.AfterFunc(q.ctx, func() { cancel(closedError(q.p.Path())) })()
 	defer q.allowHandoff(cancel)()
-	return q.accept(func() (*group.Message, error) { return q.puller.Next(ctx) })
+	return q.nextItem(func() (*group.Message, error) { return q.puller.Next(ctx) })
 }
 
 // TryDequeue returns the next value without blocking, or [ErrEmpty]. A nacked
 // value is not available until its retry is due.
 func (q *Queue[T]) TryDequeue() (*Item[T], error) {
-	if err := q.acquireSoon(); err != nil {
+	if err := q.preempt(); err != nil {
 		return nil, err
 	}
 	defer q.release()
-	return q.tryTake(q.life)
+	return q.tryNext(q.ctx)
 }
 
 // Peek returns the next value without consuming it, or [ErrEmpty]. Another
 // goroutine may dequeue the value before the caller does.
 func (q *Queue[T]) Peek() (v T, err error) {
-	if err := q.acquireSoon(); err != nil {
+	if err := q.preempt(); err != nil {
 		return v, err
 	}
 	defer q.release()
-	if q.ahead() == nil {
-		item, err := q.tryTake(q.life)
+	if q.peekedItem() == nil {
+		item, err := q.tryNext(q.ctx)
 		if err != nil {
 			return v, err
 		}
@@ -71,18 +71,18 @@ func (q *Queue[T]) Peek() (v T, err error) {
 	return q.peeked.Value, nil
 }
 
-// ahead returns the item that Peek fetched, or nil. The caller holds the lock.
-func (q *Queue[T]) ahead() *Item[T] {
+// peekedItem returns the item that Peek fetched, or nil. The caller holds the lock.
+func (q *Queue[T]) peekedItem() *Item[T] {
 	if q.peeked != nil && q.peeked.msg.Context().Err() != nil {
 		q.peeked = nil // the claim is lost: the value is delivered again, maybe to another process
 	}
 	return q.peeked
 }
 
-// tryTake returns an available value. The caller holds the lock. ctx applies
+// tryNext returns an available value. The caller holds the lock. ctx applies
 // only to joining the group.
-func (q *Queue[T]) tryTake(ctx context.Context) (*Item[T], error) {
-	if item := q.ahead(); item != nil {
+func (q *Queue[T]) tryNext(ctx context.Context) (*Item[T], error) {
+	if item := q.peekedItem(); item != nil {
 		q.peeked = nil
 		q.inFlight.Add(1)
 		return item, nil
@@ -96,7 +96,7 @@ func (q *Queue[T]) tryTake(ctx context.Context) (*Item[T], error) {
 			return nil, err
 		}
 	}
-	return q.accept(q.puller.TryNext)
+	return q.nextItem(q.puller.TryNext)
 }
 
 // join joins the group on the first dequeue. A process that only enqueues must
@@ -118,12 +118,12 @@ func (q *Queue[T]) closePuller() {
 	}
 }
 
-// accept returns the next message that decodes, as an Item.
-func (q *Queue[T]) accept(next func() (*group.Message, error)) (*Item[T], error) {
+// nextItem returns the next message that decodes, as an Item.
+func (q *Queue[T]) nextItem(next func() (*group.Message, error)) (*Item[T], error) {
 	for {
 		msg, err := next()
 		if err != nil {
-			return nil, q.explain(err)
+			return nil, q.translate(err)
 		}
 		if item := q.decode(msg); item != nil {
 			return item, nil
@@ -144,8 +144,8 @@ func (q *Queue[T]) decode(msg *group.Message) *Item[T] {
 	return &Item[T]{Value: v, Offset: msg.Offset, Attempts: msg.Attempts, msg: msg, inFlight: &q.inFlight}
 }
 
-// explain translates a group error to a queue error.
-func (q *Queue[T]) explain(err error) error {
+// translate translates a group error to a queue error.
+func (q *Queue[T]) translate(err error) error {
 	switch {
 	case errors.Is(err, group.ErrNone) && !q.consuming():
 		return ErrElsewhere

@@ -31,14 +31,9 @@ func (q *Queue[T]) EnqueueBatch(values []T) (first uint64, err error) {
 		ends[i] = len(all)
 	}
 	*buf = all
-	return q.p.AppendBatch(cut(all, ends))
-}
-
-// cut splits all at the given end positions.
-func cut(all []byte, ends []int) [][]byte {
-	out, from := make([][]byte, len(ends)), 0
+	records, from := make([][]byte, len(ends)), 0
 	for i, end := range ends {
-		out[i], from = all[from:end:end], end
+		records[i], from = all[from:end:end], end
 	}
-	return out
+	return q.p.AppendBatch(records)
 }

@@ -30,7 +30,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 		if item == nil {
 			return nil
 		}
-		defer item.answer() // the group's loop acks or nacks the message
+		defer item.resolve() // the group's loop acks or nacks the message
 		return fn(ctx, item)
 	})
 	if _, panicked := errors.AsType[*group.PanicError](err); !panicked && q.closed.Load() {
@@ -42,14 +42,14 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 // startHandling frees the member's one iteration for Handle. Handle then runs without the
 // lock, so that its function can call Len and Sync.
 func (q *Queue[T]) startHandling(ctx context.Context) error {
-	if err := q.acquireSoon(); err != nil {
+	if err := q.preempt(); err != nil {
 		return err
 	}
 	defer q.release()
 	if err := q.join(ctx); err != nil {
 		return err
 	}
-	if item := q.ahead(); item != nil {
+	if item := q.peekedItem(); item != nil {
 		item.msg.Release()
 		q.peeked = nil
 	}

@@ -103,7 +103,7 @@ func TestHandleInParallelUntilClose(t *testing.T) {
 	go func() {
 		done <- q.Handle(t.Context(), func(context.Context, *Item[string]) error {
 			running.Done()
-			<-q.life.Done() // Close has begun
+			<-q.ctx.Done() // Close has begun
 			return nil
 		})
 	}()

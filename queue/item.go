@@ -17,13 +17,13 @@ type Item[T any] struct {
 
 	msg      *group.Message
 	inFlight *atomic.Int64 // the queue's counter
-	answered atomic.Bool
+	resolved atomic.Bool
 }
 
 // Ack marks the value as processed. It makes no system call. Acks are committed
 // once a second, and by [Queue.Sync] and [Queue.Close].
 func (i *Item[T]) Ack() {
-	if i.answer() {
+	if i.resolve() {
 		i.msg.Ack()
 	}
 }
@@ -33,7 +33,7 @@ func (i *Item[T]) Ack() {
 // Options.Delivery.MaxAttempts it becomes a dead letter, which is durable when
 // Nack returns.
 func (i *Item[T]) Nack(err error) {
-	if i.answer() {
+	if i.resolve() {
 		i.msg.Nack(err)
 	}
 }
@@ -41,14 +41,14 @@ func (i *Item[T]) Nack(err error) {
 // Dead dead-letters the value without further attempts. The dead letter is
 // durable when Dead returns.
 func (i *Item[T]) Dead(reason error) {
-	if i.answer() {
+	if i.resolve() {
 		i.msg.Dead(reason)
 	}
 }
 
-// answer reports whether this is the first Ack, Nack or Dead of the item.
-func (i *Item[T]) answer() bool {
-	if i.answered.Swap(true) {
+// resolve reports whether this is the first Ack, Nack or Dead of the item.
+func (i *Item[T]) resolve() bool {
+	if i.resolved.Swap(true) {
 		return false
 	}
 	i.inFlight.Add(-1)

@@ -26,31 +26,31 @@ func (q *Queue[T]) acquire(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-q.life.Done():
+	case <-q.ctx.Done():
 		return closedError(q.p.Path())
 	}
 }
 
 func (q *Queue[T]) release() { <-q.lock }
 
-// acquireSoon takes the lock for a non-blocking call, interrupting a blocked
+// preempt takes the lock for a non-blocking call, interrupting a blocked
 // Dequeue. No wakeup is lost: each side publishes its own state before it checks
 // the other's.
-func (q *Queue[T]) acquireSoon() error {
-	q.asking.Add(1)
-	defer q.asking.Add(-1)
-	if end := q.waits.Load(); end != nil {
+func (q *Queue[T]) preempt() error {
+	q.contenders.Add(1)
+	defer q.contenders.Add(-1)
+	if end := q.interrupt.Load(); end != nil {
 		(*end)(errHandoff)
 	}
-	return q.acquire(q.life)
+	return q.acquire(q.ctx)
 }
 
-// allowHandoff lets acquireSoon interrupt the caller, which holds the lock, until
+// allowHandoff lets preempt interrupt the caller, which holds the lock, until
 // the returned function is called.
 func (q *Queue[T]) allowHandoff(end context.CancelCauseFunc) func() {
-	q.waits.Store(&end)
-	if q.asking.Load() > 0 {
+	q.interrupt.Store(&end)
+	if q.contenders.Load() > 0 {
 		end(errHandoff)
 	}
-	return func() { q.waits.Store(nil) }
+	return func() { q.interrupt.Store(nil) }
 }

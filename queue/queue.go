@@ -23,25 +23,25 @@ type Queue[T any] struct {
 	group *group.Group
 	opts  Options[T]
 
-	// turn is held by the goroutine that takes the next message: it is a
-	// mutex that a context can stop waiting for.
+	// lock guards the next three fields. It is a channel, so that a context can end the
+	// wait for it.
 	lock   chan struct{}
-	member *group.Member // nil until somebody wants a value
+	member *group.Member // nil until the first dequeue
 	puller *group.Puller // nil until the next dequeue after joining or after Handle
-	peeked *Item[T]      // taken by Peek, and the next that Dequeue returns
+	peeked *Item[T]      // fetched by Peek; the next dequeue returns it
 
-	handling atomic.Bool                             // Handle is running; set under the lock
-	asking   atomic.Int64                            // goroutines that want the turn for a moment
-	waits    atomic.Pointer[context.CancelCauseFunc] // ends the wait of who has the turn and waits for a value
+	handling   atomic.Bool                             // Handle is running; set under the lock
+	contenders atomic.Int64                            // non-blocking calls that wait for the lock
+	interrupt  atomic.Pointer[context.CancelCauseFunc] // interrupts the Dequeue that blocks with the lock
 
-	life   context.Context // ends when the queue is closed
-	end    context.CancelFunc
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
 	closed atomic.Bool
 
-	inFlight atomic.Int64 // items that were given out and are not answered
+	inFlight atomic.Int64 // dequeued items awaiting an ack or nack
 	dropper  *dropper     // nil unless DropConsumed
 
-	records sync.Pool // *[]byte, what values are encoded into
+	records sync.Pool // of *[]byte, for encoding values
 }
 
 // Open opens the queue at path, creating it if necessary. A new queue is a plain
@@ -64,7 +64,7 @@ func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 		return nil, err
 	}
 	q := &Queue[T]{p: p, group: g, opts: o, lock: make(chan struct{}, 1)}
-	q.life, q.end = context.WithCancel(context.Background())
+	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.records.New = func() any { return new([]byte) }
 	if o.DropConsumed {
 		q.dropper = newDropper(p)
@@ -72,17 +72,22 @@ func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	return q, nil
 }
 
-// openLog opens the partition as the options want it, and its group.
+// openLog opens the partition and its group.
 func openLog[T any](path string, o *Options[T]) (*partition.Partition, *group.Group, error) {
 	open := partition.Open
 	if o.ConsumeOnly {
 		open = partition.OpenReader
-	} else if err := registerBefore(path, o); err != nil {
+	} else if err := registerExisting(path, o); err != nil {
 		return nil, nil, err
 	}
 	p, err := open(path, &o.Log)
-	if err != nil {
-		return nil, nil, advise(err, o.ConsumeOnly)
+	switch {
+	case errors.Is(err, partition.ErrLocked):
+		return nil, nil, fmt.Errorf("%w; set Options.ConsumeOnly to consume only, or Options.Log.Shared to enqueue from several processes", err)
+	case o.ConsumeOnly && errors.Is(err, fs.ErrNotExist):
+		return nil, nil, fmt.Errorf("%w; open the queue without ConsumeOnly to create it", err)
+	case err != nil:
+		return nil, nil, err
 	}
 	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
 		err = fmt.Errorf("%w; set Options.Log.SigningKey to enqueue, or Options.ConsumeOnly", errors.Unwrap(err))
@@ -98,27 +103,14 @@ func openLog[T any](path string, o *Options[T]) (*partition.Partition, *group.Gr
 	return p, g, nil
 }
 
-// advise adds to an error of opening what a process that is not alone should
-// have done.
-func advise(err error, consumeOnly bool) error {
-	switch {
-	case errors.Is(err, partition.ErrLocked):
-		return fmt.Errorf("%w; set Options.ConsumeOnly to consume only, or Options.Log.Shared to enqueue from several processes", err)
-	case consumeOnly && errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w; open the queue without ConsumeOnly to create it", err)
-	}
-	return err
-}
-
-// registerBefore makes the group of a log that is there already known before
-// the log is opened: retention begins with that, and would drop what nobody has
-// a claim to.
-func registerBefore[T any](path string, o *Options[T]) error {
+// registerExisting registers the group of an existing log before the log is opened. Opening
+// starts retention, which would drop records that no group needs.
+func registerExisting[T any](path string, o *Options[T]) error {
 	g, err := group.Open(path, o.Group, &o.Delivery)
 	if err == nil {
 		err = g.Register(context.Background())
 	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) { // yet: opening makes it one, or says why not
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) { // partition.Open creates the log or reports why not
 		return nil
 	}
 	return err
@@ -160,8 +152,8 @@ func (q *Queue[T]) Close() error {
 	if q.closed.Swap(true) {
 		return closedError(q.p.Path())
 	}
-	q.end()
-	q.lock <- struct{}{} // whoever waits has given it back; nobody gets it again
+	q.cancel()
+	q.lock <- struct{}{} // blocked calls release it now, and it is never released again
 	var err error
 	if q.member != nil {
 		q.closePuller()
@@ -172,7 +164,7 @@ func (q *Queue[T]) Close() error {
 
 // joined returns the member, or nil.
 func (q *Queue[T]) joined() *group.Member {
-	if q.acquireSoon() != nil {
+	if q.preempt() != nil {
 		return nil
 	}
 	defer q.release()

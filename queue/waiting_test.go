@@ -21,7 +21,7 @@ func waiting(t *testing.T, q *Queue[string]) <-chan string {
 		item.Ack()
 		got <- item.Value
 	}()
-	require.Eventually(t, func() bool { return q.waits.Load() != nil }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return q.interrupt.Load() != nil }, patience, time.Millisecond)
 	return got
 }
 
