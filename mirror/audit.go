@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 )
 
 // partHashes is the number of hashes in one file on a cluster. They take 64 KiB, which is
@@ -31,7 +32,7 @@ func (l *link) checkpoint(path string) (*merkle.Checkpoint, error) {
 			return nil, nil
 		}
 	}
-	c, err := merkle.ReadCheckpoint(l.fs, path)
+	c, err := merkle.CheckpointAt(store.Resolve(l.fs, path))
 	return c, ignore(err, merkle.ErrNotAudit)
 }
 
@@ -48,7 +49,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 	case old != nil && bytes.Equal(c.Note, old.Note) && l.next >= c.Next():
 		return nil, nil, nil
 	}
-	if history, err = merkle.HistoryText(l.fs, l.from, c); err != nil || old == nil {
+	if history, err = merkle.HistoryText(store.Resolve(l.fs, l.from), c); err != nil || old == nil {
 		return c, history, err
 	}
 	switch {

@@ -351,7 +351,7 @@ func (c *checker) verifySigned(ctx context.Context, l *link, log *reader.Log) er
 	if signed == nil {
 		return c.note(path, err)
 	}
-	if _, err := merkle.HistoryText(c.fs, path, signed); c.note(path, err) != nil {
+	if _, err := merkle.HistoryText(store.Resolve(c.fs, path), signed); c.note(path, err) != nil {
 		return err
 	}
 	start, next, err := log.Bounds(ctx)

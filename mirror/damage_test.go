@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -152,7 +153,7 @@ func TestChecksumsAndRecordsOutOfStep(t *testing.T) {
 			}
 			restore := rot(t, from, 3)
 			_, err := Copy(t.Context(), from, to, nil)
-			require.ErrorIs(t, err, errChecksum)
+			require.ErrorIs(t, err, integrity.ErrChecksum)
 			restore()
 			mustCopy(t, from, to)
 		})
@@ -186,7 +187,7 @@ func TestChecksumBeingOverwritten(t *testing.T) {
 		return nil
 	})
 	_, err := Copy(t.Context(), from, to, &Options{fs: fsys})
-	require.ErrorIs(t, err, errChecksum)
+	require.ErrorIs(t, err, integrity.ErrChecksum)
 }
 
 func TestDamagedPartitionOfTopic(t *testing.T) {
@@ -197,10 +198,10 @@ func TestDamagedPartitionOfTopic(t *testing.T) {
 	}
 	restore := rot(t, topic.PartitionPath(from, 0), 3)
 	r, err := Copy(t.Context(), from, to, nil)
-	require.ErrorIs(t, err, errChecksum)
+	require.ErrorIs(t, err, integrity.ErrChecksum)
 	require.EqualValues(t, 5*(maxCopying+1), r.Records)
 	_, err = Copy(t.Context(), from, to, &Options{Follow: true})
-	require.ErrorIs(t, err, errChecksum)
+	require.ErrorIs(t, err, integrity.ErrChecksum)
 	restore()
 	mustCopy(t, from, to)
 }

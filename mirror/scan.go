@@ -11,16 +11,14 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
-var (
-	newline     = []byte{'\n'}
-	errChecksum = errors.New("checksum mismatch: this range was changed after it was written")
-)
+var newline = []byte{'\n'}
 
 // chunk is the records [first, next) of a log.
 type chunk struct {
@@ -141,7 +139,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 	if c.err == nil && !sum.Matches(s.buf) {
 		path, _, _, _ := s.log.Locate(c.first) // it names the compressed file, if there is one
 		c.err = &segment.CorruptError{
-			Path: cmp.Or(path, pair.Records), Offset: c.first, Records: sum.Next - sum.First, Position: sum.Start, End: sum.End, Err: errChecksum,
+			Path: cmp.Or(path, pair.Records), Offset: c.first, Records: sum.Next - sum.First, Position: sum.Start, End: sum.End, Err: integrity.ErrChecksum,
 		}
 	}
 	if c.next < end {

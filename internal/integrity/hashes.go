@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // auditPlan is the repair of the files that only an audit log has.
@@ -36,7 +37,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	}
 	head, err := merkle.ReadCheckpoint(r.FS, r.Place.Path)
 	if err == nil {
-		_, err = merkle.HistoryText(r.FS, r.Place.Path, head) // checks the signature too
+		_, err = merkle.HistoryText(store.Local(r.FS, r.Place.Path), head) // checks the signature too
 	}
 	if errors.Is(err, merkle.ErrMismatch) {
 		return auditPlan{left: fmt.Sprintf("%v; %s and %s cannot be derived from the records, so restore them from a copy", err, filename.Checkpoint, filename.History)}, nil
@@ -139,7 +140,7 @@ func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64)
 		if c.Origin != head.Origin || c.Next() < start || c.Next() > end {
 			continue
 		}
-		if _, err := merkle.HistoryText(r.FS, r.Place.Path, c); err == nil {
+		if _, err := merkle.HistoryText(store.Local(r.FS, r.Place.Path), c); err == nil {
 			return c, nil
 		} else if !errors.Is(err, merkle.ErrMismatch) {
 			return nil, err

@@ -20,6 +20,9 @@ type Totals struct {
 	Bytes, Unchecksummed int64
 }
 
+// ErrChecksum reports records that do not match their checksum.
+var ErrChecksum = errors.New("checksum mismatch: this range was changed after it was written")
+
 // errStopped ends a check whose caller wants no more findings.
 var errStopped = errors.New("stopped")
 
@@ -275,7 +278,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	v.totals.Unchecksummed += c.sums.Uncovered(c.size)
 	for _, b := range c.changedRanges(damaged.overlap) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
-			Reason: "checksum mismatch: this range was changed after it was written; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
+			Reason: ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -157,10 +157,18 @@ func (c *Checkpoint) Verify(keys ...*PublicKey) error {
 // there is none, the error matches [ErrMismatch] if partition.json marks the log as an
 // audit log, and [ErrNotAudit] otherwise.
 func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
-	path := filepath.Join(dir, filename.Checkpoint)
-	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	return CheckpointAt(store.Local(fsys, dir))
+}
+
+// CheckpointAt is [ReadCheckpoint] for a log in any backend.
+func CheckpointAt(dir store.Location) (*Checkpoint, error) {
+	file := dir.Join(filename.Checkpoint)
+	data, err := file.Read(maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		meta, _, metaErr := segment.ReadMeta(fsys, dir)
+		if !dir.Can(store.Segments) { // it has no partition.json
+			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
+		}
+		meta, _, metaErr := segment.ReadMeta(dir.FS(), dir.Path())
 		if _, corrupt := errors.AsType[*segment.CorruptError](metaErr); metaErr != nil && !corrupt {
 			return nil, metaErr
 		}
@@ -168,14 +176,14 @@ func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
 			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
 		// The log may have become an audit log between the two reads.
-		data, err = vfs.ReadFile(fsys, path, maxCheckpointBytes)
+		data, err = file.Read(maxCheckpointBytes)
 	}
 	if err != nil {
-		return nil, required(path, err)
+		return nil, required(file.String(), err)
 	}
 	c, err := ParseCheckpoint(data)
 	if err != nil {
-		return nil, mismatch(path, "%v", err)
+		return nil, mismatch(file.String(), "%v", err)
 	}
 	return c, nil
 }

@@ -6,18 +6,19 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // HistoryText returns the part of the history file that c signs, and checks the signature
 // of c with the last key in it. That finds damage, but does not prove who signed. If either
 // file is damaged, the error matches [ErrMismatch].
-func HistoryText(fsys vfs.FS, dir string, c *Checkpoint) ([]byte, error) {
-	events, text, err := readHistory(fsys, dir, c)
+func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
+	events, text, err := readHistory(dir, c)
 	if err != nil {
 		return nil, err
 	}
 	if key, err := ParsePublicKey(currentKey(events)); err != nil || c.Verify(key) != nil {
-		return nil, mismatch(filepath.Join(dir, filename.Checkpoint), "the checkpoint has no valid signature by the key in its history")
+		return nil, mismatch(dir.Join(filename.Checkpoint).String(), "the checkpoint has no valid signature by the key in its history")
 	}
 	return text, nil
 }

@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
-	"path/filepath"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // maxHistoryBytes has room for about 800,000 adoptions.
@@ -42,13 +42,14 @@ func currentKey(events []Event) (key string) {
 // ReadHistory returns the events that c signs, oldest first. c may be an earlier
 // checkpoint of the log. If the file contradicts c, the error matches [ErrMismatch].
 func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
-	events, _, err := readHistory(fsys, dir, c)
+	events, _, err := readHistory(store.Local(fsys, dir), c)
 	return events, err
 }
 
-func readHistory(fsys vfs.FS, dir string, c *Checkpoint) (events []Event, data []byte, err error) {
-	path := filepath.Join(dir, filename.History)
-	if data, err = vfs.ReadFile(fsys, path, maxHistoryBytes); err != nil {
+func readHistory(dir store.Location, c *Checkpoint) (events []Event, data []byte, err error) {
+	file := dir.Join(filename.History)
+	path := file.String()
+	if data, err = file.Read(maxHistoryBytes); err != nil {
 		return nil, nil, required(path, err)
 	}
 	data = data[:min(len(data), c.HistoryBytes)]

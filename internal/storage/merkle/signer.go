@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Signer extends the tree of one partition and signs it. It computes each root from
@@ -61,7 +62,7 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err := c.Verify(key.public); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	events, history, err := readHistory(fsys, dir, c)
+	events, history, err := readHistory(store.Local(fsys, dir), c)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // CheckSigner returns nil if key can sign the partition in dir. It takes no lock and
@@ -32,7 +33,7 @@ func Extends(fsys vfs.FS, dir string, c, old *Checkpoint, start uint64) (bool, e
 		return false, nil
 	}
 	if c.HistoryHash != old.HistoryHash {
-		_, history, err := readHistory(fsys, dir, c)
+		_, history, err := readHistory(store.Local(fsys, dir), c)
 		if err != nil || sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash {
 			return false, err
 		}
