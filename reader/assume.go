@@ -11,15 +11,15 @@ import (
 // if the log does not read the file that info describes.
 func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
 	l := (*Log)(p)
-	src, _, err := l.bareEnd()
+	seg, _, err := l.openPlain()
 	if err != nil {
 		return err
 	}
-	defer src.release()
-	if !src.RecInfo.Same(info) {
+	defer seg.release()
+	if !seg.RecInfo.Same(info) {
 		return ErrChanged
 	}
-	if err := src.confirm(); err != nil {
+	if err := seg.confirm(); err != nil {
 		return err
 	}
 	var last mark
@@ -27,14 +27,14 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 		last = mark{offset, position}
 	}
 	before := make([]byte, min(checkBytes, last.pos))
-	if _, err := src.readAt(before, last.pos-int64(len(before))); err != nil {
+	if _, err := seg.readAt(before, last.pos-int64(len(before))); err != nil {
 		return err
 	}
 	for offset, position := range starts {
 		if position < last.pos {
-			src.lines.add(mark{offset, position}, nil)
+			seg.lines.add(mark{offset, position}, nil)
 		}
 	}
-	src.lines.add(last, before)
+	seg.lines.add(last, before)
 	return nil
 }

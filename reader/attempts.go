@@ -5,8 +5,8 @@ import (
 	"io/fs"
 )
 
-// turns bounds the retries of a read whose files keep changing.
-const turns = 16
+// maxAttempts bounds the retries of a read whose files keep changing.
+const maxAttempts = 16
 
 // attempts counts the retries of a read. A roll or a trim resets the count, because
 // the reader then either catches up or fails with a range error.
@@ -29,6 +29,6 @@ func (t *attempts) another(l *Log, most int) bool {
 	return t.n <= most
 }
 
-func (l *Log) restless() error {
+func (l *Log) errFilesChanging() error {
 	return &fs.PathError{Op: "read", Path: l.place.Path, Err: errors.New("the log's files keep changing during the read; try again")}
 }

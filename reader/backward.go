@@ -15,7 +15,7 @@ import (
 func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
-		defer r.giveBack()
+		defer r.recycle()
 		r.recordsBack(r.startBack(before), yield)
 	}
 }
@@ -26,7 +26,7 @@ func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 	for err == nil {
 		var rec Record
 		if rec, err = r.prev(); err != nil {
-			err = r.passOverBack(err)
+			err = r.skipOrFailBack(err)
 		} else if !yield(rec, nil) {
 			return
 		}
@@ -38,7 +38,7 @@ func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 
 // prev is Next for going backwards.
 func (r *Reader) prev() (Record, error) {
-	r.spoil(r.i)
+	r.poisonLine(r.i)
 	for r.i == 0 {
 		if err := r.fillBack(); err != nil {
 			return Record{}, err
@@ -46,21 +46,21 @@ func (r *Reader) prev() (Record, error) {
 	}
 	r.i--
 	r.next -= r.step
-	return Record{r.next, r.block.posts[r.i], r.block.data(r.i)}, nil
+	return Record{r.next, r.block.positions[r.i], r.block.data(r.i)}, nil
 }
 
 // startBack positions the reader for reading backwards. r.next is then the offset
 // after the next record, and r.i the number of lines left in the block.
 func (r *Reader) startBack(before uint64) error {
-	if err := r.placeBefore(before); err != nil {
+	if err := r.seekBefore(before); err != nil {
 		return err
 	}
 	if r.log.indexed() {
 		return nil
 	}
-	size, err := r.lease.src.size()
+	size, err := r.lease.seg.size()
 	r.end, r.bounded = size, true
-	if err == nil && r.step == 0 && r.line.open {
+	if err == nil && r.step == 0 && r.line.unterminated {
 		err = r.loadLastLine(r.line.pos)
 	}
 	return err
@@ -68,12 +68,12 @@ func (r *Reader) startBack(before uint64) error {
 
 // fillBack reads the block of records that ends before r.next.
 func (r *Reader) fillBack() error {
-	r.finish()
+	r.endBlock()
 	if r.log.remote != nil {
 		return r.fillRemoteBack()
 	}
 	final := false
-	for t := (attempts{}); t.another(r.log, turns); {
+	for t := (attempts{}); t.another(r.log, maxAttempts); {
 		r.bad = badRange{}
 		if done, err := r.loadRecentBack(); done || err != nil {
 			r.i = r.block.n
@@ -82,7 +82,7 @@ func (r *Reader) fillBack() error {
 		if err := r.readyBack(); err != nil {
 			return err
 		}
-		if r.lease.src == nil {
+		if r.lease.seg == nil {
 			continue
 		}
 		err := r.loadBack(final)
@@ -90,16 +90,16 @@ func (r *Reader) fillBack() error {
 			r.i = r.block.n
 			return r.loaded(nil)
 		}
-		if err != nil && !final && r.doubtful(err) {
-			final, err = true, r.renew(r.next-1)
+		if err != nil && !final && r.mayBeStale(err) {
+			final, err = true, r.reopen(r.next-1)
 		} else if err != nil {
-			err = r.widen(err, true)
+			err = r.widenDamage(err, true)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.log.restless()
+	return r.log.errFilesChanging()
 }
 
 // readyBack opens the segment of the previous record, or returns io.EOF.
@@ -116,10 +116,10 @@ func (r *Reader) readyBack() error {
 	if r.next <= r.log.layout.Load().start {
 		return io.EOF
 	}
-	if src := r.lease.src; src != nil && r.next == src.Base {
-		r.leaveSource()
+	if seg := r.lease.seg; seg != nil && r.next == seg.Base {
+		r.releaseSegment()
 	}
-	if r.lease.src != nil {
+	if r.lease.seg != nil {
 		return nil
 	}
 	return r.enterAt(r.next - 1)
@@ -127,99 +127,99 @@ func (r *Reader) readyBack() error {
 
 // loadBack reads the block that ends before r.next.
 func (r *Reader) loadBack(final bool) error {
-	src := r.lease.src
-	if r.byLine && (r.step == 0 || r.line.pos > src.lines.first.pos) {
+	seg := r.lease.seg
+	if r.byLine && (r.step == 0 || r.line.pos > seg.lines.first.pos) {
 		return r.loadLinesBack()
 	}
-	k := r.next - src.Base
-	n, live, err := r.visibleBack(src, k)
+	k := r.next - seg.Base
+	n, live, err := r.visibleBack(seg, k)
 	if err != nil {
 		return err
 	}
 	if n == 0 && !r.log.indexed() {
-		return r.goByLineBack()
+		return r.switchToLinesBack()
 	}
-	var posts []int64
+	var positions []int64
 	if live {
-		posts, err = r.livePosts(r.next-n, n)
+		positions, err = r.livePositions(r.next-n, n)
 	} else {
-		posts, err = r.window.behind(src, k, n)
+		positions, err = r.window.behind(seg, k, n)
 	}
 	if err != nil {
-		return r.damaged(r.indexError(src, r.next-1, err))
+		return r.markDamaged(r.indexError(seg, r.next-1, err))
 	}
-	if uint64(len(posts)) < 2 {
+	if uint64(len(positions)) < 2 {
 		return nil
 	}
 	if final {
-		posts = src.lastFrame(risingBack(posts))
+		positions = seg.lastFrame(increasingSuffix(positions))
 	}
-	return r.readBlockBack(src, posts[fitBack(posts):], final)
+	return r.readBlockBack(seg, positions[fitBack(positions):], final)
 }
 
 // visibleBack returns how many records that end with k-1 are described in one
 // place; 0 where no index reaches as far.
-func (r *Reader) visibleBack(src *source, k uint64) (n uint64, live bool, err error) {
-	if w := r.log.live; w != nil && w.Base() == src.Base {
-		if published := w.Published() - src.Base; k > published {
-			return min(k-published, blockPosts), true, nil
+func (r *Reader) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
+	if w := r.log.live; w != nil && w.Base() == seg.Base {
+		if published := w.Published() - seg.Base; k > published {
+			return min(k-published, blockEntries), true, nil
 		}
-		return min(k, blockPosts), false, nil
+		return min(k, blockEntries), false, nil
 	}
 	if k <= r.indexed {
-		return min(k, blockPosts), false, nil
+		return min(k, blockEntries), false, nil
 	}
 	if !r.log.indexed() {
 		return 0, false, nil
 	}
-	count, err := src.recount()
+	count, err := seg.recount()
 	if err != nil {
 		return 0, false, err
 	}
-	if r.indexed = min(count, r.srcEnd-src.Base); k > r.indexed {
-		return 0, false, r.lost(r.gapError(src, count, src.Base+count), k-r.indexed)
+	if r.indexed = min(count, r.segEnd-seg.Base); k > r.indexed {
+		return 0, false, r.markLost(r.gapError(seg, count, seg.Base+count), k-r.indexed)
 	}
-	return min(k, blockPosts), false, nil
+	return min(k, blockEntries), false, nil
 }
 
-// risingBack cuts posts before the last run of those that increase, but not to
+// increasingSuffix cuts posts before the last run of those that increase, but not to
 // less than one record.
-func risingBack(posts []int64) []int64 {
-	i := len(posts) - 2
-	for i > 0 && posts[i-1] < posts[i] {
+func increasingSuffix(positions []int64) []int64 {
+	i := len(positions) - 2
+	for i > 0 && positions[i-1] < positions[i] {
 		i--
 	}
-	return posts[i:]
+	return positions[i:]
 }
 
 // fitBack returns the first of the posts from which on the records are read
 // at once.
-func fitBack(posts []int64) int {
-	n := len(posts) - 1
-	return min(n-1, sort.Search(n, func(i int) bool { return posts[n]-posts[i] <= blockBytes }))
+func fitBack(positions []int64) int {
+	n := len(positions) - 1
+	return min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= blockBytes }))
 }
 
 // readBlockBack reads the records between posts, the last of which is
 // r.next-1.
-func (r *Reader) readBlockBack(src *source, posts []int64, final bool) error {
-	n := len(posts) - 1
-	if posts[n]-posts[0] > blockBytes || posts[n] <= posts[0] {
-		posts, n = posts[n-1:], 1
-		if err := r.checkLength(src, r.next-1, posts[0], posts[1]); err != nil {
+func (r *Reader) readBlockBack(seg *openSegment, positions []int64, final bool) error {
+	n := len(positions) - 1
+	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
+		positions, n = positions[n-1:], 1
+		if err := r.checkLength(seg, r.next-1, positions[0], positions[1]); err != nil {
 			return err
 		}
 	}
-	r.block = block{posts: posts, noNUL: r.log.noNUL()}
-	if err := r.readBytes(src, posts[0], posts[n]); err != nil {
+	r.block = block{positions: positions, noNUL: r.log.noNUL()}
+	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
 		return err
 	}
 	r.block.n = n
-	if !r.block.proven() {
-		first := r.block.goodSuffix()
+	if !r.block.valid() {
+		first := r.block.validSuffix()
 		if !final || first == n {
-			return r.mismatchAt(src, r.next-1, n-1)
+			return r.mismatchAt(seg, r.next-1, n-1)
 		}
-		r.block.posts, r.block.n = posts[first:], n-first
+		r.block.positions, r.block.n = positions[first:], n-first
 	}
 	return r.withinLimitBack()
 }
@@ -231,16 +231,16 @@ func (r *Reader) withinLimitBack() error {
 	if limit >= blockBytes {
 		return nil
 	}
-	posts := r.block.posts
+	positions := r.block.positions
 	for i := r.block.n - 1; i >= 0; i-- {
-		length := posts[i+1] - 1 - posts[i]
+		length := positions[i+1] - 1 - positions[i]
 		if length <= limit {
 			continue
 		}
 		n := r.block.n
-		r.block.posts, r.block.n = posts[i+1:], n-1-i
+		r.block.positions, r.block.n = positions[i+1:], n-1-i
 		if r.block.n == 0 {
-			return r.checkLimit(r.lease.src.Path(), r.next-r.step, posts[i], length)
+			return r.checkLimit(r.lease.seg.Path(), r.next-r.step, positions[i], length)
 		}
 		return nil
 	}

@@ -90,13 +90,13 @@ func TestSkipLineEnd(t *testing.T) {
 func TestBackwardTooLargeUnknown(t *testing.T) {
 	testplan.Slow(t)
 	d := osDisk(t)
-	large := strings.Repeat("x", countAhead)
+	large := strings.Repeat("x", maxCounted)
 	d.write(t, "app.jsonl", text("a", large, "b"))
 	got, skipped := skipping(t, d, "app.jsonl", Options{MaxRecordBytes: blockBytes}, true)
-	require.Equal(t, []kept{{UnknownOffset, countAhead + 3, "b"}, {UnknownOffset, 0, "a"}}, got)
+	require.Equal(t, []kept{{UnknownOffset, maxCounted + 3, "b"}, {UnknownOffset, 0, "a"}}, got)
 	require.Len(t, skipped, 1)
 	skipped[0].Err = nil
-	require.Equal(t, Damage{Offset: UnknownOffset, Records: 1, Position: 2, End: countAhead + 3}, skipped[0])
+	require.Equal(t, Damage{Offset: UnknownOffset, Records: 1, Position: 2, End: maxCounted + 3}, skipped[0])
 }
 
 // TestSkipShortIndex leaves out, in either direction, the records that the

@@ -9,63 +9,63 @@ import (
 // between them: line i is the bytes from posts[i] up to posts[i+1], the last of
 // which is its newline.
 type block struct {
-	n     int     // lines; 0: there is no block
-	posts []int64 // n+1 positions, increasing
-	buf   []byte  // the bytes from position at on
-	at    int64   // one below posts[0], or posts[0] where that is 0 or the lines come from memory
-	noNUL bool    // a line with a NUL byte does not pass validation
-	open  bool    // the last line has no newline, and its post is one beyond the bytes
+	n            int     // lines; 0: there is no block
+	positions    []int64 // n+1 positions, increasing
+	buf          []byte  // the bytes from position at on
+	at           int64   // one below posts[0], or posts[0] where that is 0 or the lines come from memory
+	noNUL        bool    // a line with a NUL byte does not pass validation
+	unterminated bool    // the last line has no newline, and its post is one beyond the bytes
 }
 
 // data returns line i without its newline.
 func (b *block) data(i int) []byte {
-	start, end := b.posts[i]-b.at, b.posts[i+1]-1-b.at
+	start, end := b.positions[i]-b.at, b.positions[i+1]-1-b.at
 	return b.buf[start:end:end]
 }
 
 // lines returns lines i and following with their newlines, as they are stored.
 func (b *block) lines(i int) []byte {
-	end := b.posts[b.n] - b.at
-	if b.open {
+	end := b.positions[b.n] - b.at
+	if b.unterminated {
 		end--
 	}
-	return b.buf[b.posts[i]-b.at : end]
+	return b.buf[b.positions[i]-b.at : end]
 }
 
-// proven reports whether the bytes are what the posts say: a newline before
+// valid reports whether the bytes are what the posts say: a newline before
 // the first line, one at the end of each, and no others.
-func (b *block) proven() bool {
+func (b *block) valid() bool {
 	if !b.startsLine(0) {
 		return false
 	}
 	size := int64(len(b.buf))
-	prev := b.posts[0] - b.at
-	for _, post := range b.posts[1 : b.n+1] {
-		end := post - b.at
+	prev := b.positions[0] - b.at
+	for _, next := range b.positions[1 : b.n+1] {
+		end := next - b.at
 		if end <= prev || end > size || b.buf[end-1] != '\n' {
 			return false
 		}
 		prev = end
 	}
-	body := b.buf[b.posts[0]-b.at : prev]
+	body := b.buf[b.positions[0]-b.at : prev]
 	return bytes.Count(body, newline) == b.n && !(b.noNUL && bytes.IndexByte(body, 0) >= 0)
 }
 
 // startsLine reports whether line i begins the file or follows a newline, or
 // the NUL byte that a hole made of it.
 func (b *block) startsLine(i int) bool {
-	before := b.posts[i] - 1 - b.at
+	before := b.positions[i] - 1 - b.at
 	if before < 0 {
-		return b.posts[i] == 0
+		return b.positions[i] == 0
 	}
 	return before < int64(len(b.buf)) && (b.buf[before] == '\n' || b.noNUL && b.buf[before] == 0)
 }
 
-// flaw returns why line i fails validation, or "" if it passes.
-func (b *block) flaw(i int) string {
-	start, end := b.posts[i]-b.at, b.posts[i+1]-b.at
+// defect returns why line i fails validation, or "" if it passes.
+func (b *block) defect(i int) string {
+	start, end := b.positions[i]-b.at, b.positions[i+1]-b.at
 	switch {
-	case b.posts[i] < b.at || end <= start:
+	case b.positions[i] < b.at || end <= start:
 		return "the record's index entries do not increase"
 	case end > int64(len(b.buf)):
 		return "the record extends past the end of the file"
@@ -81,20 +81,20 @@ func (b *block) flaw(i int) string {
 	return ""
 }
 
-// goodPrefix returns the number of leading lines that pass validation.
-func (b *block) goodPrefix() int {
+// validPrefix returns the number of leading lines that pass validation.
+func (b *block) validPrefix() int {
 	for i := range b.n {
-		if b.flaw(i) != "" {
+		if b.defect(i) != "" {
 			return i
 		}
 	}
 	return b.n
 }
 
-// goodSuffix returns the first of the trailing lines that pass validation.
-func (b *block) goodSuffix() int {
+// validSuffix returns the first of the trailing lines that pass validation.
+func (b *block) validSuffix() int {
 	for i := b.n - 1; i >= 0; i-- {
-		if b.flaw(i) != "" {
+		if b.defect(i) != "" {
 			return i + 1
 		}
 	}
@@ -124,8 +124,8 @@ func nthNewline(p []byte, n uint64) int {
 // buffers is the memory of one reader. It is used again by other readers once
 // a range is over.
 type buffers struct {
-	buf   []byte
-	posts []int64
+	buf       []byte
+	positions []int64
 }
 
 // cacheLine is what the kernel's copy is fastest in: some processors take
@@ -141,7 +141,7 @@ func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	if fresh {
 		return make([]byte, n)[skew:]
 	}
-	if cap(b.buf) < n || cap(b.buf) > 4*blockBytes && n <= blockBytes+leadBytes {
+	if cap(b.buf) < n || cap(b.buf) > 4*blockBytes && n <= blockBytes+overlapBytes {
 		b.buf = make([]byte, n, roomFor(n))
 	}
 	return b.buf[skew:n]
@@ -151,15 +151,15 @@ func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 // one by one.
 func roomFor(n int) int {
 	if n >= blockBytes {
-		return max(n, blockBytes+leadBytes)
+		return max(n, blockBytes+overlapBytes)
 	}
 	return 1 << bits.Len(uint(n))
 }
 
-// fences returns room for n posts.
-func (b *buffers) fences(n int) []int64 {
-	if cap(b.posts) < n {
-		b.posts = make([]int64, 1<<bits.Len(uint(n)))
+// positionBuffer returns room for n posts.
+func (b *buffers) positionBuffer(n int) []int64 {
+	if cap(b.positions) < n {
+		b.positions = make([]int64, 1<<bits.Len(uint(n)))
 	}
-	return b.posts[:n]
+	return b.positions[:n]
 }

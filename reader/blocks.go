@@ -29,7 +29,7 @@ type Lines struct {
 func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
 		r := l.borrowRange(from, true)
-		defer r.giveBack()
+		defer r.recycle()
 		r.checksums = l.opts.Checksums && !l.place.Bare
 		r.blocks(r.bound(to), yield)
 	}
@@ -40,7 +40,7 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	if o := &r.log.opts; o.Skip == nil && o.SkipLarge != nil {
 		r.skip = onlyLarge(func(d Damage) error {
 			if !yield(Lines{First: d.Offset, Large: &d}, nil) {
-				return errLeft
+				return errStopped
 			}
 			return nil
 		})
@@ -52,16 +52,16 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 			}
 		}
 		if err = r.fill(); err != nil {
-			err = r.passOver(err)
+			err = r.skipOrFail(err)
 		}
 	}
-	if err != io.EOF && err != errLeft {
+	if err != io.EOF && err != errStopped {
 		yield(Lines{}, err)
 	}
 }
 
-// errLeft stops a read after the caller has left its loop.
-var errLeft = errors.New("iteration stopped")
+// errStopped stops a read after the caller has left its loop.
+var errStopped = errors.New("iteration stopped")
 
 // takeBlock returns the rest of the block and advances past it.
 func (r *Reader) takeBlock() Lines {

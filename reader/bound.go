@@ -30,17 +30,17 @@ func (r *Reader) bound(to uint64) error {
 		return io.EOF
 	}
 	if r.tail != nil {
-		if err := r.placeTail(); err != nil {
+		if err := r.seekTail(); err != nil {
 			return err
 		}
 	}
 	if !r.log.indexed() {
-		if r.lease.src == nil {
+		if r.lease.seg == nil {
 			if err := r.enter(); err != nil {
 				return err
 			}
 		}
-		size, err := r.lease.src.size()
+		size, err := r.lease.seg.size()
 		r.limit, r.end, r.bounded = to, size, true
 		return err
 	}
@@ -55,7 +55,7 @@ func (r *Reader) bound(to uint64) error {
 		r.next = min(r.next, next)
 	}
 	if r.next > next {
-		if next, err = r.log.beyond(r.next); err != nil {
+		if next, err = r.log.checkPastEnd(r.next); err != nil {
 			return cmp.Or(r.log.truncated(), err)
 		}
 	}
@@ -75,7 +75,7 @@ func (r *Reader) unbound() {
 func (r *Reader) begin() error {
 	switch {
 	case r.tail != nil:
-		return r.placeTail()
+		return r.seekTail()
 	case r.floating && !r.bounded && r.log.indexed():
 		start, _, err := r.log.watermark()
 		if err != nil && !isMissingSegment(err) {
@@ -90,6 +90,6 @@ func (r *Reader) begin() error {
 func (r *Reader) floatTo(start uint64) {
 	if r.floating && r.next < start {
 		r.next = start
-		r.leaveSource()
+		r.releaseSegment()
 	}
 }

@@ -17,26 +17,26 @@ type checksumPage struct {
 // checksumsAhead returns checksum blocks, starting with the first that ends after
 // the reader's next record, and the number of that record within its segment.
 func (r *Reader) checksumsAhead() (blocks checksum.Blocks, n uint64) {
-	src := r.lease.src
-	if !r.checksums || src == nil {
+	seg := r.lease.seg
+	if !r.checksums || seg == nil {
 		return nil, 0
 	}
-	n = r.next - src.Base
-	page := src.checksums.Load()
+	n = r.next - seg.Base
+	page := seg.checksums.Load()
 	if page == nil || n < page.from || n >= page.to {
-		page = &checksumPage{from: n, to: src.count.Load()}
-		f, err := checksum.Open(r.log.opts.FS, src.Checksums())
+		page = &checksumPage{from: n, to: seg.count.Load()}
+		f, err := checksum.Open(r.log.opts.FS, seg.Checksums())
 		if err == nil {
 			page.blocks, err = f.Page(n)
 			err = errors.Join(err, f.Close())
 		}
 		if err != nil {
-			r.log.log.Warn("cannot read the checksums; reading without them", "path", src.Records, "error", err)
+			r.log.logger.Warn("cannot read the checksums; reading without them", "path", seg.Records, "error", err)
 		}
 		if last := len(page.blocks) - 1; last >= 0 && page.blocks[last].Next > n {
 			page.from, page.to = min(n, page.blocks[0].First), page.blocks[last].Next
 		}
-		src.checksums.Store(page)
+		seg.checksums.Store(page)
 	}
 	return page.blocks[sort.Search(len(page.blocks), func(i int) bool { return page.blocks[i].Next > n }):], n
 }
@@ -66,12 +66,12 @@ func (r *Reader) takeChecked() Lines {
 	if b.First > n {
 		count = int(b.First - n)
 	}
-	data := r.block.lines(r.i)[:r.block.posts[r.i+count]-r.block.posts[r.i]]
+	data := r.block.lines(r.i)[:r.block.positions[r.i+count]-r.block.positions[r.i]]
 	lines := Lines{First: r.next, Count: count, Data: data}
 	if b.JSON && b.First == n {
 		if lines.Valid = b.Matches(data); !lines.Valid {
 			// A repair may have replaced the checksum since it was cached.
-			r.lease.src.checksums.Store(nil)
+			r.lease.seg.checksums.Store(nil)
 			now, _ := r.checksumsAhead()
 			lines.Changed = len(now) > 0 && now[0] == b
 		}

@@ -18,18 +18,18 @@ type Damage struct {
 
 // badRange is the records that caused the last error and that Skip moves past.
 type badRange struct {
-	set     bool
-	line    bool   // an oversized line; only its start is known
-	joint   bool   // a mismatch between adjacent segments; no record is affected
-	records uint64 // otherwise, the number of affected records
-	start   int64  // position of an oversized record
-	end     int64  // 0 if unknown
+	set      bool
+	line     bool   // an oversized line; only its start is known
+	boundary bool   // a mismatch between adjacent segments; no record is affected
+	records  uint64 // otherwise, the number of affected records
+	start    int64  // position of an oversized record
+	end      int64  // 0 if unknown
 }
 
-// damaged marks err as skippable, unless it is an I/O error, which says nothing
+// markDamaged marks err as skippable, unless it is an I/O error, which says nothing
 // about the records.
-func (r *Reader) damaged(err error) error {
-	if !isSystem(err) {
+func (r *Reader) markDamaged(err error) error {
+	if !isIOError(err) {
 		r.bad = badRange{set: true, records: 1}
 	}
 	return err
@@ -46,8 +46,8 @@ func (r *Reader) Skip() error {
 			return err
 		}
 	}
-	if r.bad.joint {
-		r.leaveSource()
+	if r.bad.boundary {
+		r.releaseSegment()
 	}
 	r.next += r.step * r.bad.records
 	r.bad, r.floating = badRange{}, false
@@ -85,9 +85,9 @@ func onlyLarge(skip func(Damage) error) func(Damage) error {
 	}
 }
 
-// passOver skips the damage that err reports if the policy allows it, and otherwise
+// skipOrFail skips the damage that err reports if the policy allows it, and otherwise
 // returns an error.
-func (r *Reader) passOver(err error) error {
+func (r *Reader) skipOrFail(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err
 	}
@@ -97,8 +97,8 @@ func (r *Reader) passOver(err error) error {
 	return r.Skip()
 }
 
-// passOverBack is passOver for backward reads.
-func (r *Reader) passOverBack(err error) error {
+// skipOrFailBack is skipOrFail for backward reads.
+func (r *Reader) skipOrFailBack(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err
 	}
@@ -122,37 +122,37 @@ func (r *Reader) damage(err error, offset uint64) Damage {
 	return d
 }
 
-// widen extends an error about one record to the whole run of unreadable records in
+// widenDamage extends an error about one record to the whole run of unreadable records in
 // the direction of reading.
-func (r *Reader) widen(err error, backward bool) error {
+func (r *Reader) widenDamage(err error, backward bool) error {
 	if e := segment.Undecodable(err); e != nil {
 		return r.lostFrame(*e, backward)
 	}
 	e, ok := errors.AsType[*segment.CorruptError](err)
-	src, ly := r.lease.src, r.log.layout.Load()
-	if !ok || !r.bad.set || r.byLine || r.bad.joint || e.Records > 0 || src.Idx == nil {
+	seg, ly := r.lease.seg, r.log.layout.Load()
+	if !ok || !r.bad.set || r.byLine || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
 		return err
 	}
-	s, err := r.log.newResync(r.ctx, src, ly.limit, r.log.noNUL())
+	s, err := r.log.newResync(r.ctx, seg, ly.limit, r.log.noNUL())
 	if err != nil {
 		return err
 	}
 	var run damagedRun
-	if k := r.next - src.Base; backward {
-		run, err = s.backward(k, ly.start-min(ly.start, src.Base))
+	if k := r.next - seg.Base; backward {
+		run, err = s.backward(k, ly.start-min(ly.start, seg.Base))
 	} else {
-		run, err = s.forward(k, max(k+1, min(r.indexed, r.limit-src.Base)))
+		run, err = s.forward(k, max(k+1, min(r.indexed, r.limit-seg.Base)))
 	}
 	if err != nil {
 		return err
 	}
 	r.bad.records = run.to - run.from
 	wide := *e
-	wide.Offset, wide.Records = src.Base+run.from, r.bad.records
+	wide.Offset, wide.Records = seg.Base+run.from, r.bad.records
 	if !run.located {
 		return &wide
 	}
-	wide.Path, wide.Position, wide.End = src.Path(), run.start, run.end
+	wide.Path, wide.Position, wide.End = seg.Path(), run.start, run.end
 	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
 		wide.End = e.End // unconfirmed, from the index
 	}

@@ -17,19 +17,19 @@ import (
 // excludes them, and CheckEnd reports them.
 
 // recount returns the current number of records in the index.
-func (s *source) recount() (uint64, error) {
-	if !s.believed {
+func (s *openSegment) recount() (uint64, error) {
+	if !s.useIndex {
 		return 0, nil
 	}
 	n, err := s.Published()
-	if err == nil && n > 0 && !s.bare && n != s.judged.Load() {
+	if err == nil && n > 0 && !s.bare && n != s.checkedCount.Load() {
 		// The size has changed, so check the last entry, once.
 		var end int64
 		if _, end, err = index.Span(s.Idx, n-1); err == nil {
 			s.indexedTo.Store(end)
-			s.judged.Store(n)
-		} else if !isSystem(err) {
-			s.judged.Store(0)
+			s.checkedCount.Store(n)
+		} else if !isIOError(err) {
+			s.checkedCount.Store(0)
 			s.indexedTo.Store(0)
 			n, err = s.withoutGarbage(n)
 		}
@@ -44,7 +44,7 @@ func (s *source) recount() (uint64, error) {
 // withoutGarbage returns how many of n records remain without the garbage after the
 // last increasing entry. If that entry does not end a line, the whole index is suspect
 // and readers must get errors, so only trailing zeros are dropped.
-func (s *source) withoutGarbage(n uint64) (uint64, error) {
+func (s *openSegment) withoutGarbage(n uint64) (uint64, error) {
 	entries := index.NewCursor(s.Idx)
 	m, err := s.findLast(entries, 0, n, func(_, start, end uint64) (bool, error) { return start < end && end <= math.MaxInt64, nil })
 	if err != nil {
@@ -61,7 +61,7 @@ func (s *source) withoutGarbage(n uint64) (uint64, error) {
 }
 
 // lineEnds reports whether position is 0 or directly follows a newline.
-func (s *source) lineEnds(position uint64) (bool, error) {
+func (s *openSegment) lineEnds(position uint64) (bool, error) {
 	if position == 0 || position > math.MaxInt64 {
 		return position == 0, nil
 	}
@@ -70,23 +70,23 @@ func (s *source) lineEnds(position uint64) (bool, error) {
 	return n == 1 && b[0] == '\n', err
 }
 
-// sound returns how many of the first n records lie up to the last valid entry. A
+// countValid returns how many of the first n records lie up to the last valid entry. A
 // valid entry is greater than its predecessor and follows a newline in the file.
-func (l *Log) sound(src *source, n uint64) (uint64, error) {
+func (l *Log) countValid(seg *openSegment, n uint64) (uint64, error) {
 	if n == 0 {
 		return 0, nil
 	}
-	if n == src.proven.Load() {
+	if n == seg.validCount.Load() {
 		// The records may have been truncated since then.
-		if size, err := src.size(); err != nil || size >= src.indexedTo.Load() {
+		if size, err := seg.size(); err != nil || size >= seg.indexedTo.Load() {
 			return n, err
 		}
 	}
-	s, err := l.newResync(l.ctx, src, 0, false)
+	s, err := l.newResync(l.ctx, seg, 0, false)
 	if err != nil {
 		return 0, err
 	}
-	valid, err := src.findLast(s.entries, 0, n, func(_, start, end uint64) (bool, error) {
+	valid, err := seg.findLast(s.entries, 0, n, func(_, start, end uint64) (bool, error) {
 		if end <= start {
 			return false, nil
 		}
@@ -97,31 +97,31 @@ func (l *Log) sound(src *source, n uint64) (uint64, error) {
 		return ok, err
 	})
 	if err == nil && valid == n {
-		src.proven.Store(n)
+		seg.validCount.Store(n)
 	}
 	return valid, err
 }
 
-// soundEnd lowers next to exclude invalid entries at the end of the index.
-func (l *Log) soundEnd(next uint64) (uint64, error) {
+// validEnd lowers next to exclude invalid entries at the end of the index.
+func (l *Log) validEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
 		return next, nil
 	}
-	src, err := l.acquire(s)
+	seg, err := l.acquire(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return next, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	defer src.release()
-	n, err := l.sound(src, min(next-s.Base, src.count.Load()))
+	defer seg.release()
+	n, err := l.countValid(seg, min(next-s.Base, seg.count.Load()))
 	return s.Base + n, err
 }
 
-// isSystem reports whether err is an I/O error rather than a problem with the data.
-func isSystem(err error) bool {
+// isIOError reports whether err is an I/O error rather than a problem with the data.
+func isIOError(err error) bool {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return false
 	}
@@ -141,31 +141,31 @@ func (l *Log) Ahead() (uint64, error) {
 	if s == nil {
 		return 0, nil
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return 0, ignoreMissing(err)
 	}
-	defer src.release()
-	if !src.believed {
+	defer seg.release()
+	if !seg.useIndex {
 		return 0, nil
 	}
-	claimed, err := src.Published()
+	claimed, err := seg.Published()
 	if err != nil {
 		return 0, err
 	}
 	// Entries that a writer publishes from now on must not count as invalid.
-	n, err := l.soundCount(src)
+	n, err := l.validRecords(seg)
 	if err != nil {
 		return 0, err
 	}
 	return claimed - min(claimed, n), nil
 }
 
-// soundCount returns the number of records up to the segment's last valid entry.
-func (l *Log) soundCount(src *source) (uint64, error) {
-	n, err := src.recount()
+// validRecords returns the number of records up to the segment's last valid entry.
+func (l *Log) validRecords(seg *openSegment) (uint64, error) {
+	n, err := seg.recount()
 	if err != nil {
 		return 0, err
 	}
-	return l.sound(src, n)
+	return l.countValid(seg, n)
 }

@@ -45,18 +45,18 @@ func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
 
 // add installs a newly opened source in its slot, replacing any other. On success
 // the caller holds a reference. On failure the source is closed.
-func (c *fileCache) add(l *shared, src *source) error {
-	src.refs.Store(2) // the slot and the caller
-	src.used.Store(true)
+func (c *fileCache) add(l *shared, seg *openSegment) error {
+	seg.refs.Store(2) // the slot and the caller
+	seg.used.Store(true)
 	c.mu.Lock()
 	if l.ended.Load() {
 		c.mu.Unlock()
-		return errors.Join(ErrClosed, src.Close())
+		return errors.Join(ErrClosed, seg.Close())
 	}
-	src.owner, src.inLog, src.inCache = l, l.open.PushBack(src), c.all.PushBack(src)
+	seg.owner, seg.inLog, seg.inCache = l, l.open.PushBack(seg), c.all.PushBack(seg)
 	c.count.Add(1)
 	c.mu.Unlock()
-	src.slot.src.Swap(src).release()
+	seg.slot.seg.Swap(seg).release()
 	c.evict(&l.open, maxOpen, maxSweep)
 	c.evict(&c.all, c.limit, maxSweep)
 	return nil
@@ -71,11 +71,11 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 			c.mu.Unlock()
 			return
 		}
-		src := clock.Front().Value.(*source)
+		seg := clock.Front().Value.(*openSegment)
 		clock.MoveToBack(clock.Front())
 		c.mu.Unlock()
-		if !src.used.Swap(false) && src.refs.Load() == 1 && src.slot.src.CompareAndSwap(src, nil) {
-			src.release()
+		if !seg.used.Swap(false) && seg.refs.Load() == 1 && seg.slot.seg.CompareAndSwap(seg, nil) {
+			seg.release()
 		}
 	}
 }
@@ -84,43 +84,43 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 func (c *fileCache) evictIdle() { c.evict(&c.all, 0, 2*int(c.count.Load())) }
 
 // close closes src unless it is closed already, even if it is in use.
-func (c *fileCache) close(src *source) error {
+func (c *fileCache) close(seg *openSegment) error {
 	c.mu.Lock()
-	if src.owner == nil {
+	if seg.owner == nil {
 		c.mu.Unlock()
 		return nil
 	}
-	src.owner.open.Remove(src.inLog)
-	c.all.Remove(src.inCache)
+	seg.owner.open.Remove(seg.inLog)
+	c.all.Remove(seg.inCache)
 	c.count.Add(-1)
-	src.owner = nil
+	seg.owner = nil
 	c.mu.Unlock()
-	return src.Close()
+	return seg.Close()
 }
 
-// appendSources appends the open sources of l, even those that have left their slots.
-func (c *fileCache) appendSources(open []*source, l *shared) []*source {
+// appendSegments appends the open sources of l, even those that have left their slots.
+func (c *fileCache) appendSegments(open []*openSegment, l *shared) []*openSegment {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := l.open.Front(); e != nil; e = e.Next() {
-		open = append(open, e.Value.(*source))
+		open = append(open, e.Value.(*openSegment))
 	}
 	return open
 }
 
 // retain returns a reference to the slot's source, or nil if the segment is not open.
-func (s *slot) retain() *source {
-	for src := s.src.Load(); src != nil; src = s.src.Load() {
-		if n := src.refs.Load(); n > 0 && src.refs.CompareAndSwap(n, n+1) {
-			src.used.Store(true)
-			return src
+func (s *slot) retain() *openSegment {
+	for seg := s.seg.Load(); seg != nil; seg = s.seg.Load() {
+		if n := seg.refs.Load(); n > 0 && seg.refs.CompareAndSwap(n, n+1) {
+			seg.used.Store(true)
+			return seg
 		}
 	}
 	return nil
 }
 
 // release drops one reference to s, which may be nil.
-func (s *source) release() {
+func (s *openSegment) release() {
 	if s != nil && s.refs.Add(-1) == 0 {
 		_ = openFiles.close(s) // the files were only read
 	}
@@ -128,18 +128,18 @@ func (s *source) release() {
 
 // lease is a Reader's reference to a source. It is allocated separately so that a
 // cleanup can release it after the Reader has been collected.
-type lease struct{ src *source }
+type lease struct{ seg *openSegment }
 
 // set replaces the referenced source with src, which may be nil.
-func (l *lease) set(src *source) {
-	l.src.release()
-	l.src = src
+func (l *lease) set(seg *openSegment) {
+	l.seg.release()
+	l.seg = seg
 }
 
 // makeRoom releases the reader's segment between blocks if too many are open. A plain
 // file stays open, because its offsets are valid only for that very file.
 func (r *Reader) makeRoom() {
 	if openFiles.overLimit() && r.log.indexed() && !r.single {
-		r.leaveSource()
+		r.releaseSegment()
 	}
 }

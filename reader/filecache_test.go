@@ -114,13 +114,13 @@ func TestInUseNotEvicted(t *testing.T) {
 	r := logs[0].Reader(0)
 	_, err := r.Next()
 	require.NoError(t, err)
-	src := r.lease.src
-	require.NotNil(t, src)
+	seg := r.lease.seg
+	require.NotNil(t, seg)
 	openFiles.evictIdle()
-	require.Same(t, src, src.slot.src.Load())
-	r.leaveSource()
+	require.Same(t, seg, seg.slot.seg.Load())
+	r.releaseSegment()
 	openFiles.evictIdle()
-	require.Nil(t, src.slot.src.Load())
+	require.Nil(t, seg.slot.seg.Load())
 }
 
 // TestTooManyOpenFiles: where the system has no more handles, those that nobody

@@ -41,13 +41,13 @@ func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error]
 // the byte at position, or at the end of a shorter file. Records have [UnknownOffset].
 func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, error] {
 	return l.follow(ctx, func(r *Reader) error {
-		src, size, err := l.bareEnd()
+		seg, size, err := l.openPlain()
 		if err != nil {
 			return err
 		}
-		r.hold(src, UnknownOffset)
+		r.hold(seg, UnknownOffset)
 		r.step, r.next = 0, UnknownOffset
-		return r.standAtEnd(min(position, size))
+		return r.seekFileEnd(min(position, size))
 	})
 }
 
@@ -60,14 +60,14 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
 		}
 		f := &follower{log: l, r: l.borrowFollowing(ctx)}
-		read, release := f.read, f.r.giveBack
+		read, release := f.read, f.r.recycle
 		if !l.indexed() {
 			file := &fileFollower{log: l, current: &generation{r: f.r}}
 			read, release = file.read, file.close
 		}
 		defer func() {
 			if err := f.waiter.Close(); err != nil {
-				l.log.Debug("cannot close the file watcher", "error", err)
+				l.logger.Debug("cannot close the file watcher", "error", err)
 			}
 			release()
 		}()
@@ -121,7 +121,7 @@ func (f *follower) read() (Record, error) {
 		f.begun, f.retried, f.missed = true, false, time.Time{}
 		return rec, err
 	}
-	if f.withdrawn(err) {
+	if f.indexWithdrawn(err) {
 		if !f.missed.IsZero() && time.Since(f.missed) > rebuildWait {
 			return Record{}, fmt.Errorf("%s: %w", f.log.place.Path,
 				mismatch("the index ends before offset %d and was not rebuilt within %v", f.r.next, rebuildWait))
@@ -131,16 +131,16 @@ func (f *follower) read() (Record, error) {
 	if e, ok := errors.AsType[*segment.RangeError](err); ok && f.begun && e.Offset > e.Next {
 		err = fmt.Errorf("%s: the log lost records that were already read; follow it again to continue: %w", f.log.place.Path, err)
 	}
-	if err = f.r.passOver(err); err == nil {
+	if err = f.r.skipOrFail(err); err == nil {
 		err = errAgain
 	}
 	return Record{}, err
 }
 
-// withdrawn reports whether err arose because the index was removed or truncated
+// indexWithdrawn reports whether err arose because the index was removed or truncated
 // below the current offset. The records still exist, so the follower waits for a
 // repair or the next writer to rebuild it.
-func (f *follower) withdrawn(err error) bool {
+func (f *follower) indexWithdrawn(err error) bool {
 	l := f.log
 	if !f.begun || l.place.Bare || l.live != nil {
 		return false
@@ -164,10 +164,10 @@ func (f *follower) withdrawn(err error) bool {
 	}
 	if f.missed.IsZero() {
 		f.missed = time.Now()
-		l.log.Warn("index ends before the current offset; waiting for it to be rebuilt",
+		l.logger.Warn("index ends before the current offset; waiting for it to be rebuilt",
 			"path", l.place.Path, "read", f.r.next, "index", next)
 	}
-	f.r.leaveSource()
+	f.r.releaseSegment()
 	return true
 }
 
@@ -177,13 +177,13 @@ func (l *Log) hasUnindexed() bool {
 	if s == nil {
 		return true
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return true
 	}
-	defer src.release()
-	size, sizeErr := src.size()
-	end, err := src.indexEnd()
+	defer seg.release()
+	size, sizeErr := seg.size()
+	end, err := seg.indexEnd()
 	return sizeErr != nil || err != nil || end < size
 }
 

@@ -85,7 +85,7 @@ func (f *fileFollower) read() (Record, error) {
 	}
 	// The file begins as before, but its end has changed.
 	info, statErr := f.log.opts.FS.Stat(f.log.place.Path)
-	if statErr != nil || !info.Same(g.r.lease.src.RecInfo) {
+	if statErr != nil || !info.Same(g.r.lease.seg.RecInfo) {
 		return Record{}, f.advance()
 	}
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
@@ -101,7 +101,7 @@ func (f *fileFollower) read() (Record, error) {
 func (f *fileFollower) next(g *generation) (Record, error) {
 	r := g.r
 	f.reading = g
-	if g.file != nil && r.lease.src.Rec != g.file {
+	if g.file != nil && r.lease.seg.Rec != g.file {
 		// New content can fit the old index.
 		if _, err := g.file.Stat(); err != nil {
 			return Record{}, err
@@ -111,21 +111,21 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 		}
 	}
 	rec, err := r.Next()
-	src := r.lease.src
-	if src == nil {
+	seg := r.lease.seg
+	if seg == nil {
 		return rec, err
 	}
 	if g.file == nil {
-		src.refs.Add(1)
-		file, failed := rotation.Adopt(f.log.opts.FS, f.log.place.Path, borrowed{src.Rec, src}, true)
+		seg.refs.Add(1)
+		file, failed := rotation.Adopt(f.log.opts.FS, f.log.place.Path, borrowed{seg.Rec, seg}, true)
 		if failed != nil {
 			return Record{}, failed
 		}
 		g.file = file
 	}
-	if src.Rec != g.file {
+	if seg.Rec != g.file {
 		// The log's own source is used for as long as its index is.
-		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(src)
+		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(seg)
 		if r.byLine || stale {
 			g.detach()
 		}
@@ -135,10 +135,10 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 	}
 	switch {
 	case g.file.State().Rewritten:
-		r.finish()
+		r.endBlock()
 		return Record{}, ErrChanged
 	case err != nil && err != io.EOF && !errors.Is(err, ErrChanged):
-		if err = r.passOver(err); err == nil {
+		if err = r.skipOrFail(err); err == nil {
 			err = errAgain
 		}
 	}
@@ -148,44 +148,44 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 // borrowed is the records file of a source that others may be reading too.
 type borrowed struct {
 	segment.Blob
-	src *source
+	seg *openSegment
 }
 
 func (b borrowed) Close() error {
 	// The log opens its path again when it needs it, so an old file need not stay open.
-	if b.src.slot.src.CompareAndSwap(b.src, nil) {
-		b.src.release()
+	if b.seg.slot.seg.CompareAndSwap(b.seg, nil) {
+		b.seg.release()
 	}
-	b.src.release()
+	b.seg.release()
 	return nil
 }
 
 // indexOutdated reports whether the index of src no longer describes the file at its path.
-func (l *Log) indexOutdated(src *source) bool {
-	now, err := l.openSource(src.slot)
+func (l *Log) indexOutdated(seg *openSegment) bool {
+	now, err := l.openSlot(seg.slot)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	defer now.Close()
-	return !now.believed || !now.RecInfo.Same(src.RecInfo)
+	return !now.useIndex || !now.RecInfo.Same(seg.RecInfo)
 }
 
 // detach makes the reader continue in g.file, line by line.
 func (g *generation) detach() {
 	r, l := g.r, g.r.log
 	slot := l.layout.Load().last()
-	src := &source{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: slot.counted(), bare: true}
-	src.refs.Store(1)
-	src.lines.start(mark{})
-	r.lease.set(src)
-	r.byLine, r.indexed, r.window.src = true, 0, nil
+	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: slot.counted(), bare: true}
+	seg.refs.Store(1)
+	seg.lines.start(mark{})
+	r.lease.set(seg)
+	r.byLine, r.indexed, r.window.seg = true, 0, nil
 	if r.line.pos == 0 && r.step == 1 {
 		r.next = 0
 	}
 }
 
 func (g *generation) close() {
-	g.r.giveBack()
+	g.r.recycle()
 	if g.file != nil {
 		_ = g.file.Close() // it was only read
 	}
@@ -204,7 +204,7 @@ func (f *fileFollower) advance() error {
 	_, err = l.opts.FS.Stat(l.place.Path)
 	removed := errors.Is(err, fs.ErrNotExist)
 	if removed && !f.removed {
-		l.log.Info("file was removed; waiting for it to reappear", "path", l.place.Path)
+		l.logger.Info("file was removed; waiting for it to reappear", "path", l.place.Path)
 	}
 	f.removed = removed
 	return io.EOF
@@ -240,9 +240,9 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	switch {
 	case state.Copied && inPlace:
-		l.log.Info("file was copied and truncated, which loses any lines written between the two steps; following it from the beginning", attrs...)
+		l.logger.Info("file was copied and truncated, which loses any lines written between the two steps; following it from the beginning", attrs...)
 	case !inPlace && !state.Rewritten:
-		l.log.Info("file was replaced; following the new file from the beginning", attrs...)
+		l.logger.Info("file was replaced; following the new file from the beginning", attrs...)
 	}
 	if next.Missed != nil {
 		l.missed(fmt.Errorf("%w; following the next file from the beginning", next.Missed))
@@ -267,6 +267,6 @@ func (l *Log) missed(reason error) {
 	if l.onMissed != nil {
 		l.onMissed(reason)
 	} else {
-		l.log.Warn(reason.Error())
+		l.logger.Warn(reason.Error())
 	}
 }

@@ -479,8 +479,8 @@ func TestFollowBreak(t *testing.T) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.DeadlineExceeded)
-	for _, src := range openFiles.appendSources(nil, log.shared) {
-		require.EqualValues(t, 1, src.refs.Load(), "only the slot holds a reference")
+	for _, seg := range openFiles.appendSegments(nil, log.shared) {
+		require.EqualValues(t, 1, seg.refs.Load(), "only the slot holds a reference")
 	}
 }
 
@@ -492,11 +492,11 @@ func TestFollowIndexBack(t *testing.T) {
 	f := newFollower(t, d.open(t, "", Options{}))
 	require.NoError(t, f.r.Seek(100))
 	f.begun = true
-	require.True(t, f.withdrawn(&segment.RangeError{Offset: 100}))
+	require.True(t, f.indexWithdrawn(&segment.RangeError{Offset: 100}))
 	rec, err := f.read()
 	require.NoError(t, err)
 	require.EqualValues(t, 100, rec.Offset)
-	require.False(t, f.withdrawn(&segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
+	require.False(t, f.indexWithdrawn(&segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
 }
 
 // newFollower returns a follower that the test drives step by step.

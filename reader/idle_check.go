@@ -36,19 +36,19 @@ func (r *Reader) checkFiles(changed bool) error {
 	if !d.checked.IsZero() && !info.Same(d.info) {
 		return &fs.PathError{Op: "read", Path: l.place.Path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
 	}
-	if src := r.lease.src; !changed && !d.checked.IsZero() {
-		if _, _, err := l.store.StatStored(src.Pair); !errors.Is(err, fs.ErrNotExist) {
+	if seg := r.lease.seg; !changed && !d.checked.IsZero() {
+		if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {
 			d.missing = time.Time{}
 		} else if d.missing.IsZero() {
 			d.missing = time.Now()
 		} else if time.Since(d.missing) >= missingFor {
-			return l.missingSegment(src.Base)
+			return l.missingSegment(seg.Base)
 		}
 		// Errors are left to the next read. The index comes first, because a writer extends it last.
-		end, indexErr := src.indexEnd()
-		if size, err := src.size(); err == nil && indexErr == nil && size < end {
-			defer r.leaveSource() // a repair or an editor may replace the file
-			return src.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
+		end, indexErr := seg.indexEnd()
+		if size, err := seg.size(); err == nil && indexErr == nil && size < end {
+			defer r.releaseSegment() // a repair or an editor may replace the file
+			return seg.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
 		}
 	}
 	if changed {

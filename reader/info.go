@@ -89,31 +89,31 @@ func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 // inspect corrects what is said of the last segment: an index that lies beside
 // a plain file need not be its own.
 func (l *Log) inspect(s *slot, info *Info) {
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		info.note(err)
 		return
 	}
-	defer src.release()
-	info.HasIndex = src.believed
+	defer seg.release()
+	info.HasIndex = seg.useIndex
 	last := &info.Segments[len(info.Segments)-1]
 	switch {
-	case !src.believed:
+	case !seg.useIndex:
 		last.Count = 0
 	case !l.place.Bare && l.live == nil:
-		last.Count, err = l.soundCount(src)
+		last.Count, err = l.validRecords(seg)
 		info.note(err)
 	}
 }
 
 func (l *Log) hasBOM(s *slot) bool {
-	src, err := l.acquire(s)
+	seg, err := l.acquire(s)
 	if err != nil {
 		return false
 	}
-	defer src.release()
+	defer seg.release()
 	head := make([]byte, len(bom))
-	n, err := src.readAt(head, 0)
+	n, err := seg.readAt(head, 0)
 	return err == nil && bytes.Equal(head[:n], bom)
 }
 

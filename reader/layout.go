@@ -16,8 +16,8 @@ import (
 // slot represents one segment of the log, whether or not its files are open.
 type slot struct {
 	segment.Pair
-	opening sync.Mutex             // held while the files are being opened
-	src     atomic.Pointer[source] // nil if they are not open
+	opening sync.Mutex                  // held while the files are being opened
+	seg     atomic.Pointer[openSegment] // nil if they are not open
 	counts  atomic.Pointer[segmentCounts]
 }
 
@@ -30,9 +30,9 @@ type layout struct {
 
 	// away is a missing segment after the last one, which partition.json or a
 	// remaining index reveals. It is nil if nothing is missing at the end.
-	away   *segment.SegmentAwayError
-	synced segment.Mark // how far the writer says that records are on the disk
-	known  bool         // there is a partition.json that says so
+	missing *segment.SegmentAwayError
+	synced  segment.Mark // how far the writer says that records are on the disk
+	known   bool         // there is a partition.json that says so
 }
 
 // last returns the active segment's slot; nil in a log that has none yet.
@@ -57,8 +57,8 @@ func (ly *layout) find(offset uint64) (*slot, uint64) {
 	switch {
 	case i+1 < len(ly.slots):
 		end = ly.slots[i+1].Base
-	case ly.away != nil:
-		end = ly.away.Base
+	case ly.missing != nil:
+		end = ly.missing.Base
 	}
 	if offset >= end {
 		return nil, 0
@@ -84,11 +84,11 @@ func (l *Log) refresh() (*layout, error) {
 
 // refreshFrom is refresh where the segments were listed already.
 func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
-	l.surveying.Lock()
-	defer l.surveying.Unlock()
-	ly, pairs, err := l.survey(pairs)
-	for err == nil && ly.away != nil && l.movedOn(ly) {
-		ly, pairs, err = l.survey(nil)
+	l.layoutMu.Lock()
+	defer l.layoutMu.Unlock()
+	ly, pairs, err := l.readLayout(pairs)
+	for err == nil && ly.missing != nil && l.metaChanged(ly) {
+		ly, pairs, err = l.readLayout(nil)
 	}
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 	}
 	l.stats.gone.mu.Unlock()
 	for _, s := range gone {
-		s.src.Swap(nil).release()
+		s.seg.Swap(nil).release()
 	}
 	if len(ly.slots) > 1 {
 		l.sweeper.start(&l.root)
@@ -115,14 +115,14 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 // I/O.
 func (p *privateLog) Rolled(base uint64) {
 	l := (*Log)(p)
-	l.surveying.Lock()
-	defer l.surveying.Unlock()
+	l.layoutMu.Lock()
+	defer l.layoutMu.Unlock()
 	ly := *l.layout.Load()
 	if s := ly.last(); s == nil || s.Base < base {
 		// Older layouts share the array, but none reads past its own length.
 		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
 	}
-	ly.away, ly.synced = nil, segment.Mark{Base: base}
+	ly.missing, ly.synced = nil, segment.Mark{Base: base}
 	l.rolled = base
 	l.layout.Store(&ly)
 	l.sweeper.start(&l.root)
@@ -150,9 +150,9 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	return slots, append(gone, known...)
 }
 
-// survey reads the inputs of a layout. It reads partition.json first, so that the
+// readLayout reads the inputs of a layout. It reads partition.json first, so that the
 // listing includes every segment that the file mentions.
-func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
+func (l *Log) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if l.place.Bare {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
 	}
@@ -186,23 +186,23 @@ func (l *Log) survey(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	}
 	pairs = segment.Retained(pairs, ly.start)
 	if known {
-		ly.away = l.lastAway(meta, pairs)
+		ly.missing = l.missingLast(meta, pairs)
 	}
-	if ly.away == nil && l.live == nil && len(pairs) > 0 {
-		if ly.away, err = l.orphanAfter(pairs[len(pairs)-1], files); err != nil {
+	if ly.missing == nil && l.live == nil && len(pairs) > 0 {
+		if ly.missing, err = l.orphanAfter(pairs[len(pairs)-1], files); err != nil {
 			return nil, nil, err
 		}
 	}
-	if ly.away == nil {
+	if ly.missing == nil {
 		l.metaSeen.Store(seen)
 	}
 	return ly, pairs, nil
 }
 
-// movedOn reports whether partition.json says something else than it did when
+// metaChanged reports whether partition.json says something else than it did when
 // ly was made: a segment that it mentioned then may have been dropped before the
 // names were read.
-func (l *Log) movedOn(ly *layout) bool {
+func (l *Log) metaChanged(ly *layout) bool {
 	now, known, err := l.readMeta()
 	return err == nil && known && (now.Start != ly.start || now.Synced.Base != ly.synced.Base)
 }
@@ -225,7 +225,7 @@ func (l *Log) statMeta() (*vfs.Info, error) {
 func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 	meta, known, err = segment.ReadMeta(l.opts.FS, l.place.Path)
 	if bad, ok := errors.AsType[*segment.CorruptError](err); ok {
-		l.warnMeta.Do(func() { l.log.Warn("partition.json is damaged; reading without it", "error", bad) })
+		l.warnMeta.Do(func() { l.logger.Warn("partition.json is damaged; reading without it", "error", bad) })
 		return segment.Meta{}, false, nil
 	}
 	if synced := meta.Synced; known {
@@ -234,9 +234,9 @@ func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 	return meta, known, err
 }
 
-// lastAway returns an error if partition.json mentions a segment after all existing
+// missingLast returns an error if partition.json mentions a segment after all existing
 // ones.
-func (l *Log) lastAway(meta segment.Meta, pairs []segment.Pair) *segment.SegmentAwayError {
+func (l *Log) missingLast(meta segment.Meta, pairs []segment.Pair) *segment.SegmentAwayError {
 	base := max(meta.Synced.Base, meta.Start)
 	if len(pairs) > 0 && pairs[len(pairs)-1].Base >= base {
 		return nil
@@ -272,19 +272,19 @@ func (l *Log) find(offset uint64) (*slot, uint64, error) {
 			break
 		}
 	}
-	return nil, 0, l.notThere(ly, offset)
+	return nil, 0, l.notFoundError(ly, offset)
 }
 
-// notThere says why no segment of ly holds offset: io.EOF where one that does
+// notFoundError says why no segment of ly holds offset: io.EOF where one that does
 // may still come.
-func (l *Log) notThere(ly *layout, offset uint64) error {
+func (l *Log) notFoundError(ly *layout, offset uint64) error {
 	switch {
 	case offset < ly.start:
 		return l.rangeError(offset)
 	case len(ly.slots) > 0 && offset < ly.slots[0].Base:
 		return l.missingSegment(ly.start)
-	case ly.away != nil:
-		return ly.away
+	case ly.missing != nil:
+		return ly.missing
 	case offset == ly.start:
 		return io.EOF // there is no segment yet
 	}
@@ -301,19 +301,19 @@ func (l *Log) rangeError(offset uint64) error {
 	return &segment.RangeError{Offset: offset, Start: start, Next: next}
 }
 
-// beyond returns the error for an offset past the end, or the new end if the log has
+// checkPastEnd returns the error for an offset past the end, or the new end if the log has
 // grown to include it.
-func (l *Log) beyond(offset uint64) (next uint64, err error) {
+func (l *Log) checkPastEnd(offset uint64) (next uint64, err error) {
 	err = l.rangeError(offset)
-	if next, ok := cameMeanwhile(err); ok {
+	if next, ok := offsetNowExists(err); ok {
 		return next, nil
 	}
 	return 0, err
 }
 
-// cameMeanwhile reports whether err is a range error for an offset that has since
+// offsetNowExists reports whether err is a range error for an offset that has since
 // appeared, through an append or restored files, and returns the new end.
-func cameMeanwhile(err error) (next uint64, ok bool) {
+func offsetNowExists(err error) (next uint64, ok bool) {
 	e, ok := errors.AsType[*segment.RangeError](err)
 	if !ok || e.Offset < e.Start || e.Offset >= e.Next {
 		return 0, false
@@ -323,6 +323,6 @@ func cameMeanwhile(err error) (next uint64, ok bool) {
 
 // isMissingSegment reports whether err is about a segment that is missing.
 func isMissingSegment(err error) bool {
-	_, away := errors.AsType[*segment.SegmentAwayError](err)
-	return away
+	_, missing := errors.AsType[*segment.SegmentAwayError](err)
+	return missing
 }

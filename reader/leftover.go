@@ -28,7 +28,7 @@ func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bo
 	kept := pairs[:n:n]
 	for _, pair := range pairs[n:] {
 		if len(kept) > 0 {
-			over, err := l.overgrown(kept[len(kept)-1], pair)
+			over, err := l.overlaps(kept[len(kept)-1], pair)
 			if err != nil {
 				return nil, err
 			}
@@ -41,10 +41,10 @@ func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bo
 	return kept, nil
 }
 
-// overgrown reports whether the base of pair lies within the previous segment. A
+// overlaps reports whether the base of pair lies within the previous segment. A
 // non-empty pair would then be another program's, so the overlapping record must
 // pass validation.
-func (l *Log) overgrown(before, pair segment.Pair) (bool, error) {
+func (l *Log) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {
 		return false, ignoreMissing(err)
@@ -71,7 +71,7 @@ func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	if h.Idx == nil {
 		return false, nil
 	}
-	s, err := l.newResync(l.ctx, &source{Handle: h, counts: new(segmentCounts)}, l.opts.limit(0), false)
+	s, err := l.newResync(l.ctx, &openSegment{Handle: h, counts: new(segmentCounts)}, l.opts.limit(0), false)
 	if err != nil {
 		return false, err
 	}
@@ -82,12 +82,12 @@ func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	return s.isRecord(start, end)
 }
 
-// leftover reports whether the empty last segment of ly starts inside the previous
+// endsWithLeftover reports whether the empty last segment of ly starts inside the previous
 // segment.
-func (l *Log) leftover(ly *layout) (bool, error) {
+func (l *Log) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {
 		return false, nil
 	}
-	return l.overgrown(ly.slots[last-1].Pair, ly.slots[last].Pair)
+	return l.overlaps(ly.slots[last-1].Pair, ly.slots[last].Pair)
 }

@@ -14,13 +14,13 @@ func (r *Reader) withinLimit(offset uint64) error {
 		return nil
 	}
 	for i := range r.block.n {
-		length := r.block.posts[i+1] - 1 - r.block.posts[i]
+		length := r.block.positions[i+1] - 1 - r.block.positions[i]
 		if length <= limit {
 			continue
 		}
 		r.block.n = i
 		if i == 0 {
-			return r.checkLimit(r.lease.src.Path(), offset, r.block.posts[0], length)
+			return r.checkLimit(r.lease.seg.Path(), offset, r.block.positions[0], length)
 		}
 		return nil
 	}
@@ -29,17 +29,17 @@ func (r *Reader) withinLimit(offset uint64) error {
 
 // checkLength says whether a record that does not fit a block, or whose entries
 // do not increase, is one at all, before memory is taken for it.
-func (r *Reader) checkLength(src *source, offset uint64, start, end int64) error {
-	size, err := src.size()
+func (r *Reader) checkLength(seg *openSegment, offset uint64, start, end int64) error {
+	size, err := seg.size()
 	switch {
 	case err != nil:
 		return err
 	case end <= start || start < 0:
-		return r.damaged(src.corrupt(offset, start, 0, mismatch("the record's index entries do not increase")))
+		return r.markDamaged(seg.corrupt(offset, start, 0, mismatch("the record's index entries do not increase")))
 	case end > size && r.log.live == nil:
-		return r.damaged(src.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
+		return r.markDamaged(seg.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
 	}
-	return r.checkLimit(src.Path(), offset, start, end-start-1)
+	return r.checkLimit(seg.Path(), offset, start, end-start-1)
 }
 
 // checkLimit returns an error where length is beyond the limit. partition.json

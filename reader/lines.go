@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// leadBytes is how much of what was read is remembered and read again
+	// overlapBytes is how much of what was read is remembered and read again
 	// with the next block, to see that the file is still the same.
-	leadBytes = 256
+	overlapBytes = 256
 
 	// smallRead is what is read at first to find one line.
 	smallRead = 4 << 10
@@ -27,57 +27,57 @@ const (
 // is wrapped in a partition.CorruptError.
 var ErrChanged = errors.New("file changed while it was being read")
 
-// linePlace is where a reader stands that goes by newlines. lead are the last
+// lineState is where a reader stands that goes by newlines. lead are the last
 // bytes before pos, as they were when they were read: whoever rewrites a file
 // at its old length, or longer, is found out by them.
-type linePlace struct {
-	pos  int64
-	lead []byte
-	open bool // what ends at pos was a last line without a newline: pos is one beyond it
+type lineState struct {
+	pos          int64
+	overlap      []byte
+	unterminated bool // what ends at pos was a last line without a newline: pos is one beyond it
 }
 
-// goByLine leaves the index behind: from r.next on the file is read by its
+// switchToLines leaves the index behind: from r.next on the file is read by its
 // newlines.
-func (r *Reader) goByLine() error {
-	src := r.lease.src
-	m, err := r.log.seekLine(r.ctx, src, r.next, r.end)
+func (r *Reader) switchToLines() error {
+	seg := r.lease.seg
+	m, err := r.log.seekLine(r.ctx, seg, r.next, r.end)
 	if err != nil {
 		return err
 	}
 	if m.offset < r.next {
-		return r.beyondLines(src, m)
+		return r.beyondLines(seg, m)
 	}
-	if m.pos == r.line.pos && len(r.line.lead) > 0 {
+	if m.pos == r.line.pos && len(r.line.overlap) > 0 {
 		r.byLine = true // and what lies before it is known
 		return r.loadLines()
 	}
-	if err := r.standAt(m.pos); err != nil {
+	if err := r.seekPosition(m.pos); err != nil {
 		return err
 	}
 	return r.loadLines()
 }
 
-// standAt makes the line that begins at pos the next one.
-func (r *Reader) standAt(pos int64) error {
-	src := r.lease.src
-	lead := grown(r.line.lead, int(min(leadBytes, pos)))
-	n, err := src.readAt(lead, pos-int64(len(lead)))
+// seekPosition makes the line that begins at pos the next one.
+func (r *Reader) seekPosition(pos int64) error {
+	seg := r.lease.seg
+	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
+	n, err := seg.readAt(overlap, pos-int64(len(overlap)))
 	if err != nil {
 		return err
 	}
-	if n < len(lead) {
-		return src.corrupt(r.next, pos, 0, fmt.Errorf("%w: it ends before position %d", ErrChanged, pos))
+	if n < len(overlap) {
+		return seg.corrupt(r.next, pos, 0, fmt.Errorf("%w: it ends before position %d", ErrChanged, pos))
 	}
-	if n > 0 && lead[n-1] != '\n' {
-		return src.corrupt(r.next, pos, 0, mismatch("no newline before position %d", pos))
+	if n > 0 && overlap[n-1] != '\n' {
+		return seg.corrupt(r.next, pos, 0, mismatch("no newline before position %d", pos))
 	}
-	r.byLine, r.line = true, linePlace{pos: pos, lead: lead}
+	r.byLine, r.line = true, lineState{pos: pos, overlap: overlap}
 	return nil
 }
 
 // beyondLines is called where the file has fewer lines than r.next.
-func (r *Reader) beyondLines(src *source, m mark) error {
-	open, err := r.openLine(src, m.pos)
+func (r *Reader) beyondLines(seg *openSegment, m mark) error {
+	open, err := r.hasUnterminated(seg, m.pos)
 	if err != nil {
 		return err
 	}
@@ -91,27 +91,27 @@ func (r *Reader) beyondLines(src *source, m mark) error {
 	return &segment.RangeError{Offset: r.next, Next: next}
 }
 
-// openLine reports whether the bytes from pos to the end of what is read are a
+// hasUnterminated reports whether the bytes from pos to the end of what is read are a
 // last line without newline that counts.
-func (r *Reader) openLine(src *source, pos int64) (bool, error) {
+func (r *Reader) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
 	if r.whole {
 		return false, nil
 	}
-	size, err := src.size()
+	size, err := seg.size()
 	if err != nil {
 		return false, err
 	}
-	return r.log.complete(src, pos, min(size, r.end))
+	return r.log.complete(seg, pos, min(size, r.end))
 }
 
 // complete reports whether the bytes from start to end are one complete JSON
 // object or array.
-func (l *Log) complete(src *source, start, end int64) (bool, error) {
+func (l *Log) complete(seg *openSegment, start, end int64) (bool, error) {
 	if end <= start || end-start > l.layout.Load().limit {
 		return false, nil
 	}
 	tail := make([]byte, end-start)
-	n, err := src.readAt(tail, start)
+	n, err := seg.readAt(tail, start)
 	return err == nil && n == len(tail) && jsonl.Complete(tail), err
 }
 
@@ -119,22 +119,22 @@ func (l *Log) complete(src *source, start, end int64) (bool, error) {
 // line yet, r.block.n stays 0.
 func (r *Reader) loadLines() error {
 	limit := r.log.layout.Load().limit
-	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-leadBytes-1) + 1 {
+	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
 		body, atEnd, err := r.readBody(int(want))
 		if err != nil {
 			return err
 		}
-		r.block.posts = r.findLines(body, r.mostLines())
-		r.block.n = len(r.block.posts) - 1
+		r.block.positions = r.findLines(body, r.lineLimit())
+		r.block.n = len(r.block.positions) - 1
 		switch {
 		case r.block.n > 0:
-			return r.passLines()
+			return r.acceptLines()
 		case int64(len(body)) > limit:
-			err := r.checkLimit(r.lease.src.Records, r.next, r.line.pos, int64(len(body)))
+			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
 			r.bad.end = 0 // the line may go on behind what was read
 			return err
 		case atEnd:
-			return r.loadOpenLine(body)
+			return r.loadUnterminated(body)
 		}
 	}
 }
@@ -157,37 +157,37 @@ func (r *Reader) firstRead() int64 {
 // readBody reads up to want bytes from r.line.pos on, and the lead before
 // them, which must be what it was.
 func (r *Reader) readBody(want int) (body []byte, atEnd bool, err error) {
-	src, place := r.lease.src, &r.line
-	at := place.pos - int64(len(place.lead))
-	n := len(place.lead) + want
+	seg, place := r.lease.seg, &r.line
+	at := place.pos - int64(len(place.overlap))
+	n := len(place.overlap) + want
 	if r.end-at < int64(n) {
 		n = int(max(0, r.end-at))
 	}
 	buf := r.bytes(n, at, r.log.opts.Retain)
-	got, err := src.readAt(buf, at)
+	got, err := seg.readAt(buf, at)
 	if err != nil {
 		return nil, false, err
 	}
-	if err := r.checkLead(buf[:got], got < n); err != nil {
+	if err := r.checkOverlap(buf[:got], got < n); err != nil {
 		return nil, false, err
 	}
 	r.block.buf, r.block.at = buf[:got], at
-	return buf[min(got, len(place.lead)):got], got < n || at+int64(got) == r.end, nil
+	return buf[min(got, len(place.overlap)):got], got < n || at+int64(got) == r.end, nil
 }
 
-// checkLead compares what is read again with what it was. ended says that the
+// checkOverlap compares what is read again with what it was. ended says that the
 // file, or what is read of it, ends with buf.
-func (r *Reader) checkLead(buf []byte, ended bool) error {
-	lead := r.line.lead
-	if r.line.open && len(buf) == len(lead)-1 {
-		lead = lead[:len(buf)] // the line still has no newline
+func (r *Reader) checkOverlap(buf []byte, ended bool) error {
+	overlap := r.line.overlap
+	if r.line.unterminated && len(buf) == len(overlap)-1 {
+		overlap = overlap[:len(buf)] // the line still has no newline
 	}
 	switch {
-	case len(buf) < len(lead):
+	case len(buf) < len(overlap):
 		return r.changed("it ends before position %d", r.line.pos)
-	case !bytes.Equal(buf[:len(lead)], lead):
+	case !bytes.Equal(buf[:len(overlap)], overlap):
 		return r.changed("the bytes before position %d are different", r.line.pos)
-	case ended && r.bounded && !r.line.open:
+	case ended && r.bounded && !r.line.unterminated:
 		return r.changed("it had %d bytes when reading started and is shorter now", r.end)
 	}
 	return nil
@@ -195,11 +195,11 @@ func (r *Reader) checkLead(buf []byte, ended bool) error {
 
 func (r *Reader) changed(format string, args ...any) error {
 	reason := fmt.Errorf("%w: %s", ErrChanged, fmt.Sprintf(format, args...))
-	return r.lease.src.corrupt(r.next, r.line.pos, 0, reason)
+	return r.lease.seg.corrupt(r.next, r.line.pos, 0, reason)
 }
 
-// mostLines returns how many lines may be read at once.
-func (r *Reader) mostLines() int {
+// lineLimit returns how many lines may be read at once.
+func (r *Reader) lineLimit() int {
 	if r.step == 0 {
 		return maxLines
 	}
@@ -209,64 +209,64 @@ func (r *Reader) mostLines() int {
 // findLines returns the posts of up to most lines of body, which begins at
 // r.line.pos.
 func (r *Reader) findLines(body []byte, most int) []int64 {
-	posts := append(r.posts[:0], r.line.pos)
-	for at := 0; len(posts) <= most; {
+	positions := append(r.positions[:0], r.line.pos)
+	for at := 0; len(positions) <= most; {
 		i := bytes.IndexByte(body[at:], '\n')
 		if i < 0 {
 			break
 		}
 		at += i + 1
-		posts = append(posts, r.line.pos+int64(at))
+		positions = append(positions, r.line.pos+int64(at))
 	}
-	r.posts = posts
-	return posts
+	r.positions = positions
+	return positions
 }
 
-// passLines moves r.line after the block and lets the table of lines know.
-func (r *Reader) passLines() error {
+// acceptLines moves r.line after the block and lets the table of lines know.
+func (r *Reader) acceptLines() error {
 	if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
 		return err
 	}
-	r.pass(false)
+	r.advanceLines(false)
 	if r.step == 1 {
-		r.lease.src.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.lead)
+		r.lease.seg.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.overlap)
 	}
 	return nil
 }
 
-func (r *Reader) pass(open bool) {
-	end := r.block.posts[r.block.n]
+func (r *Reader) advanceLines(open bool) {
+	end := r.block.positions[r.block.n]
 	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
-	lead := append(r.line.lead[:0], read[max(0, len(read)-leadBytes):]...)
+	overlap := append(r.line.overlap[:0], read[max(0, len(read)-overlapBytes):]...)
 	if open {
-		lead = append(lead, '\n')
+		overlap = append(overlap, '\n')
 	}
-	r.line = linePlace{pos: end, lead: lead, open: open}
-	r.block.open = open
+	r.line = lineState{pos: end, overlap: overlap, unterminated: open}
+	r.block.unterminated = open
 }
 
-// loadOpenLine makes the bytes after the last newline a block where they are
+// loadUnterminated makes the bytes after the last newline a block where they are
 // a line that counts.
-func (r *Reader) loadOpenLine(tail []byte) error {
-	if r.whole || len(tail) == 0 || r.mostLines() == 0 {
+func (r *Reader) loadUnterminated(tail []byte) error {
+	if r.whole || len(tail) == 0 || r.lineLimit() == 0 {
 		return nil
 	}
 	if int64(len(tail)) > r.log.layout.Load().limit || !jsonl.Complete(tail) {
 		return nil
 	}
-	r.block.posts = append(r.posts[:0], r.line.pos, r.line.pos+int64(len(tail))+1)
-	r.posts = r.block.posts
+	r.block.positions = append(r.positions[:0], r.line.pos, r.line.pos+int64(len(tail))+1)
+	r.positions = r.block.positions
 	r.block.n = 1
-	r.pass(true)
+	r.advanceLines(true)
 	return nil
 }
 
 // skipLine moves after the newline of a line that is too long to be held. It
 // returns io.EOF where the line does not end yet.
 func (r *Reader) skipLine() error {
-	end, err := r.log.lineEnd(r.ctx, r.lease.src, r.line.pos, r.end)
+	end, err := r.log.lineEnd(r.ctx, r.lease.seg, r.line.pos, r.end)
 	if err != nil {
 		return err
 	}
-	return r.standAt(end)
+	return r.seekPosition(end)
 }

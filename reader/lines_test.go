@@ -13,13 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// bigFile is a file without index of which more than countAhead is a hole, so
+// bigFile is a file without index of which more than maxCounted is a hole, so
 // that the offsets of its end are not counted. It holds n records behind that.
 func bigFile(t testing.TB, d disk, n int, tail string) []string {
 	t.Helper()
 	records := numbered(2, n)
 	d.write(t, "big.jsonl", text("first"))
-	d.cut(t, "big.jsonl", countAhead+4096)
+	d.cut(t, "big.jsonl", maxCounted+4096)
 	d.append(t, "big.jsonl", append(text("", records[0]), text(records[1:]...)...))
 	d.append(t, "big.jsonl", []byte(tail))
 	return records

@@ -103,7 +103,7 @@ func (t *lineTable) furthest() mark {
 }
 
 // confirm clears the line table if the bytes before its last line have changed.
-func (s *source) confirm() error {
+func (s *openSegment) confirm() error {
 	t := &s.lines
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,11 +122,11 @@ var scanBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
 // seekLine returns the start of the line at offset, counting from the nearest known
 // line. If there are too few lines, it returns the last line start before end.
-func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int64) (mark, error) {
-	if err := src.confirm(); err != nil {
+func (l *Log) seekLine(ctx context.Context, seg *openSegment, offset uint64, end int64) (mark, error) {
+	if err := seg.confirm(); err != nil {
 		return mark{}, err
 	}
-	m := src.lines.before(offset)
+	m := seg.lines.before(offset)
 	if m.offset == offset {
 		return m, nil
 	}
@@ -134,7 +134,7 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 	if progress := l.opts.Counting; progress != nil {
 		defer progress(end, end)
 	}
-	err := l.scan(ctx, src, m.pos, end, func(at int64, p []byte) bool {
+	err := l.scan(ctx, seg, m.pos, end, func(at int64, p []byte) bool {
 		if progress := l.opts.Counting; progress != nil {
 			progress(at, end)
 		}
@@ -148,7 +148,7 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 		}
 		last := bytes.LastIndexByte(p, '\n')
 		found = mark{found.offset + lines, at + int64(last) + 1}
-		src.lines.add(found, p[:last+1])
+		seg.lines.add(found, p[:last+1])
 		return true
 	})
 	return found, err
@@ -156,9 +156,9 @@ func (l *Log) seekLine(ctx context.Context, src *source, offset uint64, end int6
 
 // lineEnd returns the position after the first newline in [pos, end), or io.EOF if
 // there is none.
-func (l *Log) lineEnd(ctx context.Context, src *source, pos, end int64) (int64, error) {
+func (l *Log) lineEnd(ctx context.Context, seg *openSegment, pos, end int64) (int64, error) {
 	found := int64(-1)
-	err := l.scan(ctx, src, pos, end, func(at int64, p []byte) bool {
+	err := l.scan(ctx, seg, pos, end, func(at int64, p []byte) bool {
 		if i := bytes.IndexByte(p, '\n'); i >= 0 {
 			found = at + int64(i) + 1
 		}
@@ -172,7 +172,7 @@ func (l *Log) lineEnd(ctx context.Context, src *source, pos, end int64) (int64, 
 
 // scan calls visit for each block of [pos, end), until the file ends or visit returns
 // false.
-func (l *Log) scan(ctx context.Context, src *source, pos, end int64, visit func(at int64, p []byte) bool) error {
+func (l *Log) scan(ctx context.Context, seg *openSegment, pos, end int64, visit func(at int64, p []byte) bool) error {
 	buf := scanBuffers.Get().(*[blockBytes]byte)
 	defer scanBuffers.Put(buf)
 	for pos < end {
@@ -182,7 +182,7 @@ func (l *Log) scan(ctx context.Context, src *source, pos, end int64, visit func(
 		if err := l.alive(); err != nil {
 			return err
 		}
-		n, err := src.readAt(buf[:min(blockBytes, end-pos)], pos)
+		n, err := seg.readAt(buf[:min(blockBytes, end-pos)], pos)
 		if err != nil {
 			return err
 		}
@@ -196,12 +196,12 @@ func (l *Log) scan(ctx context.Context, src *source, pos, end int64, visit func(
 }
 
 // countTo returns the number of records of a plain file of that size.
-func (l *Log) countTo(ctx context.Context, src *source, size int64, whole bool) (uint64, error) {
-	m, err := l.seekLine(ctx, src, UnknownOffset, size)
+func (l *Log) countTo(ctx context.Context, seg *openSegment, size int64, whole bool) (uint64, error) {
+	m, err := l.seekLine(ctx, seg, UnknownOffset, size)
 	if err != nil || whole {
 		return m.offset, err
 	}
-	open, err := l.complete(src, m.pos, size)
+	open, err := l.complete(seg, m.pos, size)
 	if open {
 		m.offset++
 	}

@@ -15,7 +15,7 @@ import (
 
 // fillOnce is fill without waiting for an editor.
 func (r *Reader) fillOnce() error {
-	r.finish()
+	r.endBlock()
 	if err := r.begin(); err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (r *Reader) fillOnce() error {
 		return r.fillRemote()
 	}
 	final := false
-	for t := (attempts{}); t.another(r.log, turns); {
+	for t := (attempts{}); t.another(r.log, maxAttempts); {
 		r.bad = badRange{}
 		if done, err := r.loadRecent(); done || err != nil {
 			return r.loaded(err)
@@ -31,7 +31,7 @@ func (r *Reader) fillOnce() error {
 		if err := r.ready(); err != nil {
 			return err
 		}
-		if r.lease.src == nil {
+		if r.lease.seg == nil {
 			continue
 		}
 		err := r.load(final)
@@ -39,17 +39,17 @@ func (r *Reader) fillOnce() error {
 			return r.loaded(nil)
 		}
 		if err == nil {
-			err = r.leave()
-		} else if !final && r.doubtful(err) {
-			final, err = true, r.renew(r.next)
+			err = r.atSegmentEnd()
+		} else if !final && r.mayBeStale(err) {
+			final, err = true, r.reopen(r.next)
 		} else {
-			err = r.widen(err, false)
+			err = r.widenDamage(err, false)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.log.restless()
+	return r.log.errFilesChanging()
 }
 
 // ready opens the segment of the next record, or returns io.EOF.
@@ -67,7 +67,7 @@ func (r *Reader) ready() error {
 	if err := r.log.alive(); err != nil {
 		return err
 	}
-	if r.lease.src == nil {
+	if r.lease.seg == nil {
 		return r.enter()
 	}
 	return nil
@@ -77,28 +77,28 @@ func (r *Reader) ready() error {
 func (r *Reader) loaded(err error) error {
 	if err == nil {
 		r.log.stats.blocks.Add(1)
-		r.log.stats.bytes.Add(uint64(r.block.posts[r.block.n] - r.block.posts[0]))
+		r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
 		r.makeRoom()
 	}
 	return err
 }
 
-// doubtful reports whether err may come from files that were replaced.
-func (r *Reader) doubtful(err error) bool {
+// mayBeStale reports whether err may come from files that were replaced.
+func (r *Reader) mayBeStale(err error) bool {
 	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
 }
 
-// renew refreshes the layout and reopens the segment of offset if its files were
+// reopen refreshes the layout and reopens the segment of offset if its files were
 // replaced.
-func (r *Reader) renew(offset uint64) error {
+func (r *Reader) reopen(offset uint64) error {
 	r.log.stats.retries.Add(1)
-	r.window.src = nil
+	r.window.seg = nil
 	if _, err := r.log.refresh(); err != nil {
 		return err
 	}
-	src := r.lease.src
-	src.random.maps.Store(nil) // the files themselves are read
-	fresh, err := r.log.store.Fresh(src.Handle)
+	seg := r.lease.seg
+	seg.mmap.current.Store(nil) // the files themselves are read
+	fresh, err := r.log.store.Fresh(seg.Handle)
 	if err != nil || fresh {
 		return err
 	}
@@ -107,13 +107,13 @@ func (r *Reader) renew(offset uint64) error {
 		// one, so what was begun with the old one ends with it.
 		return nil
 	}
-	if src.slot.src.Load() == src {
-		if err := r.log.replace(src); err != nil {
+	if seg.slot.seg.Load() == seg {
+		if err := r.log.replace(seg); err != nil {
 			return err
 		}
 	}
-	if now, _ := r.log.layout.Load().find(offset); now == src.slot {
-		r.leaveSource()
+	if now, _ := r.log.layout.Load().find(offset); now == seg.slot {
+		r.releaseSegment()
 	}
 	return nil
 }
@@ -125,14 +125,14 @@ func (r *Reader) load(final bool) error {
 	if r.byLine {
 		return r.loadLines()
 	}
-	src := r.lease.src
-	k := r.next - src.Base
+	seg := r.lease.seg
+	k := r.next - seg.Base
 	n, live, err := r.visible(k)
 	switch {
 	case err != nil:
 		return err
 	case n == 0 && !r.log.indexed():
-		return r.goByLine()
+		return r.switchToLines()
 	case n == 0:
 		return nil
 	}
@@ -141,28 +141,28 @@ func (r *Reader) load(final bool) error {
 	}
 	size := int64(blockBytes)
 	if r.following {
-		n, size = min(n, followPosts), followBytes
+		n, size = min(n, followEntries), followBytes
 	}
-	var posts []int64
+	var positions []int64
 	if live {
-		posts, err = r.livePosts(r.next, n)
+		positions, err = r.livePositions(r.next, n)
 	} else {
-		posts, err = r.window.ahead(src, k, n)
+		positions, err = r.window.ahead(seg, k, n)
 	}
 	if err != nil {
-		return r.damaged(r.indexError(src, r.next, err))
+		return r.markDamaged(r.indexError(seg, r.next, err))
 	}
-	if len(posts) < 2 {
+	if len(positions) < 2 {
 		return nil
 	}
 	if final {
-		posts = src.firstFrame(rising(posts))
+		positions = seg.firstFrame(increasingPrefix(positions))
 	}
-	posts = posts[:r.alignToChecksums(fit(posts, size))+1]
-	if src.Frames != nil {
-		r.readAhead(src, posts)
+	positions = positions[:r.alignToChecksums(fit(positions, size))+1]
+	if seg.Frames != nil {
+		r.readAhead(seg, positions)
 	}
-	return r.readBlock(posts, r.next, final)
+	return r.readBlock(positions, r.next, final)
 }
 
 // visible returns how many records the source shows from record k on, at
@@ -171,15 +171,15 @@ func (r *Reader) visible(k uint64) (n uint64, live bool, err error) {
 	if k < r.indexed {
 		return r.indexed - k, false, nil
 	}
-	src := r.lease.src
-	if w := r.log.live; w != nil && w.Base() == src.Base {
+	seg := r.lease.seg
+	if w := r.log.live; w != nil && w.Base() == seg.Base {
 		// What is not written yet is in memory. What is published later than
 		// this is found in the index by the next turn. Written advances just before the
 		// watermark, and a reader that passed the watermark would be out of range.
-		next, published := min(w.Written(), w.Next())-src.Base, w.Published()-src.Base
+		next, published := min(w.Written(), w.Next())-seg.Base, w.Published()-seg.Base
 		// A roll in between makes these numbers those of another segment; the
 		// index of this one has all of its records then.
-		if w.Base() == src.Base {
+		if w.Base() == seg.Base {
 			r.indexed = published
 			if k < r.indexed {
 				return r.indexed - k, false, nil
@@ -190,24 +190,24 @@ func (r *Reader) visible(k uint64) (n uint64, live bool, err error) {
 	if r.bounded && !r.log.indexed() {
 		return 0, false, nil
 	}
-	count, err := src.recount()
-	r.indexed = min(count, r.srcEnd-src.Base)
+	count, err := seg.recount()
+	r.indexed = min(count, r.segEnd-seg.Base)
 	return r.indexed - min(r.indexed, k), false, err
 }
 
-// livePosts returns posts of records that the writer has not published.
-func (r *Reader) livePosts(offset, n uint64) ([]int64, error) {
-	posts := r.fences(int(min(n, blockPosts)) + 1)
-	got, ok := r.log.live.Positions(offset, posts)
+// livePositions returns posts of records that the writer has not published.
+func (r *Reader) livePositions(offset, n uint64) ([]int64, error) {
+	positions := r.positionBuffer(int(min(n, blockEntries)) + 1)
+	got, ok := r.log.live.Positions(offset, positions)
 	if !ok {
 		return nil, nil // published meanwhile: the next turn reads the index
 	}
-	return posts[:got], nil
+	return positions[:got], nil
 }
 
 // indexError makes an error of reading the index one with a place. What the
 // operating system says stays as it is: an I/O error is not corruption.
-func (r *Reader) indexError(src *source, offset uint64, err error) error {
+func (r *Reader) indexError(seg *openSegment, offset uint64, err error) error {
 	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
 	}
@@ -215,79 +215,79 @@ func (r *Reader) indexError(src *source, offset uint64, err error) error {
 		err = fmt.Errorf("%w: %w", segment.ErrIndexMismatch, err)
 	}
 	return &segment.CorruptError{
-		Path: src.Index, Offset: offset,
-		Position: int64(min((offset-src.Base)*index.EntrySize, math.MaxInt64)), Err: err,
+		Path: seg.Index, Offset: offset,
+		Position: int64(min((offset-seg.Base)*index.EntrySize, math.MaxInt64)), Err: err,
 	}
 }
 
-// rising cuts posts after the last of those that increase, but not to less
+// increasingPrefix cuts posts after the last of those that increase, but not to less
 // than one record: what is read at once is taken from the last, which must not
 // be noise.
-func rising(posts []int64) []int64 {
+func increasingPrefix(positions []int64) []int64 {
 	n := 2
-	for n < len(posts) && posts[n] > posts[n-1] {
+	for n < len(positions) && positions[n] > positions[n-1] {
 		n++
 	}
-	return posts[:n]
+	return positions[:n]
 }
 
 // fit returns how many of the records between posts fit in size bytes, but at least 1.
-func fit(posts []int64, size int64) int {
-	n := len(posts) - 1
-	if posts[n]-posts[0] <= size {
+func fit(positions []int64, size int64) int {
+	n := len(positions) - 1
+	if positions[n]-positions[0] <= size {
 		return n
 	}
-	return max(1, sort.Search(n, func(i int) bool { return posts[i+1]-posts[0] > size }))
+	return max(1, sort.Search(n, func(i int) bool { return positions[i+1]-positions[0] > size }))
 }
 
 // readBlock reads the records between posts, of which the first has that
 // offset.
-func (r *Reader) readBlock(posts []int64, offset uint64, final bool) error {
-	src := r.lease.src
-	r.block = block{posts: posts, noNUL: r.log.noNUL()}
-	if offset == src.Base && posts[0] != 0 {
-		return r.damaged(r.indexError(src, offset, mismatch("the first entry is %d, not 0", posts[0])))
+func (r *Reader) readBlock(positions []int64, offset uint64, final bool) error {
+	seg := r.lease.seg
+	r.block = block{positions: positions, noNUL: r.log.noNUL()}
+	if offset == seg.Base && positions[0] != 0 {
+		return r.markDamaged(r.indexError(seg, offset, mismatch("the first entry is %d, not 0", positions[0])))
 	}
-	n := len(posts) - 1
-	if posts[n]-posts[0] > blockBytes || posts[n] <= posts[0] {
-		if err := r.checkLength(src, offset, posts[0], posts[1]); err != nil {
+	n := len(positions) - 1
+	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
+		if err := r.checkLength(seg, offset, positions[0], positions[1]); err != nil {
 			return err
 		}
 		n = 1
 	}
-	if err := r.readBytes(src, posts[0], posts[n]); err != nil {
+	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
 		return err
 	}
 	r.block.n = n
-	if !r.block.proven() {
-		if r.block.n = r.block.goodPrefix(); !final || r.block.n == 0 {
-			return r.mismatchAt(src, offset, 0)
+	if !r.block.valid() {
+		if r.block.n = r.block.validPrefix(); !final || r.block.n == 0 {
+			return r.mismatchAt(seg, offset, 0)
 		}
 	}
 	if err := r.withinLimit(offset); err != nil || r.log.indexed() {
 		return err
 	}
-	r.pass(false) // where the index ends, the lines go on from here
+	r.advanceLines(false) // where the index ends, the lines go on from here
 	return nil
 }
 
 // readBytes reads positions [start, end) and the byte before.
-func (r *Reader) readBytes(src *source, start, end int64) (err error) {
+func (r *Reader) readBytes(seg *openSegment, start, end int64) (err error) {
 	at := max(start-1, 0)
 	buf := r.bytes(int(end-at), at, r.log.opts.Retain)
 	var got int
-	if src.Frames != nil {
-		got, err = src.readFrames(buf, at, start)
+	if seg.Frames != nil {
+		got, err = seg.readFrames(buf, at, start)
 	} else {
-		got, err = r.readRecords(src, buf, at)
+		got, err = r.readRecords(seg, buf, at)
 	}
 	r.block.buf, r.block.at = buf[:got], at
 	return err
 }
 
 // mismatchAt makes the error about line i of the block.
-func (r *Reader) mismatchAt(src *source, offset uint64, i int) error {
-	start, end, flaw := r.block.posts[i], r.block.posts[i+1], r.block.flaw(i)
+func (r *Reader) mismatchAt(seg *openSegment, offset uint64, i int) error {
+	start, end, defect := r.block.positions[i], r.block.positions[i+1], r.block.defect(i)
 	r.block.n = 0
-	return r.damaged(src.corrupt(offset, start, end, mismatch("%s", flaw)))
+	return r.markDamaged(seg.corrupt(offset, start, end, mismatch("%s", defect)))
 }

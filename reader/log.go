@@ -38,18 +38,18 @@ type shared struct {
 	live   *segment.Live // nil: the writer, if any, is another process
 	store  segment.Set
 	remote *remoteLog // nil for a local log
-	log    *slog.Logger
+	logger *slog.Logger
 
-	surveying sync.Mutex
-	rolled    uint64 // base of the last segment that this process created; guarded by surveying
-	layout    atomic.Pointer[layout]
-	open      list.List // of *source; guarded by openFiles.mu
-	stats     counters
-	sweeper   sweeper
-	warnMeta  sync.Once
-	metaPath  string                       // "" in the writer's process
-	metaSeen  atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
-	synced    atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
+	layoutMu sync.Mutex
+	rolled   uint64 // base of the last segment that this process created; guarded by surveying
+	layout   atomic.Pointer[layout]
+	open     list.List // of *source; guarded by openFiles.mu
+	stats    counters
+	sweeper  sweeper
+	warnMeta sync.Once
+	metaPath string                       // "" in the writer's process
+	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
+	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
 
 	ordered    atomic.Pointer[checkedOrder] // saved by the last search by time
 	smallBytes int64                        // smallLogBytes, except in tests
@@ -85,7 +85,7 @@ func open(loc store.Location, place segment.Place, live *segment.Live, pairs []s
 }
 
 func newLog(loc store.Location, place segment.Place, live *segment.Live, opts Options) *Log {
-	s := &shared{loc: loc, place: place, live: live, store: place.Segments(opts.FS), log: opts.Logger, smallBytes: smallLogBytes}
+	s := &shared{loc: loc, place: place, live: live, store: place.Segments(opts.FS), logger: opts.Logger, smallBytes: smallLogBytes}
 	s.root = Log{shared: s, opts: opts}
 	l := &s.root
 	if live == nil {
@@ -102,15 +102,15 @@ func (l *Log) probe(pairs []segment.Pair) error {
 	ly, err := l.refreshFrom(pairs)
 	for err == nil && ly.last() != nil {
 		s := ly.last()
-		src, failed := l.acquire(s)
+		seg, failed := l.acquire(s)
 		if failed == nil {
-			src.release()
+			seg.release()
 			return nil
 		}
 		if l.place.Bare || !errors.Is(failed, fs.ErrNotExist) {
 			return failed
 		}
-		if nowhere, err := l.danglingLink(s); nowhere || err != nil {
+		if dangling, err := l.danglingLink(s); dangling || err != nil {
 			return err
 		}
 		// The segment was moved, or trimmed since it was listed. The latter is common with
@@ -134,8 +134,8 @@ func (l *Log) Close() error {
 	}
 	l.sweeper.stop()
 	var err error
-	for _, src := range openFiles.appendSources(make([]*source, 0, maxOpen), l.shared) {
-		err = errors.Join(err, openFiles.close(src))
+	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.shared) {
+		err = errors.Join(err, openFiles.close(seg))
 	}
 	return err
 }
@@ -160,46 +160,46 @@ func (l *Log) cause() error {
 }
 
 // acquire returns the source of s, opening it if necessary. The caller releases it.
-func (l *Log) acquire(s *slot) (*source, error) {
+func (l *Log) acquire(s *slot) (*openSegment, error) {
 	if l.ended.Load() {
 		return nil, ErrClosed
 	}
-	if src := s.retain(); src != nil {
-		return src, nil
+	if seg := s.retain(); seg != nil {
+		return seg, nil
 	}
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if src := s.retain(); src != nil {
-		return src, nil
+	if seg := s.retain(); seg != nil {
+		return seg, nil
 	}
-	src, err := l.openSource(s)
+	seg, err := l.openSlot(s)
 	if vfs.Exhausted(err) {
 		openFiles.evictIdle()
-		src, err = l.openSource(s)
+		seg, err = l.openSlot(s)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return src, openFiles.add(l.shared, src)
+	return seg, openFiles.add(l.shared, seg)
 }
 
 // acquireFresh is like acquire, but reopens files that were replaced or rewritten.
-func (l *Log) acquireFresh(s *slot) (*source, error) {
-	src, err := l.acquire(s)
+func (l *Log) acquireFresh(s *slot) (*openSegment, error) {
+	seg, err := l.acquire(s)
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := l.store.Fresh(src.Handle)
+	fresh, err := l.store.Fresh(seg.Handle)
 	if err == nil && fresh && l.place.Bare && l.live == nil {
-		fresh, err = src.holds()
+		fresh, err = seg.matchesIndex()
 	}
 	if err == nil && !fresh {
-		err = l.replace(src)
+		err = l.replace(seg)
 	}
-	if err == nil && (fresh || s.src.Load() == src) {
-		return src, nil
+	if err == nil && (fresh || s.seg.Load() == seg) {
+		return seg, nil
 	}
-	src.release()
+	seg.release()
 	if err != nil {
 		return nil, err
 	}
@@ -208,24 +208,24 @@ func (l *Log) acquireFresh(s *slot) (*source, error) {
 
 // replace reopens the segment of src. If the file is missing, as it is during an
 // editor's save, src stays in use.
-func (l *Log) replace(src *source) error {
-	s := src.slot
+func (l *Log) replace(seg *openSegment) error {
+	s := seg.slot
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if s.src.Load() != src {
+	if s.seg.Load() != seg {
 		return nil // another goroutine already replaced it
 	}
-	now, err := l.openSource(s)
+	now, err := l.openSlot(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if now.RecInfo.Same(src.RecInfo) && now.Idx != nil && src.Idx != nil && now.IdxInfo.Same(src.IdxInfo) {
-		l.log.Info("file was truncated or rewritten; reopening it", "path", s.Records)
-	} else if !now.IsCompressed && !src.IsCompressed {
-		l.log.Info("files were replaced; reading the new ones", "path", s.Records)
+	if now.RecInfo.Same(seg.RecInfo) && now.Idx != nil && seg.Idx != nil && now.IdxInfo.Same(seg.IdxInfo) {
+		l.logger.Info("file was truncated or rewritten; reopening it", "path", s.Records)
+	} else if !now.IsCompressed && !seg.IsCompressed {
+		l.logger.Info("files were replaced; reading the new ones", "path", s.Records)
 	}
 	if err := openFiles.add(l.shared, now); err != nil {
 		return err

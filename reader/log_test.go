@@ -173,10 +173,10 @@ func TestReaderAbandoned(t *testing.T) {
 		_, err := log.Reader(0).Next()
 		require.NoError(t, err)
 	}
-	src := log.layout.Load().last().src.Load()
+	seg := log.layout.Load().last().seg.Load()
 	require.Eventually(t, func() bool {
 		runtime.GC()
-		return src.refs.Load() == 1
+		return seg.refs.Load() == 1
 	}, patience, 5*time.Millisecond)
 }
 
@@ -192,10 +192,10 @@ func TestReplacedIsReleased(t *testing.T) {
 		if rec.Offset == 0 {
 			d.rename(t, "app.jsonl", text("new"))
 			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
-			require.Len(t, openFiles.appendSources(nil, log.shared), 2)
+			require.Len(t, openFiles.appendSegments(nil, log.shared), 2)
 		}
 	}
-	require.Len(t, openFiles.appendSources(nil, log.shared), 1)
+	require.Len(t, openFiles.appendSegments(nil, log.shared), 1)
 }
 
 // TestInfo describes the files.

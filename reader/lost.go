@@ -39,14 +39,14 @@ func (l *Log) checkEnd() error {
 	if err != nil {
 		return err
 	}
-	next, err := l.soundEnd(listed)
+	next, err := l.validEnd(listed)
 	if err != nil {
 		return err
 	}
 	if next < listed {
 		// Read the first lost record, so that the error is the one that a scan gets.
 		r := l.View(l.ctx, ViewOptions{RejectNUL: l.opts.RejectNUL}).borrow()
-		defer r.giveBack()
+		defer r.recycle()
 		r.next, r.limit = next, listed
 		err := r.fill()
 		if e, ok := errors.AsType[*segment.CorruptError](err); ok {
@@ -82,7 +82,7 @@ func (l *Log) truncated() error {
 	if s == nil || synced == nil || synced.Base != s.Base || synced.Position == 0 {
 		return nil
 	}
-	if src := s.src.Load(); src != nil && src.count.Load() > 0 && src.indexedTo.Load() >= synced.Position {
+	if seg := s.seg.Load(); seg != nil && seg.count.Load() > 0 && seg.indexedTo.Load() >= synced.Position {
 		return nil
 	}
 	// A writer advances the watermark after the index, and a repair lowers it. Read both
@@ -91,29 +91,29 @@ func (l *Log) truncated() error {
 	if err != nil || !known || meta.Synced.Base != s.Base {
 		return err
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return ignoreMissing(err) // trimmed, or reported by the read that needs it
 	}
-	defer src.release()
-	n, err := src.recount()
+	defer seg.release()
+	n, err := seg.recount()
 	var end int64
 	if err == nil && n > 0 {
-		if end, err = index.Entry(src.Idx, n); err != nil && !isSystem(err) {
+		if end, err = index.Entry(seg.Idx, n); err != nil && !isIOError(err) {
 			return nil // a garbage entry, which is reported with its record
 		}
 	}
 	if err != nil || end >= meta.Synced.Position {
 		return err
 	}
-	size, err := src.size()
+	size, err := seg.size()
 	if err != nil {
 		return err
 	}
-	path, cause := src.Index, "the index is incomplete"
+	path, cause := seg.Index, "the index is incomplete"
 	if size < meta.Synced.Position {
-		path, cause = src.Path(), "records are missing"
-	} else if src.Idx == nil {
+		path, cause = seg.Path(), "records are missing"
+	} else if seg.Idx == nil {
 		cause = "the index is missing"
 	}
 	return &segment.CorruptError{Path: path, Offset: s.Base + n, Position: end, End: meta.Synced.Position,

@@ -15,13 +15,13 @@ const (
 	// system call, and small enough for a block to stay in the L2 cache.
 	blockBytes = 256 << 10
 
-	// blockPosts is how many index entries are read at once.
-	blockPosts = 4 << 10
+	// blockEntries is how many index entries are read at once.
+	blockEntries = 4 << 10
 
 	// A follower keeps its buffers while it waits, and a server has hundreds of followers, so
 	// they read less at once. followBytes leaves room for alignment in a buffer of 32 KiB.
-	followBytes = 31 << 10
-	followPosts = 255
+	followBytes   = 31 << 10
+	followEntries = 255
 
 	defaultPoll = 100 * time.Millisecond
 )

@@ -48,7 +48,7 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 		return o.Order, err
 	}
 	for rec, err := range l.Range(start, next) {
-		if err == nil && rec.Offset%blockPosts == 0 {
+		if err == nil && rec.Offset%blockEntries == 0 {
 			if err = context.Cause(ctx); progress != nil {
 				progress(rec.Offset-start, next-start)
 			}

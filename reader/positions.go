@@ -19,12 +19,12 @@ func (l *Log) Uncounted() (bool, error) {
 	if l.indexed() {
 		return false, nil
 	}
-	src, size, err := l.bareEnd()
+	seg, size, err := l.openPlain()
 	if err != nil {
 		return false, err
 	}
-	defer src.release()
-	return size-src.lines.furthest().pos > countAhead, nil
+	defer seg.release()
+	return size-seg.lines.furthest().pos > maxCounted, nil
 }
 
 // BlocksAt is like [Log.Blocks] for a byte range of a plain file. The blocks have
@@ -32,7 +32,7 @@ func (l *Log) Uncounted() (bool, error) {
 func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
 		r := l.borrow()
-		defer r.giveBack()
+		defer r.recycle()
 		r.blocks(r.boundAt(s, false), yield)
 	}
 }
@@ -42,7 +42,7 @@ func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
-		defer r.giveBack()
+		defer r.recycle()
 		r.records(r.boundAt(s, false), yield)
 	}
 }
@@ -56,17 +56,17 @@ func (r *Reader) boundAt(s Stretch, backward bool) error {
 	if s.From >= s.To {
 		return io.EOF
 	}
-	src, size, err := r.log.bareEnd()
+	seg, size, err := r.log.openPlain()
 	if err != nil {
 		return err
 	}
-	r.hold(src, UnknownOffset)
+	r.hold(seg, UnknownOffset)
 	r.step, r.next, r.ranging = 0, UnknownOffset, !backward
 	r.end, r.bounded = min(s.To, size), true
 	if !backward {
-		return r.standAt(max(s.From, 0))
+		return r.seekPosition(max(s.From, 0))
 	}
-	if err := r.standAtEnd(r.end); err != nil || !r.line.open {
+	if err := r.seekFileEnd(r.end); err != nil || !r.line.unterminated {
 		return err
 	}
 	return r.loadLastLine(r.line.pos)
@@ -76,7 +76,7 @@ func (r *Reader) boundAt(s Stretch, backward bool) error {
 func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
-		defer r.giveBack()
+		defer r.recycle()
 		if skip := r.skip; skip != nil {
 			r.skip = func(d Damage) error {
 				if d.Position < s.From {
@@ -100,25 +100,25 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	if n == 0 || len(parts) == 0 {
 		return nil, nil
 	}
-	src, size, err := l.bareEnd()
+	seg, size, err := l.openPlain()
 	if err != nil {
 		return nil, err
 	}
-	defer src.release()
+	defer seg.release()
 	n = min(n, math.MaxInt64)
 	for i, part := range slices.Backward(parts) {
 		end := min(part.To, size)
-		last, err := l.lineStart(src, end, part.From, 1)
+		last, err := l.lineStart(seg, end, part.From, 1)
 		if err != nil {
 			return nil, err
 		}
-		if unterminated, err := l.complete(src, last, end); err != nil {
+		if unterminated, err := l.complete(seg, last, end); err != nil {
 			return nil, err
 		} else if unterminated && !l.opts.WholeLines {
 			n--
 		}
 		// The newline before the first line of a part lies outside the part.
-		start, missing, err := l.countBack(src, last, part.From, n+1)
+		start, missing, err := l.countBack(seg, last, part.From, n+1)
 		if err != nil {
 			return nil, err
 		}

@@ -14,10 +14,10 @@ import (
 // case has one fault.
 func TestBlockProof(t *testing.T) {
 	for name, c := range map[string]struct {
-		at    int64
-		buf   string
-		posts []int64
-		good  bool
+		at        int64
+		buf       string
+		positions []int64
+		good      bool
 	}{
 		"at the beginning":        {0, "ab\ncd\n", []int64{0, 3, 6}, true},
 		"in the middle":           {9, "\nab\ncd\n", []int64{10, 13, 16}, true},
@@ -34,9 +34,9 @@ func TestBlockProof(t *testing.T) {
 		"a blank line is no hole": {0, "  \ncd\n", []int64{0, 3, 6}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := block{n: len(c.posts) - 1, posts: c.posts, buf: []byte(c.buf), at: c.at, noNUL: true}
-			require.Equal(t, c.good, b.proven())
-			require.Equal(t, c.good, b.goodPrefix() == b.n, "flaw finds what proven finds")
+			b := block{n: len(c.positions) - 1, positions: c.positions, buf: []byte(c.buf), at: c.at, noNUL: true}
+			require.Equal(t, c.good, b.valid())
+			require.Equal(t, c.good, b.validPrefix() == b.n, "flaw finds what proven finds")
 		})
 	}
 }
@@ -77,7 +77,7 @@ func TestMappedProof(t *testing.T) {
 			for _, post := range c.idx {
 				idx = append(idx, 0, 0, 0, 0, 0, 0, 0, byte(post))
 			}
-			m := &maps{idx: inMemory{bytes.NewReader(idx)}, rec: inMemory{bytes.NewReader([]byte(c.recs))}, count: 1, limit: c.limit}
+			m := &mapping{idx: inMemory{bytes.NewReader(idx)}, rec: inMemory{bytes.NewReader([]byte(c.recs))}, count: 1, limit: c.limit}
 			_, ok := m.get(nil, 0, false)
 			require.Equal(t, c.good, ok)
 		})
@@ -85,7 +85,7 @@ func TestMappedProof(t *testing.T) {
 }
 
 // TestMapReplaced: what is mapped by name is used only where it is what the
-// source has open.
+// TestMapReplaced has open.
 func TestMapReplaced(t *testing.T) {
 	records := text(numbered(0, 100)...)
 	for _, which := range []string{"index", "records"} {
@@ -95,15 +95,15 @@ func TestMapReplaced(t *testing.T) {
 		if _, ok := d.fs.(vfs.Mapper); !ok {
 			t.Skip("this system does not map files")
 		}
-		src := log.layout.Load().last().src.Load()
-		_, _, ok := log.store.Map(src.Handle)
+		seg := log.layout.Load().last().seg.Load()
+		_, _, ok := log.store.Map(seg.Handle)
 		require.True(t, ok)
 		if pair := segment.PairAt(".", 0); which == "index" {
 			d.rename(t, pair.Index, entries(records))
 		} else {
 			d.rename(t, pair.Records, records)
 		}
-		_, _, ok = log.store.Map(src.Handle)
+		_, _, ok = log.store.Map(seg.Handle)
 		require.False(t, ok, which)
 	}
 }

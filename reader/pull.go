@@ -40,12 +40,12 @@ func (p *Pull) Next() (rec Record, err error) {
 			if rec, err = p.r.prev(); err == nil {
 				return rec, nil
 			}
-			p.err = p.r.passOverBack(err)
+			p.err = p.r.skipOrFailBack(err)
 		} else {
 			if rec, err = p.r.Next(); err == nil {
 				return rec, nil
 			}
-			p.err = p.r.passOver(err)
+			p.err = p.r.skipOrFail(err)
 		}
 	}
 	return Record{}, p.err
@@ -70,7 +70,7 @@ func (p *Pull) Records() iter.Seq2[Record, error] {
 // Close releases the iterator. Next then returns [ErrClosed].
 func (p *Pull) Close() {
 	if p.r != nil {
-		p.r.giveBack()
+		p.r.recycle()
 	}
 	p.r, p.err = nil, ErrClosed
 }

@@ -16,23 +16,23 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// random is what makes reading a source at random cheap, and scanning it again.
+// mmapState is what makes reading a source at random cheap, and scanning it again.
 //
 // It is mapped once enough reads went without: a single look-up is cheaper by
 // two system calls than by two mappings. The mapping ends where the file ended,
 // so a file that grows is mapped again once enough reads missed it. How many is
 // enough grows with the file, because a new mapping begins with no pages, and
 // reads have to bring them in again one by one.
-type random struct {
-	maps    atomic.Pointer[maps]
+type mmapState struct {
+	current atomic.Pointer[mapping]
 	misses  atomic.Int64 // reads at random without a mapping
 	scanned atomic.Int64 // bytes that ranges read without one
-	making  sync.Mutex
+	mu      sync.Mutex
 }
 
-// maps is one mapping of both files. Neither it nor what it maps changes; the
+// mapping is one mapping of both files. Neither it nor what it maps changes; the
 // garbage collector unmaps it when no read refers to it any more.
-type maps struct {
+type mapping struct {
 	idx, rec vfs.Mapping
 	count    uint64
 	limit    int64 // longest record
@@ -67,8 +67,8 @@ var scratches = sync.Pool{New: func() any { return new([]byte) }}
 // The whole capacity of dst may be overwritten.
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
-		if src := s.src.Load(); src != nil {
-			if data, ok := src.mapped(dst[:0], offset-s.Base, l.noNUL()); ok {
+		if seg := s.seg.Load(); seg != nil {
+			if data, ok := seg.mapped(dst[:0], offset-s.Base, l.noNUL()); ok {
 				return data, l.alive()
 			}
 		}
@@ -81,8 +81,8 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 
 // mapped reads record k from the mapping. ok is false where that is not to be
 // had there, or is not what it should be; the caller then reads the files.
-func (s *source) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
-	m := s.random.maps.Load()
+func (s *openSegment) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
+	m := s.mmap.current.Load()
 	if m == nil || k >= m.count {
 		return nil, false
 	}
@@ -103,7 +103,7 @@ func (s *source) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool)
 // No branch on the way to a good record depends on what the record's bytes are,
 // as it would if the newline were searched for: the processor goes on to the
 // next call while the bytes of this one are still on their way from memory.
-func (m *maps) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
+func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	fault := false
 	dst, ok = m.copyLine(dst, k, &fault)
 	if !ok || fault {
@@ -119,7 +119,7 @@ func (m *maps) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 
 // copyLine copies line k, with the newline that should be its end, where the
 // index describes one that may be and a line begins there.
-func (m *maps) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok bool) {
+func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok bool) {
 	defer vfs.Unguard(vfs.Guard(), fault)
 	dst = roomy(dst, 2*index.EntrySize)
 	if _, err := m.idx.Copy(dst, int64(k)*index.EntrySize); err != nil {
@@ -149,21 +149,21 @@ func roomy(dst []byte, n int) []byte {
 func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
 	l.stats.gets.Add(1)
 	r := l.borrow()
-	defer r.giveBack()
-	if err := r.one(offset); err != nil {
+	defer r.recycle()
+	if err := r.loadOne(offset); err != nil {
 		return dst, err
 	}
 	dst = append(dst, r.block.data(0)...)
-	if r.lease.src != nil {
-		l.mapWhenDue(r.lease.src)
+	if r.lease.seg != nil {
+		l.countMiss(r.lease.seg)
 	}
 	return dst, nil
 }
 
-// one reads the block that is just the record at offset. One that was not there,
+// loadOne reads the block that is just the record at offset. One that was not there,
 // and is when the error about it is made, is looked for again.
-func (r *Reader) one(offset uint64) error {
-	for t := (attempts{}); t.another(r.log, turns); {
+func (r *Reader) loadOne(offset uint64) error {
+	for t := (attempts{}); t.another(r.log, maxAttempts); {
 		r.next, r.limit, r.single = offset, offset+1, true
 		err := io.EOF
 		if offset != UnknownOffset {
@@ -175,51 +175,51 @@ func (r *Reader) one(offset uint64) error {
 		if e, ok := errors.AsType[*segment.RangeError](err); ok && offset >= e.Next {
 			return cmp.Or(r.log.truncated(), err)
 		}
-		if _, ok := cameMeanwhile(err); !ok {
+		if _, ok := offsetNowExists(err); !ok {
 			return err
 		}
 	}
-	return r.log.restless()
+	return r.log.errFilesChanging()
 }
 
-// mapWhenDue counts a read that went without a mapping, and maps the source
+// countMiss counts a read that went without a mapping, and maps the source
 // when there were enough of them.
-func (l *Log) mapWhenDue(src *source) {
-	if !l.mayMap(src) {
+func (l *Log) countMiss(seg *openSegment) {
+	if !l.mayMap(seg) {
 		return
 	}
 	due := int64(missesBeforeMap)
-	if m := src.random.maps.Load(); m != nil {
+	if m := seg.mmap.current.Load(); m != nil {
 		due += (m.idx.Len() + m.rec.Len()) / bytesPerMiss
 	}
-	if src.random.misses.Add(1) >= due {
-		l.remap(src)
+	if seg.mmap.misses.Add(1) >= due {
+		l.remap(seg)
 	}
 }
 
 // mayMap reports whether the source can be mapped. A plain file that another
 // program writes may be replaced at any time, and a read from the mapping does
 // not look at names.
-func (l *Log) mayMap(src *source) bool {
-	return src.believed && l.indexed() && !src.IsCompressed
+func (l *Log) mayMap(seg *openSegment) bool {
+	return seg.useIndex && l.indexed() && !seg.IsCompressed
 }
 
 // remap maps the source as it is now. That it cannot be mapped is not an error.
-func (l *Log) remap(src *source) {
-	if !src.random.making.TryLock() {
+func (l *Log) remap(seg *openSegment) {
+	if !seg.mmap.mu.TryLock() {
 		return
 	}
-	defer src.random.making.Unlock()
-	src.random.misses.Store(0)
-	src.random.scanned.Store(0)
-	idx, rec, ok := l.store.Map(src.Handle)
+	defer seg.mmap.mu.Unlock()
+	seg.mmap.misses.Store(0)
+	seg.mmap.scanned.Store(0)
+	idx, rec, ok := l.store.Map(seg.Handle)
 	if !ok {
 		return
 	}
 	l.stats.maps.Add(1)
-	src.random.maps.Store(&maps{
+	seg.mmap.current.Store(&mapping{
 		idx: idx, rec: rec, count: index.Count(idx.Len()),
-		limit: l.layout.Load().limit, reads: src.counts.mapping(),
+		limit: l.layout.Load().limit, reads: seg.counts.mapping(),
 	})
 }
 
@@ -230,18 +230,18 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 	if l.remote != nil {
 		return "", 0, 0, remote.Error("locate", l.place.Path, remote.ErrNoPositions)
 	}
-	if h, _, ok := l.hold(l.layout.Load(), offset); ok {
+	if h, _, ok := l.pinRecent(l.layout.Load(), offset); ok {
 		defer h.Release()
 		return l.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
 	}
 	r := l.borrow()
-	defer r.giveBack()
-	if err := r.one(offset); err != nil {
+	defer r.recycle()
+	if err := r.loadOne(offset); err != nil {
 		return "", 0, 0, err
 	}
-	if r.lease.src == nil {
+	if r.lease.seg == nil {
 		return l.Locate(offset) // it was appended just now, and is in memory
 	}
 	b := &r.block
-	return r.lease.src.Path(), b.posts[0], int(b.posts[1] - b.posts[0] - 1), nil
+	return r.lease.seg.Path(), b.positions[0], int(b.positions[1] - b.positions[0] - 1), nil
 }

@@ -23,7 +23,7 @@ type Reader struct {
 	step  uint64 // 1, or 0 where offsets are not known
 
 	lease  *lease
-	srcEnd uint64 // the offset at which the segment ends; MaxUint64: it is the last
+	segEnd uint64 // the offset at which the segment ends; MaxUint64: it is the last
 	window window // entries of its index
 
 	dir directory
@@ -36,7 +36,7 @@ type Reader struct {
 	// its own place.
 	indexed uint64
 	byLine  bool
-	line    linePlace
+	line    lineState
 
 	// How far to read: below offset limit and, in a plain file, below
 	// position end.
@@ -73,17 +73,17 @@ func (l *Log) borrow() *Reader {
 
 func (r *Reader) init(l *Log) {
 	*r = Reader{
-		log: l, buffers: r.buffers, lease: r.lease, line: linePlace{lead: r.line.lead[:0]},
-		window: window{posts: r.window.posts[:0], raw: r.window.raw},
+		log: l, buffers: r.buffers, lease: r.lease, line: lineState{overlap: r.line.overlap[:0]},
+		window: window{positions: r.window.positions[:0], raw: r.window.raw},
 		step:   1, limit: math.MaxUint64, end: math.MaxInt64,
 		whole: l.opts.WholeLines, skip: l.opts.skip(), ctx: l.ctx,
 	}
 }
 
-// giveBack ends the use of a borrowed Reader.
-func (r *Reader) giveBack() {
-	r.finish()
-	r.leaveSource()
+// recycle ends the use of a borrowed Reader.
+func (r *Reader) recycle() {
+	r.endBlock()
+	r.releaseSegment()
 	r.log, r.ctx, r.block = nil, nil, block{}
 	if cap(r.buf) <= 4*blockBytes {
 		readers.Put(r)
@@ -110,7 +110,7 @@ func (r *Reader) Offset() uint64 {
 // Next returns the next record. At the high watermark it returns [io.EOF]; later
 // calls return any records appended since.
 func (r *Reader) Next() (Record, error) {
-	r.spoil(r.i - 1)
+	r.poisonLine(r.i - 1)
 	if r.i >= r.block.n {
 		if err := r.fill(); err != nil {
 			return Record{}, err
@@ -119,7 +119,7 @@ func (r *Reader) Next() (Record, error) {
 	b, i, offset := &r.block, r.i, r.next
 	r.i = i + 1
 	r.next = offset + r.step
-	return Record{offset, b.posts[i], b.data(i)}, nil
+	return Record{offset, b.positions[i], b.data(i)}, nil
 }
 
 // Records yields the records up to the high watermark at the start of the iteration.
@@ -131,7 +131,7 @@ func (r *Reader) Records() iter.Seq2[Record, error] {
 		for err == nil {
 			var rec Record
 			if rec, err = r.Next(); err != nil {
-				err = r.passOver(err)
+				err = r.skipOrFail(err)
 			} else if !yield(rec, nil) {
 				return
 			}
@@ -157,7 +157,7 @@ func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
 			}
 		}
 		if err = r.fill(); err != nil {
-			err = r.passOver(err)
+			err = r.skipOrFail(err)
 		}
 	}
 	if err == io.EOF {
@@ -172,7 +172,7 @@ func (r *Reader) writeBlock(w io.Writer) (int64, error) {
 	if err == nil && n < len(lines) {
 		err = io.ErrShortWrite
 	}
-	if err == nil && r.block.open {
+	if err == nil && r.block.unterminated {
 		var m int
 		m, err = w.Write(newline)
 		n += m
@@ -186,11 +186,11 @@ func (r *Reader) Seek(offset uint64) error {
 	if err := r.log.alive(); err != nil {
 		return err
 	}
-	r.finish()
+	r.endBlock()
 	r.startAt(offset)
 	r.step, r.tail, r.byLine, r.bad = 1, nil, false, badRange{}
-	if r.lease.src != nil && (r.next < r.lease.src.Base || r.next >= r.srcEnd) {
-		r.leaveSource()
+	if r.lease.seg != nil && (r.next < r.lease.seg.Base || r.next >= r.segEnd) {
+		r.releaseSegment()
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (r *Reader) enterAt(offset uint64) error {
 	slot, end, err := r.log.find(offset)
 	if err != nil {
 		if ly := r.log.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
-			r.absent(ly.start, offset, ly.slots[0].Base)
+			r.markMissing(ly.start, offset, ly.slots[0].Base)
 		}
 		return err
 	}
@@ -210,17 +210,17 @@ func (r *Reader) enterAt(offset uint64) error {
 	if !r.log.indexed() {
 		acquire = r.log.acquireFresh
 	}
-	src, err := acquire(slot)
+	seg, err := acquire(slot)
 	if err != nil {
-		return r.gone(slot, offset, err)
+		return r.openFailed(slot, offset, err)
 	}
-	r.hold(src, end)
-	return r.compareNames(src)
+	r.hold(seg, end)
+	return r.warnOfCount(seg)
 }
 
-// absent marks the records from base to end, of which that at offset is to be
+// markMissing marks the records from base to end, of which that at offset is to be
 // read next, as a range that can be passed over, where it is known to end.
-func (r *Reader) absent(base, offset, end uint64) {
+func (r *Reader) markMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {
 	case offset < r.next: // backwards
@@ -231,17 +231,17 @@ func (r *Reader) absent(base, offset, end uint64) {
 }
 
 // hold makes src, retained by the caller, what is read.
-func (r *Reader) hold(src *source, end uint64) {
-	r.lease.set(src)
-	r.srcEnd, r.byLine, r.line = end, false, linePlace{lead: r.line.lead[:0]}
-	r.indexed = min(src.count.Load(), end-src.Base)
+func (r *Reader) hold(seg *openSegment, end uint64) {
+	r.lease.set(seg)
+	r.segEnd, r.byLine, r.line = end, false, lineState{overlap: r.line.overlap[:0]}
+	r.indexed = min(seg.count.Load(), end-seg.Base)
 }
 
-// gone handles a segment that could not be opened: where it was unlinked
+// openFailed handles a segment that could not be opened: where it was unlinked
 // since its name was read, the names are read again. One that is still among
 // them may lead nowhere, as a link into cold storage does, or was back for a
 // moment only.
-func (r *Reader) gone(s *slot, offset uint64, err error) error {
+func (r *Reader) openFailed(s *slot, offset uint64, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) || r.log.place.Bare {
 		return err
 	}
@@ -255,26 +255,26 @@ func (r *Reader) gone(s *slot, offset uint64, err error) error {
 	if _, err := r.log.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
 		return err // it was missing, and is back
 	}
-	r.absent(s.Base, offset, end)
+	r.markMissing(s.Base, offset, end)
 	return r.log.missingSegment(s.Base)
 }
 
-func (r *Reader) leaveSource() {
+func (r *Reader) releaseSegment() {
 	r.lease.set(nil)
-	r.window.src = nil
+	r.window.seg = nil
 }
 
 // Replaced reports whether the path of a plain file now names a different file than
 // the one being read. Saved offsets do not apply to the new file. The result is
 // false for a removed file and for a partition.
 func (r *Reader) Replaced() (bool, error) {
-	src := r.lease.src
-	if !r.log.place.Bare || src == nil {
+	seg := r.lease.seg
+	if !r.log.place.Bare || seg == nil {
 		return false, nil
 	}
 	info, err := r.log.store.Stat(r.log.store.Pair(0))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil && !info.Same(src.RecInfo), err
+	return err == nil && !info.Same(seg.RecInfo), err
 }

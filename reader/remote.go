@@ -134,7 +134,7 @@ func (r *Reader) fillRemoteBack() error {
 			}
 			r.i = len(records) - first
 			err := r.setBlock(records[first:])
-			r.backStep = min(max(count, 8)*8, blockPosts, count*blockBytes/uint64(len(r.block.buf)))
+			r.backStep = min(max(count, 8)*8, blockEntries, count*blockBytes/uint64(len(r.block.buf)))
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func (r *Reader) readRemote(from, to uint64, size int) ([][]byte, error) {
 	case from < start || from >= next:
 		return nil, &segment.RangeError{Offset: from, Start: start, Next: next}
 	}
-	return nil, r.damaged(&segment.CorruptError{Path: l.place.Path, Offset: from, Records: 1, Position: -1, Err: remote.ErrMissing})
+	return nil, r.markDamaged(&segment.CorruptError{Path: l.place.Path, Offset: from, Records: 1, Position: -1, Err: remote.ErrMissing})
 }
 
 // readable reports whether a message can be a line. Other programs can publish anything.
@@ -177,21 +177,21 @@ func (r *Reader) unreadable(offset uint64, data []byte) error {
 	if bytes.IndexByte(data, '\n') >= 0 {
 		cause = jsonl.ErrNewline
 	}
-	return r.damaged(&segment.CorruptError{Path: path, Offset: offset, Records: 1, Position: -1, Err: cause})
+	return r.markDamaged(&segment.CorruptError{Path: path, Offset: offset, Records: 1, Position: -1, Err: cause})
 }
 
 // setBlock makes records the current block.
 func (r *Reader) setBlock(records [][]byte) error {
-	posts := r.fences(len(records) + 1)
-	posts[0] = noPosition
+	positions := r.positionBuffer(len(records) + 1)
+	positions[0] = noPosition
 	for i, data := range records {
-		posts[i+1] = posts[i] + int64(len(data)) + 1
+		positions[i+1] = positions[i] + int64(len(data)) + 1
 	}
-	buf := r.bytes(int(posts[len(records)]-noPosition), 0, r.log.opts.Retain)[:0]
+	buf := r.bytes(int(positions[len(records)]-noPosition), 0, r.log.opts.Retain)[:0]
 	for _, data := range records {
 		buf = append(append(buf, data...), '\n')
 	}
-	r.block = block{n: len(records), posts: posts, buf: buf, at: noPosition}
+	r.block = block{n: len(records), positions: positions, buf: buf, at: noPosition}
 	return r.loaded(nil)
 }
 
@@ -200,7 +200,7 @@ func (w *Waiter) watchRemote(l *Log) {
 	changed := w.changed
 	stop, err := l.remote.Watch(func() { signal(changed) })
 	if err != nil {
-		l.log.Debug("cannot subscribe to appends; polling", "path", l.place.Path, "error", err)
+		l.logger.Debug("cannot subscribe to appends; polling", "path", l.place.Path, "error", err)
 		return
 	}
 	w.remotes[l.remote] = stop

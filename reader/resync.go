@@ -22,7 +22,7 @@ type damagedRun struct {
 type resync struct {
 	log     *Log
 	ctx     context.Context
-	src     *source
+	seg     *openSegment
 	entries *index.Cursor
 	size    uint64 // of the records file
 	limit   int64  // largest record
@@ -33,9 +33,9 @@ type resync struct {
 }
 
 // newResync prepares a search in src, which must have an index.
-func (l *Log) newResync(ctx context.Context, src *source, limit int64, noNUL bool) (*resync, error) {
-	size, err := src.size()
-	return &resync{log: l, ctx: ctx, src: src, entries: index.NewCursor(src.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
+func (l *Log) newResync(ctx context.Context, seg *openSegment, limit int64, noNUL bool) (*resync, error) {
+	size, err := seg.size()
+	return &resync{log: l, ctx: ctx, seg: seg, entries: index.NewCursor(seg.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
 }
 
 // ignoreEOF treats the end of a file, which may have been truncated, as no error.
@@ -56,7 +56,7 @@ func rawSpan(entries *index.Cursor, k uint64) (start, end uint64, err error) {
 
 // findLast searches the records [first, n) backwards for one whose entries match. It
 // returns the number of the record after it, or first if there is none.
-func (s *source) findLast(entries *index.Cursor, first, n uint64, match func(k, start, end uint64) (bool, error)) (uint64, error) {
+func (s *openSegment) findLast(entries *index.Cursor, first, n uint64, match func(k, start, end uint64) (bool, error)) (uint64, error) {
 	for ; n > first; n-- {
 		start, end, err := rawSpan(entries, n-1)
 		ok := false
@@ -114,7 +114,7 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	end, ok, err := s.lineAt(limit)
 	if ok && end > uint64(run.start) {
 		run.end = int64(end)
-	} else if limit == s.src.count.Load() && int64(s.size) > run.start {
+	} else if limit == s.seg.count.Load() && int64(s.size) > run.start {
 		run.end = int64(s.size)
 	}
 	return run, err
@@ -131,7 +131,7 @@ func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	if exact {
 		run.end = int64(high)
 	}
-	run.from, err = s.src.findLast(s.entries, first, k-1, func(i, start, end uint64) (bool, error) {
+	run.from, err = s.seg.findLast(s.entries, first, k-1, func(i, start, end uint64) (bool, error) {
 		if exact && (end > high || high-end < k-i-1) {
 			return false, nil // each record in between takes at least one byte
 		}
@@ -216,7 +216,7 @@ func (s *resync) read(start int64) ([]byte, error) {
 		return nil, err
 	}
 	s.buf = grown(s.buf, int(n))
-	got, err := s.src.readAt(s.buf, at)
+	got, err := s.seg.readAt(s.buf, at)
 	s.buf, s.at = s.buf[:got], at
 	return s.buf[min(start-at, int64(got)):], err
 }

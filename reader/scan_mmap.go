@@ -15,19 +15,19 @@ package reader
 const scanMapped = 1 << 30
 
 // readRecords reads from the mapping if possible, and otherwise from the file.
-func (r *Reader) readRecords(src *source, p []byte, at int64) (int, error) {
-	if m := src.random.maps.Load(); m != nil && m.read(p, at) {
+func (r *Reader) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
+	if m := seg.mmap.current.Load(); m != nil && m.read(p, at) {
 		return len(p), nil
 	}
-	n, err := src.readAt(p, at)
+	n, err := seg.readAt(p, at)
 	if r.ranging && err == nil {
-		r.log.mapScanned(src, n-1) // without the byte before the block
+		r.log.mapScanned(seg, n-1) // without the byte before the block
 	}
 	return n, err
 }
 
 // read fills p from the mapping and reports whether it succeeded.
-func (m *maps) read(p []byte, at int64) bool {
+func (m *mapping) read(p []byte, at int64) bool {
 	if size := m.rec.Len(); at+int64(len(p)) > size || size > scanMapped {
 		return false
 	}
@@ -40,11 +40,11 @@ func (m *maps) read(p []byte, at int64) bool {
 
 // mapScanned counts bytes scanned without a mapping, and maps the segment once it is
 // being scanned again.
-func (l *Log) mapScanned(src *source, bytes int) {
-	if src.random.scanned.Add(int64(bytes)) <= max(src.RecInfo.Size, bytesPerMiss) || !l.mayMap(src) {
+func (l *Log) mapScanned(seg *openSegment, bytes int) {
+	if seg.mmap.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
 		return
 	}
-	if size, err := src.size(); err == nil && size <= scanMapped && src.random.scanned.Load() > size {
-		l.remap(src)
+	if size, err := seg.size(); err == nil && size <= scanMapped && seg.mmap.scanned.Load() > size {
+		l.remap(seg)
 	}
 }

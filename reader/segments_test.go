@@ -310,7 +310,7 @@ func TestManySegments(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, numbered(int(offset), 1)[0], string(data))
 	}
-	require.LessOrEqual(t, len(openFiles.appendSources(nil, log.shared)), maxOpen+1)
+	require.LessOrEqual(t, len(openFiles.appendSegments(nil, log.shared)), maxOpen+1)
 	_, err = held.Next()
 	require.NoError(t, err)
 }
@@ -428,7 +428,7 @@ func TestLostUnseen(t *testing.T) {
 // TestIndexCutWhileRead cuts the index under a range that has begun.
 func TestIndexCutWhileRead(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
-		records := numbered(0, 3*blockPosts)
+		records := numbered(0, 3*blockEntries)
 		d.pair(t, 0, text(records...))
 		log := d.open(t, "", Options{})
 		n := 0

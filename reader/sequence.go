@@ -24,7 +24,7 @@ func (l *Log) Range(from, to uint64) iter.Seq2[Record, error] {
 func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrowRange(from, clamp)
-		defer r.giveBack()
+		defer r.recycle()
 		r.records(r.bound(to), yield)
 	}
 }
@@ -36,7 +36,7 @@ func (r *Reader) records(err error, yield func(Record, error) bool) {
 			return
 		}
 		if err = r.fill(); err != nil {
-			err = r.passOver(err)
+			err = r.skipOrFail(err)
 		}
 	}
 	if err != io.EOF {
@@ -52,15 +52,15 @@ func (r *Reader) yieldBlock(yield func(Record, error) bool) bool {
 		return true
 	}
 	buf, at, offset := b.buf, b.at, r.next
-	start := b.posts[first]
-	for i, post := range b.posts[first+1 : b.n+1] {
-		r.spoil(first + i - 1)
-		end := post - 1 - at
+	start := b.positions[first]
+	for i, next := range b.positions[first+1 : b.n+1] {
+		r.poisonLine(first + i - 1)
+		end := next - 1 - at
 		if !yield(Record{offset, start, buf[start-at : end : end]}, nil) {
 			return false
 		}
 		offset += r.step
-		start = post
+		start = next
 	}
 	r.i, r.next = b.n, offset
 	return true

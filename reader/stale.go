@@ -47,13 +47,13 @@ func (s *sweeper) stop() {
 // A Reader that is within such a file keeps it until it moves on.
 func (p *privateLog) ReleaseStale() {
 	l := (*Log)(p)
-	for _, src := range openFiles.appendSources(nil, l.shared) {
-		if src.slot == l.layout.Load().last() {
+	for _, seg := range openFiles.appendSegments(nil, l.shared) {
+		if seg.slot == l.layout.Load().last() {
 			continue
 		}
 		// After an error the file stays open, and the next sweep tries again.
-		if fresh, err := l.store.Fresh(src.Handle); err == nil && !fresh && src.slot.src.CompareAndSwap(src, nil) {
-			src.release()
+		if fresh, err := l.store.Fresh(seg.Handle); err == nil && !fresh && seg.slot.seg.CompareAndSwap(seg, nil) {
+			seg.release()
 		}
 	}
 }

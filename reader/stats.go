@@ -114,7 +114,7 @@ func (c *segmentCounts) mapping() *mappedCount {
 // reads are the one thing that many processors do at once in less time than it
 // takes to hand a shared counter around.
 type mappedCount struct {
-	lanes [16]struct {
+	shards [16]struct {
 		n atomic.Uint64 // reads in the upper 28 bits, bytes in the lower 36
 		_ [56]byte
 	}
@@ -122,26 +122,26 @@ type mappedCount struct {
 }
 
 const (
-	laneBytes = 36
-	// laneFull are the highest bits of both numbers: as much again may come
+	shardBits = 36
+	// shardFull are the highest bits of both numbers: as much again may come
 	// before what has one of them is taken out.
-	laneFull = 1<<63 | 1<<(laneBytes-1)
+	shardFull = 1<<63 | 1<<(shardBits-1)
 )
 
 func (m *mappedCount) count(offset uint64, bytes int) {
-	lane := &m.lanes[offset%uint64(len(m.lanes))].n
-	if lane.Add(1<<laneBytes|uint64(bytes))&laneFull != 0 {
-		m.full.add(laneReads(lane.Swap(0)))
+	shard := &m.shards[offset%uint64(len(m.shards))].n
+	if shard.Add(1<<shardBits|uint64(bytes))&shardFull != 0 {
+		m.full.add(shardReads(shard.Swap(0)))
 	}
 }
 
-func laneReads(n uint64) Reads { return Reads{n >> laneBytes, n & (1<<laneBytes - 1)} }
+func shardReads(n uint64) Reads { return Reads{n >> shardBits, n & (1<<shardBits - 1)} }
 
 // load may miss what is being taken out of a lane at this moment.
 func (m *mappedCount) load() Reads {
 	r := m.full.load()
-	for i := range m.lanes {
-		r.add(laneReads(m.lanes[i].n.Load()))
+	for i := range m.shards {
+		r.add(shardReads(m.shards[i].n.Load()))
 	}
 	return r
 }
@@ -174,13 +174,13 @@ func (l *Log) Stats() Stats {
 		s.TailHeld, s.TailBound = l.live.Tail()
 	}
 	s.Gets += s.Mapping.Reads
-	for _, src := range openFiles.appendSources(make([]*source, 0, maxOpen), l.shared) {
+	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.shared) {
 		s.OpenSegments++
 		s.OpenFiles++
-		if src.Idx != nil {
+		if seg.Idx != nil {
 			s.OpenFiles++
 		}
-		if n := src.mappedBytes(); n > 0 {
+		if n := seg.mappedBytes(); n > 0 {
 			s.Mappings++
 			s.MappedBytes += n
 		}
@@ -202,16 +202,16 @@ func (l *Log) segmentStats(s *Stats) {
 		if counts == nil {
 			continue
 		}
-		seg := l.slotStats(slot, counts, i+1 == len(ly.slots))
+		st := l.slotStats(slot, counts, i+1 == len(ly.slots))
 		if i+1 < len(ly.slots) {
-			seg.Records = ly.slots[i+1].Base - slot.Base
+			st.Records = ly.slots[i+1].Base - slot.Base
 		} else if w := l.live; w != nil {
-			seg.Records = w.Next() - min(w.Next(), slot.Base)
+			st.Records = w.Next() - min(w.Next(), slot.Base)
 		}
-		s.Segments = append(s.Segments, seg)
-		s.Disk.add(seg.Disk)
-		s.Mapping.add(seg.Mapping)
-		s.Tail.add(seg.Tail)
+		s.Segments = append(s.Segments, st)
+		s.Disk.add(st.Disk)
+		s.Mapping.add(st.Mapping)
+		s.Tail.add(st.Tail)
 	}
 }
 
@@ -228,15 +228,15 @@ func (ly *layout) touched() (n int) {
 // slotStats is what is known of a segment by itself. The size of one that is not
 // open is asked for by name where it may grow, or was only read from memory.
 func (l *Log) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
-	seg := SegmentStats{Base: s.Base, Disk: c.disk.load(), Tail: c.tail.load()}
+	st := SegmentStats{Base: s.Base, Disk: c.disk.load(), Tail: c.tail.load()}
 	if m := c.mapped.Load(); m != nil {
-		seg.Mapping = m.load()
+		st.Mapping = m.load()
 	}
-	if src := s.src.Load(); src != nil {
-		seg.Open = true
-		seg.Records = src.count.Load()
-		seg.MappedBytes = src.mappedBytes()
-		if size, err := src.size(); err == nil {
+	if seg := s.seg.Load(); seg != nil {
+		st.Open = true
+		st.Records = seg.count.Load()
+		st.MappedBytes = seg.mappedBytes()
+		if size, err := seg.size(); err == nil {
 			c.size.Store(size)
 		}
 	} else if last || c.size.Load() == 0 {
@@ -244,13 +244,13 @@ func (l *Log) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
 			c.size.Store(info.Size)
 		}
 	}
-	seg.Bytes = c.size.Load()
-	return seg
+	st.Bytes = c.size.Load()
+	return st
 }
 
 // mappedBytes is how much of the address space the source takes.
-func (s *source) mappedBytes() int64 {
-	m := s.random.maps.Load()
+func (s *openSegment) mappedBytes() int64 {
+	m := s.mmap.current.Load()
 	if m == nil {
 		return 0
 	}

@@ -129,7 +129,7 @@ func TestStatsOfMapping(t *testing.T) {
 // nothing is lost.
 func TestMappedCountNeverRunsOver(t *testing.T) {
 	var m mappedCount
-	m.lanes[0].n.Store(math.MaxUint64 >> 1 &^ (1 << (laneBytes - 1))) // both numbers at their last
+	m.shards[0].n.Store(math.MaxUint64 >> 1 &^ (1 << (shardBits - 1))) // both numbers at their last
 	want := m.load()
 	for range 3 {
 		m.count(16, 1<<30)
@@ -141,7 +141,7 @@ func TestMappedCountNeverRunsOver(t *testing.T) {
 		want.add(Reads{1, 1 << 30})
 	}
 	require.Equal(t, want, m.load())
-	require.Less(t, m.lanes[1].n.Load()&(1<<laneBytes-1), uint64(1<<laneBytes-1))
+	require.Less(t, m.shards[1].n.Load()&(1<<shardBits-1), uint64(1<<shardBits-1))
 }
 
 // TestStatsOfTrimmed: what was read from a segment stays in the sums when

@@ -9,10 +9,10 @@ import (
 // In the writer's process, recent lines are read from its tail cache. They need no
 // validation: the writer checked them, and they cannot change while they are held.
 
-// hold pins the cached lines that include offset, if offset is retained in ly and is
+// pinRecent pins the cached lines that include offset, if offset is retained in ly and is
 // below the high watermark. The caller must keep using ly for these lines, because a
 // newer layout may start after them.
-func (l *Log) hold(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
+func (l *Log) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
 	}
@@ -31,7 +31,7 @@ func (r *Reader) loadRecent() (done bool, err error) {
 		return false, nil
 	}
 	ly := r.log.layout.Load()
-	h, next, ok := r.log.hold(ly, r.next)
+	h, next, ok := r.log.pinRecent(ly, r.next)
 	if !ok {
 		return false, r.endRecent(next)
 	}
@@ -45,7 +45,7 @@ func (r *Reader) loadRecent() (done bool, err error) {
 	if from == to {
 		return false, r.tooLarge(h, from)
 	}
-	r.take(h, from, to)
+	r.copyRecent(h, from, to)
 	return true, nil
 }
 
@@ -64,7 +64,7 @@ func (r *Reader) loadRecentBack() (done bool, err error) {
 		return false, nil
 	}
 	ly := r.log.layout.Load()
-	h, _, ok := r.log.hold(ly, r.next-1)
+	h, _, ok := r.log.pinRecent(ly, r.next-1)
 	if !ok {
 		return false, nil
 	}
@@ -78,7 +78,7 @@ func (r *Reader) loadRecentBack() (done bool, err error) {
 	if from == to {
 		return false, r.tooLarge(h, from-1)
 	}
-	r.take(h, from, to)
+	r.copyRecent(h, from, to)
 	return true, nil
 }
 
@@ -88,15 +88,15 @@ func (r *Reader) tooLarge(h segment.Held, offset uint64) error {
 	return r.checkLimit(r.log.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
 }
 
-// take copies the cached lines [from, to) into the current block.
-func (r *Reader) take(h segment.Held, from, to uint64) {
+// copyRecent copies the cached lines [from, to) into the current block.
+func (r *Reader) copyRecent(h segment.Held, from, to uint64) {
 	size, position := h.Size(from, to), h.Position(from)
-	posts := r.fences(int(to-from) + 1)
+	positions := r.positionBuffer(int(to-from) + 1)
 	buf := r.bytes(size, position, r.log.opts.Retain)
-	h.Copy(buf, posts, from)
-	r.block = block{n: int(to - from), posts: posts, buf: buf, at: position}
-	if src := r.lease.src; src != nil && src.Base != h.Base() {
-		r.leaveSource() // the lines belong to another segment
+	h.Copy(buf, positions, from)
+	r.block = block{n: int(to - from), positions: positions, buf: buf, at: position}
+	if seg := r.lease.seg; seg != nil && seg.Base != h.Base() {
+		r.releaseSegment() // the lines belong to another segment
 	}
 	r.log.countRecent(from, size)
 }
@@ -111,7 +111,7 @@ func (l *Log) countRecent(offset uint64, bytes int) {
 // recent appends the record at offset to dst, if the tail cache can serve it.
 func (l *Log) recent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
-	h, _, ok := l.hold(ly, offset)
+	h, _, ok := l.pinRecent(ly, offset)
 	if !ok {
 		return dst, false
 	}

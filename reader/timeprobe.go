@@ -98,15 +98,15 @@ func (l *Log) lastFile() (vfs.Info, error) {
 	if last == nil {
 		return vfs.Info{}, nil
 	}
-	src, err := l.acquire(last)
+	seg, err := l.acquire(last)
 	if err != nil {
 		return vfs.Info{}, ignoreMissing(err)
 	}
-	defer src.release()
+	defer seg.release()
 	if l.indexed() {
-		return src.RecInfo, nil
+		return seg.RecInfo, nil
 	}
-	return src.Rec.Stat()
+	return seg.Rec.Stat()
 }
 
 // isSmall reports whether the existing segments are small enough to check every record.
@@ -136,12 +136,12 @@ func (s *timeSearch) checkFrom(o *orderChecker, from uint64) error {
 	}
 	if s.file == nil && !s.log.indexed() {
 		// Sampling a plain file by offset would count up to a block of lines at each place.
-		src, size, err := s.log.bareEnd()
+		seg, size, err := s.log.openPlain()
 		if err != nil {
 			return err
 		}
-		defer src.release()
-		byBytes := s.log.newTimeSearch(s.ctx, &s.TimeRange, src, 0, uint64(size))
+		defer seg.release()
+		byBytes := s.log.newTimeSearch(s.ctx, &s.TimeRange, seg, 0, uint64(size))
 		err = byBytes.checkFrom(o, 0)
 		s.unreadable = byBytes.unreadable
 		return err
@@ -224,7 +224,7 @@ func (s *timeSearch) checkSamples(o *orderChecker, places []sample) error {
 		}
 		var newer, older stamp // the worst pair so far, if it ends in this sample
 		timed := false
-		for _, n := range [...]uint64{place.records, neighbours} {
+		for _, n := range [...]uint64{place.records, probeRecords} {
 			err = s.walkReadable(from, s.reach(from, n), func(p probe) bool {
 				if next, n = p.To, n-1; !p.timed {
 					return n > 0

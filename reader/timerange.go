@@ -142,12 +142,12 @@ func (s *timeSearch) endsBeforeLog() bool {
 // BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It
 // needs no offsets, so it is fast even on a very large file without an index.
 func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stretch, err error) {
-	src, size, err := l.bareEnd()
+	seg, size, err := l.openPlain()
 	if err != nil {
 		return nil, err
 	}
-	defer src.release()
-	s := l.newTimeSearch(ctx, r, src, 0, uint64(size))
+	defer seg.release()
+	s := l.newTimeSearch(ctx, r, seg, 0, uint64(size))
 	s.Scan = s.Scan || size <= l.smallBytes // an exact check of the slack would need offsets
 	spans, err := s.spans()
 	for _, span := range spans {

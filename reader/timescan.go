@@ -55,7 +55,7 @@ func (s *timeSearch) tryBinary(search func() error) error {
 	case s.log.unordered != nil:
 		return s.log.unordered(err)
 	default:
-		s.log.log.Warn(err.Error())
+		s.log.logger.Warn(err.Error())
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (s *timeSearch) scan(firstOnly bool) error {
 		endSide = 0
 	}
 	if err = advance(s.end, endSide); err == nil && omitted.records > 0 {
-		s.log.log.Warn("the search by time assumes that unreadable records are outside the range",
+		s.log.logger.Warn("the search by time assumes that unreadable records are outside the range",
 			"path", s.name(), "records", omitted.records, "reason", omitted.cause)
 	}
 	return err
@@ -127,7 +127,7 @@ func (s *timeSearch) scan(firstOnly bool) error {
 // warnOfOlder logs a warning if a record older than s.Since follows offset, because
 // then no offset separates the older records from the newer ones.
 func (s *timeSearch) warnOfOlder(offset uint64) error {
-	if !s.log.log.Enabled(s.ctx, slog.LevelWarn) {
+	if !s.log.logger.Enabled(s.ctx, slog.LevelWarn) {
 		return nil
 	}
 	end := s.end
@@ -136,7 +136,7 @@ func (s *timeSearch) warnOfOlder(offset uint64) error {
 	}
 	return s.walkReadable(offset, end, func(p probe) bool {
 		if p.timed && p.time.Before(s.Since) {
-			s.log.log.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
+			s.log.logger.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
 				"to select each record by its own timestamp, use 'jlq cat' with --since or --until",
 				s.name(), offset, formatTime(s.Since), p.From))
 			return false

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	maxLate     = 2048     // default of TimeRange.Slack
-	neighbours  = 256      // records read at one place to find a timestamp
-	bisectBytes = 64 << 10 // a byte range of this size is read instead of being halved
+	maxLate      = 2048     // default of TimeRange.Slack
+	probeRecords = 256      // records read at one place to find a timestamp
+	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
 )
 
 // timeSearch is a binary search by timestamp over the keys [start, end). Keys are
@@ -26,7 +26,7 @@ type timeSearch struct {
 	TimeRange
 	log        *Log
 	ctx        context.Context
-	file       *source
+	file       *openSegment
 	start, end uint64
 	grain      uint64 // the search stops halving at this many keys
 
@@ -47,7 +47,7 @@ type probe struct {
 	data  []byte // valid only during the visit
 }
 
-func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *source, start, end uint64) *timeSearch {
+func (l *Log) newTimeSearch(ctx context.Context, r *TimeRange, file *openSegment, start, end uint64) *timeSearch {
 	s := &timeSearch{log: l, ctx: ctx, file: file, start: start, end: end, skip: l.opts.quietSkip()}
 	if r != nil {
 		s.TimeRange = *r
@@ -65,8 +65,8 @@ func (s *timeSearch) name() string { return cmp.Or(s.log.opts.name, s.log.opts.N
 // noTime returns ErrNoTime with an explanation that is based on the first JSON object.
 func (s *timeSearch) noTime() error {
 	var object []byte
-	left := neighbours
-	err := s.walkReadable(s.start, s.reach(s.start, neighbours), func(p probe) bool {
+	left := probeRecords
+	err := s.walkReadable(s.start, s.reach(s.start, probeRecords), func(p probe) bool {
 		if data := bytes.TrimSpace(bytes.TrimPrefix(p.data, bom)); bytes.HasPrefix(data, []byte("{")) {
 			object = bytes.Clone(data)
 		}
@@ -79,7 +79,7 @@ func (s *timeSearch) noTime() error {
 // walk calls visit for the records of [from, to) until it returns false.
 func (s *timeSearch) walk(from, to uint64, visit func(probe) bool) (err error) {
 	r := s.log.borrowRange(from, s.file == nil)
-	defer r.giveBack()
+	defer r.recycle()
 	r.skip = s.skip
 	switch {
 	case from >= to:
@@ -163,7 +163,7 @@ func (s *timeSearch) reach(key, n uint64) uint64 {
 // before since unless that is nil. The result is not timed if there is no such record.
 // It is usually among the first n, so reads start with those and then grow.
 func (s *timeSearch) first(from, to, n uint64, since *time.Time) (found probe, err error) {
-	for ; from < to && !found.timed && err == nil; n = max(2*n, neighbours) {
+	for ; from < to && !found.timed && err == nil; n = max(2*n, probeRecords) {
 		end := min(s.reach(from, n), to)
 		err = s.walk(from, end, func(p probe) bool {
 			if since == nil || !p.time.Before(*since) {
@@ -293,7 +293,7 @@ func (s *timeSearch) skippedBefore(key uint64) (uint64, error) {
 		key -= min(d.Records, key-s.start)
 		return nil
 	}}).Backward(key) {
-		if isSystem(err) {
+		if isIOError(err) {
 			return 0, err
 		}
 		break // at the first record that is readable, too large or trimmed

@@ -32,25 +32,25 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 	if s == nil {
 		return 0, 0, nil
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return 0, 0, err
 	}
-	defer src.release()
-	fileSize, err := src.size()
+	defer seg.release()
+	fileSize, err := seg.size()
 	if err != nil {
 		return 0, 0, err
 	}
-	end, err := src.indexEnd()
+	end, err := seg.indexEnd()
 	if err != nil || end >= fileSize {
 		return 0, 0, err
 	}
 	time.Sleep(settle)
-	if end, err = src.indexEnd(); err != nil || end >= fileSize {
+	if end, err = seg.indexEnd(); err != nil || end >= fileSize {
 		return 0, 0, err
 	}
 	from, end := end, min(fileSize, end+BehindLimit)
-	err = l.scan(l.ctx, src, from, end, func(at int64, p []byte) bool {
+	err = l.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
 			size = at + int64(last) + 1 - from
@@ -76,17 +76,17 @@ func (l *Log) Unindexed() (bool, error) {
 	if s == nil || s.Base != ly.synced.Base {
 		return false, nil
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return false, err
 	}
-	defer src.release()
-	end, err := src.indexEnd()
+	defer seg.release()
+	end, err := seg.indexEnd()
 	return err == nil && end < ly.synced.Position, err
 }
 
 // indexEnd returns the last index entry, which is the end of the published data.
-func (s *source) indexEnd() (int64, error) {
+func (s *openSegment) indexEnd() (int64, error) {
 	n, err := s.recount()
 	if err != nil || n == 0 {
 		return 0, err

@@ -131,7 +131,7 @@ func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
 		s, err = notifications.subscribe(t, w.changed)
 	}
 	if err != nil {
-		l.log.Debug("file notifications are unavailable; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
+		l.logger.Debug("file notifications are unavailable; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
 		w.retry = time.Now().Add(watchedPoll)
 		return nil
 	}

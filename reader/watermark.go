@@ -21,7 +21,7 @@ func (l *Log) watermark() (start, next uint64, err error) {
 	}
 	for t := (attempts{}); t.another(l, 4); {
 		ly := l.layout.Load()
-		next, more, err := l.edge(ly)
+		next, more, err := l.lastSegmentEnd(ly)
 		if err != nil || !more {
 			return ly.start, next, err
 		}
@@ -32,27 +32,27 @@ func (l *Log) watermark() (start, next uint64, err error) {
 			return 0, 0, err
 		}
 	}
-	return 0, 0, l.restless()
+	return 0, 0, l.errFilesChanging()
 }
 
-// edge returns the end offset of the last segment of ly. more reports that ly is stale,
+// lastSegmentEnd returns the end offset of the last segment of ly. more reports that ly is stale,
 // because a segment was added or the last one was removed.
-func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
-	if ly.away != nil {
-		if _, err := l.store.Stat(l.store.Pair(ly.away.Base)); err == nil {
+func (l *Log) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
+	if ly.missing != nil {
+		if _, err := l.store.Stat(l.store.Pair(ly.missing.Base)); err == nil {
 			return 0, true, nil // the segment was restored
 		}
-		return ly.away.Base, false, ly.away
+		return ly.missing.Base, false, ly.missing
 	}
 	s := ly.last()
 	if s == nil {
 		_, err = l.store.Stat(l.store.Pair(ly.start))
 		return ly.start, err == nil, ignoreMissing(err)
 	}
-	src, err := l.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if errors.Is(err, fs.ErrNotExist) {
-		nowhere, err := l.danglingLink(s)
-		if err == nil && nowhere {
+		dangling, err := l.danglingLink(s)
+		if err == nil && dangling {
 			err = l.missingSegment(s.Base)
 		}
 		return s.Base, err == nil, err
@@ -60,13 +60,13 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	defer src.release()
-	n, err := src.recount()
+	defer seg.release()
+	n, err := seg.recount()
 	if err != nil {
 		return 0, false, err
 	}
 	next = s.Base + n
-	if src.Idx == nil {
+	if seg.Idx == nil {
 		// A sealed segment whose index is missing also appears empty.
 		pairs, err := l.store.Pairs()
 		if err != nil || len(pairs) > 0 && pairs[len(pairs)-1].Base > s.Base {
@@ -75,31 +75,31 @@ func (l *Log) edge(ly *layout) (next uint64, more bool, err error) {
 	}
 	if n == 0 && len(ly.slots) > 1 {
 		// A failed roll may or may not have removed its new segment.
-		if more, err := l.gone(s); more || err != nil {
+		if more, err := l.unlinked(s); more || err != nil {
 			return next, more, err
 		}
-		if more, err := l.leftover(ly); more || err != nil {
+		if more, err := l.endsWithLeftover(ly); more || err != nil {
 			return next, more, err
 		}
 	}
 	// Check for a trim. A sole segment is not checked: an editor may be saving it, and
 	// a trim would have left a later one.
 	if len(ly.slots) > 1 {
-		if more, err := l.gone(ly.slots[0]); more || err != nil {
+		if more, err := l.unlinked(ly.slots[0]); more || err != nil {
 			return next, more, err
 		}
 	}
 	if n > 0 {
-		more, err = l.continued(s, next)
+		more, err = l.hasSuccessor(s, next)
 	}
 	return next, more, err
 }
 
-// continued reports whether a segment follows s. The writer publishes all of a
+// hasSuccessor reports whether a segment follows s. The writer publishes all of a
 // segment before it creates the next, so that one starts at next. It may be missing,
 // compressed or trimmed while later ones exist, so partition.json is read too, if it has
 // changed.
-func (l *Log) continued(s *slot, next uint64) (bool, error) {
+func (l *Log) hasSuccessor(s *slot, next uint64) (bool, error) {
 	_, err := l.store.StatActive(l.store.Pair(next))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
@@ -120,8 +120,8 @@ func (l *Log) continued(s *slot, next uint64) (bool, error) {
 	return false, nil
 }
 
-// gone reports whether the segment's directory entry no longer exists.
-func (l *Log) gone(s *slot) (bool, error) {
+// unlinked reports whether the segment's directory entry no longer exists.
+func (l *Log) unlinked(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
@@ -157,36 +157,36 @@ func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 	}
 	if l.indexed() {
 		if start, next, err = l.watermark(); err == nil {
-			next, err = l.soundEnd(next)
+			next, err = l.validEnd(next)
 		}
 		return start, next, err
 	}
-	src, size, err := l.bareEnd()
+	seg, size, err := l.openPlain()
 	if err != nil {
 		return 0, 0, err
 	}
-	defer src.release()
-	next, err = l.countTo(ctx, src, size, l.opts.WholeLines)
+	defer seg.release()
+	next, err = l.countTo(ctx, seg, size, l.opts.WholeLines)
 	return 0, next, err
 }
 
-// bareEnd returns the source of a plain file and its current size. The caller releases
+// openPlain returns the source of a plain file and its current size. The caller releases
 // the source.
-func (l *Log) bareEnd() (*source, int64, error) {
+func (l *Log) openPlain() (*openSegment, int64, error) {
 	if !l.place.Bare {
 		return nil, 0, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.place.Path)
 	}
 	if err := l.alive(); err != nil {
 		return nil, 0, err
 	}
-	src, err := l.acquireFresh(l.layout.Load().last())
+	seg, err := l.acquireFresh(l.layout.Load().last())
 	if err != nil {
 		return nil, 0, err
 	}
-	size, err := src.size()
+	size, err := seg.size()
 	if err != nil {
-		src.release()
+		seg.release()
 		return nil, 0, err
 	}
-	return src, size, nil
+	return seg, size, nil
 }
