@@ -62,7 +62,13 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 	if err := foreign.CheckOpen(ctx, records, p.recs, p.recsInfo.Size, p.idx, use); err != nil {
 		return p.report(), err
 	}
-	r, err := p.build(ctx, &o)
+	r := p.report()
+	why, err := p.unfit(o.Unproven)
+	if err == nil && why != "" {
+		r, err = p.rebuild(ctx, &o, why)
+	} else if err == nil {
+		r, err = p.extend(ctx, &o)
+	}
 	if err != nil {
 		return r, fmt.Errorf("index %s of %s: %w", indexPath, records, err)
 	}
@@ -129,18 +135,6 @@ type noLock struct{}
 func (noLock) Info() vfs.Info { return vfs.Info{} }
 func (noLock) Close() error   { return nil }
 
-// build extends or rebuilds.
-func (p *pair) build(ctx context.Context, o *Options) (Report, error) {
-	why, err := p.unfit(o.Unproven)
-	if err != nil {
-		return p.report(), err
-	}
-	if why != "" {
-		return p.rebuild(ctx, o, why)
-	}
-	return p.extend(ctx, o)
-}
-
 // unfit returns why the index cannot be extended, or "".
 func (p *pair) unfit(unproven int64) (string, error) {
 	if p.idx == nil {
@@ -184,8 +178,12 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 		r.Records, r.End, r.Tail = b.Records(), b.End(), r.Size-b.End()
 		return p.stands()
 	})
+	if !started && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
+		// The error itself names only a temporary file.
+		err = fmt.Errorf("directory %s is not writable: %w", filepath.Dir(p.indexPath), err)
+	}
 	if err != nil {
-		return p.report(), explain(err, p.indexPath, started)
+		return p.report(), err
 	}
 	r.Added, r.Rebuilt, r.Reason = r.Records, true, why
 	return r, nil
@@ -223,13 +221,4 @@ func (p *pair) scan(ctx context.Context, o *Options, b *Builder, from int64) err
 	}
 	o.Progress(w.size, w.size)
 	return b.Flush()
-}
-
-// explain adds to an error of replacing the index what its user can do about
-// it: the error itself names a temporary file that nobody has heard of.
-func explain(err error, indexPath string, started bool) error {
-	if !started && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
-		return fmt.Errorf("directory %s is not writable: %w", filepath.Dir(indexPath), err)
-	}
-	return err
 }

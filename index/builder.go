@@ -51,7 +51,10 @@ func (b *Builder) Write(p []byte) (int, error) {
 	done := 0
 	for b.err == nil && done < len(p) {
 		piece := p[done:min(len(p), done+pieceSize)]
-		if b.makeRoom(len(piece)); b.err == nil {
+		if b.position > math.MaxInt64-int64(len(piece)) {
+			b.err = errors.New("index: records longer than 2^63 bytes")
+		} else if len(b.buf)+len(piece)*EntrySize <= bufferSize || b.Flush() == nil {
+			b.buf = slices.Grow(b.buf, len(piece)*EntrySize) // every byte may be a newline
 			b.scan(piece)
 			done += len(piece)
 		}
@@ -79,18 +82,6 @@ func (b *Builder) Records() uint64 { return b.records }
 // has been none.
 func (b *Builder) End() int64 { return b.end }
 
-// makeRoom prepares for n bytes that may all be newlines.
-func (b *Builder) makeRoom(n int) {
-	if b.position > math.MaxInt64-int64(n) {
-		b.err = errors.New("index: records longer than 2^63 bytes")
-	} else {
-		if len(b.buf)+n*EntrySize > bufferSize {
-			b.Flush() // the error is kept in b.err
-		}
-		b.buf = slices.Grow(b.buf, n*EntrySize)
-	}
-}
-
 // scan collects the entries of one piece. Which of the two ways to find
 // newlines is the faster one depends on the length of the lines, and the lines
 // of the piece before are the best guess at it.
@@ -105,7 +96,7 @@ func (b *Builder) scan(piece []byte) {
 	added := (len(b.buf) - before) / EntrySize
 	if added > 0 {
 		b.records += uint64(added)
-		b.end = lastEntry(b.buf)
+		b.end = int64(raw(b.buf[len(b.buf)-EntrySize:], 0))
 	}
 	b.short = added*shortLine > len(piece)
 }

@@ -30,7 +30,10 @@ func CheckFile(ctx context.Context, records, indexPath string, opts *Options) (R
 func (p *pair) check(ctx context.Context, o *Options, r *Report) ([]Problem, error) {
 	w := newWindow(p.recs, p.recsInfo.Size, blockSize)
 	w.step = o.stepper(ctx, w.size)
-	problems := p.partial()
+	var problems []Problem
+	if whole, rest := uint64(p.idxInfo.Size/EntrySize), p.idxInfo.Size%EntrySize; rest != 0 {
+		problems = []Problem{{Kind: Partial, Offset: whole, Text: fmt.Sprintf("the index ends in %d bytes of entry %d", rest, whole)}}
+	}
 	r.Records = p.count()
 	for problem, err := range w.check(ctx, p.idx, r.Records) {
 		if err != nil {
@@ -42,35 +45,18 @@ func (p *pair) check(ctx context.Context, o *Options, r *Report) ([]Problem, err
 		}
 		problems = append(problems, problem)
 	}
-	if err := p.checkEnd(w, r, problems); err != nil {
-		return problems, err
+	// A last entry that is too large for a position is already among the problems.
+	end, err := p.end()
+	if err == nil {
+		r.End = end
+	}
+	// If an entry is wrong, the last one may not be where the unindexed lines begin.
+	if err == nil && (len(problems) == 0 || problems[len(problems)-1].Kind == Partial) {
+		behind, last, err := w.lines(end)
+		if r.Behind, r.Tail = behind, r.Size-last; err != nil {
+			return problems, err
+		}
 	}
 	o.Progress(w.size, w.size)
 	return problems, p.stands()
-}
-
-// partial returns the problem of a partial entry where there is one.
-func (p *pair) partial() []Problem {
-	rest := p.idxInfo.Size % EntrySize
-	if rest == 0 {
-		return nil
-	}
-	whole := uint64(p.idxInfo.Size / EntrySize)
-	return []Problem{{Kind: Partial, Offset: whole, Text: fmt.Sprintf("the index ends in %d bytes of entry %d", rest, whole)}}
-}
-
-// checkEnd fills in what depends on the last entry. Where another one is wrong
-// it says nothing about it, and it is left out.
-func (p *pair) checkEnd(w *window, r *Report, problems []Problem) error {
-	end, err := p.end()
-	if err != nil {
-		return nil // beyond any position, which is among the problems
-	}
-	r.End = end
-	if len(problems) > 0 && problems[len(problems)-1].Kind != Partial {
-		return nil
-	}
-	behind, last, err := w.lines(end)
-	r.Behind, r.Tail = behind, r.Size-last
-	return err
 }

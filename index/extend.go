@@ -22,8 +22,8 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 	if err == nil {
 		err = p.stands()
 	}
-	if err == nil {
-		err = a.dropPartial()
+	if err == nil && p.idxInfo.Size != a.start {
+		err = a.open() // removes the partial entry even if there was no line to index
 	}
 	// What was written before the context ended is as good as the rest.
 	if err = a.finish(err, errors.Is(err, context.Cause(ctx))); err != nil {
@@ -51,8 +51,13 @@ func (a *appender) Write(p []byte) (int, error) {
 	if err := a.open(); err != nil {
 		return 0, err
 	}
-	if err := a.bound(len(p)); err != nil {
-		return 0, err
+	// A power loss can leave holes among unsynced entries, so there must be no more of
+	// them than Trusted checks.
+	if a.dirty+int64(len(p)) > trustOrdered*EntrySize {
+		a.dirty = 0
+		if err := a.f.Sync(); err != nil {
+			return 0, err
+		}
 	}
 	n, err := a.f.WriteAt(p, a.end)
 	if err == nil {
@@ -60,17 +65,6 @@ func (a *appender) Write(p []byte) (int, error) {
 		a.dirty += int64(n)
 	}
 	return n, err
-}
-
-// bound syncs what was written where n bytes more would be more than Trusted
-// looks through: a power loss may leave holes between unsynced entries, and
-// only there.
-func (a *appender) bound(n int) error {
-	if a.dirty+int64(n) <= trustOrdered*EntrySize {
-		return nil
-	}
-	a.dirty = 0
-	return a.f.Sync()
 }
 
 // open opens the index for writing, once.
@@ -85,47 +79,25 @@ func (a *appender) open() error {
 	if err != nil {
 		return err
 	}
-	if err := a.same(f); err != nil {
+	now, err := f.Stat()
+	if err == nil && (!now.Same(a.pair.idxInfo) || now.Size != a.pair.idxInfo.Size) {
+		err = a.pair.indexError(errChanged)
+	}
+	if err != nil {
 		return errors.Join(err, f.Close())
 	}
 	a.f = f
-	return a.prepare()
-}
-
-// prepare drops a partial entry, of which nothing may remain where the next
-// write fails half way, and syncs what a killed predecessor may have left:
-// with what comes now it could be more than Trusted looks through.
-func (a *appender) prepare() error {
+	// No byte of a partial entry may remain if the next write is short.
 	if a.pair.idxInfo.Size != a.start {
 		if err := a.f.Truncate(a.start); err != nil {
 			return err
 		}
 	}
+	// A killed process may have left unsynced entries, which count toward the limit in Write.
 	return a.f.Sync()
 }
 
-// same returns an error where f is not the index that was found trusted, as it
-// was.
-func (a *appender) same(f vfs.File) error {
-	now, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if !now.Same(a.pair.idxInfo) || now.Size != a.pair.idxInfo.Size {
-		return a.pair.indexError(errChanged)
-	}
-	return nil
-}
-
 var errChanged = errors.New("the index was changed by another program")
-
-// dropPartial cuts a partial entry where no line came to be written over it.
-func (a *appender) dropPartial() error {
-	if a.pair.idxInfo.Size == a.start {
-		return nil
-	}
-	return a.open()
-}
 
 // finish makes what was written durable, or takes it back after err, unless
 // keep says that the whole entries shall stay. It returns err, or its own.

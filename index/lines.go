@@ -61,9 +61,3 @@ func appendMask(dst []byte, base int64, mask uint64) []byte {
 	}
 	return dst
 }
-
-// lastEntry returns the last entry of b, which holds whole entries and at
-// least one.
-func lastEntry(b []byte) int64 {
-	return int64(binary.BigEndian.Uint64(b[len(b)-EntrySize:]))
-}

@@ -14,7 +14,8 @@ const defaultProblems = 100
 // the defaults.
 type Options struct {
 	// FS replaces the operating system's file system.
-	// It is not for use outside this module.
+	//
+	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
 	// Progress is called before each block is read and once at the end, with the current

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -41,7 +42,11 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 		// It grew or shrank while the index was built.
 		return nil, 0, report, &fs.PathError{Op: "append", Path: pair.Records, Err: ErrForeignWrite}
 	}
-	if err := settleEntries(fsys, pair.Index, built.Records, from, opts.Perm, &report); err != nil {
+	first, err := firstEntry(fsys, pair.Index, built.Records, from)
+	if err != nil {
+		return nil, 0, report, err
+	}
+	if err := settleIndex(fsys, pair.Index, int64(first)*index.EntrySize, opts.Perm, &report); err != nil {
 		return nil, 0, report, err
 	}
 	// An editor's save may have put another file in the place of this one, and
@@ -57,16 +62,6 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 		report.warn("the sync marker was not saved", err)
 	}
 	return a, built.Records, report, nil
-}
-
-// settleEntries makes sure that the disk holds the entries of a bare file's
-// index whose records lie behind position from.
-func settleEntries(fsys vfs.FS, name string, n uint64, from int64, perm fs.FileMode, report *Report) error {
-	first, err := firstEntry(fsys, name, n, from)
-	if err != nil {
-		return err
-	}
-	return settleIndex(fsys, name, int64(first)*index.EntrySize, perm, report)
 }
 
 // endLine gives the last line its newline, and returns the end of the file and
@@ -120,9 +115,6 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 // lastLine returns the bytes behind the last newline, at most limit of them;
 // nil where there are none.
 func lastLine(f vfs.File, size int64, limit int) ([]byte, error) {
-	if size == 0 {
-		return nil, nil
-	}
 	start, err := lastLineStart(f, size, size-int64(limit))
 	if err != nil || start == size {
 		return nil, err
@@ -140,10 +132,8 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 		if err := readFull(f, buf[:n], end-n); err != nil {
 			return 0, err
 		}
-		for i := n - 1; i >= 0; i-- {
-			if buf[i] == '\n' {
-				return end - n + i + 1, nil
-			}
+		if i := bytes.LastIndexByte(buf[:n], '\n'); i >= 0 {
+			return end - n + int64(i) + 1, nil
 		}
 		end -= n
 	}
@@ -153,15 +143,12 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 // buildIndex makes the index of a bare file, or extends it. The entries of the
 // last unproven bytes may never have been synced.
 func buildIndex(fsys vfs.FS, pair Pair, unproven int64, opts BareOptions, report *Report) (index.Report, error) {
-	_, err := fsys.Lstat(pair.Index)
-	existed := err == nil
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return index.Report{}, err
-	}
+	existed, err := exists(fsys, pair.Index)
 	if existed {
-		if err := plain(fsys, pair.Index); err != nil {
-			return index.Report{}, err
-		}
+		err = plain(fsys, pair.Index)
+	}
+	if err != nil {
+		return index.Report{}, err
 	}
 	built, err := index.BuildFile(context.Background(), pair.Records, pair.Index, &index.Options{
 		FS: fsys, Progress: opts.Progress, Perm: opts.Perm, Locked: true, Unproven: unproven,

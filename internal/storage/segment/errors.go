@@ -58,24 +58,18 @@ func (e *CorruptError) Error() string {
 	if e.Position < 0 { // a log on a cluster has no positions
 		return fmt.Sprintf("%s: corrupt at offset %d: %v", e.Path, e.Offset, e.Err)
 	}
-	return fmt.Sprintf("%s: corrupt at %s%s: %v", e.Path, e.offsets(), e.positions(), e.Err)
-}
-
-func (e *CorruptError) offsets() string {
+	where := fmt.Sprintf("position %d", e.Position)
+	if e.End > e.Position {
+		where = fmt.Sprintf("bytes %d to %d", e.Position, e.End)
+	}
 	switch {
 	case e.Offset == UnknownOffset:
-		return ""
 	case e.Records > 1:
-		return fmt.Sprintf("offsets %d to %d (%d records), ", e.Offset, e.Offset+e.Records-1, e.Records)
+		where = fmt.Sprintf("offsets %d to %d (%d records), %s", e.Offset, e.Offset+e.Records-1, e.Records, where)
+	default:
+		where = fmt.Sprintf("offset %d, %s", e.Offset, where)
 	}
-	return fmt.Sprintf("offset %d, ", e.Offset)
-}
-
-func (e *CorruptError) positions() string {
-	if e.End > e.Position {
-		return fmt.Sprintf("bytes %d to %d", e.Position, e.End)
-	}
-	return fmt.Sprintf("position %d", e.Position)
+	return fmt.Sprintf("%s: corrupt at %s: %v", e.Path, where, e.Err)
 }
 
 // Unwrap returns what is wrong.

@@ -43,12 +43,7 @@ func (l *Locks) Take(fsys vfs.FS, name string) error {
 // Holds reports whether the name denotes one of the files that are locked:
 // what was opened after locking is then what the lock is good for.
 func (l *Locks) Holds(info vfs.Info) bool {
-	for _, h := range l.held {
-		if h.lock.Info().Same(info) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.held, func(h heldLock) bool { return h.lock.Info().Same(info) })
 }
 
 // Unlock gives up the lock that was taken under name, if one was.

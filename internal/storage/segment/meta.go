@@ -18,6 +18,12 @@ import (
 // Format is the version of the files that this package writes.
 const Format = 1
 
+// Names of modes in partition.json.
+const (
+	SyncAlwaysName     = "always"
+	ValidateStrictName = "strict"
+)
+
 // The modes that partition.json may name, in the order of the values that
 // package writer has for them.
 var (
@@ -275,9 +281,3 @@ func (m Meta) encode() ([]byte, error) {
 	data, err := json.Marshal(m)
 	return append(data, '\n'), err
 }
-
-// Names of modes in partition.json.
-const (
-	SyncAlwaysName     = "always"
-	ValidateStrictName = "strict"
-)

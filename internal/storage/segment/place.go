@@ -28,46 +28,31 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 		return Place{}, err
 	}
 	switch {
-	case info.Mode.IsRegular():
-		return Place{Path: path, Bare: true}, locateFile(path)
 	case info.Mode.IsDir():
-		return Place{Path: path}, locateDir(fsys, path)
+		switch _, err = fsys.Stat(filepath.Join(path, filename.Topic)); {
+		case err == nil:
+			err = ErrTopic
+		case errors.Is(err, fs.ErrPermission):
+			err = fs.ErrPermission // report the directory, which cannot be searched
+		default:
+			return Place{Path: path}, ignoreMissing(err)
+		}
+	case !info.Mode.IsRegular():
+		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+	case filepath.Ext(path) == filename.IndexExt:
+		err = fmt.Errorf("%w: it is an index; specify its records file instead", ErrNotLog)
+	default:
+		return Place{Path: path, Bare: true}, nil
 	}
-	return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
-}
-
-func locateFile(path string) error {
-	if filepath.Ext(path) == filename.IndexExt {
-		return &fs.PathError{Op: "open", Path: path, Err: fmt.Errorf("%w: it is an index; specify its records file instead", ErrNotLog)}
-	}
-	return nil
-}
-
-// locateDir tells a topic from a partition: a topic's partitions are
-// directories of their own, so its files are never segments.
-func locateDir(fsys vfs.FS, path string) error {
-	_, err := fsys.Stat(filepath.Join(path, filename.Topic))
-	if err == nil {
-		return &fs.PathError{Op: "open", Path: path, Err: ErrTopic}
-	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case errors.Is(err, fs.ErrPermission):
-		return &fs.PathError{Op: "open", Path: path, Err: fs.ErrPermission} // it is the directory that cannot be searched
-	}
-	return err
+	return Place{Path: path, Bare: !info.Mode.IsDir()}, &fs.PathError{Op: "open", Path: path, Err: err}
 }
 
 // CheckTopicLost keeps a topic that lost its topic.json from becoming a partition,
 // and tells who reads it what it is.
 func CheckTopicLost(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(filepath.Join(path, filename.TopicLock))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err == nil {
-		err = &CorruptError{Path: filepath.Join(path, filename.Topic), Offset: UnknownOffset, Err: ErrTopicLost}
+		return &CorruptError{Path: filepath.Join(path, filename.Topic), Offset: UnknownOffset, Err: ErrTopicLost}
 	}
-	return err
+	return ignoreMissing(err)
 }

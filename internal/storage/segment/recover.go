@@ -89,21 +89,15 @@ func (r *recovery) refuseLost() error {
 		return away
 	}
 	info, err := r.fsys.Stat(r.pair.Index)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err == nil && index.Count(info.Size) > 0 {
 		return away
 	}
-	return err
+	return ignoreMissing(err)
 }
 
 func exists(fsys vfs.FS, name string) (bool, error) {
 	_, err := fsys.Lstat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
+	return err == nil, ignoreMissing(err)
 }
 
 func createFile(fsys vfs.FS, name string, perm fs.FileMode) error {
@@ -196,14 +190,12 @@ func (r *recovery) tell() {
 	}
 	if f.rebuild != "" {
 		r.report.IndexRebuilt, r.report.IndexReason = true, f.rebuild
+		return
 	}
-	if f.rebuild == "" {
-		r.report.ZeroEntries = f.zeros
-	}
-	if known := min(f.claimed, f.end.n); f.rebuild == "" && f.end.n > known {
-		r.report.Adopted, r.report.AdoptedFrom = f.end.n-known, base+known
-	}
-	if f.claimed > f.end.n && f.rebuild == "" {
+	r.report.ZeroEntries = f.zeros
+	if f.end.n > f.claimed {
+		r.report.Adopted, r.report.AdoptedFrom = f.end.n-f.claimed, base+f.claimed
+	} else if f.claimed > f.end.n {
 		r.report.LostFrom, r.report.LostTo = base+f.end.n, base+f.claimed
 	}
 }
