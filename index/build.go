@@ -63,7 +63,7 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 		return p.report(), err
 	}
 	r := p.report()
-	why, err := p.unfit(o.Unproven)
+	why, err := p.rebuildReason(o.Unproven)
 	if err == nil && why != "" {
 		r, err = p.rebuild(ctx, &o, why)
 	} else if err == nil {
@@ -136,14 +136,14 @@ func (noLock) Info() vfs.Info { return vfs.Info{} }
 func (noLock) Close() error   { return nil }
 
 // unfit returns why the index cannot be extended, or "".
-func (p *pair) unfit(unproven int64) (string, error) {
+func (p *pair) rebuildReason(unsynced int64) (string, error) {
 	if p.idx == nil {
 		return "there is no index", nil
 	}
 	size := p.recsInfo.Size
 	problem, err := sample(p.idx, p.count(), p.recs, size)
 	if problem == nil && err == nil {
-		problem, err = newWindow(p.recs, size, trustLimit).proveBack(p.idx, sampled(p.count()), size-unproven)
+		problem, err = newWindow(p.recs, size, trustLimit).checkOrderBack(p.idx, orderedFrom(p.count()), size-unsynced)
 	}
 	if err != nil {
 		return "", err
@@ -176,7 +176,7 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 			return err
 		}
 		r.Records, r.End, r.Tail = b.Records(), b.End(), r.Size-b.End()
-		return p.stands()
+		return p.checkUnchanged()
 	})
 	if !started && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
 		// The error itself names only a temporary file.

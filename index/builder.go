@@ -11,7 +11,7 @@ import (
 const (
 	// pieceSize is how many record bytes are scanned at once. A piece yields
 	// at most one entry a byte, so there must be room for pieceSize entries.
-	pieceSize = 8 << 10
+	chunkSize = 8 << 10
 
 	// bufferSize is how many bytes of entries collect before they are written,
 	// at most.
@@ -50,13 +50,13 @@ func NewBuilder(dst io.Writer, position int64, withFirst bool) *Builder {
 func (b *Builder) Write(p []byte) (int, error) {
 	done := 0
 	for b.err == nil && done < len(p) {
-		piece := p[done:min(len(p), done+pieceSize)]
-		if b.position > math.MaxInt64-int64(len(piece)) {
+		chunk := p[done:min(len(p), done+chunkSize)]
+		if b.position > math.MaxInt64-int64(len(chunk)) {
 			b.err = errors.New("index: records longer than 2^63 bytes")
-		} else if len(b.buf)+len(piece)*EntrySize <= bufferSize || b.Flush() == nil {
-			b.buf = slices.Grow(b.buf, len(piece)*EntrySize) // every byte may be a newline
-			b.scan(piece)
-			done += len(piece)
+		} else if len(b.buf)+len(chunk)*EntrySize <= bufferSize || b.Flush() == nil {
+			b.buf = slices.Grow(b.buf, len(chunk)*EntrySize) // every byte may be a newline
+			b.scan(chunk)
+			done += len(chunk)
 		}
 	}
 	return done, b.err
@@ -85,18 +85,18 @@ func (b *Builder) End() int64 { return b.end }
 // scan collects the entries of one piece. Which of the two ways to find
 // newlines is the faster one depends on the length of the lines, and the lines
 // of the piece before are the best guess at it.
-func (b *Builder) scan(piece []byte) {
+func (b *Builder) scan(chunk []byte) {
 	before := len(b.buf)
 	if b.short {
-		b.buf = appendShort(b.buf, b.position, piece)
+		b.buf = appendShort(b.buf, b.position, chunk)
 	} else {
-		b.buf = appendLong(b.buf, b.position, piece)
+		b.buf = appendLong(b.buf, b.position, chunk)
 	}
-	b.position += int64(len(piece))
+	b.position += int64(len(chunk))
 	added := (len(b.buf) - before) / EntrySize
 	if added > 0 {
 		b.records += uint64(added)
 		b.end = int64(raw(b.buf[len(b.buf)-EntrySize:], 0))
 	}
-	b.short = added*shortLine > len(piece)
+	b.short = added*shortLine > len(chunk)
 }

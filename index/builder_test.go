@@ -73,11 +73,11 @@ var shapes = map[string]string{
 	"byte order mark":     "\xef\xbb\xbf{}\n{}\n",
 	"high bits":           strings.Repeat("\x8a\x8b\x0b\x09\xff\n", 50),
 	"NUL":                 strings.Repeat("\x00", 5000) + "\n{}\n",
-	"a piece exactly":     strings.Repeat("x", pieceSize-1) + "\n",
-	"a piece and one":     strings.Repeat("x", pieceSize) + "\n",
-	"newlines throughout": strings.Repeat("\n", 3*pieceSize+5),
-	"short then long":     strings.Repeat("{}\n", pieceSize) + strings.Repeat(strings.Repeat("y", 999)+"\n", 99),
-	"long then short":     strings.Repeat("z", 300_000) + "\n" + strings.Repeat("{}\n", pieceSize) + "{",
+	"a piece exactly":     strings.Repeat("x", chunkSize-1) + "\n",
+	"a piece and one":     strings.Repeat("x", chunkSize) + "\n",
+	"newlines throughout": strings.Repeat("\n", 3*chunkSize+5),
+	"short then long":     strings.Repeat("{}\n", chunkSize) + strings.Repeat(strings.Repeat("y", 999)+"\n", 99),
+	"long then short":     strings.Repeat("z", 300_000) + "\n" + strings.Repeat("{}\n", chunkSize) + "{",
 	"a block exactly":     strings.Repeat("x", blockSize-1) + "\n",
 	"original":            original(),
 }
@@ -86,7 +86,7 @@ func TestBuilder(t *testing.T) {
 	for name, records := range shapes {
 		t.Run(name, func(t *testing.T) {
 			want := reference(records)
-			for _, size := range []int{1, 7, 4096, pieceSize + 1, math.MaxInt} {
+			for _, size := range []int{1, 7, 4096, chunkSize + 1, math.MaxInt} {
 				require.True(t, bytes.Equal(want, built(t, records, size)), "in pieces of %d bytes", size)
 			}
 		})

@@ -25,20 +25,20 @@ func Check(ctx context.Context, idx io.ReaderAt, n uint64, recs io.ReaderAt, siz
 // check is Check on a window that has been prepared.
 func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		p, err := proveFirst(idx, n)
-		if !pass(yield, p, err) {
+		p, err := checkFirst(idx, n)
+		if !emit(yield, p, err) {
 			return
 		}
 		b := make([]byte, (min(n, checkEntries)+1)*EntrySize)
 		for first := uint64(0); first < n; first += checkEntries {
 			// Entries are read without the records where these prove nothing, so
 			// the context is asked here as well.
-			if err := context.Cause(ctx); !pass(yield, nil, err) {
+			if err := context.Cause(ctx); !emit(yield, nil, err) {
 				return
 			}
 			count := min(checkEntries, n-first)
 			err := readFull(idx, b[:(count+1)*EntrySize], first)
-			if !pass(yield, nil, err) || !w.checkRun(yield, b, first, count) {
+			if !emit(yield, nil, err) || !w.checkRun(yield, b, first, count) {
 				return
 			}
 		}
@@ -49,8 +49,8 @@ func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2
 // holds, and reports whether to go on.
 func (w *window) checkRun(yield func(Problem, error) bool, b []byte, first, count uint64) bool {
 	for i := range count {
-		p, err := w.prove(first+i, raw(b, i), raw(b, i+1), math.MaxInt64)
-		if (p != nil || err != nil) && !pass(yield, p, err) {
+		p, err := w.checkRecord(first+i, raw(b, i), raw(b, i+1), math.MaxInt64)
+		if (p != nil || err != nil) && !emit(yield, p, err) {
 			return false
 		}
 	}
@@ -58,7 +58,7 @@ func (w *window) checkRun(yield func(Problem, error) bool, b []byte, first, coun
 }
 
 // pass yields what there is to yield and reports whether to go on.
-func pass(yield func(Problem, error) bool, p *Problem, err error) bool {
+func emit(yield func(Problem, error) bool, p *Problem, err error) bool {
 	if err != nil {
 		yield(Problem{}, err)
 		return false

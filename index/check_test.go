@@ -200,7 +200,7 @@ func TestCheckFileErrors(t *testing.T) {
 	_, err = l.build(nil)
 	require.NoError(t, err)
 	_, _, err = CheckFile(t.Context(), l.records, l.idx, during(func() { require.NoError(t, os.Truncate(l.records, 5)) }))
-	require.ErrorIs(t, err, errCut)
+	require.ErrorIs(t, err, errTruncated)
 	require.NoError(t, os.Remove(l.records))
 	_, _, err = CheckFile(t.Context(), l.records, l.idx, nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)

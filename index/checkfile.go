@@ -58,5 +58,5 @@ func (p *pair) check(ctx context.Context, o *Options, r *Report) ([]Problem, err
 		}
 	}
 	o.Progress(w.size, w.size)
-	return problems, p.stands()
+	return problems, p.checkUnchanged()
 }

@@ -20,7 +20,7 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 	b := NewBuilder(a, from, a.start == 0)
 	err = p.scan(ctx, o, b, from)
 	if err == nil {
-		err = p.stands()
+		err = p.checkUnchanged()
 	}
 	if err == nil && p.idxInfo.Size != a.start {
 		err = a.open() // removes the partial entry even if there was no line to index

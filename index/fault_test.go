@@ -124,7 +124,7 @@ func TestRecordsCutShortBehind(t *testing.T) {
 				require.NoError(t, os.Truncate(l.records, total/2))
 			}
 		}})
-		require.ErrorIs(t, err, errCut)
+		require.ErrorIs(t, err, errTruncated)
 		require.ErrorContains(t, err, l.records)
 		l.requireIndex(before)
 	})
@@ -135,7 +135,7 @@ func TestRecordsCutShortWhileCounted(t *testing.T) {
 	l := newLog(t, manyBlocks)
 	l.write(l.idx, reference(manyBlocks[:30]))
 	_, _, err := CheckFile(t.Context(), l.records, l.idx, during(func() { require.NoError(t, os.Truncate(l.records, 50)) }))
-	require.ErrorIs(t, err, errCut)
+	require.ErrorIs(t, err, errTruncated)
 	require.ErrorContains(t, err, l.idx)
 }
 
@@ -320,7 +320,7 @@ func TestReadOnlyIndex(t *testing.T) {
 
 // A sync in the middle of an extension fails.
 func TestExtendSyncFails(t *testing.T) {
-	l := newLog(t, strings.Repeat("\n", trustOrdered+pieceSize))
+	l := newLog(t, strings.Repeat("\n", trustOrdered+chunkSize))
 	l.write(l.idx, entries(0))
 	for fail := 1; fail <= 3; fail++ {
 		syncs := 0

@@ -77,7 +77,7 @@ func (p *pair) end() (int64, error) {
 // stands returns an error where the records file is no longer the file that
 // was opened, or has become shorter: what was derived from it is then of no use
 // to the next reader of that name.
-func (p *pair) stands() error {
+func (p *pair) checkUnchanged() error {
 	now, err := p.fs.Stat(p.recordPath)
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (p *pair) stands() error {
 		return p.recordsError(errReplaced)
 	}
 	if now.Size < p.recsInfo.Size {
-		return p.recordsError(errCut)
+		return p.recordsError(errTruncated)
 	}
 	return nil
 }

@@ -34,18 +34,18 @@ func (p Problem) String() string { return p.Text }
 // [start, end), or nil. Of a record longer than limit it looks for inner
 // newlines in the first limit bytes only. Entries are taken as they are
 // stored, so they may lie beyond any position.
-func (w *window) prove(i, start, end uint64, limit int64) (*Problem, error) {
+func (w *window) checkRecord(i, start, end uint64, limit int64) (*Problem, error) {
 	if end > uint64(w.size) {
 		return w.pastEnd(i, start, end), nil
 	}
 	if end <= start {
 		return w.notIncreasing(i, start, end), nil
 	}
-	return w.proveLine(i, int64(start), int64(end), limit)
+	return w.checkLine(i, int64(start), int64(end), limit)
 }
 
 // proveLine does the part of prove that needs the records.
-func (w *window) proveLine(i uint64, start, end, limit int64) (*Problem, error) {
+func (w *window) checkLine(i uint64, start, end, limit int64) (*Problem, error) {
 	at, err := w.find(start, start+min(end-1-start, limit))
 	if err != nil {
 		return nil, err
@@ -63,14 +63,14 @@ func (w *window) proveLine(i uint64, start, end, limit int64) (*Problem, error) 
 
 // proveStart returns what is wrong with the start of record i > 0 by itself,
 // or nil, where the record before is not proved.
-func (w *window) proveStart(i, start uint64) (*Problem, error) {
+func (w *window) checkStart(i, start uint64) (*Problem, error) {
 	if start == 0 {
 		return &Problem{NotIncreasing, i - 1, 0, fmt.Sprintf("entry %d is 0, which is valid only for entry 0", i)}, nil
 	}
 	if start > uint64(w.size) {
 		return w.pastEnd(i-1, uint64(w.size), start), nil
 	}
-	return w.proveLine(i-1, int64(start)-1, int64(start), 0)
+	return w.checkLine(i-1, int64(start)-1, int64(start), 0)
 }
 
 func (w *window) pastEnd(i, start, end uint64) *Problem {
@@ -85,7 +85,7 @@ func (w *window) notIncreasing(i, start, end uint64) *Problem {
 
 // proveFirst returns what is wrong with entry 0, or nil. An index without
 // entries is an empty one.
-func proveFirst(idx io.ReaderAt, n uint64) (*Problem, error) {
+func checkFirst(idx io.ReaderAt, n uint64) (*Problem, error) {
 	var b [EntrySize]byte
 	err := readFull(idx, b[:], 0)
 	if n == 0 && isEnd(err) {

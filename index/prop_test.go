@@ -19,7 +19,7 @@ func anyRecords(t *rapid.T, label string) string {
 		rapid.StringMatching(`[ -~\r]{0,12}`),
 		rapid.StringN(0, 40, 200),
 		rapid.Custom(func(t *rapid.T) string {
-			return strings.Repeat("y", rapid.IntRange(0, 2*pieceSize).Draw(t, "length"))
+			return strings.Repeat("y", rapid.IntRange(0, 2*chunkSize).Draw(t, "length"))
 		}),
 	)
 	lines := rapid.SliceOfN(line, 0, 60).Draw(t, label)

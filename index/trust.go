@@ -47,31 +47,31 @@ func Trusted(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (bool, str
 
 // sample returns the first problem in what Trusted looks at.
 func sample(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (*Problem, error) {
-	if p, err := proveFirst(idx, n); p != nil || err != nil {
+	if p, err := checkFirst(idx, n); p != nil || err != nil {
 		return p, err
 	}
 	if n <= trustAll {
-		return newWindow(recs, size, trustBlock).proveRun(idx, 0, n)
+		return newWindow(recs, size, trustBlock).sampleRun(idx, 0, n)
 	}
 	w := newWindow(recs, size, trustLimit)
 	for k := range uint64(trustSpread) {
 		i := n / trustSpread * k
-		if p, err := w.proveRun(idx, i, i+1); p != nil || err != nil {
+		if p, err := w.sampleRun(idx, i, i+1); p != nil || err != nil {
 			return p, err
 		}
 	}
-	if p, err := newWindow(recs, size, trustBlock).proveRun(idx, n-trustLast, n); p != nil || err != nil {
+	if p, err := newWindow(recs, size, trustBlock).sampleRun(idx, n-trustLast, n); p != nil || err != nil {
 		return p, err
 	}
-	return w.proveOrder(idx, sampled(n), n)
+	return w.checkOrder(idx, orderedFrom(n), n)
 }
 
 // sampled is from where on sample compares all of n+1 entries with each other.
-func sampled(n uint64) uint64 { return n - min(n, trustOrdered) }
+func orderedFrom(n uint64) uint64 { return n - min(n, trustOrdered) }
 
 // proveOrder returns the first problem in how the entries [first, next] follow
 // each other, without a look at the records.
-func (w *window) proveOrder(idx io.ReaderAt, first, next uint64) (*Problem, error) {
+func (w *window) checkOrder(idx io.ReaderAt, first, next uint64) (*Problem, error) {
 	b := make([]byte, trustBlock)
 	for first < next {
 		count := min(next-first, trustBlock/EntrySize-1)
@@ -88,7 +88,7 @@ func (w *window) proveOrder(idx io.ReaderAt, first, next uint64) (*Problem, erro
 
 // proveBack returns the first problem in how the entries up to n follow each
 // other, back to one that is not above position and lies behind a newline.
-func (w *window) proveBack(idx io.ReaderAt, n uint64, position int64) (*Problem, error) {
+func (w *window) checkOrderBack(idx io.ReaderAt, n uint64, position int64) (*Problem, error) {
 	b := make([]byte, trustBlock)
 	for next := n; next > 0; {
 		count := min(next, trustBlock/EntrySize-1)
@@ -100,7 +100,7 @@ func (w *window) proveBack(idx io.ReaderAt, n uint64, position int64) (*Problem,
 			return p, nil
 		}
 		if raw(b, 0) <= uint64(max(position, 0)) {
-			return w.proveRun(idx, first, first+1)
+			return w.sampleRun(idx, first, first+1)
 		}
 		next = first
 	}
@@ -120,7 +120,7 @@ func (w *window) ordered(b []byte, first, count uint64) *Problem {
 
 // proveRun returns the first problem of the records [first, next), whose
 // number is small.
-func (w *window) proveRun(idx io.ReaderAt, first, next uint64) (*Problem, error) {
+func (w *window) sampleRun(idx io.ReaderAt, first, next uint64) (*Problem, error) {
 	if first == next {
 		return nil, nil
 	}
@@ -129,12 +129,12 @@ func (w *window) proveRun(idx io.ReaderAt, first, next uint64) (*Problem, error)
 		return nil, err
 	}
 	if first > 0 {
-		if p, err := w.proveStart(first, raw(b, 0)); p != nil || err != nil {
+		if p, err := w.checkStart(first, raw(b, 0)); p != nil || err != nil {
 			return p, err
 		}
 	}
 	for i := range next - first {
-		p, err := w.prove(first+i, raw(b, i), raw(b, i+1), trustLimit)
+		p, err := w.checkRecord(first+i, raw(b, i), raw(b, i+1), trustLimit)
 		if p != nil || err != nil {
 			return p, err
 		}

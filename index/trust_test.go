@@ -99,7 +99,7 @@ func TestUnproven(t *testing.T) {
 	clear(spoiled[100_001*EntrySize : 100_601*EntrySize]) // between two that Trusted looks at
 	for _, c := range []struct {
 		idx      []byte
-		unproven int64
+		unsynced int64
 		rebuilt  bool
 	}{
 		{good, 0, false}, {good, int64(len(records)), false}, {good, 1 << 40, false},
@@ -108,9 +108,9 @@ func TestUnproven(t *testing.T) {
 	} {
 		l := newLog(t, records)
 		l.write(l.idx, c.idx)
-		report, err := l.build(&Options{Unproven: c.unproven})
+		report, err := l.build(&Options{Unproven: c.unsynced})
 		require.NoError(t, err)
-		require.Equal(t, c.rebuilt, report.Rebuilt, "%d", c.unproven)
+		require.Equal(t, c.rebuilt, report.Rebuilt, "%d", c.unsynced)
 		if c.rebuilt {
 			require.Contains(t, report.Reason, "is not greater than entry")
 			l.requireFits()
@@ -125,13 +125,13 @@ func TestProveBack(t *testing.T) {
 	idx := reference(records)
 	w := newWindow(strings.NewReader(records), int64(len(records)), trustLimit)
 	for _, position := range []int64{-5, 0, 1000, 65_000, 80_000} {
-		p, err := w.proveBack(bytes.NewReader(idx), 40_000, position)
+		p, err := w.checkOrderBack(bytes.NewReader(idx), 40_000, position)
 		require.NoError(t, err)
 		require.Nil(t, p)
 	}
 	for _, v := range []uint64{0, 1, 3} { // what ends the way back, and is no line's end
 		bad := spoil(idx, 40_000-8191*2, v)
-		p, err := w.proveBack(bytes.NewReader(bad), 40_000, 47_000)
+		p, err := w.checkOrderBack(bytes.NewReader(bad), 40_000, 47_000)
 		require.NoError(t, err)
 		require.NotNil(t, p, v)
 	}
@@ -205,7 +205,7 @@ func TestTrustedErrors(t *testing.T) {
 		"index cut":         {reader(idx), strings.NewReader(records), 3, 6, io.ErrUnexpectedEOF},
 		"index cut to 0":    {reader(nil), strings.NewReader(records), 3, 6, io.EOF},
 		"too many":          {reader(idx), strings.NewReader(records), math.MaxUint64, 6, io.EOF},
-		"records cut":       {reader(idx), strings.NewReader(records[:5]), 2, 6, errCut},
+		"records cut":       {reader(idx), strings.NewReader(records[:5]), 2, 6, errTruncated},
 	} {
 		_, _, err := Trusted(test.idx, test.n, test.recs, test.size)
 		require.ErrorIs(t, err, test.err, name)

@@ -12,7 +12,7 @@ import (
 const blockSize = 256 << 10
 
 // errCut is the error for records that are no longer there.
-var errCut = fmt.Errorf("the file was truncated while it was being read: %w", io.ErrUnexpectedEOF)
+var errTruncated = fmt.Errorf("the file was truncated while it was being read: %w", io.ErrUnexpectedEOF)
 
 // window looks at the bytes [0, size) of a records file through one buffer,
 // which it refills where needed; going forwards reads each byte once.
@@ -57,7 +57,7 @@ func (w *window) fill(position int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return errCut
+		return errTruncated
 	}
 	return err
 }

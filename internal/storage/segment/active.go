@@ -69,7 +69,7 @@ func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 // the file that its name denotes and no other name's, so symbolic and hard
 // links are refused.
 func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
-	if err := plain(fsys, name); err != nil {
+	if err := requireRegular(fsys, name); err != nil {
 		return nil, vfs.Info{}, err
 	}
 	f, err := fsys.Open(name, os.O_RDWR|os.O_APPEND, 0)
@@ -85,7 +85,7 @@ func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
 
 // plain refuses what is not written through: symbolic links, hard-linked
 // files, FIFOs and the like.
-func plain(fsys vfs.FS, name string) error {
+func requireRegular(fsys vfs.FS, name string) error {
 	info, err := fsys.Lstat(name)
 	if err != nil {
 		return err

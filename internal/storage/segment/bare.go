@@ -30,7 +30,7 @@ type BareOptions struct {
 // The caller holds the lock of the records file.
 func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Report, error) {
 	var report Report
-	end, from, err := endLine(fsys, pair, opts, &report)
+	end, from, err := terminateLastLine(fsys, pair, opts, &report)
 	if err != nil {
 		return nil, 0, report, err
 	}
@@ -46,7 +46,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 	if err != nil {
 		return nil, 0, report, err
 	}
-	if err := settleIndex(fsys, pair.Index, int64(first)*index.EntrySize, opts.Perm, &report); err != nil {
+	if err := ensureIndexOnDisk(fsys, pair.Index, int64(first)*index.EntrySize, opts.Perm, &report); err != nil {
 		return nil, 0, report, err
 	}
 	// An editor's save may have put another file in the place of this one, and
@@ -66,7 +66,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 
 // endLine gives the last line its newline, and returns the end of the file and
 // from where on it was made sure that the disk holds it.
-func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, from int64, err error) {
+func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, from int64, err error) {
 	f, info, err := openAppend(fsys, pair.Records)
 	if err != nil {
 		return 0, 0, err
@@ -95,7 +95,7 @@ func endLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, fro
 		return 0, 0, err
 	}
 	from = recheckFrom(from, end, opts.MaxLine)
-	err = settle(fsys, f, from, end)
+	err = ensureOnDisk(fsys, f, from, end)
 	if !errors.Is(err, syscall.EIO) {
 		return end, from, err
 	}
@@ -142,16 +142,16 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 
 // buildIndex makes the index of a bare file, or extends it. The entries of the
 // last unproven bytes may never have been synced.
-func buildIndex(fsys vfs.FS, pair Pair, unproven int64, opts BareOptions, report *Report) (index.Report, error) {
+func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts BareOptions, report *Report) (index.Report, error) {
 	existed, err := exists(fsys, pair.Index)
 	if existed {
-		err = plain(fsys, pair.Index)
+		err = requireRegular(fsys, pair.Index)
 	}
 	if err != nil {
 		return index.Report{}, err
 	}
 	built, err := index.BuildFile(context.Background(), pair.Records, pair.Index, &index.Options{
-		FS: fsys, Progress: opts.Progress, Perm: opts.Perm, Locked: true, Unproven: unproven,
+		FS: fsys, Progress: opts.Progress, Perm: opts.Perm, Locked: true, Unproven: unsynced,
 	})
 	if err != nil {
 		return built, err

@@ -27,10 +27,10 @@ type chain struct {
 	dir  string
 	opts RecoverOptions
 
-	links  []*recovery // that hold something, the first whatever it holds
-	empty  []Files
-	next   *Files // of the empty ones, the one that follows
-	strays []Files
+	segments []*recovery // that hold something, the first whatever it holds
+	empty    []Files
+	next     *Files // of the empty ones, the one that follows
+	stale    []Files
 }
 
 // RecoverChain is [Recover] for a log whose partition.json names the first of
@@ -41,13 +41,13 @@ type chain struct {
 // never finished. The caller holds the writer's locks.
 func RecoverChain(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Active, uint64, Report, error) {
 	c := chain{fsys: fsys, dir: dir, opts: opts}
-	if err := c.sort(found); err != nil {
+	if err := c.classify(found); err != nil {
 		return nil, 0, Report{}, err
 	}
 	if err := c.survey(); err != nil {
 		return nil, 0, Report{}, err
 	}
-	report, err := c.mend()
+	report, err := c.repair()
 	if err != nil {
 		return nil, 0, Report{}, err
 	}
@@ -66,14 +66,14 @@ func RecoverChain(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (
 	return a, last.next(), report, nil
 }
 
-func (c *chain) last() *recovery { return c.links[len(c.links)-1] }
+func (c *chain) last() *recovery { return c.segments[len(c.segments)-1] }
 
 // next is the offset behind the records that were found.
 func (r *recovery) next() uint64 { return r.pair.Base + r.found.end.n }
 
 // sort tells the segments that hold something from the empty ones.
-func (c *chain) sort(found []Files) error {
-	c.links = append(c.links, c.recovery(found[0]))
+func (c *chain) classify(found []Files) error {
+	c.segments = append(c.segments, c.recovery(found[0]))
 	for _, f := range found[1:] {
 		holds, err := HasContent(c.fsys, f)
 		switch {
@@ -86,7 +86,7 @@ func (c *chain) sort(found []Files) error {
 		case !f.HasRecords:
 			return &SegmentAwayError{Path: f.Records, Base: f.Base}
 		default:
-			c.links = append(c.links, c.recovery(f))
+			c.segments = append(c.segments, c.recovery(f))
 		}
 	}
 	return nil
@@ -113,17 +113,17 @@ func HasContent(fsys vfs.FS, f Files) (bool, error) {
 
 // survey looks at every segment and decides what each will be.
 func (c *chain) survey() error {
-	if err := c.links[0].create(); err != nil {
+	if err := c.segments[0].create(); err != nil {
 		return err
 	}
-	for i, r := range c.links {
+	for i, r := range c.segments {
 		if err := r.survey(); err != nil {
 			return err
 		}
 		if i == 0 {
 			continue
 		}
-		if err := c.links[i-1].leadsTo(r.pair); err != nil {
+		if err := c.segments[i-1].checkEndsAt(r.pair); err != nil {
 			return err
 		}
 	}
@@ -131,11 +131,11 @@ func (c *chain) survey() error {
 	for i, f := range c.empty {
 		switch {
 		case f.Base < end:
-			c.strays = append(c.strays, f)
+			c.stale = append(c.stale, f)
 		case f.Base == end:
 			c.next = &c.empty[i]
 		default:
-			return c.last().leadsTo(f.Pair)
+			return c.last().checkEndsAt(f.Pair)
 		}
 	}
 	return nil
@@ -143,7 +143,7 @@ func (c *chain) survey() error {
 
 // leadsTo makes sure that a segment ends, with nothing behind, where the next
 // one begins: its offsets would be given out twice, or never.
-func (r *recovery) leadsTo(next Pair) error {
+func (r *recovery) checkEndsAt(next Pair) error {
 	if r.next() != next.Base {
 		return BaseMismatch(next, r.next())
 	}
@@ -161,29 +161,29 @@ func BaseMismatch(pair Pair, want uint64) error {
 }
 
 // mend mends the segments in order, finishes a roll, and promises the last.
-func (c *chain) mend() (report Report, err error) {
-	for _, f := range c.strays {
+func (c *chain) repair() (report Report, err error) {
+	for _, f := range c.stale {
 		if err := (Set{FS: c.fsys}).Remove(f); err != nil {
 			return report, err
 		}
 	}
-	for i, r := range c.links {
-		r.sealed = i < len(c.links)-1 || c.next != nil
-		if err := r.mend(); err != nil {
+	for i, r := range c.segments {
+		r.sealed = i < len(c.segments)-1 || c.next != nil
+		if err := r.repair(); err != nil {
 			return report, err
 		}
 		report.add(r.report)
 	}
-	report.Leftovers = len(c.strays)
+	report.Leftovers = len(c.stale)
 	if c.next == nil {
 		return report, nil
 	}
 	report.Rolled = true
-	return report, c.finish()
+	return report, c.finishRoll()
 }
 
 // finish makes what is missing of the segment that a roll was making.
-func (c *chain) finish() error {
+func (c *chain) finishRoll() error {
 	r := c.recovery(*c.next)
 	if err := r.create(); err != nil {
 		return err
@@ -196,8 +196,8 @@ func (c *chain) finish() error {
 	if err := r.survey(); err != nil {
 		return err
 	}
-	c.links = append(c.links, r)
-	return r.mend()
+	c.segments = append(c.segments, r)
+	return r.repair()
 }
 
 // RemoveEmpty removes the files of a segment in which there is nothing. One that
@@ -210,11 +210,11 @@ func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	if f.HasIndex, err = exists(fsys, pair.Index); err != nil {
 		return err
 	}
-	something, err := HasContent(fsys, f)
-	if err == nil && !something && f.HasIndex {
-		something, err = foreignIndex(fsys, f.Index)
+	used, err := HasContent(fsys, f)
+	if err == nil && !used && f.HasIndex {
+		used, err = foreignIndex(fsys, f.Index)
 	}
-	if something || err != nil {
+	if used || err != nil {
 		return err
 	}
 	return Set{FS: fsys}.Remove(f)

@@ -131,10 +131,10 @@ func (h Held) Behind(to uint64, bytes int) (from uint64) {
 // Copy copies the lines from offset from on into dst, of which the length says
 // how many bytes they are, and their fence posts into posts, one more than
 // there are lines.
-func (h Held) Copy(dst []byte, posts []int64, from uint64) {
+func (h Held) Copy(dst []byte, positions []int64, from uint64) {
 	k := from - h.c.first
 	copy(dst, h.c.bytes[h.position(k):])
-	for i := range posts {
-		posts[i] = h.c.at + h.position(k+uint64(i))
+	for i := range positions {
+		positions[i] = h.c.at + h.position(k+uint64(i))
 	}
 }

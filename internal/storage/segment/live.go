@@ -21,7 +21,7 @@ type Live struct {
 	written   atomic.Uint64
 	tailCache tailCache
 	tail      tail
-	wake      wake
+	wake      waitList
 }
 
 // tail holds the fence posts of the unpublished records.
@@ -154,7 +154,7 @@ func (l *Live) extend(ends []int64, lines []byte) {
 func (l *Live) advance(next uint64) {
 	l.next.Store(next)
 	if l.wake.waiting.Load() > 0 {
-		l.wake.all(false)
+		l.wake.wakeAll(false)
 	}
 }
 
@@ -211,4 +211,4 @@ func (l *Live) Restart(base, next uint64, end int64) {
 }
 
 // Close wakes every waiter for good.
-func (l *Live) Close() { l.wake.all(true) }
+func (l *Live) Close() { l.wake.wakeAll(true) }

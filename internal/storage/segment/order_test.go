@@ -109,8 +109,8 @@ func TestRecordsAway(t *testing.T) {
 		mem := vfstest.NewMem()
 		s.put(t, mem)
 		_, _, _, err := recoverState(mem, s.meta)
-		_, away := errors.AsType[*SegmentAwayError](err)
-		require.True(t, away, "%s: %v", name, err)
+		_, missing := errors.AsType[*SegmentAwayError](err)
+		require.True(t, missing, "%s: %v", name, err)
 		_, err = mem.Stat(PairAt("p", 0).Records)
 		require.ErrorIs(t, err, fs.ErrNotExist, name)
 	}

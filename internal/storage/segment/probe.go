@@ -14,24 +14,24 @@ import (
 // countClaims counts the records that the index claims. Zeros at its end claim
 // nothing: a record has at least its newline, so they are what a power loss
 // made of entries whose bytes had not reached the disk when the new size had.
-func (s *surveyor) countClaims() error {
+func (s *surveyor) countEntries() error {
 	whole := index.Count(s.idxSize)
 	if whole == 0 {
 		return nil
 	}
-	s.claimed = whole
+	s.indexed = whole
 	entry, err := s.entry(whole)
 	if err != nil || entry != 0 {
 		return err
 	}
-	s.claimed, err = s.nonZero(whole)
-	s.zeros = whole - s.claimed
+	s.indexed, err = s.lastNonZero(whole)
+	s.zeros = whole - s.indexed
 	return err
 }
 
 // nonZero returns the number of the highest entry up to i that is not zero; 0
 // where there is none. Zeros are skipped a block at a time.
-func (s *surveyor) nonZero(i uint64) (uint64, error) {
+func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 	buf := make([]byte, min(scanBlock, i*index.EntrySize))
 	for i > 0 {
 		n := min(uint64(len(buf))/index.EntrySize, i) // entries i-n+1 to i
@@ -54,13 +54,13 @@ func (s *surveyor) nonZero(i uint64) (uint64, error) {
 //
 // An index of which so many entries are wrong vouches for nothing: looking at
 // each of them would cost what the log is long.
-func (s *surveyor) highest() (mark, error) {
+func (s *surveyor) highestValid() (mark, error) {
 	if s.meta != nil && s.meta.Sync != SyncAlwaysName || s.idxSize < index.EntrySize {
 		return mark{}, nil
 	}
 	// The last entry is the one, as a rule, and a wrong one in the middle must
 	// not lead past it.
-	last, ok, err := s.vouches(s.claimed)
+	last, ok, err := s.validEntry(s.indexed)
 	if ok || err != nil {
 		return last, err
 	}
@@ -68,7 +68,7 @@ func (s *surveyor) highest() (mark, error) {
 	if err != nil {
 		return mark{}, err
 	}
-	for tries := 0; i > 1 && tries < mostWrong; tries++ {
+	for tries := 0; i > 1 && tries < maxBadEntries; tries++ {
 		i--
 		pos, err := s.entry(i)
 		if err != nil {
@@ -76,13 +76,13 @@ func (s *surveyor) highest() (mark, error) {
 		}
 		if pos == 0 {
 			// A hole; there may be millions of them.
-			if i, err = s.nonZero(i); err != nil {
+			if i, err = s.lastNonZero(i); err != nil {
 				return mark{}, err
 			}
 			i++
 			continue
 		}
-		if m, ok, err := s.vouches(i); ok || err != nil {
+		if m, ok, err := s.validEntry(i); ok || err != nil {
 			return m, err
 		}
 	}
@@ -90,11 +90,11 @@ func (s *surveyor) highest() (mark, error) {
 }
 
 // mostWrong is how many entries in a row are looked at for one that vouches.
-const mostWrong = 1 << 16
+const maxBadEntries = 1 << 16
 
 // vouches returns the mark of entry i if it lies inside the file and behind a
 // newline, or that of a higher one before it.
-func (s *surveyor) vouches(i uint64) (m mark, ok bool, err error) {
+func (s *surveyor) validEntry(i uint64) (m mark, ok bool, err error) {
 	if i == 0 {
 		return mark{}, false, nil
 	}
@@ -102,17 +102,17 @@ func (s *surveyor) vouches(i uint64) (m mark, ok bool, err error) {
 	if err != nil || pos == 0 || pos > uint64(s.recSize) {
 		return mark{}, false, err
 	}
-	if ok, err = s.behindNewline(int64(pos)); !ok || err != nil {
+	if ok, err = s.atLineStart(int64(pos)); !ok || err != nil {
 		return mark{}, false, err
 	}
-	m, err = s.higher(mark{i, int64(pos)})
+	m, err = s.highestBefore(mark{i, int64(pos)})
 	return m, true, err
 }
 
 // higher looks past entries before m that are not below it: one of them may
 // vouch for more, and m be what is left of another index.
-func (s *surveyor) higher(m mark) (mark, error) {
-	for i, tries := m.n-1, 0; i > 0 && tries < mostWrong; i, tries = i-1, tries+1 {
+func (s *surveyor) highestBefore(m mark) (mark, error) {
+	for i, tries := m.n-1, 0; i > 0 && tries < maxBadEntries; i, tries = i-1, tries+1 {
 		pos, err := s.entry(i)
 		if err != nil || pos < uint64(m.pos) {
 			return m, err
@@ -120,7 +120,7 @@ func (s *surveyor) higher(m mark) (mark, error) {
 		if pos > uint64(s.recSize) {
 			continue
 		}
-		ok, err := s.behindNewline(int64(pos))
+		ok, err := s.atLineStart(int64(pos))
 		if err != nil {
 			return m, err
 		}
@@ -132,7 +132,7 @@ func (s *surveyor) higher(m mark) (mark, error) {
 }
 
 // behindNewline reports whether a line can begin at position.
-func (s *surveyor) behindNewline(position int64) (bool, error) {
+func (s *surveyor) atLineStart(position int64) (bool, error) {
 	if position == 0 {
 		return true, nil
 	}
@@ -159,7 +159,7 @@ func (s *surveyor) entry(i uint64) (uint64, error) {
 // search returns the first entry behind entry 0 that is above something, if
 // the entries increase; claimed+1 if there is none.
 func (s *surveyor) search(above func(entry uint64) bool) (uint64, error) {
-	return searchEntries(s.entry, 1, s.claimed+1, above)
+	return searchEntries(s.entry, 1, s.indexed+1, above)
 }
 
 // firstAbove returns the first entry above a position that was synced. Holes

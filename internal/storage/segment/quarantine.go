@@ -101,7 +101,7 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 		return false, err
 	}
 	// A successful sync does not rule out a failed one when the copy was made.
-	ok, err := settled(fsys, f, 0, info.Size)
+	ok, err := isOnDisk(fsys, f, 0, info.Size)
 	if errors.Is(err, syscall.EIO) {
 		return false, nil // that failure was reported when it happened
 	}

@@ -62,7 +62,7 @@ func (r *recovery) create() error {
 	if err != nil || recs {
 		return err
 	}
-	if err := r.refuseLost(); err != nil {
+	if err := r.checkNotLost(); err != nil {
 		return err
 	}
 	if err := errors.Join(removeChecksums(r.fsys, r.pair), DiscardSearch(r.fsys, r.pair)); err != nil {
@@ -83,14 +83,14 @@ func (r *recovery) create() error {
 
 // refuseLost tells a pair that was never finished from one whose records were
 // moved or lost: a half-made pair has an empty index and no promise.
-func (r *recovery) refuseLost() error {
-	away := &SegmentAwayError{Path: r.pair.Records, Base: r.pair.Base}
+func (r *recovery) checkNotLost() error {
+	missing := &SegmentAwayError{Path: r.pair.Records, Base: r.pair.Base}
 	if m := r.opts.Meta; m != nil && m.Synced.Base == r.pair.Base && m.Synced.Position > 0 {
-		return away
+		return missing
 	}
 	info, err := r.fsys.Stat(r.pair.Index)
 	if err == nil && index.Count(info.Size) > 0 {
-		return away
+		return missing
 	}
 	return ignoreMissing(err)
 }
@@ -161,17 +161,17 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 
 // mend does what the survey found to be necessary, in the order of the crash
 // table.
-func (r *recovery) mend() error {
-	r.tell()
+func (r *recovery) repair() error {
+	r.fillReport()
 	// New records will take the positions of those that are cut or were lost.
-	if f := &r.found; f.recSize > f.end.pos || f.claimed > f.end.n || f.rebuild != "" {
+	if f := &r.found; f.recSize > f.end.pos || f.indexed > f.end.n || f.rebuild != "" {
 		if err := DiscardSearch(r.fsys, r.pair); err != nil {
 			return err
 		}
 	}
-	steps := []func() error{r.cutTail, r.writeAgain, r.repairIndex, r.promise}
+	steps := []func() error{r.truncateTail, r.rewriteUnsynced, r.repairIndex, r.saveMeta}
 	if r.sealed {
-		steps[3] = r.syncEarlierCut
+		steps[3] = r.syncTruncation
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -182,7 +182,7 @@ func (r *recovery) mend() error {
 }
 
 // tell puts what was found into the report.
-func (r *recovery) tell() {
+func (r *recovery) fillReport() {
 	f := &r.found
 	base := r.pair.Base
 	if m := r.opts.Meta; m != nil && f.end.n > 0 && r.opts.Mode.Validate == ValidateStrictName && m.Validate != ValidateStrictName {
@@ -193,15 +193,15 @@ func (r *recovery) tell() {
 		return
 	}
 	r.report.ZeroEntries = f.zeros
-	if f.end.n > f.claimed {
-		r.report.Adopted, r.report.AdoptedFrom = f.end.n-f.claimed, base+f.claimed
-	} else if f.claimed > f.end.n {
-		r.report.LostFrom, r.report.LostTo = base+f.end.n, base+f.claimed
+	if f.end.n > f.indexed {
+		r.report.Adopted, r.report.AdoptedFrom = f.end.n-f.indexed, base+f.indexed
+	} else if f.indexed > f.end.n {
+		r.report.LostFrom, r.report.LostTo = base+f.end.n, base+f.indexed
 	}
 }
 
 // cutTail sets the torn tail aside and then cuts it.
-func (r *recovery) cutTail() error {
+func (r *recovery) truncateTail() error {
 	f := &r.found
 	if f.recSize == f.end.pos {
 		return nil
@@ -229,9 +229,9 @@ func (r *recovery) cutTail() error {
 // after a failed or a lost fsync they may be in the page cache only, and
 // marked clean there, so that a sync alone would not write them. What the new
 // writer stands on is on the disk.
-func (r *recovery) writeAgain() error {
+func (r *recovery) rewriteUnsynced() error {
 	f := &r.found
-	if f.promise >= f.end.pos {
+	if f.durable >= f.end.pos {
 		return nil
 	}
 	rec, err := r.openRecords(os.O_RDWR, f.end.pos)
@@ -239,7 +239,7 @@ func (r *recovery) writeAgain() error {
 		return err
 	}
 	defer rec.Close()
-	from := writeAgainFrom(r.opts.Meta, f.promise, f.end.pos, r.opts.MaxLine)
+	from := rewriteFrom(r.opts.Meta, f.durable, f.end.pos, r.opts.MaxLine)
 	r.report.Rewritten = f.end.pos - from
 	r.synced = true
 	return rewrite(r.fsys, rec, from, f.end.pos)
@@ -255,7 +255,7 @@ func rewrite(fsys vfs.FS, rec vfs.File, from, end int64) error {
 	if err := rec.Sync(); err != nil {
 		return err
 	}
-	return settle(fsys, rec, from, end)
+	return ensureOnDisk(fsys, rec, from, end)
 }
 
 // MaxUnsynced is how many unsynced bytes let appends wait for the disk: a
@@ -272,19 +272,19 @@ func unsyncedFrom(end int64, maxLine int) int64 {
 // the disk. Where no partition.json tells how far they were vouched for, it is
 // as far back as a writer whose sync failed can have left any: what was copied
 // here by other means is on the disk once it is synced.
-func writeAgainFrom(meta *Meta, promise, end int64, maxLine int) int64 {
+func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)
 	}
-	return promise
+	return durable
 }
 
 // promise writes the new mode and how far the records are synced, if that is
 // not what partition.json says already.
-func (r *recovery) promise() error {
+func (r *recovery) saveMeta() error {
 	m := r.opts.Mode.Takeover(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {
-		if err := r.syncEarlierCut(); err != nil {
+		if err := r.syncTruncation(); err != nil {
 			return err
 		}
 		err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
@@ -306,7 +306,7 @@ func (r *recovery) promise() error {
 // syncEarlierCut syncs the records where this recovery had nothing to do with
 // them: one before it may have cut them and been killed before its sync. A power
 // loss would bring back what was cut, and the new promise may reach to within it.
-func (r *recovery) syncEarlierCut() error {
+func (r *recovery) syncTruncation() error {
 	if r.synced {
 		return nil
 	}

@@ -19,14 +19,14 @@ func (r *recovery) repairIndex() error {
 		return r.replaceIndex()
 	}
 	want := int64(f.end.n+1) * index.EntrySize
-	if f.idxSize != want || f.agreed.n != f.end.n {
+	if f.idxSize != want || f.verified.n != f.end.n {
 		if err := r.extendIndex(); err != nil {
 			return err
 		}
 	} else if synced, err := r.syncIndex(); synced || err != nil {
 		return err
 	}
-	return settleIndex(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
+	return ensureIndexOnDisk(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
 }
 
 // syncIndex makes the index durable before partition.json marks its records as synced,
@@ -56,7 +56,7 @@ func (r *recovery) extendIndex() error {
 		return err
 	}
 	defer idx.Close()
-	keep := int64(f.agreed.n+1) * index.EntrySize
+	keep := int64(f.verified.n+1) * index.EntrySize
 	if f.idxSize < index.EntrySize {
 		keep = 0
 	}
@@ -65,7 +65,7 @@ func (r *recovery) extendIndex() error {
 			return err
 		}
 	}
-	if err := r.derive(idx, keep == 0); err != nil {
+	if err := r.writeEntries(idx, keep == 0); err != nil {
 		// The entries written so far are correct. The next recovery drops a partial one.
 		return err
 	}
@@ -74,16 +74,16 @@ func (r *recovery) extendIndex() error {
 
 func (r *recovery) replaceIndex() error {
 	return vfs.Replace(vfs.Like(r.fsys, r.pair.Records), r.pair.Index, r.opts.Perm, func(w io.Writer) error {
-		if err := r.copyAgreed(w); err != nil {
+		if err := r.copyVerified(w); err != nil {
 			return err
 		}
-		return r.derive(w, r.found.agreed.n == 0)
+		return r.writeEntries(w, r.found.verified.n == 0)
 	})
 }
 
 // copyAgreed copies to w the leading index entries that match the records.
-func (r *recovery) copyAgreed(w io.Writer) error {
-	if r.found.agreed.n == 0 {
+func (r *recovery) copyVerified(w io.Writer) error {
+	if r.found.verified.n == 0 {
 		return nil
 	}
 	idx, err := r.fsys.Open(r.pair.Index, os.O_RDONLY, 0)
@@ -91,20 +91,20 @@ func (r *recovery) copyAgreed(w io.Writer) error {
 		return err
 	}
 	defer idx.Close()
-	_, err = io.Copy(w, io.NewSectionReader(idx, 0, int64(r.found.agreed.n+1)*index.EntrySize))
+	_, err = io.Copy(w, io.NewSectionReader(idx, 0, int64(r.found.verified.n+1)*index.EntrySize))
 	return err
 }
 
 // derive writes entries for the valid records after the last matching entry.
-func (r *recovery) derive(w io.Writer, withFirst bool) error {
+func (r *recovery) writeEntries(w io.Writer, withFirst bool) error {
 	rec, err := r.openRecords(os.O_RDONLY, r.found.end.pos)
 	if err != nil {
 		return err
 	}
 	defer rec.Close()
 	f := &r.found
-	b := index.NewBuilder(w, f.agreed.pos, withFirst)
-	if _, err := io.Copy(b, io.NewSectionReader(rec, f.agreed.pos, f.end.pos-f.agreed.pos)); err != nil {
+	b := index.NewBuilder(w, f.verified.pos, withFirst)
+	if _, err := io.Copy(b, io.NewSectionReader(rec, f.verified.pos, f.end.pos-f.verified.pos)); err != nil {
 		return err
 	}
 	return b.Flush()

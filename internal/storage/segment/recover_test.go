@@ -386,15 +386,15 @@ func TestRecoverWritesAgain(t *testing.T) {
 func TestWriteAgainFrom(t *testing.T) {
 	for _, c := range []struct {
 		meta               *Meta
-		promise, end, from int64
+		durable, end, from int64
 	}{
 		{weak(8), 8, 1 << 40, 8},
 		{nil, 0, 300, 0},
 		{nil, 0, MaxUnsynced + defaultBatch + 7, 7},
 	} {
-		require.Equal(t, c.from, writeAgainFrom(c.meta, c.promise, c.end, 1<<10))
+		require.Equal(t, c.from, rewriteFrom(c.meta, c.durable, c.end, 1<<10))
 	}
-	require.Equal(t, int64(7), writeAgainFrom(nil, 0, MaxUnsynced+1<<30+8, 1<<30), "a batch may be one large record")
+	require.Equal(t, int64(7), rewriteFrom(nil, 0, MaxUnsynced+1<<30+8, 1<<30), "a batch may be one large record")
 }
 
 // crashRecovery reports whether the recovery was long enough to be crashed at

@@ -12,12 +12,12 @@ import (
 
 // OpenForRepair is like Open, but rejects links, which are never written through.
 func (s Set) OpenForRepair(p Pair) (*Handle, error) {
-	if err := plain(s.FS, p.Records); ignoreMissing(err) != nil {
+	if err := requireRegular(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
 	}
 	h, err := s.Open(p)
 	if err == nil && h.Idx != nil {
-		if err := plain(s.FS, p.Index); err != nil {
+		if err := requireRegular(s.FS, p.Index); err != nil {
 			return nil, errors.Join(err, h.Close())
 		}
 	}
@@ -35,7 +35,7 @@ func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int
 	if err := rec.Sync(); err != nil || from == end {
 		return err
 	}
-	return settle(fsys, rec, from, end)
+	return ensureOnDisk(fsys, rec, from, end)
 }
 
 // ComputeChecksums returns the checksums of the first size bytes of a records file.

@@ -79,7 +79,7 @@ func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 	f, err := fsys.Open(pair.Index, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
 	missing := int64(index.EntrySize)
 	if errors.Is(err, fs.ErrExist) {
-		f, missing, err = leftOver(fsys, pair)
+		f, missing, err = openEmptyIndex(fsys, pair)
 	}
 	if err != nil || missing == 0 {
 		return f, err
@@ -92,7 +92,7 @@ func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 
 // leftOver opens an index that describes no record. missing is how many bytes
 // of its entry 0 were not written.
-func leftOver(fsys vfs.FS, pair Pair) (f vfs.File, missing int64, err error) {
+func openEmptyIndex(fsys vfs.FS, pair Pair) (f vfs.File, missing int64, err error) {
 	if recs, err := exists(fsys, pair.Records); recs || err != nil {
 		return nil, 0, errors.Join(err, taken(pair.Records, recs))
 	}

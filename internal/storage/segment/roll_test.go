@@ -28,11 +28,11 @@ func TestLiveRoll(t *testing.T) {
 
 	l.Extend([]int64{8}, []byte("abcdefg\n"))
 	require.Equal(t, []int64{8}, l.Pending())
-	posts := make([]int64, 4)
-	n, ok := l.Positions(4, posts)
+	positions := make([]int64, 4)
+	n, ok := l.Positions(4, positions)
 	require.True(t, ok)
-	require.Equal(t, []int64{0, 8}, posts[:n])
-	_, ok = l.Positions(3, posts)
+	require.Equal(t, []int64{0, 8}, positions[:n])
+	_, ok = l.Positions(3, positions)
 	require.False(t, ok, "it is in the index of the old segment")
 }
 

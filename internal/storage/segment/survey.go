@@ -26,18 +26,18 @@ type survey struct {
 	recSize int64
 	idxSize int64
 	hasIdx  bool
-	claimed uint64 // records that the whole entries of the index describe
+	indexed uint64 // records that the whole entries of the index describe
 	zeros   uint64 // entries behind those, all of them zero
 
-	promise   int64 // records below it must not be cut
+	durable   int64 // records below it must not be cut
 	anchor    mark  // the entries up to here are believed
-	proof     mark  // the highest entry that vouches for its number of records
+	countAt   mark  // the highest entry that vouches for its number of records
 	checkFrom int64 // lines that begin here or later are looked into
 
-	agreed  mark   // the entries up to here are what the newlines say
-	end     mark   // the good records
-	rebuild string // why the index must be replaced; "" where it need not be
-	bad     error  // what is wrong behind end; nil where nothing is
+	verified mark   // the entries up to here are what the newlines say
+	end      mark   // the good records
+	rebuild  string // why the index must be replaced; "" where it need not be
+	bad      error  // what is wrong behind end; nil where nothing is
 }
 
 // mark is a line end: the number of records before it, and its position.
@@ -55,18 +55,18 @@ type surveyor struct {
 	meta   *Meta // nil where there is none: nothing was promised
 	strict func([]byte) error
 	limit  int
-	fit    fit
+	match  indexMatch
 }
 
 func (s *surveyor) run() error {
-	if err := s.countClaims(); err != nil {
+	if err := s.countEntries(); err != nil {
 		return err
 	}
-	highest, err := s.highest()
+	highest, err := s.highestValid()
 	if err != nil {
 		return err
 	}
-	s.setPromise(highest.pos)
+	s.setDurable(highest.pos)
 	if err := s.checkSynced(); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s *surveyor) run() error {
 		return err
 	}
 	if s.meta != nil && highest.pos > s.anchor.pos {
-		s.proof = highest
+		s.countAt = highest
 	}
 	// Without a partition.json nothing is known of the lines that the index
 	// describes; they stay as they are.
@@ -88,7 +88,7 @@ func (s *surveyor) run() error {
 	if err := s.checkAcknowledged(); err != nil {
 		return err
 	}
-	return s.checkClaims()
+	return s.checkExcessEntries()
 }
 
 // DurableEnd returns how far the last writer vouched for the records of a pair
@@ -97,22 +97,22 @@ func (s *surveyor) run() error {
 // it survives a power loss.
 func DurableEnd(h *Handle, recSize, idxSize int64, meta *Meta) (int64, error) {
 	s := surveyor{pair: h.Pair, rec: h.Rec, idx: h.Idx, meta: meta}
-	s.recSize, s.idxSize, s.claimed = recSize, idxSize, index.Count(idxSize)
-	highest, err := s.highest()
-	s.setPromise(highest.pos)
-	return s.promise, err
+	s.recSize, s.idxSize, s.indexed = recSize, idxSize, index.Count(idxSize)
+	highest, err := s.highestValid()
+	s.setDurable(highest.pos)
+	return s.durable, err
 }
 
 // setPromise says how far the previous writer vouched for the records.
-func (s *surveyor) setPromise(highest int64) {
+func (s *surveyor) setDurable(highest int64) {
 	if s.meta == nil {
 		return
 	}
-	s.promise = s.synced()
+	s.durable = s.synced()
 	if s.meta.Sync == SyncAlwaysName {
 		// One batch was in flight at most, so what lies further back than
 		// one batch was acknowledged; and entries follow the fdatasync.
-		s.promise = max(s.promise, highest, s.recSize-s.meta.Batch)
+		s.durable = max(s.durable, highest, s.recSize-s.meta.Batch)
 	}
 }
 
@@ -128,18 +128,18 @@ func (s *surveyor) synced() int64 {
 func (s *surveyor) checkSynced() error {
 	synced := s.synced()
 	if s.recSize < synced {
-		return s.lost(s.recSize, &CorruptError{Path: s.pair.Records, Position: s.recSize, End: synced, Err: errShort})
+		return s.withOffset(s.recSize, &CorruptError{Path: s.pair.Records, Position: s.recSize, End: synced, Err: errShort})
 	}
-	ok, err := s.behindNewline(synced)
+	ok, err := s.atLineStart(synced)
 	if err == nil && !ok {
-		err = s.lost(synced-1, &CorruptError{Path: s.pair.Records, Position: synced, Err: errNotLine})
+		err = s.withOffset(synced-1, &CorruptError{Path: s.pair.Records, Position: synced, Err: errNotLine})
 	}
 	return err
 }
 
 // lost puts the record that position lies in, as far as the index knows, into
 // an error.
-func (s *surveyor) lost(position int64, e *CorruptError) error {
+func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 	e.Offset = s.pair.Base
 	if s.idxSize < index.EntrySize {
 		return e
@@ -171,10 +171,10 @@ func (s *surveyor) findAnchor() error {
 		return err
 	}
 	if !ok {
-		s.rebuild, s.proof = why, at
+		s.rebuild, s.countAt = why, at
 		return nil
 	}
-	s.anchor, s.agreed = at, at
+	s.anchor, s.verified = at, at
 	return nil
 }
 
@@ -202,7 +202,7 @@ func (s *surveyor) syncedMark() (at mark, ok bool, err error) {
 	// The lowest entry of that value: an index that was filled with one value
 	// has more of them.
 	i, err := s.firstAbove(synced - 1)
-	if err != nil || i > s.claimed {
+	if err != nil || i > s.indexed {
 		return mark{}, false, err
 	}
 	pos, err := s.entry(i)
@@ -226,11 +226,11 @@ func (s *surveyor) scan() error {
 		if err != nil {
 			return err
 		}
-		if bad := s.judge(l); bad != nil {
+		if bad := s.checkLine(l); bad != nil {
 			return s.stop(l, bad)
 		}
 		s.end = mark{s.end.n + 1, l.End}
-		if err := s.prove(&l); err != nil {
+		if err := s.checkCount(&l); err != nil {
 			return err
 		}
 		if err := s.compare(entries); err != nil {
@@ -240,7 +240,7 @@ func (s *surveyor) scan() error {
 }
 
 // judge says what is wrong with a line, if anything.
-func (s *surveyor) judge(l Line) error {
+func (s *surveyor) checkLine(l Line) error {
 	switch {
 	case l.NUL() && (s.meta != nil || !l.Whole || l.Start >= s.checkFrom):
 		return errNUL
@@ -259,7 +259,7 @@ func (s *surveyor) judge(l Line) error {
 // stop ends the scan at a bad line: below the promise that is corruption of
 // acknowledged data, above it a torn tail.
 func (s *surveyor) stop(l Line, bad error) error {
-	if l.Start < s.promise {
+	if l.Start < s.durable {
 		return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Position: l.Start, End: l.End, Err: bad}
 	}
 	s.bad = bad
@@ -268,7 +268,7 @@ func (s *surveyor) stop(l Line, bad error) error {
 
 // compare holds the line that was just counted against its index entry.
 func (s *surveyor) compare(entries *index.Cursor) error {
-	if s.rebuild != "" || s.end.n > s.claimed {
+	if s.rebuild != "" || s.end.n > s.indexed {
 		return nil
 	}
 	pos, err := entries.At(s.end.n)
@@ -279,7 +279,7 @@ func (s *surveyor) compare(entries *index.Cursor) error {
 		s.rebuild = fmt.Sprintf("entry %d is %d, but the line ends at %d", s.end.n, pos, s.end.pos)
 		return nil
 	}
-	s.agreed = s.end
+	s.verified = s.end
 	return nil
 }
 
@@ -288,7 +288,7 @@ func (s *surveyor) compare(entries *index.Cursor) error {
 // cannot cause this, and appending would reuse acknowledged offsets.
 func (s *surveyor) checkAcknowledged() error {
 	foreignIndex := s.anchor.pos != s.synced()
-	if s.meta == nil || s.meta.Sync != SyncAlwaysName || s.claimed <= s.end.n || foreignIndex {
+	if s.meta == nil || s.meta.Sync != SyncAlwaysName || s.indexed <= s.end.n || foreignIndex {
 		return nil
 	}
 	start, err := s.entry(s.end.n)
@@ -303,18 +303,18 @@ func (s *surveyor) checkAcknowledged() error {
 	if (start == 0) != (s.end.n == 0) || end <= start || end-start > uint64(s.meta.Batch) {
 		return nil
 	}
-	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.claimed - s.end.n, Position: s.end.pos, Err: errLost}
+	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.indexed - s.end.n, Position: s.end.pos, Err: errLost}
 }
 
 // checkClaims: entries behind the good records claim more of them only where
 // the last, which is not zero, lies above these.
-func (s *surveyor) checkClaims() error {
-	if s.rebuild != "" || s.claimed <= s.end.n {
+func (s *surveyor) checkExcessEntries() error {
+	if s.rebuild != "" || s.indexed <= s.end.n {
 		return nil
 	}
-	last, err := s.entry(s.claimed)
+	last, err := s.entry(s.indexed)
 	if err == nil && last <= uint64(s.end.pos) {
-		s.rebuild = fmt.Sprintf("entry %d is %d, but the line of entry %d ends at %d", s.claimed, last, s.end.n, s.end.pos)
+		s.rebuild = fmt.Sprintf("entry %d is %d, but the line of entry %d ends at %d", s.indexed, last, s.end.n, s.end.pos)
 	}
 	return err
 }

@@ -115,7 +115,7 @@ func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	start := ends[len(ends)-1] - int64(len(lines))
 	r.follow(base, first, start)
 	if r.open == nil || !r.open.encoded(lines) {
-		k := r.kept(ends, start)
+		k := r.reserveSuffix(ends, start)
 		if k == len(ends) {
 			return
 		}
@@ -152,7 +152,7 @@ func (r *tailCache) seal() {
 // kept reserves space for a suffix of a batch and returns the index of its first line.
 // It tries the whole batch, one chunk's worth, and the last line. It returns len(ends)
 // if none fits.
-func (r *tailCache) kept(ends []int64, start int64) (k int) {
+func (r *tailCache) reserveSuffix(ends []int64, start int64) (k int) {
 	n := len(ends)
 	end := ends[n-1]
 	if r.room(end-start, n) != nil {

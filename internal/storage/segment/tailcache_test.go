@@ -116,17 +116,17 @@ func (m *ringModel) holds(offset uint64) bool {
 
 func (m *ringModel) compare(t require.TestingT, h Held, from, to uint64) {
 	require.Less(t, from, to)
-	posts := make([]int64, to-from+1)
+	positions := make([]int64, to-from+1)
 	dst := make([]byte, h.Size(from, to))
-	h.Copy(dst, posts, from)
+	h.Copy(dst, positions, from)
 	require.LessOrEqual(t, len(dst), max(500, len(m.lines[from].text)), "one line, or as many as were asked for")
 	at := 0
 	for i := from; i < to; i++ {
 		want := m.lines[i]
 		require.Equal(t, want.base, h.Base())
-		require.Equal(t, want.position, posts[i-from])
+		require.Equal(t, want.position, positions[i-from])
 		require.Equal(t, want.position, h.Position(i))
-		require.Equal(t, want.position+int64(len(want.text)), posts[i-from+1])
+		require.Equal(t, want.position+int64(len(want.text)), positions[i-from+1])
 		require.Equal(t, string(want.text), string(dst[at:at+len(want.text)]))
 		at += len(want.text)
 	}
@@ -308,10 +308,10 @@ func readRing(t *testing.T, live *Live) {
 	}
 	defer h.Release()
 	to := h.Ahead(from, next, 4000)
-	dst, posts := make([]byte, h.Size(from, to)), make([]int64, to-from+1)
-	h.Copy(dst, posts, from)
+	dst, positions := make([]byte, h.Size(from, to)), make([]int64, to-from+1)
+	h.Copy(dst, positions, from)
 	for i := from; i < to; i++ {
-		got := dst[posts[i-from]-posts[0] : posts[i-from+1]-posts[0]]
+		got := dst[positions[i-from]-positions[0] : positions[i-from+1]-positions[0]]
 		if want := lineOf(i, int(1+i%90)); string(got) != string(want) {
 			t.Errorf("line %d is %q, not %q", i, got, want)
 		}

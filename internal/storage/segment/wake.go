@@ -10,11 +10,11 @@ import (
 // wake lets followers sleep until the watermark moves. Those who wait form a
 // list. An append takes the list away and wakes the first of it, who wakes the
 // next, and so on: however many follow, an append pays for one.
-type wake struct {
+type waitList struct {
 	waiting     atomic.Int64 // who is in the list
 	mu          sync.Mutex
 	first, last *waiter
-	lists       uint64  // so many were taken away
+	generation  uint64  // so many were taken away
 	free        *waiter // used again, so that waiting allocates nothing
 	closed      bool
 }
@@ -24,7 +24,7 @@ type wake struct {
 type waiter struct {
 	woken      chan struct{}
 	prev, next *waiter
-	list       uint64
+	generation uint64
 }
 
 // Wait returns nil as soon as the watermark is above after, the error's cause
@@ -43,7 +43,7 @@ func (l *Live) Wait(ctx context.Context, after uint64) error {
 		}
 		select {
 		case <-x.woken:
-			l.wake.passOn(x)
+			l.wake.wakeNext(x)
 		case <-ctx.Done():
 			l.wake.leave(x)
 			return context.Cause(ctx)
@@ -52,7 +52,7 @@ func (l *Live) Wait(ctx context.Context, after uint64) error {
 }
 
 // enter returns a new last of the list, or nil where waiting is over.
-func (w *wake) enter() *waiter {
+func (w *waitList) enter() *waiter {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
@@ -64,7 +64,7 @@ func (w *wake) enter() *waiter {
 	} else {
 		x = &waiter{woken: make(chan struct{}, 1)}
 	}
-	x.prev, x.next, x.list = w.last, nil, w.lists
+	x.prev, x.next, x.generation = w.last, nil, w.generation
 	if w.last != nil {
 		w.last.next = x
 	} else {
@@ -77,17 +77,17 @@ func (w *wake) enter() *waiter {
 
 // leave takes x out of the list. Where the list was taken away, x is about to be
 // woken and has others to wake.
-func (w *wake) leave(x *waiter) {
+func (w *waitList) leave(x *waiter) {
 	if x != nil && !w.unlink(x) {
 		<-x.woken
-		w.passOn(x)
+		w.wakeNext(x)
 	}
 }
 
-func (w *wake) unlink(x *waiter) bool {
+func (w *waitList) unlink(x *waiter) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if x.list != w.lists {
+	if x.generation != w.generation {
 		return false
 	}
 	if x.prev != nil {
@@ -101,28 +101,28 @@ func (w *wake) unlink(x *waiter) bool {
 		w.last = x.prev
 	}
 	w.waiting.Add(-1)
-	w.freed(x)
+	w.recycle(x)
 	return true
 }
 
 // passOn wakes who comes behind x, which was woken.
-func (w *wake) passOn(x *waiter) {
+func (w *waitList) wakeNext(x *waiter) {
 	if x.next != nil {
 		x.next.woken <- struct{}{}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.freed(x)
+	w.recycle(x)
 }
 
 // freed keeps x, which nobody refers to any more. The caller holds mu.
-func (w *wake) freed(x *waiter) {
+func (w *waitList) recycle(x *waiter) {
 	x.prev, x.next = nil, w.free
 	w.free = x
 }
 
 // all wakes everybody who is in the list.
-func (w *wake) all(closed bool) {
+func (w *waitList) wakeAll(closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = w.closed || closed
@@ -131,7 +131,7 @@ func (w *wake) all(closed bool) {
 		return
 	}
 	w.first, w.last = nil, nil
-	w.lists++
+	w.generation++
 	w.waiting.Store(0)
 	first.woken <- struct{}{} // it has room for the one that comes
 }

@@ -62,9 +62,9 @@ func TestWakeLeave(t *testing.T) {
 // TestWakeHandedOn: who gives up while the list that he was in is being woken
 // wakes the next all the same.
 func TestWakeHandedOn(t *testing.T) {
-	var w wake
+	var w waitList
 	a, b := w.enter(), w.enter()
-	w.all(false)
+	w.wakeAll(false)
 	w.leave(a)
 	require.Len(t, b.woken, 1)
 	w.leave(b)

@@ -9,7 +9,7 @@ import (
 // fit compares the lines up to a place that the index vouches for with the
 // entries up to it. Both are sorted, so that a line or an entry too many is
 // one difference and does not shift all that follow.
-type fit struct {
+type indexMatch struct {
 	entries *index.Cursor
 	last    uint64 // number of the last entry to compare
 	number  uint64 // of entry
@@ -20,23 +20,23 @@ type fit struct {
 	first         Line   // the first line at odds with its entry
 	offset        uint64 // its number
 	differs       bool
-	unsound       bool // an entry is not above the one before: it is the index that is wrong
+	unordered     bool // an entry is not above the one before: it is the index that is wrong
 }
 
 // next takes the next entry.
-func (f *fit) next() error {
+func (f *indexMatch) next() error {
 	if f.number >= f.last {
 		f.ended = true
 		return nil
 	}
 	entry, err := f.entries.At(f.number + 1)
-	f.unsound = f.unsound || err == nil && entry <= f.entry
+	f.unordered = f.unordered || err == nil && entry <= f.entry
 	f.number, f.entry = f.number+1, entry
 	return err
 }
 
 // line takes in line number n, counted from 1 as its entry is.
-func (f *fit) line(n uint64, l *Line) error {
+func (f *indexMatch) line(n uint64, l *Line) error {
 	for !f.ended && f.entry < uint64(l.End) {
 		if err := f.next(); err != nil {
 			return err
@@ -58,23 +58,23 @@ func (f *fit) line(n uint64, l *Line) error {
 // up to it. Where the lines are more or fewer, and the index is that of these
 // lines otherwise, newlines were lost or added below the promise: the entries
 // are all that is left to tell which record is which.
-func (s *surveyor) prove(l *Line) error {
-	if l.End > s.proof.pos {
+func (s *surveyor) checkCount(l *Line) error {
+	if l.End > s.countAt.pos {
 		return nil
 	}
-	f := &s.fit
+	f := &s.match
 	if f.entries == nil {
-		f.entries, f.last, f.number, f.entry = index.NewCursor(s.idx), s.proof.n, s.anchor.n, uint64(s.anchor.pos)
+		f.entries, f.last, f.number, f.entry = index.NewCursor(s.idx), s.countAt.n, s.anchor.n, uint64(s.anchor.pos)
 	}
 	if err := f.line(s.end.n, l); err != nil {
 		return err
 	}
 	// The entry of the proof itself is a line end in any case.
-	if l.End < s.proof.pos || s.end.n == s.proof.n || f.unsound || 2*(f.matched-1) < f.seen-1 {
+	if l.End < s.countAt.pos || s.end.n == s.countAt.n || f.unordered || 2*(f.matched-1) < f.seen-1 {
 		return nil
 	}
 	return &CorruptError{
 		Path: s.pair.Records, Offset: s.pair.Base + f.offset, Position: f.first.Start, End: f.first.End,
-		Err: fmt.Errorf("the index has %s up to position %d, but the file has %s", Plural(s.proof.n, "record"), s.proof.pos, Plural(s.end.n, "line")),
+		Err: fmt.Errorf("the index has %s up to position %d, but the file has %s", Plural(s.countAt.n, "record"), s.countAt.pos, Plural(s.end.n, "line")),
 	}
 }

@@ -20,38 +20,38 @@ import (
 // File systems that offer no way past their cache are believed.
 
 // errNotKept is returned where the disk holds something else than was written.
-var errNotKept = errors.New("data on disk differs from the data that was written and synced")
+var errDiskDiffers = errors.New("data on disk differs from the data that was written and synced")
 
 // settle makes sure that the disk holds the bytes [from, to) of a records file
 // that ends at to as f reads them. They were synced just now.
-func settle(fsys vfs.FS, f vfs.File, from, to int64) error {
+func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
 		return err
 	}
 	defer d.Close()
-	ok, err := onDisk(d, f, from, to)
+	ok, err := matchesCache(d, f, from, to)
 	if ok || err != nil {
 		return err
 	}
-	if err := bring(d, f, from, to); err != nil {
+	if err := writeDirect(d, f, from, to); err != nil {
 		return err
 	}
-	if ok, err = onDisk(d, f, from, to); err == nil && !ok {
-		err = &fs.PathError{Op: "sync", Path: f.Name(), Err: errNotKept}
+	if ok, err = matchesCache(d, f, from, to); err == nil && !ok {
+		err = &fs.PathError{Op: "sync", Path: f.Name(), Err: errDiskDiffers}
 	}
 	return err
 }
 
 // settled reports whether the disk holds the bytes [from, to) as f reads them.
 // It can fail with EIO after a failed fsync; the caller then writes a new file.
-func settled(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
+func isOnDisk(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
 		return err == nil, err
 	}
 	defer d.Close()
-	return onDisk(d, f, from, to)
+	return matchesCache(d, f, from, to)
 }
 
 // openDirect opens the file f once more, past the cache; nil where that cannot
@@ -93,7 +93,7 @@ func alignDown(pos int64) int64 { return pos &^ (vfs.DirectAlign - 1) }
 func alignUp(pos int64) int64 { return alignDown(pos + vfs.DirectAlign - 1) }
 
 // onDisk compares the bytes [from, to) of the disk with those of the cache.
-func onDisk(d, cache io.ReaderAt, from, to int64) (bool, error) {
+func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	size := min(scanBlock, alignUp(to-alignDown(from)))
 	want, got := make([]byte, size), vfs.AlignedBytes(int(size))
 	for pos := alignDown(from); pos < to; pos += size {
@@ -119,7 +119,7 @@ func onDisk(d, cache io.ReaderAt, from, to int64) (bool, error) {
 // disk. All of them are read before any is written: a direct write empties the
 // cache around it. Until the file is cut again it ends in NULs, which a
 // recovery sets aside if a crash comes in between.
-func bring(d, cache vfs.File, from, to int64) error {
+func writeDirect(d, cache vfs.File, from, to int64) error {
 	start, end := alignDown(from), alignUp(to)
 	all := vfs.AlignedBytes(int(end - start))
 	if err := readFull(cache, all[:to-start], start); err != nil {
@@ -144,13 +144,13 @@ func bring(d, cache vfs.File, from, to int64) error {
 // settleIndex makes sure that the disk holds the index as it reads, from
 // position from on. Entries that it does not hold come into a new file: readers
 // of other processes use the old one.
-func settleIndex(fsys vfs.FS, name string, from int64, perm fs.FileMode, report *Report) error {
+func ensureIndexOnDisk(fsys vfs.FS, name string, from int64, perm fs.FileMode, report *Report) error {
 	f, info, err := vfs.OpenRegular(fsys, name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	ok, err := settled(fsys, f, min(from, info.Size), info.Size)
+	ok, err := isOnDisk(fsys, f, min(from, info.Size), info.Size)
 	if errors.Is(err, syscall.EIO) {
 		report.warn("the index was written again, because reading it back from the disk failed", err)
 	} else if ok || err != nil {

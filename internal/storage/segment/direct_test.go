@@ -115,7 +115,7 @@ func TestSettleNotKept(t *testing.T) {
 	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{records: three[:8]}, deaf: true}
 	state{recs: three, idx: []uint64{0, 8}, meta: always(8)}.put(t, fsys)
 	_, _, _, err := recoverState(fsys, always(8))
-	require.ErrorIs(t, err, errNotKept)
+	require.ErrorIs(t, err, errDiskDiffers)
 	meta, _, err := ReadMeta(fsys, "p")
 	require.NoError(t, err)
 	require.Equal(t, int64(8), meta.Synced.Position)
