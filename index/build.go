@@ -51,8 +51,8 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 	}
 	defer p.close()
 	if !o.Locked && !lock.Info().Same(p.recsInfo) {
-		// The name changed hands between locking and opening: what is locked
-		// is not what would be indexed.
+		// The file was replaced between the lock and the open, so the open file is not
+		// locked.
 		return Report{}, p.recordsError(errReplaced)
 	}
 	use := foreign.ReadLines
@@ -113,8 +113,8 @@ func (o *Options) lock(name string) (vfs.Lock, error) {
 	return o.FS.Lock(name)
 }
 
-// lockIndex excludes a writer that came to the index from another records file:
-// x and x.records share x.index.
+// lockIndex excludes the writer of another records file with the same index: x and x.records
+// share x.index.
 func (o *Options) lockIndex(indexPath string, records vfs.Info) (vfs.Lock, error) {
 	if o.Locked {
 		return noLock{}, nil
@@ -123,19 +123,19 @@ func (o *Options) lockIndex(indexPath string, records vfs.Info) (vfs.Lock, error
 	if errors.Is(err, fs.ErrNotExist) {
 		return noLock{}, nil
 	}
-	if err != nil || info.Same(records) { // the latter is refused, with its own words
+	if err != nil || info.Same(records) { // openPair rejects the latter with a better message
 		return noLock{}, err
 	}
 	return o.lock(indexPath)
 }
 
-// noLock stands for a lock that is held elsewhere.
+// noLock is used if the caller holds the lock, or there is no file to lock.
 type noLock struct{}
 
 func (noLock) Info() vfs.Info { return vfs.Info{} }
 func (noLock) Close() error   { return nil }
 
-// unfit returns why the index cannot be extended, or "".
+// rebuildReason returns why the index cannot be extended, or "".
 func (p *pair) rebuildReason(unsynced int64) (string, error) {
 	if p.idx == nil {
 		return "there is no index", nil
@@ -158,7 +158,7 @@ func (p *pair) rebuildReason(unsynced int64) (string, error) {
 	return "", err
 }
 
-// rebuild makes a new index and puts it in the place of the old one.
+// rebuild builds a new index and renames it over the old one.
 func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, error) {
 	r := p.report()
 	if err := p.refuseLink(); err != nil {
@@ -189,8 +189,8 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 	return r, nil
 }
 
-// refuseLink returns an error where the index is a symbolic link: renaming
-// over it would part it from its target, and links are not written through.
+// refuseLink fails if the index is a symbolic link. A rename would replace the link instead
+// of its target, and jlq never writes through links.
 func (p *pair) refuseLink() error {
 	info, err := p.fs.Lstat(p.indexPath)
 	switch {
@@ -204,8 +204,8 @@ func (p *pair) refuseLink() error {
 
 var errSymlink = errors.New("is a symbolic link; remove it, or use the path of its target")
 
-// scan gives b the records from position from up to the size the file had when
-// it was opened, and writes all entries.
+// scan feeds b the records between from and the size that the file had when it was opened,
+// and flushes b.
 func (p *pair) scan(ctx context.Context, o *Options, b *Builder, from int64) error {
 	w := newWindow(p.recs, p.recsInfo.Size, blockSize)
 	w.step = o.stepper(ctx, w.size)

@@ -9,12 +9,11 @@ import (
 )
 
 const (
-	// pieceSize is how many record bytes are scanned at once. A piece yields
-	// at most one entry a byte, so there must be room for pieceSize entries.
+	// chunkSize is the number of record bytes that are scanned at once. Each can yield an
+	// entry.
 	chunkSize = 8 << 10
 
-	// bufferSize is how many bytes of entries collect before they are written,
-	// at most.
+	// bufferSize is the limit on buffered entries, in bytes.
 	bufferSize = 256 << 10
 )
 
@@ -27,7 +26,7 @@ type Builder struct {
 	position int64  // of the next byte of the stream
 	end      int64
 	records  uint64
-	short    bool // the last piece had short lines
+	short    bool // the last chunk had short lines
 	err      error
 }
 
@@ -82,9 +81,8 @@ func (b *Builder) Records() uint64 { return b.records }
 // has been none.
 func (b *Builder) End() int64 { return b.end }
 
-// scan collects the entries of one piece. Which of the two ways to find
-// newlines is the faster one depends on the length of the lines, and the lines
-// of the piece before are the best guess at it.
+// scan buffers the entries of one chunk. The faster way to find newlines depends on the line
+// length, which it predicts from the previous chunk.
 func (b *Builder) scan(chunk []byte) {
 	before := len(b.buf)
 	if b.short {

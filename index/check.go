@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// checkEntries is how many entries Check reads at once.
+// checkEntries is the number of entries that Check reads at once.
 const checkEntries = 8 << 10
 
 // Check compares every entry of an index of n records with the first size bytes of
@@ -22,7 +22,7 @@ func Check(ctx context.Context, idx io.ReaderAt, n uint64, recs io.ReaderAt, siz
 	}
 }
 
-// check is Check on a window that has been prepared.
+// check implements [Check].
 func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
 		p, err := checkFirst(idx, n)
@@ -31,8 +31,8 @@ func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2
 		}
 		b := make([]byte, (min(n, checkEntries)+1)*EntrySize)
 		for first := uint64(0); first < n; first += checkEntries {
-			// Entries are read without the records where these prove nothing, so
-			// the context is asked here as well.
+			// Invalid entries cause no read of the records, so the window's own check of ctx
+			// is not enough.
 			if err := context.Cause(ctx); !emit(yield, nil, err) {
 				return
 			}
@@ -45,8 +45,8 @@ func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2
 	}
 }
 
-// checkRun yields the problems of count records from first on, whose entries b
-// holds, and reports whether to go on.
+// checkRun yields the problems of count records, starting at first. b holds their entries. It
+// reports whether to continue.
 func (w *window) checkRun(yield func(Problem, error) bool, b []byte, first, count uint64) bool {
 	for i := range count {
 		p, err := w.checkRecord(first+i, raw(b, i), raw(b, i+1), math.MaxInt64)
@@ -57,7 +57,7 @@ func (w *window) checkRun(yield func(Problem, error) bool, b []byte, first, coun
 	return true
 }
 
-// pass yields what there is to yield and reports whether to go on.
+// emit yields err or p, if either is set, and reports whether to continue.
 func emit(yield func(Problem, error) bool, p *Problem, err error) bool {
 	if err != nil {
 		yield(Problem{}, err)

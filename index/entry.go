@@ -9,12 +9,11 @@ import (
 	"sync"
 )
 
-// maxEntries is more entries than any file can hold; the byte place of an
-// entry below it fits an int64.
+// maxEntries exceeds the size of any index. The position of an entry below it fits an int64.
 const maxEntries = math.MaxInt64 / EntrySize
 
-// spans holds the buffers of Entry and Span, which would otherwise allocate on
-// each call: what is given to an interface's ReadAt escapes.
+// spans holds the buffers of Entry and Span. They escape through the ReadAt interface, so
+// each call would otherwise allocate.
 var spans = sync.Pool{New: func() any { return new([2 * EntrySize]byte) }}
 
 // AppendEntry appends the entry for position to dst.
@@ -83,9 +82,8 @@ func ReadEntries(r io.ReaderAt, first uint64, dst []int64, scratch []byte) (n in
 	return n, nil
 }
 
-// decodeAll fills dst from b and reports whether all of it are positions. That
-// is asked once, behind a loop without branches: a scan reads an entry for each
-// record.
+// decodeAll fills dst from b and reports whether all values are valid positions. It checks
+// once after a loop without branches, because a scan decodes an entry for every record.
 func decodeAll(dst []int64, b []byte) (ok bool) {
 	all := uint64(0)
 	for i := range dst {
@@ -117,8 +115,8 @@ func Search(r io.ReaderAt, n uint64, position int64) (i uint64, found bool, err 
 	return low, found, nil
 }
 
-// readFull fills p with the bytes from entry i on. That a reader returns an
-// error together with all the bytes is allowed and no error.
+// readFull fills p with the bytes that start at entry i. It ignores an error that accompanies
+// a full read, which [io.ReaderAt] permits.
 func readFull(r io.ReaderAt, p []byte, i uint64) error {
 	if i >= maxEntries-1 {
 		return readError(i, io.EOF)
@@ -133,7 +131,7 @@ func readFull(r io.ReaderAt, p []byte, i uint64) error {
 	return readError(i, err)
 }
 
-// isEnd reports whether err means that the index ends before what was asked.
+// isEnd reports whether err means that the index is too short.
 func isEnd(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
@@ -142,7 +140,7 @@ func readError(i uint64, err error) error {
 	return fmt.Errorf("read index entry %d: %w", i, err)
 }
 
-// decode returns the value of entry i, which b begins with.
+// decode returns the position at the start of b. i is its entry number, for the error.
 func decode(b []byte, i uint64) (int64, error) {
 	v := raw(b, 0)
 	if v > math.MaxInt64 {
@@ -151,7 +149,7 @@ func decode(b []byte, i uint64) (int64, error) {
 	return int64(v), nil
 }
 
-// raw returns entry i of b as it is stored, whatever its value.
+// raw returns entry i of b without validating it.
 func raw(b []byte, i uint64) uint64 {
 	return binary.BigEndian.Uint64(b[i*EntrySize:])
 }

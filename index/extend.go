@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// extend appends the entries of the lines behind the index, which is trusted.
+// extend appends entries for the unindexed lines to a trusted index.
 func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 	r := p.report()
 	from, err := p.end()
@@ -25,7 +25,7 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 	if err == nil && p.idxInfo.Size != a.start {
 		err = a.open() // removes the partial entry even if there was no line to index
 	}
-	// What was written before the context ended is as good as the rest.
+	// Entries that were written before a cancellation are valid, and stay.
 	if err = a.finish(err, errors.Is(err, context.Cause(ctx))); err != nil {
 		return r, err
 	}
@@ -35,14 +35,13 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 	return r, nil
 }
 
-// appender writes entries behind those of an index. It opens the index for
-// writing only when there is something to write, so that an index that is up
-// to date may be read-only.
+// appender appends entries to an index. It opens the file only when it must write, so an
+// index that is up to date may be read-only.
 type appender struct {
 	pair  *pair
-	start int64 // bytes of whole entries that were there
-	end   int64 // bytes of whole entries that are there now
-	dirty int64 // bytes of those that are not synced
+	start int64 // original size, without a partial entry
+	end   int64 // current size, without a partial entry
+	dirty int64 // unsynced bytes
 	f     vfs.File
 }
 
@@ -67,7 +66,8 @@ func (a *appender) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// open opens the index for writing, once.
+// open opens the index for writing, unless it is open. It fails if the file has changed since
+// it was checked.
 func (a *appender) open() error {
 	if a.f != nil {
 		return nil
@@ -99,8 +99,8 @@ func (a *appender) open() error {
 
 var errChanged = errors.New("the index was changed by another program")
 
-// finish makes what was written durable, or takes it back after err, unless
-// keep says that the whole entries shall stay. It returns err, or its own.
+// finish syncs the new entries and closes the index. After err it removes them instead,
+// unless keep is set. Its result includes err.
 func (a *appender) finish(err error, keep bool) error {
 	if a.f == nil {
 		return err

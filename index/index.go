@@ -60,8 +60,8 @@ const EntrySize = 8
 // file such as "00000000000000000000.jsonl".
 func Path(records string) string { return filename.IndexOf(records) }
 
-// Count returns how many records an index file of size bytes describes. It is
-// 0 for an empty index; a partial entry at the end does not count.
+// Count returns the number of records that an index file of size bytes describes. It ignores
+// a partial entry at the end.
 func Count(size int64) uint64 {
 	if size < 2*EntrySize {
 		return 0

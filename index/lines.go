@@ -6,13 +6,12 @@ import (
 	"math/bits"
 )
 
-// shortLine is the mean length of lines in bytes below which appendShort beats
-// appendLong: it costs about 0.08 ns a byte and 1 ns a line, a call of
-// bytes.IndexByte 5 ns and hardly anything for each byte.
+// shortLine is the mean line length in bytes below which appendShort is faster than
+// appendLong. appendShort costs about 0.08 ns per byte and 1 ns per line. bytes.IndexByte
+// costs 5 ns per call and almost nothing per byte.
 const shortLine = 64
 
-// appendLong appends to dst an entry for each newline in p, whose first byte
-// lies at base.
+// appendLong appends to dst an entry for each newline in p, which starts at position base.
 func appendLong(dst []byte, base int64, p []byte) []byte {
 	for {
 		i := bytes.IndexByte(p, '\n')
@@ -25,9 +24,8 @@ func appendLong(dst []byte, base int64, p []byte) []byte {
 	}
 }
 
-// appendShort does what appendLong does by comparing eight bytes at once in a
-// machine word, for lines so short that the call of IndexByte would dominate.
-// dst must have room for all entries.
+// appendShort is like appendLong, but compares eight bytes at a time in a machine word. dst
+// must have capacity for all entries.
 func appendShort(dst []byte, base int64, p []byte) []byte {
 	for ; len(p) >= 32; p = p[32:] {
 		a := newlines(binary.LittleEndian.Uint64(p))
@@ -45,8 +43,8 @@ func appendShort(dst []byte, base int64, p []byte) []byte {
 	return appendLong(dst, base, p)
 }
 
-// newlines returns a word with the top bit set of each byte of x that is a
-// newline. No carry leaves a byte, so there are no false hits.
+// newlines returns a mask with the top bit set in each byte of x that is a newline. No carry
+// crosses a byte, so there are no false matches.
 func newlines(x uint64) uint64 {
 	const low7 = 0x7f7f7f7f7f7f7f7f
 	x ^= 0x0a0a0a0a0a0a0a0a

@@ -7,21 +7,21 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// pair is a records file and its index, open for reading, with what they were
-// when they were opened.
+// pair is a records file and its index, open for reading. Each Info is from the time of the
+// open.
 type pair struct {
 	fs         vfs.FS
 	recs       vfs.File
 	recsInfo   vfs.Info
-	idx        vfs.File // nil where there is none
+	idx        vfs.File // nil if the index is missing
 	idxInfo    vfs.Info
 	missing    error // why idx is nil
 	recordPath string
 	indexPath  string
 }
 
-// openPair opens both files, the index first: entries that are seen then
-// belong to lines that are seen.
+// openPair opens the index before the records, so that every entry within its size refers to
+// a line within theirs.
 func openPair(fsys vfs.FS, records, indexPath string) (*pair, error) {
 	p := &pair{fs: fsys, recordPath: records, indexPath: indexPath}
 	if err := p.open(); err != nil {
@@ -49,7 +49,7 @@ func (p *pair) open() error {
 	return nil
 }
 
-// close closes what is open; nothing was written, so nothing can be lost.
+// close closes both files. They were only read, so errors do not matter.
 func (p *pair) close() {
 	for _, f := range []vfs.File{p.recs, p.idx} {
 		if f != nil {
@@ -58,7 +58,7 @@ func (p *pair) close() {
 	}
 }
 
-// report returns what can be said before the records are read.
+// report returns the fields that are known before the records are read.
 func (p *pair) report() Report {
 	return Report{Size: p.recsInfo.Size}
 }
@@ -74,9 +74,8 @@ func (p *pair) end() (int64, error) {
 	return Entry(p.idx, p.count())
 }
 
-// stands returns an error where the records file is no longer the file that
-// was opened, or has become shorter: what was derived from it is then of no use
-// to the next reader of that name.
+// checkUnchanged fails if the records file was replaced or truncated since it was opened.
+// Entries that were derived from it would then not match the file at its path.
 func (p *pair) checkUnchanged() error {
 	now, err := p.fs.Stat(p.recordPath)
 	if err != nil {

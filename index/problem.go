@@ -30,10 +30,9 @@ type Problem struct {
 // String returns the Problem's text.
 func (p Problem) String() string { return p.Text }
 
-// prove returns what is wrong with record i, which the index says is
-// [start, end), or nil. Of a record longer than limit it looks for inner
-// newlines in the first limit bytes only. Entries are taken as they are
-// stored, so they may lie beyond any position.
+// checkRecord returns the problem of record i, which the index puts at [start, end), or nil.
+// It searches only the first limit bytes for inner newlines. start and end are raw entries,
+// and may exceed any valid position.
 func (w *window) checkRecord(i, start, end uint64, limit int64) (*Problem, error) {
 	if end > uint64(w.size) {
 		return w.pastEnd(i, start, end), nil
@@ -44,7 +43,7 @@ func (w *window) checkRecord(i, start, end uint64, limit int64) (*Problem, error
 	return w.checkLine(i, int64(start), int64(end), limit)
 }
 
-// proveLine does the part of prove that needs the records.
+// checkLine is the part of checkRecord that reads the records.
 func (w *window) checkLine(i uint64, start, end, limit int64) (*Problem, error) {
 	at, err := w.find(start, start+min(end-1-start, limit))
 	if err != nil {
@@ -61,8 +60,8 @@ func (w *window) checkLine(i uint64, start, end, limit int64) (*Problem, error) 
 	return &Problem{NoNewline, i, start, fmt.Sprintf("entry %d (%d) does not follow a newline", i+1, end)}, nil
 }
 
-// proveStart returns what is wrong with the start of record i > 0 by itself,
-// or nil, where the record before is not proved.
+// checkStart returns the problem with the start of record i > 0, or nil. It is for a record
+// whose predecessor is not checked.
 func (w *window) checkStart(i, start uint64) (*Problem, error) {
 	if start == 0 {
 		return &Problem{NotIncreasing, i - 1, 0, fmt.Sprintf("entry %d is 0, which is valid only for entry 0", i)}, nil
@@ -83,8 +82,7 @@ func (w *window) notIncreasing(i, start, end uint64) *Problem {
 	return &Problem{NotIncreasing, i, int64(min(start, uint64(w.size))), text}
 }
 
-// proveFirst returns what is wrong with entry 0, or nil. An index without
-// entries is an empty one.
+// checkFirst returns the problem with entry 0, or nil. An index without entries is valid.
 func checkFirst(idx io.ReaderAt, n uint64) (*Problem, error) {
 	var b [EntrySize]byte
 	err := readFull(idx, b[:], 0)

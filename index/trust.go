@@ -3,24 +3,22 @@ package index
 import "io"
 
 const (
-	// trustAll is the number of records up to which Trusted looks at each.
+	// trustAll is the largest number of records that Trusted checks in full.
 	trustAll = 4096
 
-	// trustSpread and trustLast are how many records of a larger index
-	// Trusted looks at: spread evenly, and at the end, where a crash leaves
-	// its marks.
+	// Of a larger index, Trusted checks trustSpread evenly spaced records, and trustLast at
+	// the end, which is where a crash causes damage.
 	trustSpread = 64
 	trustLast   = 1024
 
-	// trustOrdered is how many entries at the end of a larger index Trusted
-	// compares with each other. BuildFile leaves no more than these unsynced,
-	// so that whatever a power loss makes of them, NUL or garbage, is seen.
+	// trustOrdered is the number of entries at the end whose order Trusted checks. BuildFile
+	// leaves no more unsynced, so zeros or garbage from a power loss are detected.
 	trustOrdered = 512 << 10
 
-	// trustLimit is how far into a record Trusted looks for an inner newline.
+	// trustLimit is the number of bytes of a record that Trusted searches for a newline.
 	trustLimit = 4 << 10
 
-	// trustBlock is how many bytes Trusted reads at once where it reads on.
+	// trustBlock is the size in bytes of Trusted's sequential reads.
 	trustBlock = 64 << 10
 )
 
@@ -45,7 +43,7 @@ func Trusted(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (bool, str
 	return true, "", nil
 }
 
-// sample returns the first problem in what Trusted looks at.
+// sample returns the first problem among the entries that Trusted checks.
 func sample(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (*Problem, error) {
 	if p, err := checkFirst(idx, n); p != nil || err != nil {
 		return p, err
@@ -66,11 +64,10 @@ func sample(idx io.ReaderAt, n uint64, recs io.ReaderAt, size int64) (*Problem, 
 	return w.checkOrder(idx, orderedFrom(n), n)
 }
 
-// sampled is from where on sample compares all of n+1 entries with each other.
+// orderedFrom returns the first of n+1 entries whose order sample checks.
 func orderedFrom(n uint64) uint64 { return n - min(n, trustOrdered) }
 
-// proveOrder returns the first problem in how the entries [first, next] follow
-// each other, without a look at the records.
+// checkOrder checks that the entries [first, next] increase. It does not read the records.
 func (w *window) checkOrder(idx io.ReaderAt, first, next uint64) (*Problem, error) {
 	b := make([]byte, trustBlock)
 	for first < next {
@@ -86,8 +83,8 @@ func (w *window) checkOrder(idx io.ReaderAt, first, next uint64) (*Problem, erro
 	return nil, nil
 }
 
-// proveBack returns the first problem in how the entries up to n follow each
-// other, back to one that is not above position and lies behind a newline.
+// checkOrderBack checks that the entries increase, going back from entry n until one is at
+// most position. That one must follow a newline.
 func (w *window) checkOrderBack(idx io.ReaderAt, n uint64, position int64) (*Problem, error) {
 	b := make([]byte, trustBlock)
 	for next := n; next > 0; {
@@ -107,8 +104,7 @@ func (w *window) checkOrderBack(idx io.ReaderAt, n uint64, position int64) (*Pro
 	return nil, nil
 }
 
-// ordered returns the first problem in how the count+1 entries in b, of which
-// the first is number first, follow each other.
+// ordered checks that the count+1 entries in b increase. b starts with entry first.
 func (w *window) ordered(b []byte, first, count uint64) *Problem {
 	for i := range count {
 		if start, end := raw(b, i), raw(b, i+1); end <= start {
@@ -118,8 +114,8 @@ func (w *window) ordered(b []byte, first, count uint64) *Problem {
 	return nil
 }
 
-// proveRun returns the first problem of the records [first, next), whose
-// number is small.
+// sampleRun returns the first problem of the records [first, next). It reads all their
+// entries at once, so the range must be small.
 func (w *window) sampleRun(idx io.ReaderAt, first, next uint64) (*Problem, error) {
 	if first == next {
 		return nil, nil

@@ -7,15 +7,14 @@ import (
 	"io"
 )
 
-// blockSize is how many bytes of records are read at once: enough that the
-// system call does not count, few enough to stay in the cache until scanned.
+// blockSize is the size in bytes of a read of records: large enough to amortize the system
+// call, and small enough to stay in the CPU cache until it is scanned.
 const blockSize = 256 << 10
 
-// errCut is the error for records that are no longer there.
 var errTruncated = fmt.Errorf("the file was truncated while it was being read: %w", io.ErrUnexpectedEOF)
 
-// window looks at the bytes [0, size) of a records file through one buffer,
-// which it refills where needed; going forwards reads each byte once.
+// window reads the bytes [0, size) of a records file through one buffer. A forward scan reads
+// each byte once.
 type window struct {
 	recs io.ReaderAt
 	size int64
@@ -26,13 +25,13 @@ type window struct {
 	n   int   // bytes of buf that were read
 }
 
-// newWindow returns a window of blocks of at most block bytes.
+// newWindow returns a window that reads at most block bytes at a time.
 func newWindow(recs io.ReaderAt, size int64, block int) *window {
 	return &window{recs: recs, size: size, buf: make([]byte, min(int64(block), max(size, 0)))}
 }
 
-// from returns the bytes that begin at position: at least one, and as many as
-// the buffer holds. They are valid until the next call. 0 ≤ position < size.
+// from returns the buffered bytes that start at position, at least one. They are valid until
+// the next call. 0 ≤ position < size.
 func (w *window) from(position int64) ([]byte, error) {
 	if i := position - w.at; i >= 0 && i < int64(w.n) {
 		return w.buf[i:w.n], nil
@@ -84,8 +83,8 @@ func (w *window) newline(position int64) (bool, error) {
 	return err == nil && b[0] == '\n', err
 }
 
-// lines counts the newlines in [start, size) and returns the position after
-// the last one, or start where there is none.
+// lines counts the newlines in [start, size). end is the position after the last one, or
+// start if there is none.
 func (w *window) lines(start int64) (n uint64, end int64, err error) {
 	end = start
 	for start < w.size {

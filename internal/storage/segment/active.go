@@ -11,11 +11,11 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// ErrUncertain is matched by errors after which it is not known what the
-// files hold, so that nothing more may be written through this Active.
+// ErrUncertain matches errors that leave the content of the files unknown. The caller must
+// not write through the same Active again.
 var ErrUncertain = errors.New("state of the files is uncertain")
 
-// Uncertain marks err as one that matches [ErrUncertain].
+// Uncertain wraps err so that it also matches [ErrUncertain].
 func Uncertain(err error) error { return uncertain{err} }
 
 type uncertain struct{ error }
@@ -23,9 +23,8 @@ type uncertain struct{ error }
 func (u uncertain) Unwrap() error        { return u.error }
 func (u uncertain) Is(target error) bool { return target == ErrUncertain }
 
-// Active is the segment that a writer appends to: its two files, opened for
-// appending, and their good ends. It belongs to one goroutine at a time,
-// except that the Sync methods may run beside the others.
+// Active is the segment that a writer appends to. Only one goroutine may use it at a time,
+// except that the Sync methods may run concurrently with the others.
 type Active struct {
 	Pair
 	fsys    vfs.FS
@@ -36,16 +35,15 @@ type Active struct {
 	idxInfo vfs.Info
 	end     int64        // of the records that were accepted
 	idxEnd  int64        // of the entries that were written
-	scratch []byte       // entries on their way to the index file
-	sums    *unsavedSums // nil for a bare file
+	scratch []byte       // buffer for encoding entries
+	sums    *unsavedSums // nil for a plain file
 
 	// The last overlapBytes of the file, and its size, when it was opened.
 	openedTail []byte
 	openedAt   int64
 }
 
-// openActive opens a pair whose files exist and are recovered: the records
-// end at end, the index holds n+1 entries.
+// openActive opens a recovered segment whose n records end at position end.
 func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 	a := &Active{Pair: pair, fsys: fsys, end: end, idxEnd: int64(n+1) * index.EntrySize}
 	var err error
@@ -65,9 +63,8 @@ func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 	return a, nil
 }
 
-// openAppend opens an existing file for appending. What is written must be
-// the file that its name denotes and no other name's, so symbolic and hard
-// links are refused.
+// openAppend opens an existing file for appending. It rejects links, through which the file
+// could also be written under another name.
 func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
 	if err := requireRegular(fsys, name); err != nil {
 		return nil, vfs.Info{}, err
@@ -83,8 +80,7 @@ func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
 	return f, info, nil
 }
 
-// plain refuses what is not written through: symbolic links, hard-linked
-// files, FIFOs and the like.
+// requireRegular rejects symbolic links, files with several hard links, and special files.
 func requireRegular(fsys vfs.FS, name string) error {
 	info, err := fsys.Lstat(name)
 	if err != nil {
@@ -101,15 +97,13 @@ func requireRegular(fsys vfs.FS, name string) error {
 	return nil
 }
 
-// End is where the accepted records end.
+// End returns the position after the accepted records.
 func (a *Active) End() int64 { return a.end }
 
-// Write appends p, whole lines, behind the accepted records in one write.
-// They are not accepted yet. When it fails, the file is cut back to the
-// accepted end, so that a short write (full disk, quota, file size limit)
-// cannot be glued to what comes next; where even that fails, or the sizes do
-// not add up because another program wrote too, nothing more is cut and the
-// error matches [ErrUncertain].
+// Write appends the whole lines p with one write, but does not accept them. On failure (full
+// disk, quota, file size limit) it truncates the file, so that a partial line cannot merge
+// with the next record. The error matches [ErrUncertain] if the truncation fails, or if it is
+// skipped because another program also wrote to the file.
 func (a *Active) Write(p []byte) error {
 	n, err := a.rec.Write(p)
 	if err == nil {
@@ -121,8 +115,8 @@ func (a *Active) Write(p []byte) error {
 	return err
 }
 
-// cut shortens a file that has the size it should have, and no other: what is
-// more than that another program has written.
+// cut truncates f to the length to. It refuses unless f has the expected size, because any
+// extra bytes belong to another program.
 func cut(f vfs.File, size, to int64) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -137,12 +131,10 @@ func cut(f vfs.File, size, to int64) error {
 	return f.Truncate(to)
 }
 
-// Accept moves the end of the accepted records over the next n bytes, which
-// Write has written.
+// Accept accepts the next n bytes that Write has written.
 func (a *Active) Accept(n int64) { a.end += n }
 
-// CutTo drops written bytes that were not accepted: of the n that were, the
-// first keep stay.
+// CutTo truncates the n written but unaccepted bytes to the first keep.
 func (a *Active) CutTo(n, keep int64) error {
 	if err := cut(a.rec, a.end+n, a.end+keep); err != nil {
 		return uncertain{err}
@@ -150,9 +142,9 @@ func (a *Active) CutTo(n, keep int64) error {
 	return nil
 }
 
-// Check compares both names with the open files by device, inode and size;
-// ahead is the number of bytes written and not accepted. It closes the window
-// in which another program's save or append would be acknowledged as ours.
+// Check verifies that both paths still refer to the open files, and that these have the
+// expected sizes. ahead is the number of written but unaccepted bytes. Without this check, an
+// append could be acknowledged after another program saved or appended to the file.
 func (a *Active) Check(ahead int64) error {
 	if err := a.CheckRecords(ahead); err != nil {
 		return err
@@ -165,9 +157,8 @@ func (a *Active) CheckRecords(ahead int64) error {
 	return a.check(a.Records, a.recInfo, a.end+ahead)
 }
 
-// CheckNames is Check without the sizes, so that it may run beside a Write: it
-// comes before what is said of the files under their names, and not of the
-// open ones.
+// CheckNames is Check without the sizes, so it may run concurrently with Write. Call it
+// before saving metadata that refers to the files by path.
 func (a *Active) CheckNames() error {
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
@@ -209,9 +200,8 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 	return nil
 }
 
-// Publish appends entries to the index, which makes their records visible to
-// every process. When it fails, the index is cut back to whole entries and k
-// says how many of ends it holds.
+// Publish appends entries to the index, which makes their records visible to every process. k
+// is the number of entries written. On failure it removes a partial entry.
 func (a *Active) Publish(ends []int64) (k int, err error) {
 	a.scratch = a.scratch[:0]
 	for _, end := range ends {
@@ -225,8 +215,7 @@ func (a *Active) Publish(ends []int64) (k int, err error) {
 	whole := int64(n / index.EntrySize)
 	a.idxEnd += whole * index.EntrySize
 	if n%index.EntrySize != 0 {
-		// A reader ignores a partial entry, but the next one would be
-		// written behind it and never be found.
+		// Readers ignore a partial entry, but it would misalign all later ones.
 		if cutErr := cut(a.idx, a.idxEnd+int64(n%index.EntrySize), a.idxEnd); cutErr != nil {
 			return int(whole), uncertain{errors.Join(err, cutErr)}
 		}
@@ -241,8 +230,8 @@ func (a *Active) SyncRecords() error {
 	return a.rec.Sync()
 }
 
-// SyncIndex makes the published entries durable. The index is derived data:
-// this only saves recovery work, and comes after the records.
+// SyncIndex makes the published entries durable. Call it after SyncRecords. The index is
+// derived data, so this only saves work in recovery.
 func (a *Active) SyncIndex() error { return a.idx.Sync() }
 
 // Close closes both files.
@@ -250,8 +239,7 @@ func (a *Active) Close() error {
 	return errors.Join(a.rec.Close(), a.idx.Close())
 }
 
-// LockedBy makes sure that the records file that was opened is the one that
-// is locked.
+// LockedBy fails with [ErrReplaced] unless l holds a lock on the open records file.
 func (a *Active) LockedBy(l *Locks) error { return lockedBy(l, a.Records, a.recInfo) }
 
 // IndexLockedBy is LockedBy for the index.

@@ -9,8 +9,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Adopt adopts the records that other writers published while a did not hold the
-// locks, and returns their number. The caller holds the writer's locks.
+// Adopt accepts the records that other writers published while a did not hold the locks, and
+// returns their number. The caller holds the writer's locks.
 //
 // If the files were replaced, or the records do not end at the last index entry, ok is
 // false and a is unchanged. A writer then crashed, failed or wrote without the lock,

@@ -14,18 +14,17 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// BareOptions say how a bare file is opened for appending.
+// BareOptions configure [RecoverBare].
 type BareOptions struct {
-	Complete func([]byte) bool       // a record is complete JSON
-	MaxLine  int                     // bytes of the longest line that is looked at
-	Perm     fs.FileMode             // of files that are made; 0 for the index: that of the records
-	Progress func(done, total int64) // of building a missing index; may be nil
+	Complete func([]byte) bool       // reports whether a line is complete JSON
+	MaxLine  int                     // bytes of the longest line to check
+	Perm     fs.FileMode             // of a new index; 0 means that of the records
+	Progress func(done, total int64) // reports the building of the index; may be nil
 }
 
-// RecoverBare makes a bare file ready for appending. Nothing was promised of
-// it, so every line stays and nothing is cut: bytes behind the last newline
-// get a newline, else the next record would be glued to them. A missing or
-// foreign index is built, one that is behind is extended.
+// RecoverBare prepares a plain file for appending. Such a file has no durable watermark, so
+// nothing is truncated. An unterminated last line gets a newline, so that it cannot merge
+// with the next record. The index is built, rebuilt or extended as needed.
 //
 // The caller holds the lock of the records file.
 func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Report, error) {
@@ -39,7 +38,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 		return nil, 0, report, err
 	}
 	if built.End != end {
-		// It grew or shrank while the index was built.
+		// The file changed size while the index was built.
 		return nil, 0, report, &fs.PathError{Op: "append", Path: pair.Records, Err: ErrForeignWrite}
 	}
 	first, err := firstEntry(fsys, pair.Index, built.Records, from)
@@ -49,8 +48,8 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 	if err := ensureIndexOnDisk(fsys, pair.Index, int64(first)*index.EntrySize, opts.Perm, &report); err != nil {
 		return nil, 0, report, err
 	}
-	// An editor's save may have put another file in the place of this one, and
-	// what is appended to it would be lost with its name.
+	// An editor may have replaced the file. If the new name is not durable, a power loss
+	// would lose all later appends with it.
 	if err := fsys.SyncDir(filepath.Dir(pair.Records)); err != nil {
 		return nil, 0, report, err
 	}
@@ -64,8 +63,8 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 	return a, built.Records, report, nil
 }
 
-// endLine gives the last line its newline, and returns the end of the file and
-// from where on it was made sure that the disk holds it.
+// terminateLastLine adds a missing final newline and syncs the file. It returns the file's
+// size, and the position from which it verified the content on disk.
 func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, from int64, err error) {
 	f, info, err := openAppend(fsys, pair.Records)
 	if err != nil {
@@ -89,8 +88,8 @@ func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report)
 		report.NewlineAdded = true
 		end++
 	}
-	// Whoever wrote the lines may not have synced them, and the index that is
-	// about to describe them must not be on the disk before they are.
+	// The program that wrote the lines may not have synced them, and they must be durable
+	// before their index is.
 	if err := f.Sync(); err != nil {
 		return 0, 0, err
 	}
@@ -112,8 +111,7 @@ func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report)
 	return end, from, errors.Join(err, rw.Close())
 }
 
-// lastLine returns the bytes behind the last newline, at most limit of them;
-// nil where there are none.
+// lastLine returns up to limit bytes after the last newline, or nil if there are none.
 func lastLine(f vfs.File, size int64, limit int) ([]byte, error) {
 	start, err := lastLineStart(f, size, size-int64(limit))
 	if err != nil || start == size {
@@ -123,8 +121,8 @@ func lastLine(f vfs.File, size int64, limit int) ([]byte, error) {
 	return line, readFull(f, line, start)
 }
 
-// lastLineStart searches backwards for the position behind the last newline,
-// not further than to lowest.
+// lastLineStart returns the position after the last newline. The backward search ends at
+// lowest.
 func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 	buf := make([]byte, 4096)
 	for end := size; end > max(0, lowest); {
@@ -140,8 +138,8 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 	return max(0, lowest), nil
 }
 
-// buildIndex makes the index of a bare file, or extends it. The entries of the
-// last unproven bytes may never have been synced.
+// buildIndex creates or extends the index of a plain file. The entries of its last unsynced
+// bytes may not have been durable.
 func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts BareOptions, report *Report) (index.Report, error) {
 	existed, err := exists(fsys, pair.Index)
 	if existed {

@@ -8,37 +8,35 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// chain is the segments of a log from the one of the promise on. A roll that
-// was broken off leaves more than one:
+// chain recovers the segments from the one with the durable watermark on. An interrupted roll
+// leaves more than one:
 //
-//	power fails before     the directory holds                   recovery
-//	the index is made      the old pair, synced                  nothing to do
-//	the records are made   an index of at most entry 0           makes the records file, finishes the roll
-//	the directory sync     any of both names                     as before; or as if nothing had been made
-//	partition.json         an empty pair where the old one ends  promises it
-//	an append              the same, promised                    begins there: the old pair is sealed
+//	power loss before      the directory holds                   recovery
+//	creating the index     the old segment, synced               does nothing
+//	creating the records   an index of at most entry 0           creates the records, completes the roll
+//	the directory sync     either new file, both or neither      as in one of the adjacent rows
+//	saving partition.json  an empty segment after the old one    saves partition.json
+//	an append              the same, named in partition.json     starts there; the old one is sealed
 //
-// A roll that was put off may leave its empty files behind for longer than it
-// should, and then the old pair goes on beyond their base: they are removed.
-// They were named after what was synced, so that they cannot lie behind the
-// end: records are missing then, and their offsets are not given out again.
+// A deferred roll may leave empty files while the old segment grows past their base. Recovery
+// removes them. Their base was a synced offset, so it cannot be past the end of the log. If
+// it is, records are missing, and recovery fails rather than reuse their offsets.
 type chain struct {
 	fsys vfs.FS
 	dir  string
 	opts RecoverOptions
 
-	segments []*recovery // that hold something, the first whatever it holds
+	segments []*recovery // the first segment, and the later ones that are not empty
 	empty    []Files
-	next     *Files // of the empty ones, the one that follows
+	next     *Files // the empty segment that begins at the end of the log
 	stale    []Files
 }
 
-// RecoverChain is [Recover] for a log whose partition.json names the first of
-// these segments, or, without one, whose last segment that holds something is
-// the first. Those behind it are what broken-off rolls left, or segments that
-// partition.json does not know of because it is older than they are. Nothing
-// is changed before all of them were looked at, but for a first pair that was
-// never finished. The caller holds the writer's locks.
+// RecoverChain is [Recover] for several segments. The first is the one that partition.json
+// names or, without that file, the last that is not empty. The others were left by
+// interrupted rolls, or are newer than partition.json. It reads all of them before it changes
+// anything, except that it completes a half-created first segment. The caller holds the
+// writer's locks.
 func RecoverChain(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Active, uint64, Report, error) {
 	c := chain{fsys: fsys, dir: dir, opts: opts}
 	if err := c.classify(found); err != nil {
@@ -68,10 +66,10 @@ func RecoverChain(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (
 
 func (c *chain) last() *recovery { return c.segments[len(c.segments)-1] }
 
-// next is the offset behind the records that were found.
+// next returns the offset after the valid records.
 func (r *recovery) next() uint64 { return r.pair.Base + r.found.end.n }
 
-// sort tells the segments that hold something from the empty ones.
+// classify separates the empty segments from the others.
 func (c *chain) classify(found []Files) error {
 	c.segments = append(c.segments, c.recovery(found[0]))
 	for _, f := range found[1:] {
@@ -96,7 +94,7 @@ func (c *chain) recovery(f Files) *recovery {
 	return &recovery{fsys: c.fsys, dir: c.dir, pair: f.Pair, opts: c.opts}
 }
 
-// HasContent reports whether there is a record in a segment, or an entry of one.
+// HasContent reports whether a segment has any record bytes, or an index entry for a record.
 func HasContent(fsys vfs.FS, f Files) (bool, error) {
 	if f.HasRecords {
 		info, err := Set{FS: fsys}.Lstat(f.Pair)
@@ -111,7 +109,7 @@ func HasContent(fsys vfs.FS, f Files) (bool, error) {
 	return err == nil && index.Count(info.Size) > 0, err
 }
 
-// survey looks at every segment and decides what each will be.
+// survey reads every segment and decides whether to keep, complete or remove it.
 func (c *chain) survey() error {
 	if err := c.segments[0].create(); err != nil {
 		return err
@@ -141,8 +139,8 @@ func (c *chain) survey() error {
 	return nil
 }
 
-// leadsTo makes sure that a segment ends, with nothing behind, where the next
-// one begins: its offsets would be given out twice, or never.
+// checkEndsAt fails unless the segment ends, without a torn tail, at the base of next.
+// Otherwise offsets would be reused or skipped.
 func (r *recovery) checkEndsAt(next Pair) error {
 	if r.next() != next.Base {
 		return BaseMismatch(next, r.next())
@@ -153,14 +151,14 @@ func (r *recovery) checkEndsAt(next Pair) error {
 	return nil
 }
 
-// BaseMismatch says that a segment does not begin at the offset where the one
-// before it ends.
+// BaseMismatch returns the error for a segment that does not begin at want, where its
+// predecessor ends.
 func BaseMismatch(pair Pair, want uint64) error {
 	return &CorruptError{Path: pair.Records, Offset: min(pair.Base, want),
 		Err: fmt.Errorf("the segment starts at offset %d, expected %d", pair.Base, want)}
 }
 
-// mend mends the segments in order, finishes a roll, and promises the last.
+// repair repairs the segments in order, completes a roll, and saves the durable watermark.
 func (c *chain) repair() (report Report, err error) {
 	for _, f := range c.stale {
 		if err := (Set{FS: c.fsys}).Remove(f); err != nil {
@@ -182,14 +180,13 @@ func (c *chain) repair() (report Report, err error) {
 	return report, c.finishRoll()
 }
 
-// finish makes what is missing of the segment that a roll was making.
+// finishRoll creates the missing files of the segment that a roll had started.
 func (c *chain) finishRoll() error {
 	r := c.recovery(*c.next)
 	if err := r.create(); err != nil {
 		return err
 	}
-	// Names that were found may be on no disk yet: partition.json must not
-	// come there before them.
+	// The existing names may not be durable yet, and must be before partition.json is.
 	if err := c.fsys.SyncDir(c.dir); err != nil {
 		return err
 	}
@@ -200,8 +197,8 @@ func (c *chain) finishRoll() error {
 	return r.repair()
 }
 
-// RemoveEmpty removes the files of a segment in which there is nothing. One that
-// holds something is another program's, and stays.
+// RemoveEmpty removes the files of an empty segment. Files with any other content belong to
+// another program, and stay.
 func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	f := Files{Pair: pair}
 	if f.HasRecords, err = exists(fsys, pair.Records); err != nil {
@@ -220,8 +217,7 @@ func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	return Set{FS: fsys}.Remove(f)
 }
 
-// foreignIndex reports whether a file of less than two entries is none that a
-// roll made.
+// foreignIndex reports whether an index without records differs from one that a roll creates.
 func foreignIndex(fsys vfs.FS, name string) (bool, error) {
 	f, info, err := vfs.OpenRegular(fsys, name)
 	if errors.Is(err, vfs.ErrNotRegular) {

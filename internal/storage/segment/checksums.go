@@ -36,7 +36,7 @@ type unsavedSums struct {
 
 // AddChecksums checksums accepted lines. first is the offset of the first line,
 // ends holds the position after each, and json reports whether they passed strict
-// validation. A bare file has no checksums.
+// validation. A plain file has no checksums.
 func (a *Active) AddChecksums(first uint64, lines []byte, ends []int64, json bool) {
 	if s := a.sums; s != nil && len(s.open) < maxUnsavedBlocks {
 		s.open.Add(first-a.Base, lines, ends, json)

@@ -5,47 +5,44 @@ import (
 	"sync/atomic"
 )
 
-// chunk is one piece of the ring: lines that lie one behind the other in one
-// segment. Its writer only adds to it, so what is there may be read without a
-// lock. Once it has left the ring its memory is used again, unless somebody
-// holds it.
+// chunk holds consecutive lines of one segment in the tail cache. The writer only appends to
+// it, so readers need no lock. After eviction its memory is reused unless it is pinned.
 type chunk struct {
-	number atomic.Uint64 // in the ring; 0 before and after that
-	pins   atomic.Int64  // who reads it
-	lines  atomic.Int64  // so many may be read
+	number atomic.Uint64 // in the cache; 0 before it is published and after it is evicted
+	pins   atomic.Int64  // number of readers
+	lines  atomic.Int64  // number of readable lines
 
 	// Set before it gets its number.
 	base  uint64 // of its segment
 	first uint64 // offset of its first line
-	at    int64  // position of that
+	at    int64  // position of its first line
 
-	bytes []byte   // all its memory, of which used is taken
-	ends  []uint32 // of the lines, from at on
-	used  int      // the writer's
+	bytes []byte   // the whole buffer
+	ends  []uint32 // position after each line, relative to at
+	used  int      // bytes in use; only for the writer
 }
 
-// memory is what the chunk takes.
+// memory returns the size of the chunk's buffers in bytes.
 func (c *chunk) memory() int64 { return int64(len(c.bytes)) + 4*int64(len(c.ends)) }
 
-// fits reports whether there is room behind what the chunk has.
+// fits reports whether the chunk has space for size more bytes in that many lines.
 func (c *chunk) fits(size int64, lines int) bool {
 	return int64(len(c.bytes)-c.used) >= size && int64(len(c.ends))-c.lines.Load() >= int64(lines)
 }
 
-// joins reports whether the line that has that offset and position comes next.
+// joins reports whether a line at that offset and position directly follows the chunk's.
 func (c *chunk) joins(base, first uint64, position int64) bool {
 	n := c.lines.Load()
 	return n == 0 || c.base == base && c.first+uint64(n) == first && c.at+int64(c.used) == position
 }
 
-// encoded reports whether lines were laid where the next ones of the chunk
-// belong.
+// encoded reports whether lines is already in place at the end of the chunk.
 func (c *chunk) encoded(lines []byte) bool {
 	return c.used < len(c.bytes) && &lines[0] == &c.bytes[c.used]
 }
 
-// add makes the bytes behind those that are taken lines of the chunk. The ends
-// come before their number, which readers go by.
+// add publishes the lines after the used bytes. It stores their ends before the count, which
+// readers load first.
 func (c *chunk) add(ends []int64) {
 	n := c.lines.Load()
 	for i, end := range ends {
@@ -55,10 +52,8 @@ func (c *chunk) add(ends []int64) {
 	c.lines.Store(n + int64(len(ends)))
 }
 
-// pin keeps the memory of the chunk as it is, where it still has that number
-// in the ring. The pin comes before the look at the number, and who takes the
-// chunk out looks at the pins after changing the number, so that one of the
-// two sees the other.
+// pin prevents reuse of the chunk if it still has the given number. pin increments pins and
+// then loads number, while evict does the reverse, so at least one sees the other.
 func (c *chunk) pin(number uint64) bool {
 	c.pins.Add(1)
 	if c.number.Load() == number {
@@ -68,23 +63,23 @@ func (c *chunk) pin(number uint64) bool {
 	return false
 }
 
-// Held is a hold on lines that are in memory. It must be released soon: until
-// then their memory is not used again.
+// Held pins lines in the tail cache. Release it soon, because their memory cannot be reused
+// until then.
 type Held struct {
 	c     *chunk
 	lines uint64
 }
 
-// Release ends the hold.
+// Release unpins the lines.
 func (h Held) Release() { h.c.pins.Add(-1) }
 
-// Base is that of the segment in which the lines are.
+// Base returns the base offset of the lines' segment.
 func (h Held) Base() uint64 { return h.c.base }
 
-// Next is the offset behind the lines that are held.
+// Next returns the offset after the held lines.
 func (h Held) Next() uint64 { return h.c.first + h.lines }
 
-// position returns where line k of the chunk begins, from the first on.
+// position returns the start of line k, relative to the start of the chunk.
 func (h Held) position(k uint64) int64 {
 	if k == 0 {
 		return 0
@@ -92,16 +87,15 @@ func (h Held) position(k uint64) int64 {
 	return int64(h.c.ends[k-1])
 }
 
-// Size is how many bytes the lines from offset from up to offset to have.
+// Size returns the number of bytes in the lines [from, to).
 func (h Held) Size(from, to uint64) int {
 	return int(h.position(to-h.c.first) - h.position(from-h.c.first))
 }
 
-// Position is where the line with that offset begins.
+// Position returns the position of a record in its segment.
 func (h Held) Position(offset uint64) int64 { return h.c.at + h.position(offset-h.c.first) }
 
-// Line is the record with that offset, without its newline. It may be read
-// until Release.
+// Line returns a record without its newline. It is valid until Release.
 func (h Held) Line(offset uint64) []byte {
 	k := offset - h.c.first
 	start, end := h.position(k), h.position(k+1)-1
@@ -113,24 +107,23 @@ func (h Held) Longer(offset uint64, limit int64) bool {
 	return int64(h.Size(offset, offset+1)-1) > limit
 }
 
-// Ahead returns up to where the lines from offset from on, but none from limit
-// on, have at most that many bytes. It is one line at least.
+// Ahead returns the largest to ≤ limit such that the lines [from, to) fit in the given number
+// of bytes. The range has at least one line.
 func (h Held) Ahead(from, limit uint64, bytes int) (to uint64) {
 	limit = min(limit, h.Next())
 	n := sort.Search(int(limit-from), func(i int) bool { return h.Size(from, from+uint64(i)+1) > bytes })
 	return from + uint64(max(n, 1))
 }
 
-// Behind returns from where the lines before offset to have at most that many
-// bytes. It is one line at least.
+// Behind returns the smallest from such that the lines [from, to) fit in the given number of
+// bytes. The range has at least one line.
 func (h Held) Behind(to uint64, bytes int) (from uint64) {
 	n := sort.Search(int(to-h.c.first), func(i int) bool { return h.Size(to-uint64(i)-1, to) > bytes })
 	return to - uint64(max(n, 1))
 }
 
-// Copy copies the lines from offset from on into dst, of which the length says
-// how many bytes they are, and their fence posts into posts, one more than
-// there are lines.
+// Copy fills dst with the lines that start at offset from, and positions with their
+// boundaries. positions has one more element than there are lines.
 func (h Held) Copy(dst []byte, positions []int64, from uint64) {
 	k := from - h.c.first
 	copy(dst, h.c.bytes[h.position(k):])

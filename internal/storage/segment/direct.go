@@ -10,20 +10,17 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// When the disk refuses a write, the kernel tells one fsync and then counts the
-// bytes in its cache as written: later fsyncs succeed. To write the same bytes
-// again into the cache is not enough everywhere. On ext4 as it is by default
-// their blocks stay marked as never written; they read well as long as the
-// cache lasts, and as NULs once it is gone, and so do bytes that are appended
-// to the same page afterwards. So recovery asks the disk itself, past the
-// cache, and where it does not hold what the cache does, brings it there.
-// File systems that offer no way past their cache are believed.
+// When the disk rejects a write, the kernel fails one fsync and then marks the cached pages
+// clean, so later fsyncs succeed. Rewriting the same bytes through the cache is not always
+// enough. With ext4's defaults their blocks stay marked as unwritten. They read correctly
+// while they are cached and as NULs afterwards, as do bytes that are later appended to the
+// same page. Recovery therefore reads the disk with direct I/O, and writes directly what
+// differs from the cache. File systems without direct I/O are trusted.
 
-// errNotKept is returned where the disk holds something else than was written.
 var errDiskDiffers = errors.New("data on disk differs from the data that was written and synced")
 
-// settle makes sure that the disk holds the bytes [from, to) of a records file
-// that ends at to as f reads them. They were synced just now.
+// ensureOnDisk makes the disk match the cached bytes [from, to) of a records file that ends
+// at to. The caller has just synced them.
 func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
@@ -43,8 +40,8 @@ func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	return err
 }
 
-// settled reports whether the disk holds the bytes [from, to) as f reads them.
-// It can fail with EIO after a failed fsync; the caller then writes a new file.
+// isOnDisk reports whether the disk matches the cached bytes [from, to) of f. It can fail
+// with EIO after a failed fsync; the caller then writes a new file.
 func isOnDisk(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
@@ -54,8 +51,7 @@ func isOnDisk(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	return matchesCache(d, f, from, to)
 }
 
-// openDirect opens the file f once more, past the cache; nil where that cannot
-// be done.
+// openDirect reopens f for direct I/O. It returns nil if that is unsupported.
 func openDirect(fsys vfs.FS, f vfs.File) (vfs.File, error) {
 	director, ok := fsys.(vfs.Director)
 	if !ok {
@@ -86,13 +82,12 @@ func sameFile(a, b vfs.File) error {
 	return nil
 }
 
-// alignDown is the last position up to pos that can be read directly.
+// alignDown rounds pos down to the alignment of direct I/O.
 func alignDown(pos int64) int64 { return pos &^ (vfs.DirectAlign - 1) }
 
-// alignUp is the first one from pos on.
 func alignUp(pos int64) int64 { return alignDown(pos + vfs.DirectAlign - 1) }
 
-// onDisk compares the bytes [from, to) of the disk with those of the cache.
+// matchesCache compares the bytes [from, to) on disk with those in the cache.
 func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	size := min(scanBlock, alignUp(to-alignDown(from)))
 	want, got := make([]byte, size), vfs.AlignedBytes(int(size))
@@ -115,10 +110,9 @@ func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	return true, nil
 }
 
-// bring writes the bytes [from, to), which the cache alone may hold, to the
-// disk. All of them are read before any is written: a direct write empties the
-// cache around it. Until the file is cut again it ends in NULs, which a
-// recovery sets aside if a crash comes in between.
+// writeDirect writes the cached bytes [from, to) to the disk. It reads all of them first,
+// because a direct write evicts the pages around it. The file ends in NULs until it is
+// truncated. After a crash in between, recovery quarantines them.
 func writeDirect(d, cache vfs.File, from, to int64) error {
 	start, end := alignDown(from), alignUp(to)
 	all := vfs.AlignedBytes(int(end - start))
@@ -141,9 +135,8 @@ func writeDirect(d, cache vfs.File, from, to int64) error {
 	return d.Sync()
 }
 
-// settleIndex makes sure that the disk holds the index as it reads, from
-// position from on. Entries that it does not hold come into a new file: readers
-// of other processes use the old one.
+// ensureIndexOnDisk makes the disk match the cached index, starting at position from. If they
+// differ it writes a new file, because other processes may be reading the old one.
 func ensureIndexOnDisk(fsys vfs.FS, name string, from int64, perm fs.FileMode, report *Report) error {
 	f, info, err := vfs.OpenRegular(fsys, name)
 	if err != nil {

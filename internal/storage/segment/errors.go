@@ -10,44 +10,42 @@ import (
 )
 
 var (
-	// ErrIndexMismatch: the index does not describe the records file beside
-	// it. It is found inside a [*CorruptError] that says where.
+	// ErrIndexMismatch reports an index that does not describe its records file. A
+	// [*CorruptError] wraps it and gives the location.
 	ErrIndexMismatch = errors.New("index does not match the records")
 
-	// ErrNewerFormat: the files were written by a later version of jlq.
+	// ErrNewerFormat reports files that a later version of jlq wrote.
 	ErrNewerFormat = errors.New("written in a newer format than this version of jlq supports")
 
-	// ErrNotLog: the path is neither a partition directory nor a file that
-	// could be read as lines.
+	// ErrNotLog reports a path that is neither a partition nor a file of lines.
 	ErrNotLog = errors.New("not a log")
 
-	// ErrTopic: the path is a topic directory where a partition was wanted.
+	// ErrTopic reports a topic where a partition is required.
 	ErrTopic = errors.New("is a topic, not a partition; specify one of its partition directories")
 
-	// ErrTopicLost: what a topic leaves in its directory is there, but not
-	// topic.json, which says what its partitions are.
+	// ErrTopicLost reports a directory that has a topic's files, but not topic.json.
 	ErrTopicLost = errors.New("topic.json is missing; restore it, or create the topic again if its creation was interrupted")
 
-	// ErrReplaced: the name of a file that is being written denotes another
-	// file now, because another program replaced, renamed or removed it.
+	// ErrReplaced reports that another program replaced, renamed or removed a file that is
+	// being written.
 	ErrReplaced = errors.New("file was replaced by another program")
 
-	// ErrForeignWrite: another program changed the size of a file that is
-	// being written.
+	// ErrForeignWrite reports that another program changed the size of a file that is being
+	// written.
 	ErrForeignWrite = errors.New("file was written to by another program")
 )
 
-// UnknownOffset stands for the offset of a record where it is not known.
+// UnknownOffset replaces an offset that is not known.
 const UnknownOffset = math.MaxUint64
 
 // CorruptError reports damaged data and its location.
 type CorruptError struct {
 	Path     string // the file
-	Offset   uint64 // the first record concerned, or UnknownOffset
-	Records  uint64 // how many are concerned; 0 where that is not known
-	Position int64  // where in the file the first of them begins
-	End      int64  // where the last of them ends; 0 where that is not known
-	Err      error  // what is wrong
+	Offset   uint64 // the first affected record, or UnknownOffset
+	Records  uint64 // number of affected records; 0 if unknown
+	Position int64  // start of the first affected record
+	End      int64  // end of the last affected record; 0 if unknown
+	Err      error  // the cause
 }
 
 // Error implements error.
@@ -72,14 +70,14 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s: corrupt at %s: %v", e.Path, where, e.Err)
 }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
 // RangeError reports an offset outside the log.
 type RangeError struct {
-	Offset uint64 // the one asked for
-	Start  uint64 // the first that is kept
-	Next   uint64 // the one that the next append gets
+	Offset uint64 // the requested offset
+	Start  uint64 // the first retained offset
+	Next   uint64 // the offset of the next append
 }
 
 // Gone returns the number of trimmed records from Offset on, or 0 if Offset is past

@@ -6,9 +6,9 @@ import (
 	"example.com/jlq/index"
 )
 
-// fit compares the lines up to a place that the index vouches for with the
-// entries up to it. Both are sorted, so that a line or an entry too many is
-// one difference and does not shift all that follow.
+// indexMatch compares line ends with index entries, up to a valid entry. It merges the two
+// sorted sequences, so an extra line or entry counts as one difference and does not shift the
+// rest.
 type indexMatch struct {
 	entries *index.Cursor
 	last    uint64 // number of the last entry to compare
@@ -16,14 +16,14 @@ type indexMatch struct {
 	entry   uint64
 	ended   bool
 
-	seen, matched uint64 // entries below the last line, and those of them that are line ends
-	first         Line   // the first line at odds with its entry
+	seen, matched uint64 // entries before the last line, and those that are line ends
+	first         Line   // the first line that differs from its entry
 	offset        uint64 // its number
 	differs       bool
-	unordered     bool // an entry is not above the one before: it is the index that is wrong
+	unordered     bool // the entries do not increase, so the index is wrong
 }
 
-// next takes the next entry.
+// next reads the next entry.
 func (f *indexMatch) next() error {
 	if f.number >= f.last {
 		f.ended = true
@@ -35,7 +35,7 @@ func (f *indexMatch) next() error {
 	return err
 }
 
-// line takes in line number n, counted from 1 as its entry is.
+// line compares the line that should end at entry n.
 func (f *indexMatch) line(n uint64, l *Line) error {
 	for !f.ended && f.entry < uint64(l.End) {
 		if err := f.next(); err != nil {
@@ -54,10 +54,9 @@ func (f *indexMatch) line(n uint64, l *Line) error {
 	return nil
 }
 
-// prove holds a line against the entry that vouches for the number of records
-// up to it. Where the lines are more or fewer, and the index is that of these
-// lines otherwise, newlines were lost or added below the promise: the entries
-// are all that is left to tell which record is which.
+// checkCount verifies the number of lines up to the entry s.countAt. If it differs although
+// the index mostly matches, newlines were lost or added below the durable watermark. That is
+// corruption, and only the index still shows which record has which offset.
 func (s *surveyor) checkCount(l *Line) error {
 	if l.End > s.countAt.pos {
 		return nil
@@ -69,7 +68,7 @@ func (s *surveyor) checkCount(l *Line) error {
 	if err := f.line(s.end.n, l); err != nil {
 		return err
 	}
-	// The entry of the proof itself is a line end in any case.
+	// The entry at countAt is always a line end, so it does not count as a match.
 	if l.End < s.countAt.pos || s.end.n == s.countAt.n || f.unordered || 2*(f.matched-1) < f.seen-1 {
 		return nil
 	}

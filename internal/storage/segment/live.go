@@ -6,14 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// Live is what a writer shares with the readers of its own process: the high
-// watermark, the lines that were appended last, the positions that the index
-// file does not have yet, and the wake-up of those who wait for more. It is
-// safe for concurrent use; the methods that change it belong to the writer.
+// Live is the state that a writer shares with readers in its process: the high watermark, the
+// tail cache, the positions that are not in the index yet, and the waiting followers. It is
+// safe for concurrent use, but only the writer may call the methods that change it.
 //
-// Readers take no lock, neither of what is in the ring nor of what is
-// published. Only positions that are younger than the last publication (2 ms at
-// most) and not in the ring are read under the mutex of the tail.
+// Cached and published records are read without a lock. Only the positions of records that
+// are neither, and so at most 2 ms old, are read under the tail's mutex.
 type Live struct {
 	base      atomic.Uint64 // only grows; written under the mutex of the tail
 	next      atomic.Uint64
@@ -24,15 +22,15 @@ type Live struct {
 	wake      waitList
 }
 
-// tail holds the fence posts of the unpublished records.
+// tail holds the positions of the unpublished records.
 type tail struct {
 	mu        sync.Mutex
-	first     uint64  // offset of the record that positions[0] begins
+	first     uint64  // offset of the record at positions[0]
 	positions []int64 // one more than there are records in the tail
 }
 
-// NewLive begins with all records below next published, in a segment with
-// that base whose records file ends at end.
+// NewLive returns a Live in which all records before next are published. The active segment
+// has the given base, and its records end at position end.
 func NewLive(base, next uint64, end int64) *Live {
 	l := &Live{}
 	l.base.Store(base)
@@ -45,26 +43,22 @@ func NewLive(base, next uint64, end int64) *Live {
 	return l
 }
 
-// Base is the base offset of the segment that the writer appends to. It only
-// grows, so what was read of Next and Published is of that segment where Base
-// says afterwards what it said before.
+// Base returns the base offset of the active segment. It only grows, so if it is the same
+// before and after calls of Next and Published, their results refer to that segment.
 func (l *Live) Base() uint64 { return l.base.Load() }
 
-// SetCacheSize says how many bytes of memory the lines that were appended last may
-// take. It comes before there are any.
+// SetCacheSize sets the tail cache's memory limit. Call it before the first append.
 func (l *Live) SetCacheSize(bytes int) { l.tailCache.init(int64(bytes)) }
 
-// Next is the high watermark: every record below it can be read, from the
-// files or from the tail.
+// Next returns the high watermark. Every record before it is readable.
 func (l *Live) Next() uint64 { return l.next.Load() }
 
-// Published is the offset below which the index file describes the records.
+// Published returns the offset after the last record in the index file.
 func (l *Live) Published() uint64 { return l.published.Load() }
 
-// Positions copies fence posts from the tail: dst[0] is where record from
-// begins, dst[n-1] where record from+n-2 ends. ok is false when record from
-// was published in the meantime, so that the index file of its segment has it.
-// n is 1 when from is the watermark.
+// Positions copies the boundaries of unpublished records: dst[0] is the start of record from,
+// and dst[n-1] the end of record from+n-2. n is 1 if from is the high watermark. ok is false
+// if the record has been published, so the caller must read the index.
 func (l *Live) Positions(from uint64, dst []int64) (n int, ok bool) {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()
@@ -74,12 +68,12 @@ func (l *Live) Positions(from uint64, dst []int64) (n int, ok bool) {
 	return copy(dst, l.tail.positions[from-l.tail.first:]), true
 }
 
-// Written is the offset below which the records file has the records. Those
-// from there on are in the ring.
+// Written returns the offset after the last record in the records file. Later records are
+// only in the tail cache.
 func (l *Live) Written() uint64 { return l.written.Load() }
 
-// Hold keeps lines that are in memory there, record offset among them. ok is
-// false where that is not. It may be beyond the watermark for a moment.
+// Hold pins the cached lines around offset. ok is false if that record is not cached. The
+// lines may briefly extend past the high watermark.
 func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 	c := l.tailCache.hold(offset)
 	if c == nil {
@@ -104,13 +98,12 @@ func (l *Live) recent() []byte {
 	return slices.Concat(parts...)
 }
 
-// Tail is how many bytes of memory the ring takes, and how many it may.
+// Tail returns the memory use of the tail cache and its limit.
 func (l *Live) Tail() (bytes, most int64) { return l.tailCache.memory.Load(), l.tailCache.bound }
 
-// Room returns memory for the next lines, so many bytes of them, of length 0.
-// Lines that are encoded there need not be copied to be kept. It returns nil
-// where they are too large, or where lines that are not written yet would have
-// to go for them.
+// Room returns an empty slice of the tail cache with capacity for size bytes in that many
+// lines. Lines that are encoded there are cached without a copy. It returns nil if they are
+// too large, or would evict unwritten lines.
 func (l *Live) Room(size int64, lines int) []byte {
 	l.tailCache.follow(l.base.Load(), l.next.Load(), l.end())
 	c := l.tailCache.room(size, lines)
@@ -120,8 +113,8 @@ func (l *Live) Room(size int64, lines int) []byte {
 	return c.bytes[c.used : c.used : c.used+int(size)]
 }
 
-// Extend makes records visible in the process that are in the file: ends are
-// the positions behind their newlines, lines their bytes.
+// Extend makes written records visible in this process. ends holds the position after each of
+// the lines.
 func (l *Live) Extend(ends []int64, lines []byte) {
 	l.extend(ends, lines)
 	next := l.next.Load() + uint64(len(ends))
@@ -129,8 +122,8 @@ func (l *Live) Extend(ends []int64, lines []byte) {
 	l.advance(next)
 }
 
-// Buffer makes records visible in the process that are not in the file yet.
-// Their lines were encoded in what Room returned.
+// Buffer is like Extend for records that are not written yet. lines must be in the slice that
+// Room returned.
 func (l *Live) Buffer(ends []int64, lines []byte) {
 	c := l.tailCache.open
 	from := c.used
@@ -139,8 +132,8 @@ func (l *Live) Buffer(ends []int64, lines []byte) {
 	l.advance(l.next.Load() + uint64(len(ends)))
 }
 
-// extend fills the ring before the watermark moves, and the tail before that,
-// so that whoever sees the one finds the other.
+// extend records the positions and then caches the lines. The high watermark moves last, so a
+// reader that sees one of the three also finds the earlier ones.
 func (l *Live) extend(ends []int64, lines []byte) {
 	l.tail.mu.Lock()
 	l.tail.positions = append(l.tail.positions, ends...)
@@ -158,25 +151,23 @@ func (l *Live) advance(next uint64) {
 	}
 }
 
-// end is where the next record begins.
+// end returns the position of the next record.
 func (l *Live) end() int64 { return l.tail.positions[len(l.tail.positions)-1] }
 
-// Buffered returns lines that are not written yet, the first that have to be;
-// none where all are. They do not change.
+// Buffered returns the next lines to write, or nil if all are written. They do not change.
 func (l *Live) Buffered() []byte { return l.tailCache.next() }
 
-// Unwritten is how many bytes are not written yet.
+// Unwritten returns the number of buffered bytes.
 func (l *Live) Unwritten() int { return l.tailCache.waiting }
 
-// Flushed says that the file has what Buffered returned.
+// Flushed records that the lines from Buffered were written.
 func (l *Live) Flushed() { l.written.Store(l.tailCache.flushed()) }
 
-// Pending returns the ends of the unpublished records: the entries to write.
-// They are valid until the next call of a method that changes the tail.
+// Pending returns the index entries of the unpublished records. They are valid until the next
+// call that changes l.
 func (l *Live) Pending() []int64 { return l.tail.positions[1:] }
 
-// SetPublished says that the index file describes n more records. They leave
-// the tail.
+// SetPublished records that n more records are in the index file.
 func (l *Live) SetPublished(n int) {
 	l.published.Add(uint64(n))
 	l.tail.mu.Lock()
@@ -186,8 +177,8 @@ func (l *Live) SetPublished(n int) {
 	l.tail.positions = l.tail.positions[:kept]
 }
 
-// Roll goes over to the segment that begins at the watermark. All records
-// below it are published. The lines of the old segment stay in the ring.
+// Roll switches to the segment that begins at the high watermark. All records must be
+// published. Those of the old segment stay cached.
 func (l *Live) Roll() {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()
@@ -196,9 +187,8 @@ func (l *Live) Roll() {
 	l.base.Store(l.tail.first)
 }
 
-// Restart begins anew with all records below next published, in the segment with
-// that base whose records end at end. It is for a Live that no reader looks at,
-// in which a writer keeps where it stands.
+// Restart resets l to the state that NewLive gives for these arguments. It is for a Live
+// without readers, which only tracks a writer's position.
 func (l *Live) Restart(base, next uint64, end int64) {
 	l.tail.mu.Lock()
 	l.tail.first = next
@@ -210,5 +200,5 @@ func (l *Live) Restart(base, next uint64, end int64) {
 	l.advance(next)
 }
 
-// Close wakes every waiter for good.
+// Close wakes all waiters and makes later waits fail.
 func (l *Live) Close() { l.wake.wakeAll(true) }

@@ -8,10 +8,9 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Locks are the locks that a writer holds. One writer can have a log under
-// every name it goes by: the lock of the directory excludes those that come
-// through the directory, those of the files excludes the ones that come to
-// the same file as a bare file or under a second name.
+// Locks holds the locks of a writer, which cover every name of its log. The lock on the
+// directory excludes writers that open the partition. Those on the files exclude writers that
+// open a segment as a plain file or through another path.
 type Locks struct {
 	held []heldLock
 }
@@ -21,9 +20,8 @@ type heldLock struct {
 	lock vfs.Lock
 }
 
-// Take takes one more lock, at once or not at all, and makes sure that the
-// name still denotes what was locked: between opening and locking the
-// directory may have been renamed, the file replaced by an editor's save.
+// Take adds a lock without waiting. It fails if name no longer refers to the locked file:
+// between the open and the lock, a directory can be renamed or a file replaced by an editor.
 func (l *Locks) Take(fsys vfs.FS, name string) error {
 	lock, err := fsys.Lock(name)
 	if err != nil {
@@ -40,13 +38,12 @@ func (l *Locks) Take(fsys vfs.FS, name string) error {
 	return nil
 }
 
-// Holds reports whether the name denotes one of the files that are locked:
-// what was opened after locking is then what the lock is good for.
+// Holds reports whether info describes one of the locked files.
 func (l *Locks) Holds(info vfs.Info) bool {
 	return slices.ContainsFunc(l.held, func(h heldLock) bool { return h.lock.Info().Same(info) })
 }
 
-// Unlock gives up the lock that was taken under name, if one was.
+// Unlock releases the lock that was taken under name, if any.
 func (l *Locks) Unlock(name string) error {
 	i := slices.IndexFunc(l.held, func(h heldLock) bool { return h.name == name })
 	if i < 0 {
@@ -57,7 +54,7 @@ func (l *Locks) Unlock(name string) error {
 	return lock.Close()
 }
 
-// Release gives up all locks, the last taken first.
+// Release releases all locks in reverse order.
 func (l *Locks) Release() error {
 	var errs []error
 	for i := len(l.held) - 1; i >= 0; i-- {

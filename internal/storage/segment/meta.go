@@ -24,53 +24,47 @@ const (
 	ValidateStrictName = "strict"
 )
 
-// The modes that partition.json may name, in the order of the values that
-// package writer has for them.
+// The modes that partition.json may name, indexed by the values of package writer.
 var (
 	SyncNames     = [...]string{SyncAlwaysName, "interval", "os", "buffered"}
 	ValidateNames = [...]string{ValidateStrictName, "frame"}
 )
 
-// defaultBatch is the bound on a batch where none is written.
+// defaultBatch is the batch limit in bytes if partition.json has none.
 const defaultBatch = 16<<20 + 1
 
-// MaxBatch is the largest bound on a batch, and with it on a record and on the
-// memory that one takes.
+// MaxBatch is the largest batch limit in bytes. It also bounds the memory for one record.
 const MaxBatch = 1<<31 + 1
 
-// maxMetaBytes bounds what is read of a partition.json.
+// maxMetaBytes is the size limit of partition.json.
 const maxMetaBytes = 1 << 20
 
-// Meta is the content of partition.json: what the writer that has the
-// partition open, or had it last, promised. On disk it is one line of JSON:
+// Meta is the content of partition.json: the modes and the durable watermark of the current
+// or last writer. On disk it is one line of JSON:
 //
 //	{"format":1,"sync":"always","validate":"strict","batch":16777217,"start":0,"synced":{"base":0,"position":8192}}
 //
-// A partition that was rolled has "created":"2026-01-02T03:04:05.678Z" as well,
-// and one that is being trimmed "dropping":{"from":0,"to":5}.
-// It changes only under the writer's lock and only by replacement, so a
-// reader sees the old or the new one, whole.
+// After a roll it also has "created":"2026-01-02T03:04:05.678Z", and during a trim
+// "dropping":{"from":0,"to":5}. It is replaced atomically under the writer's lock.
 type Meta struct {
 	Format   int    `json:"format"`
 	Sync     string `json:"sync"`     // durability mode: always, interval, os, buffered
 	Validate string `json:"validate"` // strict or frame
-	Batch    int64  `json:"batch"`    // most bytes of one batch under always
-	Start    uint64 `json:"start"`    // first offset kept
-	Synced   Mark   `json:"synced"`   // how far the records are known to be on the disk
+	Batch    int64  `json:"batch"`    // largest batch under always, in bytes
+	Start    uint64 `json:"start"`    // first retained offset
+	Synced   Mark   `json:"synced"`   // the durable watermark
 
-	// Created is since when the active segment holds records, or was there to
-	// hold them, where a writer rolls by age or has rolled.
+	// Created is when the active segment was started or got its first record. It is set if
+	// the log rolls by age or has rolled.
 	Created time.Time `json:"created,omitzero"`
 
-	// Unchecked is where the lines end that a writer took over from one that
-	// checked less than Validate says, or from nobody knows whom.
+	// Unchecked is the end of the lines that were written with weaker validation than
+	// Validate, or by an unknown writer.
 	Unchecked Mark `json:"unchecked,omitzero"`
 
-	// Dropping is where the segments begin that a trim is removing, or was
-	// when it was broken off. It comes with Start, before the first file goes,
-	// and is taken back once the last one has: a segment below Start that it
-	// does not cover is none that was left over, but one that somebody put
-	// there, and stays.
+	// Dropping covers the bases of the segments that a running or interrupted trim is
+	// removing. It is saved with Start before the first removal, and cleared after the last.
+	// A segment before Start that it does not cover was put there by a user, and stays.
 	Dropping Span `json:"dropping,omitzero"`
 
 	// Audit marks an audit log, so that the loss of its checkpoint is noticed, and so
@@ -84,12 +78,11 @@ type Span struct {
 	To   uint64 `json:"to"`
 }
 
-// Contains reports whether a segment that begins at base begins within s.
+// Contains reports whether the offset base is in s.
 func (s Span) Contains(base uint64) bool { return s.From <= base && base < s.To }
 
-// WithTrim is m when a trim is about to remove the segments from the one that
-// begins at from up to start, which is the first offset kept from now on. What
-// an earlier trim could not remove is still to go.
+// WithTrim returns m for a trim that is about to remove the segments in [from, start).
+// Segments that an earlier trim could not remove stay in Dropping.
 func (m Meta) WithTrim(from, start uint64) Meta {
 	if m.Dropping != (Span{}) {
 		from = min(from, m.Dropping.From)
@@ -104,8 +97,8 @@ type Mark struct {
 	Position int64  `json:"position"`
 }
 
-// Strict reports whether the line at position of the segment at base was
-// checked strictly when it was written.
+// Strict reports whether the line at position in the segment base passed strict validation
+// when it was written.
 func (m *Meta) Strict(base uint64, position int64) bool {
 	if m.Validate != ValidateStrictName || base < m.Unchecked.Base {
 		return false
@@ -113,9 +106,9 @@ func (m *Meta) Strict(base uint64, position int64) bool {
 	return base > m.Unchecked.Base || position >= m.Unchecked.Position
 }
 
-// Takeover is what a writer with the modes of m promises where it takes over
-// from old, nil where there is none, the records end at end, and are synced.
-// Where there is none, the log begins where m says.
+// Takeover returns the metadata of a writer that has the modes of m and continues a log whose
+// records are durable up to end. old is the previous metadata. If it is nil, the log starts
+// at m.Start.
 func (m Meta) Takeover(old *Meta, end Mark) Meta {
 	m.Format, m.Synced, m.Unchecked, m.Created = Format, end, Mark{}, time.Time{}
 	if m.Validate == ValidateStrictName {
@@ -128,8 +121,8 @@ func (m Meta) Takeover(old *Meta, end Mark) Meta {
 	if old.Synced.Base == end.Base {
 		m.Created = old.Created
 	}
-	// Records as large as the last writer's may be there, and must stay
-	// readable; a wider bound on a batch promises less, never too much.
+	// The previous writer's largest records must stay readable. A larger limit is safe,
+	// because recovery then assumes that less was acknowledged.
 	m.Batch = max(m.Batch, old.Batch)
 	if m.Validate == ValidateStrictName && old.Validate == ValidateStrictName {
 		m.Unchecked = old.Unchecked.UpTo(end)
@@ -137,17 +130,16 @@ func (m Meta) Takeover(old *Meta, end Mark) Meta {
 	return m
 }
 
-// Rolled is m for the segment that begins at base, when all records below it
-// are synced.
+// Rolled returns m for a new segment at base. All earlier records must be durable.
 func (m Meta) Rolled(base uint64, now time.Time) Meta {
 	m.Synced, m.Created = Mark{Base: base}, Timestamp(now)
 	return m
 }
 
-// Timestamp is t as partition.json has it: UTC, to the millisecond.
+// Timestamp returns t as partition.json stores it: in UTC, to the millisecond.
 func Timestamp(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
 
-// UpTo is m, or end where that is less in the same segment.
+// UpTo returns end if that is earlier in the same segment, and otherwise m.
 func (m Mark) UpTo(end Mark) Mark {
 	if m.Base == end.Base {
 		m.Position = min(m.Position, end.Position)
@@ -155,9 +147,8 @@ func (m Mark) UpTo(end Mark) Mark {
 	return m
 }
 
-// ReadMeta reads the partition.json of dir. ok is false where there is none.
-// One that does not parse is a [*CorruptError]; a newer format matches
-// [ErrNewerFormat].
+// ReadMeta reads the partition.json of dir. ok is false if it is missing. An invalid file
+// gives a [*CorruptError], and a newer format an error that matches [ErrNewerFormat].
 func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	path := filepath.Join(dir, filename.Partition)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
@@ -179,9 +170,9 @@ func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	return m, true, nil
 }
 
-// CheckFormat looks at the format of a JSON file of which versions up to known
-// are understood; a newer one matches [ErrNewerFormat]. A newer version may have
-// changed the type of any other field, so the format is read on its own first.
+// CheckFormat checks the format version of a JSON file. One above known gives an error that
+// matches [ErrNewerFormat]. It decodes no other field, because a newer version may have
+// changed their types.
 func CheckFormat(data []byte, known int) error {
 	var version struct {
 		Format int `json:"format"`
@@ -206,12 +197,12 @@ func parseMeta(data []byte) (Meta, error) {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return m, err
 	}
-	// A mode that is not known would pass for one that promises less.
+	// An unknown mode would be treated as a weaker one.
 	if !slices.Contains(SyncNames[:], m.Sync) || !slices.Contains(ValidateNames[:], m.Validate) {
 		return m, fmt.Errorf("unknown sync mode %q or validation mode %q", m.Sync, m.Validate)
 	}
 	if m.Batch == 0 {
-		// A bound of nothing would make every torn tail one of promised bytes.
+		// With a limit of 0, every torn tail would count as acknowledged data.
 		m.Batch = defaultBatch
 	}
 	if m.Batch < 0 || m.Synced.Position < 0 || m.Unchecked.Position < 0 {

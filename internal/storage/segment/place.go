@@ -11,14 +11,14 @@ import (
 	"example.com/jlq/internal/remote"
 )
 
-// Place is where a log lies.
+// Place identifies a local log.
 type Place struct {
-	Path string // as it was named
-	Bare bool   // a bare file; else a partition directory
+	Path string // as the caller gave it
+	Bare bool   // a plain file, not a partition directory
 }
 
-// Locate finds out what path denotes. A path that does not exist gives an
-// error that matches [fs.ErrNotExist].
+// Locate identifies the log at path. It rejects a topic with [ErrTopic]. If path does not
+// exist, the error matches [fs.ErrNotExist].
 func Locate(fsys vfs.FS, path string) (Place, error) {
 	if remote.IsURL(path) {
 		return Place{}, remote.Error("open", path, remote.ErrNeedsFiles)
@@ -47,8 +47,8 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 	return Place{Path: path, Bare: !info.Mode.IsDir()}, &fs.PathError{Op: "open", Path: path, Err: err}
 }
 
-// CheckTopicLost keeps a topic that lost its topic.json from becoming a partition,
-// and tells who reads it what it is.
+// CheckTopicLost returns an error that wraps [ErrTopicLost] if path is a topic without its
+// topic.json. Such a directory must not be read or written as a partition.
 func CheckTopicLost(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(filepath.Join(path, filename.TopicLock))
 	if err == nil {

@@ -8,12 +8,12 @@ import (
 	"example.com/jlq/index"
 )
 
-// The probe reads single entries of an index of which it is not known yet what
-// it is worth. Opening must not cost what the log is long, so it searches.
+// These methods read single entries of an index that is not validated yet. They search
+// instead of scanning, so that the time to open a log does not grow with its size.
 
-// countClaims counts the records that the index claims. Zeros at its end claim
-// nothing: a record has at least its newline, so they are what a power loss
-// made of entries whose bytes had not reached the disk when the new size had.
+// countEntries counts the records in the index, ignoring zero entries at its end. Those are
+// never valid, because a record has at least a newline. A power loss leaves them if the new
+// file size reached the disk before the entries.
 func (s *surveyor) countEntries() error {
 	whole := index.Count(s.idxSize)
 	if whole == 0 {
@@ -29,8 +29,7 @@ func (s *surveyor) countEntries() error {
 	return err
 }
 
-// nonZero returns the number of the highest entry up to i that is not zero; 0
-// where there is none. Zeros are skipped a block at a time.
+// lastNonZero returns the number of the last nonzero entry up to i, or 0 if there is none.
 func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 	buf := make([]byte, min(scanBlock, i*index.EntrySize))
 	for i > 0 {
@@ -47,19 +46,17 @@ func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 	return 0, nil
 }
 
-// highest finds the highest index entry that lies inside the file and behind
-// a newline. A writer of a weak mode promised nothing by its entries, and a
-// power loss may have left many that are worth nothing, so they are not looked
-// at.
+// highestValid returns the highest entry that is within the file and follows a newline. It
+// returns zero in the modes below SyncAlways, whose entries do not imply durability and may
+// be garbage after a power loss.
 //
-// An index of which so many entries are wrong vouches for nothing: looking at
-// each of them would cost what the log is long.
+// It also returns zero after maxBadEntries invalid entries, to bound its cost.
 func (s *surveyor) highestValid() (mark, error) {
 	if s.meta != nil && s.meta.Sync != SyncAlwaysName || s.idxSize < index.EntrySize {
 		return mark{}, nil
 	}
-	// The last entry is the one, as a rule, and a wrong one in the middle must
-	// not lead past it.
+	// Usually the last entry is valid, and a bad one in the middle must not hide it from the
+	// search.
 	last, ok, err := s.validEntry(s.indexed)
 	if ok || err != nil {
 		return last, err
@@ -75,7 +72,7 @@ func (s *surveyor) highestValid() (mark, error) {
 			return mark{}, err
 		}
 		if pos == 0 {
-			// A hole; there may be millions of them.
+			// A hole can span millions of entries.
 			if i, err = s.lastNonZero(i); err != nil {
 				return mark{}, err
 			}
@@ -89,11 +86,11 @@ func (s *surveyor) highestValid() (mark, error) {
 	return mark{}, nil
 }
 
-// mostWrong is how many entries in a row are looked at for one that vouches.
+// maxBadEntries is the number of consecutive entries that are searched for a valid one.
 const maxBadEntries = 1 << 16
 
-// vouches returns the mark of entry i if it lies inside the file and behind a
-// newline, or that of a higher one before it.
+// validEntry reports whether entry i is within the file and follows a newline. m is that
+// entry, or an earlier one with a higher position.
 func (s *surveyor) validEntry(i uint64) (m mark, ok bool, err error) {
 	if i == 0 {
 		return mark{}, false, nil
@@ -109,8 +106,8 @@ func (s *surveyor) validEntry(i uint64) (m mark, ok bool, err error) {
 	return m, true, err
 }
 
-// higher looks past entries before m that are not below it: one of them may
-// vouch for more, and m be what is left of another index.
+// highestBefore checks the entries before m whose position is not lower. m may be left from
+// another index, and one of them may cover more records.
 func (s *surveyor) highestBefore(m mark) (mark, error) {
 	for i, tries := m.n-1, 0; i > 0 && tries < maxBadEntries; i, tries = i-1, tries+1 {
 		pos, err := s.entry(i)
@@ -131,7 +128,7 @@ func (s *surveyor) highestBefore(m mark) (mark, error) {
 	return m, nil
 }
 
-// behindNewline reports whether a line can begin at position.
+// atLineStart reports whether a line can begin at position.
 func (s *surveyor) atLineStart(position int64) (bool, error) {
 	if position == 0 {
 		return true, nil
@@ -146,8 +143,7 @@ func (s *surveyor) atLineStart(position int64) (bool, error) {
 	return b[0] == '\n', nil
 }
 
-// entry reads a raw entry. What it is worth is not known yet, so any value is
-// one.
+// entry reads entry i without validating it.
 func (s *surveyor) entry(i uint64) (uint64, error) {
 	var b [index.EntrySize]byte
 	if _, err := s.idx.ReadAt(b[:], int64(i)*index.EntrySize); err != nil {
@@ -156,21 +152,20 @@ func (s *surveyor) entry(i uint64) (uint64, error) {
 	return binary.BigEndian.Uint64(b[:]), nil
 }
 
-// search returns the first entry behind entry 0 that is above something, if
-// the entries increase; claimed+1 if there is none.
+// search returns the number of the first entry after entry 0 that satisfies above, or
+// s.indexed+1. It assumes that the entries increase.
 func (s *surveyor) search(above func(entry uint64) bool) (uint64, error) {
 	return searchEntries(s.entry, 1, s.indexed+1, above)
 }
 
-// firstAbove returns the first entry above a position that was synced. Holes
-// that a power loss left in the index lie among the entries that were not
-// synced, so a zero is above it, too.
+// firstAbove returns the number of the first entry above a synced position. Zero counts as
+// above, because a power loss leaves holes only among unsynced entries.
 func (s *surveyor) firstAbove(position int64) (uint64, error) {
 	return s.search(func(entry uint64) bool { return entry > uint64(position) || entry == 0 })
 }
 
-// searchEntries returns the first of the entries [low, high) that is above
-// something, if they increase; high if there is none.
+// searchEntries returns the first number in [low, high) whose entry satisfies above, or high.
+// It assumes that the entries increase.
 func searchEntries(entry func(i uint64) (uint64, error), low, high uint64, above func(entry uint64) bool) (uint64, error) {
 	for low < high {
 		mid := low + (high-low)/2

@@ -12,37 +12,36 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// RecoverOptions say how a segment is recovered.
+// RecoverOptions configure [Recover].
 type RecoverOptions struct {
-	Meta    *Meta              // what the last writer promised; nil where there is no partition.json
-	Mode    Meta               // what the next writer promises; Synced is filled in, and Start where there is a Meta
-	Strict  func([]byte) error // the check of a record under the strict validation
+	Meta    *Meta              // the content of partition.json; nil if it is missing
+	Mode    Meta               // the new writer's modes; recovery sets Synced, and Start if there is a Meta
+	Strict  func([]byte) error // validates a record in strict mode
 	MaxLine int                // bytes of the largest record
 	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
 }
 
-// Recover makes a pair of dir ready for appending, by data alone: whole lines
-// that the index does not know are adopted, a torn tail is set aside and cut,
-// the index is mended or rebuilt. It returns the segment and the offset that
-// its next record gets. Damage below the previous writer's promise is a
-// [*CorruptError] and changes nothing; so does an I/O error.
+// Recover prepares a segment of dir for appending, and returns it with the offset of its next
+// record. It adopts whole lines after the last index entry, quarantines and truncates a torn
+// tail, and repairs or rebuilds the index. Damage below the durable watermark gives a
+// [*CorruptError]. Neither that nor a read error changes any file.
 //
-// Crash table, by the step before which the power fails:
+// The effect of a power loss before each step:
 //
-//	discard the search index  nothing has changed: recovery begins again
-//	set the torn tail aside   the same, without a search index
-//	cut it                    the copy is found, identical, and is used again
-//	write again, sync         as after the crash before
-//	index                     derived data: derived again
-//	sync once more            where nothing else was: a killed recovery had cut
-//	partition.json            all of it is found in order, and promised then
+//	discard the search index  nothing has changed
+//	quarantine the torn tail  the same, without a search index
+//	truncate it               the next recovery reuses the identical copy
+//	rewrite and sync          the same as after the original crash
+//	repair the index          the next recovery derives it again
+//	sync, if no step has      a killed recovery's truncation may be undone, and is repeated
+//	save partition.json       the next recovery finds no damage, and saves it
 //
 // The caller holds the writer's locks.
 func Recover(fsys vfs.FS, dir string, pair Pair, opts RecoverOptions) (*Active, uint64, Report, error) {
 	return RecoverChain(fsys, dir, []Files{{Pair: pair, HasRecords: true, HasIndex: true}}, opts)
 }
 
-// recovery is the state of one Recover.
+// recovery recovers one segment.
 type recovery struct {
 	fsys   vfs.FS
 	dir    string
@@ -50,13 +49,13 @@ type recovery struct {
 	opts   RecoverOptions
 	rec    vfs.Info // the records file that was surveyed
 	found  survey
-	sealed bool // another segment follows, which is the one to be promised
-	synced bool // the records were, since they were surveyed
+	sealed bool // a later segment gets the durable watermark
+	synced bool // the records were synced after the survey
 	report Report
 }
 
-// create makes the files of a new segment, or those that a crash kept from
-// being made: the index first, so that a records file is never without one.
+// create creates the files of a new or half-created segment. The index comes first, so that a
+// records file never exists without one.
 func (r *recovery) create() error {
 	recs, err := exists(r.fsys, r.pair.Records)
 	if err != nil || recs {
@@ -76,13 +75,13 @@ func (r *recovery) create() error {
 		return err
 	}
 	r.report.Created = true
-	// Without this a power loss could take the names away and leave a
-	// partition.json that promises their content.
+	// Otherwise a power loss could lose the names and keep a partition.json that refers to
+	// them.
 	return r.fsys.SyncDir(r.dir)
 }
 
-// refuseLost tells a pair that was never finished from one whose records were
-// moved or lost: a half-made pair has an empty index and no promise.
+// checkNotLost fails if a segment's records file was moved or lost. A segment that was only
+// half created has an empty index and no durable records.
 func (r *recovery) checkNotLost() error {
 	missing := &SegmentAwayError{Path: r.pair.Records, Base: r.pair.Base}
 	if m := r.opts.Meta; m != nil && m.Synced.Base == r.pair.Base && m.Synced.Position > 0 {
@@ -108,8 +107,8 @@ func createFile(fsys vfs.FS, name string, perm fs.FileMode) error {
 	return f.Close()
 }
 
-// survey opens the files for reading and writing, so that a lack of rights
-// shows before anything is changed, and looks at them.
+// survey reads the segment. It opens the files for writing too, so that a permission error
+// occurs before any change.
 func (r *recovery) survey() error {
 	rec, recInfo, err := openAppend(r.fsys, r.pair.Records)
 	if err != nil {
@@ -132,9 +131,9 @@ func (r *recovery) survey() error {
 	return err
 }
 
-// openRecords opens the records file again, and makes sure that it is the one
-// that was surveyed and has the size it should: what an editor saved or a
-// shell appended meanwhile was not looked at and must not be cut.
+// openRecords reopens the records file, and fails unless it is the surveyed file with the
+// given size. Data that another program saved or appended since was not checked, and must not
+// be truncated.
 func (r *recovery) openRecords(flag int, size int64) (vfs.File, error) {
 	f, err := r.fsys.Open(r.pair.Records, flag, 0)
 	if err != nil {
@@ -159,11 +158,10 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 	return nil
 }
 
-// mend does what the survey found to be necessary, in the order of the crash
-// table.
+// repair applies the result of the survey, in the order that [Recover] documents.
 func (r *recovery) repair() error {
 	r.fillReport()
-	// New records will take the positions of those that are cut or were lost.
+	// New records will take the positions of those that are truncated or were lost.
 	if f := &r.found; f.recSize > f.end.pos || f.indexed > f.end.n || f.rebuild != "" {
 		if err := DiscardSearch(r.fsys, r.pair); err != nil {
 			return err
@@ -181,7 +179,7 @@ func (r *recovery) repair() error {
 	return nil
 }
 
-// tell puts what was found into the report.
+// fillReport adds the result of the survey to the report.
 func (r *recovery) fillReport() {
 	f := &r.found
 	base := r.pair.Base
@@ -200,7 +198,7 @@ func (r *recovery) fillReport() {
 	}
 }
 
-// cutTail sets the torn tail aside and then cuts it.
+// truncateTail quarantines the torn tail and then truncates it.
 func (r *recovery) truncateTail() error {
 	f := &r.found
 	if f.recSize == f.end.pos {
@@ -225,10 +223,9 @@ func (r *recovery) truncateTail() error {
 	return rec.Sync()
 }
 
-// writeAgain writes the bytes above the promise a second time and syncs them:
-// after a failed or a lost fsync they may be in the page cache only, and
-// marked clean there, so that a sync alone would not write them. What the new
-// writer stands on is on the disk.
+// rewriteUnsynced rewrites and syncs the bytes after the durable watermark, so that new
+// records follow durable ones. After a failed fsync those bytes may be only in the page cache
+// and marked clean, so a sync alone would not write them.
 func (r *recovery) rewriteUnsynced() error {
 	f := &r.found
 	if f.durable >= f.end.pos {
@@ -245,8 +242,8 @@ func (r *recovery) rewriteUnsynced() error {
 	return rewrite(r.fsys, rec, from, f.end.pos)
 }
 
-// rewrite writes the bytes [from, end) of a records file over themselves and
-// makes sure that they reach the disk.
+// rewrite overwrites the bytes [from, end) of a records file with themselves, and verifies
+// that they reach the disk.
 func rewrite(fsys vfs.FS, rec vfs.File, from, end int64) error {
 	src := io.NewSectionReader(rec, from, end-from)
 	if _, err := io.Copy(io.NewOffsetWriter(rec, from), src); err != nil {
@@ -258,20 +255,19 @@ func rewrite(fsys vfs.FS, rec vfs.File, from, end int64) error {
 	return ensureOnDisk(fsys, rec, from, end)
 }
 
-// MaxUnsynced is how many unsynced bytes let appends wait for the disk: a
-// writer leaves no more behind than these and one batch.
+// MaxUnsynced is the number of unsynced bytes at which appends wait for a sync. A writer
+// leaves at most that many, plus one batch.
 const MaxUnsynced = 256 << 20
 
-// unsyncedFrom is from where on a writer can have left what ends at end unsynced,
-// of whom nothing is known but that its records have at most maxLine bytes.
+// unsyncedFrom returns the lowest position that any writer can have left unsynced, in a file
+// that ends at end and has records of up to maxLine bytes.
 func unsyncedFrom(end int64, maxLine int) int64 {
 	return max(0, end-MaxUnsynced-max(defaultBatch, int64(maxLine)+1))
 }
 
-// writeAgainFrom is where the bytes begin that a sync alone may not bring to
-// the disk. Where no partition.json tells how far they were vouched for, it is
-// as far back as a writer whose sync failed can have left any: what was copied
-// here by other means is on the disk once it is synced.
+// rewriteFrom returns the start of the bytes that a sync alone may not make durable. Without
+// partition.json, that is as far back as a writer's failed sync can reach. Earlier bytes,
+// such as those of a copied file, need only a sync.
 func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)
@@ -279,8 +275,7 @@ func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	return durable
 }
 
-// promise writes the new mode and how far the records are synced, if that is
-// not what partition.json says already.
+// saveMeta writes the new modes and durable watermark to partition.json, if they changed.
 func (r *recovery) saveMeta() error {
 	m := r.opts.Mode.Takeover(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {
@@ -298,14 +293,14 @@ func (r *recovery) saveMeta() error {
 		}
 		r.report.warn("the durable watermark was not updated", err)
 	}
-	// An editor may have put another file in the place of one of these,
-	// and then what is appended to it is lost with its name.
+	// An editor may have replaced one of the files. If the new name is not durable, a power
+	// loss would lose all later appends with it.
 	return r.fsys.SyncDir(r.dir)
 }
 
-// syncEarlierCut syncs the records where this recovery had nothing to do with
-// them: one before it may have cut them and been killed before its sync. A power
-// loss would bring back what was cut, and the new promise may reach to within it.
+// syncTruncation syncs the records unless this recovery already has. An earlier recovery may
+// have been killed between its truncation and its sync. A power loss would then restore the
+// torn tail, and the new watermark could point into it.
 func (r *recovery) syncTruncation() error {
 	if r.synced {
 		return nil

@@ -81,7 +81,7 @@ func (r *recovery) replaceIndex() error {
 	})
 }
 
-// copyAgreed copies to w the leading index entries that match the records.
+// copyVerified copies to w the leading index entries that match the records.
 func (r *recovery) copyVerified(w io.Writer) error {
 	if r.found.verified.n == 0 {
 		return nil
@@ -95,7 +95,7 @@ func (r *recovery) copyVerified(w io.Writer) error {
 	return err
 }
 
-// derive writes entries for the valid records after the last matching entry.
+// writeEntries writes entries for the valid records after the last matching entry.
 func (r *recovery) writeEntries(w io.Writer, withFirst bool) error {
 	rec, err := r.openRecords(os.O_RDONLY, r.found.end.pos)
 	if err != nil {

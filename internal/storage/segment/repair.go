@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// These are the steps of recovery that package check also needs for a repair.
+// Package integrity uses these steps of recovery for a repair.
 
 // OpenForRepair is like Open, but rejects links, which are never written through.
 func (s Set) OpenForRepair(p Pair) (*Handle, error) {

@@ -7,37 +7,36 @@ import "fmt"
 type Report struct {
 	Created bool // the log did not exist
 
-	Adopted     uint64 // whole lines behind the last index entry that were taken in
+	Adopted     uint64 // whole lines after the last index entry that became records
 	AdoptedFrom uint64 // offset of the first of them
 
-	TornBytes int64  // bytes of a torn tail that were set aside
-	TornPath  string // the file that holds them now
-	TornWhy   string // what was wrong with the first of them
+	TornBytes int64  // size of the quarantined torn tail
+	TornPath  string // its quarantine file
+	TornWhy   string // what was wrong with its first line
 
-	IndexRebuilt bool   // the index was replaced by one made from the records
+	IndexRebuilt bool   // the index was rebuilt from the records
 	IndexReason  string // why
 
-	// ZeroEntries were dropped from the end of the index: what a power loss
-	// made of entries that had not reached the disk. They claim no record.
+	// ZeroEntries counts the zeros that were removed from the end of the index. A power loss
+	// left them in place of unsynced entries, and they describe no record.
 	ZeroEntries uint64
 
-	// LostFrom to LostTo (half-open) are the offsets that the index claimed
-	// and the records do not hold.
+	// [LostFrom, LostTo) are the offsets that were in the index but not in the records file.
 	LostFrom, LostTo uint64
 
-	Rewritten int64 // bytes above the last writer's promise that were written again and synced
+	Rewritten int64 // bytes after the durable watermark that were rewritten and synced
 
-	Rolled    bool // a roll that was broken off was finished
-	Leftovers int  // segments without records that broken-off rolls left behind, and that were removed
-	Trimmed   int  // segments below the start of the log that were removed, which a crash had kept from it
+	Rolled    bool // an interrupted roll was completed
+	Leftovers int  // removed empty segments that interrupted rolls had left
+	Trimmed   int  // removed segments that an interrupted trim had left
 
 	// UnsignedFrom to UnsignedTo (half-open) are the offsets of an audit log that had
 	// no signature, and were signed as adopted.
 	UnsignedFrom, UnsignedTo uint64
 
-	WasChecked string // how the records so far were checked, where the new writer checks more
+	WasChecked string // the previous validation mode, if the new one is stricter
 
-	NewlineAdded   bool // a bare file's last line got its newline
+	NewlineAdded   bool // a newline was added to the last line of a plain file
 	IncompleteTail bool // and that line is not complete JSON
 
 	Warning string // the I/O errors that did not stop recovery; for display
@@ -98,7 +97,7 @@ func (r Report) Lines() []string {
 	return lines
 }
 
-// span names the records of a half-open range.
+// span formats a half-open range of records.
 func span(from, to uint64) string {
 	if to-from == 1 {
 		return fmt.Sprintf("record %d", from)
@@ -106,7 +105,7 @@ func span(from, to uint64) string {
 	return fmt.Sprintf("records %d to %d", from, to-1)
 }
 
-// Plural names n things, each of which is a noun.
+// Plural formats a count with its noun, as in "2 records".
 func Plural(n uint64, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -114,7 +113,7 @@ func Plural(n uint64, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// add takes in what is told of the segment that follows.
+// add merges the report of the next segment into r.
 func (r *Report) add(next Report) {
 	before := *r
 	*r = next

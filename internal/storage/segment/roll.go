@@ -11,27 +11,24 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// A roll seals the active segment and begins the next. The order of its steps
-// is what a crash between them can be told by:
+// A roll seals the active segment and starts the next. The order of its steps lets recovery
+// identify a crash between any two:
 //
-//	0  sync the old pair       it is whole, and nothing will look at it again
-//	1  create <next>.index     an index without records file is a left-over
-//	2  create <next>.jsonl     an empty pair where the old one ends: finished at opening
-//	3  sync the directory      partition.json must not name what a power loss takes away
-//	4  partition.json          recovery begins at the new pair from here on
-//	5  append                  only now: an older promise would not reach these records
+//	0  sync the old segment    it is complete, and recovery will not check it again
+//	1  create <next>.index     an empty orphan index marks an interrupted roll
+//	2  create <next>.jsonl     recovery completes a roll that left an empty segment
+//	3  sync the directory      partition.json must not name files that a power loss can remove
+//	4  save partition.json     from here on, recovery starts at the new segment
+//	5  append                  last, because the old watermark does not cover these records
 //
-// The writer does step 0 and 5, the owner of the partition step 4; [Active.Next]
-// is what lies between.
+// The writer does steps 0 and 5, [Active.Next] steps 1 to 3, and the partition step 4.
 
-// errTaken is about a name that a roll needs and another file has.
+// errTaken reports that another file has a name that a roll needs.
 var errTaken = errors.New("a non-empty file already has the name of the next segment")
 
-// Next makes the empty pair of the segment that begins at base, beside a and
-// with the permissions of its files, and opens it for appending. The records
-// file is locked with the others of locks. The names are durable when it
-// returns. When it fails, what was made is removed as far as that can be
-// done, and a is as it was.
+// Next creates the empty segment at base, with the permissions of a's files, and opens it for
+// appending. It adds the lock of the new records file to locks, and makes the names durable.
+// On failure it removes the new files if it can, and a is unchanged.
 func (a *Active) Next(base uint64, locks *Locks) (*Active, error) {
 	dir := filepath.Dir(a.Records)
 	b := &Active{Pair: PairAt(dir, base), fsys: a.fsys, idxEnd: index.EntrySize, sums: &unsavedSums{maxLine: a.sums.maxLine}}
@@ -54,7 +51,7 @@ func (a *Active) Next(base uint64, locks *Locks) (*Active, error) {
 	return b, nil
 }
 
-// create makes both files: the index first, so that a records file is never
+// create creates both files. The index comes first, so that a records file never exists
 // without one.
 func (a *Active) create(old *Active) (err error) {
 	if a.idx, err = makeIndex(vfs.Like(a.fsys, old.Index), a.Pair); err != nil {
@@ -73,8 +70,8 @@ func (a *Active) create(old *Active) (err error) {
 	return err
 }
 
-// makeIndex creates the index of a pair with entry 0. One that a roll left
-// behind, which says nothing and has no records beside it, is taken over.
+// makeIndex creates an index that holds entry 0. It reuses an empty orphan index that an
+// earlier roll left.
 func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 	f, err := fsys.Open(pair.Index, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
 	missing := int64(index.EntrySize)
@@ -90,8 +87,8 @@ func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 	return f, nil
 }
 
-// leftOver opens an index that describes no record. missing is how many bytes
-// of its entry 0 were not written.
+// openEmptyIndex opens an orphan index that describes no record. missing is the number of
+// unwritten bytes of entry 0.
 func openEmptyIndex(fsys vfs.FS, pair Pair) (f vfs.File, missing int64, err error) {
 	if recs, err := exists(fsys, pair.Records); recs || err != nil {
 		return nil, 0, errors.Join(err, taken(pair.Records, recs))
@@ -120,10 +117,9 @@ func taken(name string, is bool) error {
 	return &fs.PathError{Op: "roll", Path: name, Err: fmt.Errorf("%w: %w", errTaken, fs.ErrExist)}
 }
 
-// Discard closes a pair that Next made and nothing was appended to, and
-// removes its files: the records file first, so that what a crash leaves is an
-// index that is taken over. A file that another program put under the name
-// stays.
+// Discard closes and removes an empty segment that Next created. It removes the records file
+// first, so a crash leaves an index that the next roll reuses. It keeps a file that another
+// program has put at either path.
 func (a *Active) Discard(locks *Locks) error {
 	var errs []error
 	if a.rec != nil {
@@ -137,7 +133,7 @@ func (a *Active) Discard(locks *Locks) error {
 
 func (a *Active) discard(f vfs.File, name string, opened vfs.Info) error {
 	now, err := a.fsys.Lstat(name)
-	if err == nil && (now.Same(opened) || opened == vfs.Info{}) { // it could not be asked, but was made just now
+	if err == nil && (now.Same(opened) || opened == vfs.Info{}) { // Stat failed, but the file was just created
 		err = a.fsys.Remove(name)
 	}
 	return errors.Join(ignoreMissing(err), f.Close())

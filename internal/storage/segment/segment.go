@@ -1,25 +1,24 @@
-// Package segment is the mechanism beneath reader, writer and partition: the
-// pair of files, how a log's files are found, what partition.json promises,
-// how a pair is appended to and recovered, and what a writer shares with the
-// readers of its own process. It decides nothing about policy.
+// Package segment implements the files beneath reader, writer and partition. It finds a log's
+// segments, appends to them, recovers them after a crash, and shares a writer's recent
+// records with readers in the same process. Its callers decide policy.
 //
 // # Files
 //
 // A partition is a directory:
 //
-//	partition.json                 what was promised, see [Meta]
+//	partition.json                 modes and durable watermark, see [Meta]
 //	00000000000000000000.jsonl     records, one JSON value a line
 //	00000000000000000000.index     big-endian uint64 positions, see package index
 //	00000000000000000000.crc       optional checksums, see package checksum
 //	00000000000000000000.hashes    leaf hashes of an audit log, see package merkle
 //	00000000000000000000.search    optional search index, see package skipindex
 //
-// The 20 digits are the segment's base offset. A partition that was rolled
-// has one pair for each segment; the last is active, the others sealed. A sealed
-// segment may have a .jsonl.zst file in place of its .jsonl file, see package seekable.
+// The 20 digits are the segment's base offset. The last segment is active, and the others are
+// sealed. A sealed segment may have a .jsonl.zst file in place of its .jsonl file; see
+// package seekable. Package filename lists all names.
 //
-// A bare file is any other JSON-lines file: one segment with base 0, whose
-// index, if there is one, lies beside it under its full name plus ".index".
+// A plain file, called bare in identifiers, is any other JSON-lines file. It is one segment
+// with base 0, and its optional index is beside it; see [index.Path].
 package segment
 
 import (
@@ -33,8 +32,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// MaxOffset bounds the offsets that files may name. No log comes near it, and
-// records that are counted from there do not wrap around.
+// MaxOffset is the largest offset that a file may name. It leaves room to count records from
+// there without overflow.
 const MaxOffset = math.MaxInt64
 
 // Pair names the two files of one segment.
@@ -44,13 +43,12 @@ type Pair struct {
 	Index   string
 }
 
-// PairAt names the segment of the partition directory dir that begins at
-// base.
+// PairAt returns the paths of the segment with the given base in the partition dir.
 func PairAt(dir string, base uint64) Pair {
 	return pairOf(stemOf(dir), base)
 }
 
-// BarePair names the two files of a bare file.
+// BarePair returns the paths of a plain file and its index.
 func BarePair(records string) Pair {
 	return Pair{Records: records, Index: index.Path(records)}
 }

@@ -7,15 +7,13 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// copyBlock is how much is copied at a time, and the least run of NULs that
-// becomes a hole of the copy.
+// copyBlock is the size of each copied block, and so of the smallest hole.
 const copyBlock = 64 << 10
 
 var nulBlock [copyBlock]byte
 
-// copySparse makes f a copy of src and syncs it. A power loss can leave a tail
-// of many GB of NULs that were never on the disk: blocks of them are left out,
-// so that the copy needs no more room than the bytes that are something.
+// copySparse copies src to f and syncs it. It leaves holes for blocks of NULs, because a
+// power loss can leave gigabytes of them that occupy no space on disk.
 func copySparse(f vfs.File, src *io.SectionReader) error {
 	buf := make([]byte, copyBlock)
 	for pos := int64(0); pos < src.Size(); pos += copyBlock {
@@ -30,14 +28,14 @@ func copySparse(f vfs.File, src *io.SectionReader) error {
 			return err
 		}
 	}
-	// The last block may have been left out.
+	// The last block may be a hole.
 	if err := f.Truncate(src.Size()); err != nil {
 		return err
 	}
 	return f.Sync()
 }
 
-// allNUL reports whether b, at most a block, holds nothing but NULs.
+// allNUL reports whether b contains only NULs. len(b) must not exceed copyBlock.
 func allNUL(b []byte) bool { return bytes.Equal(b, nulBlock[:len(b)]) }
 
 // leadingNULs counts the NULs at the beginning of b.

@@ -8,9 +8,8 @@ import (
 	"example.com/jlq/index"
 )
 
-// The survey is the part of recovery that only reads. It decides what the
-// segment holds; nothing is changed before it has ended without an error, so
-// an I/O error never passes for corruption.
+// The survey is the read-only part of recovery. No file changes unless it succeeds, so an I/O
+// error is never mistaken for corruption.
 
 var (
 	errNoNewline = errors.New("no newline at the end")
@@ -21,23 +20,23 @@ var (
 	errLost      = errors.New("acknowledged records are missing from the file; restore it from a copy, or run 'jlq repair' to accept the loss")
 )
 
-// survey is what was found in a pair.
+// survey describes the state of a segment.
 type survey struct {
 	recSize int64
 	idxSize int64
 	hasIdx  bool
-	indexed uint64 // records that the whole entries of the index describe
-	zeros   uint64 // entries behind those, all of them zero
+	indexed uint64 // records that the index describes
+	zeros   uint64 // zero entries after those
 
-	durable   int64 // records below it must not be cut
-	anchor    mark  // the entries up to here are believed
-	countAt   mark  // the highest entry that vouches for its number of records
-	checkFrom int64 // lines that begin here or later are looked into
+	durable   int64 // records before this position must not be truncated
+	anchor    mark  // the entries up to here are trusted
+	countAt   mark  // the highest entry whose record count is checked
+	checkFrom int64 // lines that begin here or later are validated
 
-	verified mark   // the entries up to here are what the newlines say
-	end      mark   // the good records
-	rebuild  string // why the index must be replaced; "" where it need not be
-	bad      error  // what is wrong behind end; nil where nothing is
+	verified mark   // the entries up to here match the newlines
+	end      mark   // the end of the valid records
+	rebuild  string // why the index must be rebuilt, or ""
+	bad      error  // what is wrong with the line after end, or nil
 }
 
 // mark is a line end: the number of records before it, and its position.
@@ -46,13 +45,13 @@ type mark struct {
 	pos int64
 }
 
-// surveyor makes a survey.
+// surveyor computes a survey.
 type surveyor struct {
 	survey
 	pair   Pair
 	rec    io.ReaderAt
 	idx    io.ReaderAt
-	meta   *Meta // nil where there is none: nothing was promised
+	meta   *Meta // nil if partition.json is missing
 	strict func([]byte) error
 	limit  int
 	match  indexMatch
@@ -76,8 +75,8 @@ func (s *surveyor) run() error {
 	if s.meta != nil && highest.pos > s.anchor.pos {
 		s.countAt = highest
 	}
-	// Without a partition.json nothing is known of the lines that the index
-	// describes; they stay as they are.
+	// Without partition.json the validation mode is unknown, so indexed lines are kept as
+	// they are.
 	s.checkFrom = max(s.anchor.pos, s.synced())
 	if s.meta == nil {
 		s.checkFrom = highest.pos
@@ -91,10 +90,9 @@ func (s *surveyor) run() error {
 	return s.checkExcessEntries()
 }
 
-// DurableEnd returns how far the last writer vouched for the records of a pair
-// whose files have these sizes; meta is nil where nobody did. What lies behind
-// it may have been acknowledged by a weak mode only, which does not promise that
-// it survives a power loss.
+// DurableEnd returns the position up to which the records of a segment with these file sizes
+// are known to be durable. meta is nil if partition.json is missing. Later records were
+// acknowledged, if at all, only in a mode that permits their loss in a power failure.
 func DurableEnd(h *Handle, recSize, idxSize int64, meta *Meta) (int64, error) {
 	s := surveyor{pair: h.Pair, rec: h.Rec, idx: h.Idx, meta: meta}
 	s.recSize, s.idxSize, s.indexed = recSize, idxSize, index.Count(idxSize)
@@ -103,20 +101,21 @@ func DurableEnd(h *Handle, recSize, idxSize int64, meta *Meta) (int64, error) {
 	return s.durable, err
 }
 
-// setPromise says how far the previous writer vouched for the records.
+// setDurable computes the durable watermark. highest is the position of the highest valid
+// entry.
 func (s *surveyor) setDurable(highest int64) {
 	if s.meta == nil {
 		return
 	}
 	s.durable = s.synced()
 	if s.meta.Sync == SyncAlwaysName {
-		// One batch was in flight at most, so what lies further back than
-		// one batch was acknowledged; and entries follow the fdatasync.
+		// At most one batch was in flight, so everything before it was acknowledged. Entries
+		// are written only after their records are synced.
 		s.durable = max(s.durable, highest, s.recSize-s.meta.Batch)
 	}
 }
 
-// synced is how far the records of this segment are known to be on the disk.
+// synced returns the position that partition.json records as synced for this segment.
 func (s *surveyor) synced() int64 {
 	if s.meta == nil || s.meta.Synced.Base != s.pair.Base {
 		return 0
@@ -124,7 +123,7 @@ func (s *surveyor) synced() int64 {
 	return s.meta.Synced.Position
 }
 
-// checkSynced makes sure that what was synced is there.
+// checkSynced fails unless the file still has a line end at the synced position.
 func (s *surveyor) checkSynced() error {
 	synced := s.synced()
 	if s.recSize < synced {
@@ -137,8 +136,7 @@ func (s *surveyor) checkSynced() error {
 	return err
 }
 
-// lost puts the record that position lies in, as far as the index knows, into
-// an error.
+// withOffset sets e.Offset to the record that contains position, according to the index.
 func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 	e.Offset = s.pair.Base
 	if s.idxSize < index.EntrySize {
@@ -152,9 +150,8 @@ func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 	return e
 }
 
-// findAnchor finds the entry from which on the index is derived again. It is
-// that of the synced position; where the index does not have it, it is
-// missing, behind or of another file, and the newlines are counted from the
+// findAnchor finds the entry of the synced position, from which the scan starts. An index
+// without that entry is missing, incomplete or of another file. The scan then starts at the
 // beginning.
 func (s *surveyor) findAnchor() error {
 	if ok, err := s.beginsAtZero(); !ok || err != nil {
@@ -164,8 +161,8 @@ func (s *surveyor) findAnchor() error {
 	if !ok || err != nil {
 		return err
 	}
-	// An index of another file can hold that position too. A sample of what
-	// lies below it, of a size that does not grow with the log, tells.
+	// The index of another file can contain that position too. A sample of bounded size
+	// detects that.
 	ok, why, err := index.Trusted(s.idx, at.n, s.rec, at.pos)
 	if err != nil {
 		return err
@@ -193,14 +190,13 @@ func (s *surveyor) beginsAtZero() (bool, error) {
 	return err == nil && first == 0, err
 }
 
-// syncedMark is the synced position as a mark, where the index has it.
+// syncedMark returns the entry of the synced position, if the index has one.
 func (s *surveyor) syncedMark() (at mark, ok bool, err error) {
 	synced := s.synced()
 	if synced == 0 {
 		return mark{}, false, nil
 	}
-	// The lowest entry of that value: an index that was filled with one value
-	// has more of them.
+	// Take the first match, because a damaged index can repeat one value.
 	i, err := s.firstAbove(synced - 1)
 	if err != nil || i > s.indexed {
 		return mark{}, false, err
@@ -212,8 +208,8 @@ func (s *surveyor) syncedMark() (at mark, ok bool, err error) {
 	return mark{i, synced}, true, nil
 }
 
-// scan derives the entries above the anchor from the newlines, compares them
-// with those of the index, and stops at the first bad byte.
+// scan validates the lines after the anchor and compares their ends with the index. It stops
+// at the first invalid line.
 func (s *surveyor) scan() error {
 	lines := NewScanner(s.rec, s.anchor.pos, s.recSize, s.limit)
 	entries := index.NewCursor(s.idx)
@@ -239,7 +235,7 @@ func (s *surveyor) scan() error {
 	}
 }
 
-// judge says what is wrong with a line, if anything.
+// checkLine returns the reason why l is not a valid record, or nil.
 func (s *surveyor) checkLine(l Line) error {
 	switch {
 	case l.NUL() && (s.meta != nil || !l.Whole || l.Start >= s.checkFrom):
@@ -256,8 +252,8 @@ func (s *surveyor) checkLine(l Line) error {
 	return nil
 }
 
-// stop ends the scan at a bad line: below the promise that is corruption of
-// acknowledged data, above it a torn tail.
+// stop ends the scan at an invalid line. Below the durable watermark that is corruption, and
+// above it a torn tail.
 func (s *surveyor) stop(l Line, bad error) error {
 	if l.Start < s.durable {
 		return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Position: l.Start, End: l.End, Err: bad}
@@ -266,7 +262,7 @@ func (s *surveyor) stop(l Line, bad error) error {
 	return nil
 }
 
-// compare holds the line that was just counted against its index entry.
+// compare checks the end of the last line against its index entry.
 func (s *surveyor) compare(entries *index.Cursor) error {
 	if s.rebuild != "" || s.end.n > s.indexed {
 		return nil
@@ -306,8 +302,8 @@ func (s *surveyor) checkAcknowledged() error {
 	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.indexed - s.end.n, Position: s.end.pos, Err: errLost}
 }
 
-// checkClaims: entries behind the good records claim more of them only where
-// the last, which is not zero, lies above these.
+// checkExcessEntries requests a rebuild if the index has more entries than there are records,
+// but its last one does not point past them. Such entries do not describe lost records.
 func (s *surveyor) checkExcessEntries() error {
 	if s.rebuild != "" || s.indexed <= s.end.n {
 		return nil

@@ -23,8 +23,8 @@ const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// MarkSynced marks the records of a plain file up to position, and their entries, as
-// synced. It may run concurrently with Write. A failure only slows the next recovery.
+// MarkSynced records that a plain file and its index are durable up to position. It may run
+// concurrently with Write. A failure only slows the next recovery.
 func (a *Active) MarkSynced(position int64) error {
 	labeler, ok := a.idx.(vfs.Labeler)
 	if !ok {

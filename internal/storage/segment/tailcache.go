@@ -149,8 +149,8 @@ func (r *tailCache) seal() {
 	r.open = nil
 }
 
-// kept reserves space for a suffix of a batch and returns the index of its first line.
-// It tries the whole batch, one chunk's worth, and the last line. It returns len(ends)
+// reserveSuffix reserves space for a suffix of a batch and returns the index of its first
+// line. It tries the whole batch, one chunk's worth, and the last line. It returns len(ends)
 // if none fits.
 func (r *tailCache) reserveSuffix(ends []int64, start int64) (k int) {
 	n := len(ends)

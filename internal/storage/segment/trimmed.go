@@ -6,8 +6,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// FilesBelow are the segments, or what is left of them, that end at start or
-// before it. The last that begins there or before holds start, and is not.
+// FilesBelow returns the segments, complete or not, that end at or before start.
 func FilesBelow(found []Files, start uint64) []Files {
 	n := 0
 	for n+1 < len(found) && found[n+1].Base <= start {
@@ -16,8 +15,7 @@ func FilesBelow(found []Files, start uint64) []Files {
 	return found[:n]
 }
 
-// Dropped are those of found that a trim is removing, or was when it was broken
-// off.
+// Dropped returns the segments that a running or interrupted trim is removing.
 func (m *Meta) Dropped(found []Files) (dropped []Files) {
 	for _, f := range FilesBelow(found, m.Start) {
 		if m.Dropping.Contains(f.Base) {
@@ -35,7 +33,7 @@ type Outside struct {
 	Start    uint64
 }
 
-// FindOutside looks for segments that are no part of the log that m tells of.
+// FindOutside measures the segments before the start of the log that no trim is removing.
 func FindOutside(fsys vfs.FS, m *Meta, found []Files) (a Outside, err error) {
 	a.Start = m.Start
 	for _, f := range FilesBelow(found, m.Start) {
@@ -56,7 +54,7 @@ func FindOutside(fsys vfs.FS, m *Meta, found []Files) (a Outside, err error) {
 	return a, nil
 }
 
-// names are those of the files that are there.
+// names returns the paths of the files that exist.
 func (f *Files) names() (names []string) {
 	if f.HasCompressed {
 		names = append(names, f.Compressed())
@@ -70,7 +68,7 @@ func (f *Files) names() (names []string) {
 	return names
 }
 
-// Text says so to a person. size writes a number of bytes.
+// Text returns a warning for the user. size formats a number of bytes.
 func (a Outside) Text(size func(int64) string) string {
 	verb := "are"
 	if a.Segments == 1 {

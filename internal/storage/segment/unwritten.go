@@ -1,17 +1,16 @@
 package segment
 
-// Lines that are not in the file yet (SyncBuffered) are in the ring and nowhere
-// else, so a chunk that has some stays there until they are written.
+// Under SyncBuffered, unwritten lines exist only in the tail cache, so their chunks cannot be
+// evicted.
 
-// run is bytes of one chunk that are not in the file yet.
+// run is an unwritten byte range of one chunk.
 type run struct {
 	c        *chunk
 	from, to int
-	next     uint64 // offset behind their last record
+	next     uint64 // offset after its last record
 }
 
-// buffer remembers that the bytes of c from one place on are still to be
-// written.
+// buffer marks the bytes of c as unwritten, starting at from.
 func (r *tailCache) buffer(c *chunk, from int) {
 	next := c.first + uint64(c.lines.Load())
 	r.waiting += c.used - from
@@ -31,7 +30,7 @@ func (r *tailCache) next() []byte {
 	return first.c.bytes[first.from:first.to:first.to]
 }
 
-// flushed drops the first run and returns the offset behind it.
+// flushed removes the first run and returns the offset after it.
 func (r *tailCache) flushed() (next uint64) {
 	first := r.unwritten[0]
 	r.waiting -= first.to - first.from

@@ -7,33 +7,33 @@ import (
 	"sync/atomic"
 )
 
-// wake lets followers sleep until the watermark moves. Those who wait form a
-// list. An append takes the list away and wakes the first of it, who wakes the
-// next, and so on: however many follow, an append pays for one.
+// waitList lets followers sleep until the high watermark moves. An append detaches the list
+// and wakes its first waiter, which wakes the next, and so on. The cost to the append
+// therefore does not depend on the number of followers.
 type waitList struct {
-	waiting     atomic.Int64 // who is in the list
+	waiting     atomic.Int64 // length of the list
 	mu          sync.Mutex
 	first, last *waiter
-	generation  uint64  // so many were taken away
-	free        *waiter // used again, so that waiting allocates nothing
+	generation  uint64  // number of lists that were detached
+	free        *waiter // reused, so that waiting does not allocate
 	closed      bool
 }
 
-// waiter is one sleeper. It belongs to the list as long as its number is that of
-// the present one; then it is woken, once, and next is for it to wake.
+// waiter is one sleeping follower. It is in the list while its generation is the list's.
+// After that it is woken exactly once, and must wake next.
 type waiter struct {
 	woken      chan struct{}
 	prev, next *waiter
 	generation uint64
 }
 
-// Wait returns nil as soon as the watermark is above after, the error's cause
-// when ctx ends first, and [fs.ErrClosed] when the writer closes.
+// Wait returns nil once the high watermark exceeds after. It returns the cause of ctx if that
+// ends first, and [fs.ErrClosed] if the writer closes.
 func (l *Live) Wait(ctx context.Context, after uint64) error {
 	for {
 		x := l.wake.enter()
-		// Only now is the watermark compared: an advance that came before
-		// entering the list is seen here, one that comes after it wakes x.
+		// Check after entering the list: an earlier advance is seen here, and a later one
+		// wakes x.
 		if l.next.Load() > after {
 			l.wake.leave(x)
 			return nil
@@ -51,7 +51,7 @@ func (l *Live) Wait(ctx context.Context, after uint64) error {
 	}
 }
 
-// enter returns a new last of the list, or nil where waiting is over.
+// enter appends a waiter to the list. It returns nil after Close.
 func (w *waitList) enter() *waiter {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,8 +75,8 @@ func (w *waitList) enter() *waiter {
 	return x
 }
 
-// leave takes x out of the list. Where the list was taken away, x is about to be
-// woken and has others to wake.
+// leave removes x from the list. If the list was detached, x is about to be woken and must
+// wake its successor.
 func (w *waitList) leave(x *waiter) {
 	if x != nil && !w.unlink(x) {
 		<-x.woken
@@ -105,7 +105,7 @@ func (w *waitList) unlink(x *waiter) bool {
 	return true
 }
 
-// passOn wakes who comes behind x, which was woken.
+// wakeNext wakes the successor of x, which was woken, and recycles x.
 func (w *waitList) wakeNext(x *waiter) {
 	if x.next != nil {
 		x.next.woken <- struct{}{}
@@ -115,13 +115,13 @@ func (w *waitList) wakeNext(x *waiter) {
 	w.recycle(x)
 }
 
-// freed keeps x, which nobody refers to any more. The caller holds mu.
+// recycle adds the unreferenced x to the free list. The caller holds mu.
 func (w *waitList) recycle(x *waiter) {
 	x.prev, x.next = nil, w.free
 	w.free = x
 }
 
-// all wakes everybody who is in the list.
+// wakeAll detaches the list and wakes its first waiter.
 func (w *waitList) wakeAll(closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -133,5 +133,5 @@ func (w *waitList) wakeAll(closed bool) {
 	w.first, w.last = nil, nil
 	w.generation++
 	w.waiting.Store(0)
-	first.woken <- struct{}{} // it has room for the one that comes
+	first.woken <- struct{}{} // buffered, so this does not block
 }
