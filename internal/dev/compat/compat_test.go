@@ -65,7 +65,7 @@ func TestReleases(t *testing.T) {
 			// the latest needs it. The others still have files and flags of their own.
 			found, selected := compareFlags(t, old, current), commands(basicOptions)
 			if release == latest {
-				found, selected = append(found, compareAPI(t, tree, api)...), fullComparison
+				found, selected = append(found, compareAPI(t, tree, root, api)...), fullComparison
 			}
 			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
 			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
