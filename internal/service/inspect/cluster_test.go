@@ -59,7 +59,7 @@ func TestCluster(t *testing.T) {
 			Stream: &Stream{Name: l.Stream.Name, Replicas: 1, Current: 1, LastAppend: l.LastAppend},
 		}, l)
 		require.NotZero(t, l.LastAppend)
-		exported, err := ExportOffsets(c.Path(name), nil)
+		exported, err := ExportOffsets(store.Resolve(nil, c.Path(name)), nil)
 		require.NoError(t, err)
 		require.Contains(t, string(exported), name)
 	}

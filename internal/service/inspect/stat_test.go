@@ -171,7 +171,7 @@ func TestStatDuringRetention(t *testing.T) {
 	info := p.Log().Info()
 	trimTo(t, dir, 20)
 
-	s := describe(t.Context(), dir, p.Log(), info)
+	s := describe(t.Context(), store.Resolve(nil, dir), p.Log(), info)
 	require.NotEmpty(t, s.Problems) // info is stale
 
 	s = mustStat(t, dir)
