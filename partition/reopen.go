@@ -7,11 +7,16 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Reopen opens an existing partition directory for writing, with the options that Inherit returns.
 func (o *privateOptions) Reopen(dir string) (*Partition, error) {
-	place, err := segment.Locate(cmp.Or(o.FS, vfs.OS), dir)
+	loc := store.Resolve(o.FS, dir)
+	if err := loc.Need("open", store.Segments); err != nil {
+		return nil, err
+	}
+	place, err := segment.Locate(loc.FS(), dir)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 )
 
 // Place identifies a local log.
@@ -20,9 +19,6 @@ type Place struct {
 // Locate identifies the log at path. It rejects a topic with [ErrTopic]. If path does not
 // exist, the error matches [fs.ErrNotExist].
 func Locate(fsys vfs.FS, path string) (Place, error) {
-	if remote.IsURL(path) {
-		return Place{}, remote.Error("open", path, remote.ErrNeedsFiles)
-	}
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return Place{}, err
