@@ -297,7 +297,7 @@ func (c *appendCommand) openDestination(path string) (err error) {
 	c.To = ingest.NewDestination(c.loc, ingest.Options{Log: c.opts, Topic: c.isTopic})
 	switch c.To.CheckRouting(c.Routing) {
 	case ingest.ErrNeedsPartition:
-		return noTopic(path, "append --expect-offset")
+		return &usageError{err: fmt.Errorf("append --expect-offset: %s is a topic", path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
 	case ingest.ErrNeedsTopic:
 		return &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run 'jlq topic create " + path + "' to create a topic"}
 	}

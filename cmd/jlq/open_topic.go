@@ -88,14 +88,6 @@ func ambiguousOffset(path, text string) error {
 	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", path, text), hint}
 }
 
-// noTopic returns an error if path is a topic.
-func noTopic(path, command string) error {
-	if !topic.IsTopic(path, nil) {
-		return nil
-	}
-	return &usageError{err: fmt.Errorf("%s: %s is a topic", command, path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
-}
-
 // topicError adds a hint if path does not exist or is not a topic.
 func topicError(path string, err error) error {
 	if errors.Is(err, topic.ErrNotTopic) && store.Resolve(nil, path).Can(store.Segments) {
