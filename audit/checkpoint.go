@@ -32,7 +32,7 @@ func Checkpoint(path string) ([]byte, error) {
 	return text, nil
 }
 
-// durableCheckpoint reads a checkpoint that is safe to hand out. The writer may not
+// durableCheckpoint reads a checkpoint that is safe to publish. The writer may not
 // have synced its rename yet, and a power loss would then look like a rollback.
 func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
 	c, err := merkle.ReadCheckpoint(fsys, dir)

@@ -25,8 +25,8 @@ type VerifyOptions struct {
 	PublicKeys []*PublicKey
 
 	// UseLogKey allows PublicKeys to be empty. The log is then checked against the key
-	// that its own history names. That finds accidents, but proves nothing about who
-	// signed the log.
+	// that its own history names. That finds accidents, but does not identify
+	// the signer.
 	UseLogKey bool
 
 	// Checkpoint, unless it is nil, holds one or more earlier results of [Checkpoint].

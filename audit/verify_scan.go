@@ -41,7 +41,7 @@ type scanner struct {
 	done     bool
 	err      error
 	problems []Problem
-	gap      Range   // the first wanted records that are not in their place; else empty and at want.To
+	gap      Range   // the first wanted records that are not at their offsets; otherwise empty and at want.To
 	end      uint64  // offset after the last line of the log
 	segments []Range // offsets of the hashed lines of each segment
 	indexed  uint64  // offset after the last entry of the current segment's index

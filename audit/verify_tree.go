@@ -53,7 +53,7 @@ func (f frontier) root(leaves []byte) (tlog.Hash, error) {
 }
 
 // rebuiltTree is the tree of the lines that are in the segment files. Its root alone
-// decides whether they are what was signed. Stored hashes stand in for records that are
+// decides whether they are what was signed. Stored hashes substitute for records that are
 // gone, and otherwise serve only to locate a difference.
 type rebuiltTree struct {
 	ctx    context.Context

@@ -196,7 +196,7 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	return err
 }
 
-// configHint says how to recover from an invalid jlq-config.json.
+// configHint explains how to recover from an invalid jlq-config.json.
 func configHint(e *partition.ConfigError) string {
 	return "the log can still be read; correct the file, or run 'jlq config --reset " + human.ShellQuote(filepath.Dir(e.Path)) + "' to remove all settings"
 }

@@ -51,7 +51,7 @@ func checkNewName(path string) error {
 	}
 }
 
-// conversionHint says how to get the records of a refused file into a log.
+// conversionHint explains how to get the records of a refused file into a log.
 func conversionHint(e *foreign.Error) string {
 	if dir, err := integrity.PartitionOf(e.Path); err == nil && dir != "" && filepath.Ext(e.Path) == filename.ZstdExt {
 		return "the file is a compressed segment; specify its log, " + human.ShellQuote(dir) + ", instead"

@@ -93,7 +93,7 @@ func (c *indexCommand) checkSearch(ctx context.Context, log *reader.Log) error {
 	return nil
 }
 
-// searchSummary says what a search index covers and how much space it takes.
+// searchSummary reports what a search index covers and how much space it takes.
 func searchSummary(r skipindex.Report) string {
 	text := fmt.Sprintf("%s in %s, %s", ui.Records(r.Records), ui.Count(r.Blocks, "block"), ui.Bytes(r.Bytes))
 	if r.Covered > 0 {

@@ -16,7 +16,7 @@ import (
 
 const (
 	defaultDrain = 5 * time.Second
-	// drainNotice is how long a drain runs before the user is told about it.
+	// drainNotice is how long a drain runs before it is reported.
 	drainNotice = 500 * time.Millisecond
 	// lateSignal is how long after its end a pipe still counts as being read. Its writer
 	// can handle a signal and exit before this process gets the same signal.

@@ -25,7 +25,7 @@ const (
 	CopySegment     = "segment"
 )
 
-// Copy is a place that keeps the content of records after a trim. Its JSON keys are stable.
+// Copy is a file or log that keeps the content of records after a trim. Its JSON keys are stable.
 type Copy struct {
 	Kind    string `json:"kind"`
 	Path    string `json:"path"`              // the dead-letter partition, the quarantine file or the records file

@@ -311,7 +311,7 @@ func (l *fileSampler) stat(pair segment.Pair, old watchedSegment) (s watchedSegm
 		return s, nil
 	}
 	// Bytes count once they are indexed, so that an interval's bytes and records
-	// match. If the index is unreadable, the file size stands in; Stat reports damage.
+	// match. If the index is unreadable, the file size is used; Stat reports damage.
 	if s.idx.Size == old.idx.Size && s.idx.Same(old.idx) {
 		s.end = min(s.end, old.end)
 	} else if f, _, err := l.store.OpenIndex(pair); err == nil {
