@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/frame"
 )
 
@@ -24,7 +25,9 @@ var (
 )
 
 // IsExt reports whether ext is the usual file extension of a format that [NewReader] reads.
-func IsExt(ext string) bool { return ext == ".gz" || ext == ".zst" || ext == ".bz2" || ext == ".xz" }
+func IsExt(ext string) bool {
+	return ext == ".gz" || ext == filename.ZstdExt || ext == ".bz2" || ext == ".xz"
+}
 
 // NewReader returns a reader that decompresses r if it is compressed, and passes it
 // through otherwise. Concatenated members are read as one stream.
