@@ -69,6 +69,7 @@ group consumed them, consume reports them, continues, and exits with code 2.`
 
 type consumeCommand struct {
 	*app
+	loc                  store.Location // of path
 	path, group          string
 	opts                 group.Options
 	read                 readFlags
@@ -114,7 +115,7 @@ func (a *app) consumeCmd() *cobra.Command {
 			return &usageError{err: errors.New("consume: -g GROUP is required"), hint: fmt.Sprintf("run 'jlq consume -g %s %s'; a new name creates a new group", name, args[0])}
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.path = args[0]
+			c.path, c.loc = args[0], store.Resolve(nil, args[0])
 			if err := c.configure(cmd); err != nil {
 				return err
 			}
@@ -191,7 +192,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if c.printer != nil && c.printer.Layout.Positions() && !store.Resolve(nil, c.path).Can(store.Positions) {
+	if c.printer != nil && c.printer.Layout.Positions() && !c.loc.Can(store.Positions) {
 		return withPath(c.path, store.ErrNoPositions)
 	}
 	if err := refuseForeign(c.path); err != nil {

@@ -118,7 +118,7 @@ func (c *consumeCommand) finish(dead uint64, err error) error {
 	if err == nil && !c.follow && c.limit != 0 {
 		// Other commands print this line, so it would otherwise seem lost.
 		var unterminated bool
-		if unterminated, err = inspect.Unterminated(store.Resolve(nil, c.path)); unterminated {
+		if unterminated, err = inspect.Unterminated(c.loc); unterminated {
 			c.report("%s: the last line will not be consumed until it ends with a newline", c.path)
 		}
 	}
@@ -156,7 +156,7 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 // the format fails, because a retry would fail too.
 func (c *consumeCommand) print(ctx context.Context) error {
 	defer c.printer.ReportMissingFields()
-	place, err := groupfiles.Locate(store.Resolve(nil, c.path))
+	place, err := groupfiles.Locate(c.loc)
 	if err != nil {
 		return err
 	}

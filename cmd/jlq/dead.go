@@ -81,10 +81,11 @@ original records stay in the log.`,
 // groups returns the group given with -g, or all groups with dead letters. It
 // rejects an unknown group, because an empty list would hide a misspelled name.
 func (c *deadCommand) groups(path string) ([]string, error) {
+	loc := store.Resolve(nil, path)
 	if c.group != "" {
-		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(store.Resolve(nil, path), c.group, c.warner()), path, c.group)
+		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(loc, c.group, c.warner()), path, c.group)
 	}
-	names, err := inspect.DeadLetterGroups(store.Resolve(nil, path))
+	names, err := inspect.DeadLetterGroups(loc)
 	return names, groupError(err, path)
 }
 
