@@ -45,7 +45,7 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 	if meta.Start > meta.Synced.Base && (len(found) == 0 || found[len(found)-1].Base < meta.Start) {
 		// Readers ignore offsets below start, so records appended to the existing
 		// segments would never be read.
-		return 0, p.away(meta.Start)
+		return 0, p.missingSegment(meta.Start)
 	}
 	// A segment's files are durable before partition.json names it, so a missing one
 	// was moved or lost.
@@ -56,7 +56,7 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 	if err := p.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
 		return 0, err // an overlap, not a missing segment
 	}
-	return 0, p.away(meta.Synced.Base)
+	return 0, p.missingSegment(meta.Synced.Base)
 }
 
 // lastNonEmpty returns the index of the last segment whose records file is not
@@ -106,7 +106,7 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	if next > before.Base && (err != nil || end < h.RecInfo.Size) {
 		return nil // the index is incomplete, so trust the next segment's name
 	}
-	return p.away(next)
+	return p.missingSegment(next)
 }
 
 // lockRecords locks the last two existing records files, because recovery may append to
@@ -127,17 +127,17 @@ func (p *Partition) lockRecords(chain []segment.Files) error {
 
 // lockActive leaves the records of the active segment locked, and no others.
 func (p *Partition) lockActive(chain []segment.Files, a *segment.Active) error {
-	made := true
+	created := true
 	for _, f := range chain {
 		if f.Base == a.Base {
-			made = !f.HasRecords
+			created = !f.HasRecords
 			continue
 		}
 		if err := p.locks.Unlock(f.Records); err != nil {
 			return err
 		}
 	}
-	if made {
+	if created {
 		if err := p.locks.Take(p.opts.FS, a.Records); err != nil {
 			return err
 		}

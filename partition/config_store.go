@@ -150,14 +150,14 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 	if err := p.refuseNetwork(); err != nil {
 		return err
 	}
-	turns := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
+	waiter := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
 
 	// A topic's own lock also excludes its deletion.
 	file := filepath.Join(path, filename.Config)
 	model, lock := filepath.Join(path, filename.Topic), filepath.Join(path, filename.TopicLock)
 	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
 		model, lock = filepath.Join(path, filename.Partition), file+filename.LockExt
-		err = turns.wait(func() error { // another process may be creating the log
+		err = waiter.wait(func() error { // another process may be creating the log
 			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -177,7 +177,7 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 		return err
 	}
 	defer func() { err = errors.Join(err, p.locks.Release()) }()
-	if err := errors.Join(f.Close(), turns.wait(func() error { return p.locks.Take(o.FS, lock) })); err != nil {
+	if err := errors.Join(f.Close(), waiter.wait(func() error { return p.locks.Take(o.FS, lock) })); err != nil {
 		return err
 	}
 

@@ -44,7 +44,7 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 		Meta: meta, Mode: mode, MaxLine: limit, Perm: p.opts.Mode.Perm(),
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 	}
-	if err := p.syncName(meta); err != nil {
+	if err := p.syncDirEntry(meta); err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
 	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, chain, opts)
@@ -84,7 +84,7 @@ func (p *Partition) readMeta() (*segment.Meta, error) {
 }
 
 // away returns the error for a missing segment.
-func (p *Partition) away(base uint64) error {
+func (p *Partition) missingSegment(base uint64) error {
 	return &SegmentAwayError{Path: p.store().Pair(base).Records, Base: base}
 }
 
@@ -138,11 +138,11 @@ func (p *Partition) mode() segment.Meta {
 	}
 }
 
-// syncName makes the log's directory entry durable before any record is
+// syncDirEntry makes the log's directory entry durable before any record is
 // acknowledged. Existing files prove nothing: a user, a copy or a killed writer
 // may have created the directory without a sync. If partition.json exists, an
 // earlier writer has passed this step, so an unreadable parent is not an error.
-func (p *Partition) syncName(meta *segment.Meta) error {
+func (p *Partition) syncDirEntry(meta *segment.Meta) error {
 	err := vfs.SyncParent(p.opts.FS, p.place.Path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {
 		return nil

@@ -64,8 +64,8 @@ func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error
 	if err == nil || w.err != nil {
 		return err
 	}
-	now, readErr := read()
-	if readErr == nil && now != nil && now.Synced.Base == w.meta.Synced.Base {
+	stored, readErr := read()
+	if readErr == nil && stored != nil && stored.Synced.Base == w.meta.Synced.Base {
 		return err
 	}
 	w.err = segment.Uncertain(errors.Join(fmt.Errorf("roll: cannot determine which segment is active: %w", err), readErr))

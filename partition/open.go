@@ -99,7 +99,7 @@ func (p *Partition) open(path string) error {
 	if err := p.applyConfig(); err != nil {
 		return err
 	}
-	active, next, err := p.recoverFirst()
+	active, next, err := p.recoverAtOpen()
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (p *Partition) open(path string) error {
 	opts.SetAllowEmpty(p.opts.mirror.on)
 	p.appender = &fileAppender{opts.NewWriter(active, p.live, p.owner()), p.signing}
 	if p.opts.Shared {
-		p.leave()
+		p.unlockShared()
 	}
 	retains := p.opts.Retention.any() || p.opts.Compress
 	if !retains && !p.opts.SearchIndex {
@@ -143,15 +143,15 @@ func (p *Partition) open(path string) error {
 	return nil
 }
 
-// recoverFirst runs the recovery of Open and saves its report.
-func (p *Partition) recoverFirst() (a *segment.Active, next uint64, err error) {
+// recoverAtOpen runs the recovery of Open and saves its report.
+func (p *Partition) recoverAtOpen() (a *segment.Active, next uint64, err error) {
 	var report RecoveryReport
 	try := func() (err error) {
 		a, next, report, err = p.recover()
 		return err
 	}
 	if p.opts.Shared {
-		err = p.handoff.wait(p.locking(try))
+		err = p.handoff.wait(p.releaseOnError(try))
 	} else {
 		err = try()
 	}
@@ -166,13 +166,13 @@ func (p *Partition) recoverFirst() (a *segment.Active, next uint64, err error) {
 func (p *Partition) find(path string) error {
 	place, err := segment.Locate(p.opts.FS, path)
 	if errors.Is(err, fs.ErrNotExist) && !p.opts.NoCreate {
-		return p.make(path)
+		return p.create(path)
 	}
 	if err != nil {
 		return err
 	}
 	p.place = place
-	if err := cmp.Or(p.refuseLimits(), p.checkAuditOptions()); err != nil {
+	if err := cmp.Or(p.checkLimits(), p.checkAuditOptions()); err != nil {
 		return err
 	}
 	if err := p.refuseNetwork(); err != nil {
@@ -192,16 +192,16 @@ func (p *Partition) refuseSegment() error {
 }
 
 // make creates what Locate did not find, durably.
-func (p *Partition) make(path string) error {
+func (p *Partition) create(path string) error {
 	if filepath.Ext(path) == filename.IndexExt {
 		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
 	}
 	p.recovery.Created = true
 	p.place = segment.Place{Path: path, Bare: foreign.LinesName(path)}
-	if err := cmp.Or(p.refuseLimits(), p.checkAuditOptions()); err != nil {
+	if err := cmp.Or(p.checkLimits(), p.checkAuditOptions()); err != nil {
 		return err
 	}
-	if err := p.refuseNetworkIn(vfs.Parent(path)); err != nil {
+	if err := p.refuseNetworkDir(vfs.Parent(path)); err != nil {
 		return err
 	}
 	if !p.place.Bare {
@@ -230,13 +230,13 @@ func (p *Partition) make(path string) error {
 
 func (p *Partition) refuseNetwork() error {
 	if p.place.Bare {
-		return p.refuseNetworkIn(filepath.Dir(p.place.Path))
+		return p.refuseNetworkDir(filepath.Dir(p.place.Path))
 	}
-	return p.refuseNetworkIn(p.place.Path)
+	return p.refuseNetworkDir(p.place.Path)
 }
 
-// refuseNetworkIn must be called before anything is created in dir.
-func (p *Partition) refuseNetworkIn(dir string) error {
+// refuseNetworkDir must be called before anything is created in dir.
+func (p *Partition) refuseNetworkDir(dir string) error {
 	n, ok := p.opts.FS.(vfs.Networker)
 	if !ok || p.opts.AllowNetwork {
 		return nil
@@ -254,12 +254,12 @@ func (p *Partition) refuseNetworkIn(dir string) error {
 // recover locks and recovers the log.
 func (p *Partition) recover() (a *segment.Active, next uint64, report RecoveryReport, err error) {
 	if p.place.Bare {
-		return p.recoverBare()
+		return p.recoverPlain()
 	}
 	return p.recoverDir()
 }
 
-func (p *Partition) recoverBare() (*segment.Active, uint64, RecoveryReport, error) {
+func (p *Partition) recoverPlain() (*segment.Active, uint64, RecoveryReport, error) {
 	pair := segment.BarePair(p.place.Path)
 	// Lock the index too. A writer whose records file was replaced still holds it,
 	// and it must not be rebuilt under that writer.

@@ -168,7 +168,7 @@ func (p *TrimPlan) dropped() (n int) {
 }
 
 // after extends the plan by what an earlier pass of the same trim has dropped.
-func (p *TrimPlan) after(earlier *TrimPlan) {
+func (p *TrimPlan) prepend(earlier *TrimPlan) {
 	p.Done, p.Start = true, earlier.Start
 	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)
 	for _, l := range earlier.Lost {

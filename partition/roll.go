@@ -41,8 +41,8 @@ func (o *Options) hasSegmentLimit() bool {
 	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
 }
 
-// refuseLimits rejects segment and retention limits for a plain file.
-func (p *Partition) refuseLimits() error {
+// checkLimits rejects segment and retention limits for a plain file.
+func (p *Partition) checkLimits() error {
 	o := &p.opts
 	if !p.place.Bare || !o.hasSegmentLimit() && !o.Retention.any() && !o.Compress {
 		return nil
@@ -54,7 +54,7 @@ func (p *Partition) refuseLimits() error {
 func (p *Partition) owner() hooks.Owner {
 	o := hooks.Owner{Warn: p.warn, Relock: p.relock}
 	if p.opts.Shared {
-		o.Enter, o.Leave, o.Retire = p.enter, p.leave, p.retire
+		o.Enter, o.Leave, o.Retire = p.lockShared, p.unlockShared, p.retire
 	}
 	if p.place.Bare {
 		return o
@@ -110,7 +110,7 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 		}
 	}
 	p.rollLeftovers = nil
-	if err := p.clearWithin(old.Base, base); err != nil {
+	if err := p.checkNoOverlap(old.Base, base); err != nil {
 		return nil, err
 	}
 	next, err := old.Next(base, &p.locks)
@@ -132,18 +132,18 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	return next, nil
 }
 
-// errWithin reports a foreign file that is named like a segment.
-var errWithin = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
+// errOverlappingFile reports a foreign file that is named like a segment.
+var errOverlappingFile = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
 // listedPerRoll is the average number of segments that a roll may list. A larger
 // directory is listed only every few rolls, so that n rolls take O(n) time.
 const listedPerRoll = 64
 
-// clearWithin makes sure that no file is named like a segment between the offsets
+// checkNoOverlap makes sure that no file is named like a segment between the offsets
 // from and next: readers would take the records from that file, and a trim would
 // remove it. Empty files from another process's failed roll are removed. Any other
 // file defers the roll.
-func (p *Partition) clearWithin(from, next uint64) error {
+func (p *Partition) checkNoOverlap(from, next uint64) error {
 	if p.unlistedRolls > 0 {
 		p.unlistedRolls--
 		return nil
@@ -165,7 +165,7 @@ func (p *Partition) clearWithin(from, next uint64) error {
 		}
 		for _, name := range []string{f.Records, f.Index} {
 			if _, err := p.opts.FS.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
-				return cmp.Or[error](err, &fs.PathError{Op: "roll", Path: name, Err: errWithin})
+				return cmp.Or[error](err, &fs.PathError{Op: "roll", Path: name, Err: errOverlappingFile})
 			}
 		}
 	}

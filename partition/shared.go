@@ -22,7 +22,7 @@ func (o *Options) checkShared() error {
 }
 
 // locking wraps try so that it releases all locks if it fails.
-func (p *Partition) locking(try func() error) func() error {
+func (p *Partition) releaseOnError(try func() error) func() error {
 	return func() error {
 		err := try()
 		if err != nil {
@@ -33,14 +33,14 @@ func (p *Partition) locking(try func() error) func() error {
 }
 
 // enter takes the locks for one batch and finds the current end of the log.
-func (p *Partition) enter(now *segment.Active) (t hooks.Taken, err error) {
-	err = p.handoff.wait(p.locking(func() (err error) {
+func (p *Partition) lockShared(active *segment.Active) (t hooks.Taken, err error) {
+	err = p.handoff.wait(p.releaseOnError(func() (err error) {
 		var ok bool
-		if t, ok, err = p.catchUp(now); err != nil || ok {
+		if t, ok, err = p.catchUp(active); err != nil || ok {
 			return err
 		}
 		// A file that differs from the log is left to recovery, as at opening.
-		if report, err := now.ReconcileShared(); errors.Is(err, ErrReplaced) {
+		if report, err := active.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			p.warn(err.Error())
 		} else if err != nil {
 			return err
@@ -48,14 +48,14 @@ func (p *Partition) enter(now *segment.Active) (t hooks.Taken, err error) {
 			p.warn(report)
 		}
 		// Recovery replaces the segment and the checksums that it holds in memory.
-		if err := p.saveChecksums(now); err != nil {
+		if err := p.saveChecksums(active); err != nil {
 			return err
 		}
 		// Recovery takes the locks itself.
 		if err := p.locks.Release(); err != nil {
 			return err
 		}
-		t, err = p.recoverAgain()
+		t, err = p.recoverShared()
 		return err
 	}))
 	return t, err
@@ -63,27 +63,27 @@ func (p *Partition) enter(now *segment.Active) (t hooks.Taken, err error) {
 
 // saveChecksums saves the checksums that a shared writer holds in memory, unless
 // another process has sealed or repaired the segment.
-func (p *Partition) saveChecksums(now *segment.Active) error {
-	if p.place.Bare || now.End() == 0 || now.CheckIndexName() != nil {
+func (p *Partition) saveChecksums(active *segment.Active) error {
+	if p.place.Bare || active.End() == 0 || active.CheckIndexName() != nil {
 		return nil
 	}
-	if meta, err := p.readMeta(); meta == nil || meta.Synced.Base != now.Base {
+	if meta, err := p.readMeta(); meta == nil || meta.Synced.Base != active.Base {
 		return err
 	}
 	if p.opts.Sync != SyncAlways {
-		if err := now.SyncRecords(); err != nil {
+		if err := active.SyncRecords(); err != nil {
 			return err // the next attempt recovers, which writes these bytes again
 		}
 	}
-	now.StageChecksums(p.live.Next())
-	if err := now.SaveChecksums(false); err != nil {
+	active.StageChecksums(p.live.Next())
+	if err := active.SaveChecksums(false); err != nil {
 		p.warn(err.Error())
 	}
 	return nil
 }
 
 // leave signs a batch of an audit log, and releases the locks.
-func (p *Partition) leave() {
+func (p *Partition) unlockShared() {
 	if err := p.signing.sign(); err != nil {
 		p.warn(err.Error()) // the records are stored, and the next batch adopts them
 	}
@@ -104,17 +104,17 @@ func (p *Partition) retire(old *segment.Active) {
 // catchUp takes the locks and accounts for the records of other writers. ok is
 // false if the log needs recovery: its files were replaced, partition.json
 // records other guarantees, or a writer crashed while it held the lock.
-func (p *Partition) catchUp(now *segment.Active) (t hooks.Taken, ok bool, err error) {
-	t = hooks.Taken{Active: now}
+func (p *Partition) catchUp(active *segment.Active) (t hooks.Taken, ok bool, err error) {
+	t = hooks.Taken{Active: active}
 	if p.place.Bare {
-		ok, err = p.lockBare(now)
+		ok, err = p.lockPlain(active)
 	} else {
-		ok, err = p.lockDir(now, &t)
+		ok, err = p.lockDir(active, &t)
 	}
 	if err != nil || !ok {
 		return t, false, err
 	}
-	records, ok, err := now.Adopt()
+	records, ok, err := active.Adopt()
 	if err != nil || !ok {
 		return t, false, err
 	}
@@ -132,31 +132,31 @@ func (p *Partition) catchUp(now *segment.Active) (t hooks.Taken, ok bool, err er
 	}
 	// A roll may have been interrupted before partition.json named the next segment.
 	// Records appended here would overlap that segment.
-	begun, err := now.RollStarted(p.place.Path, t.Next)
+	begun, err := active.RollStarted(p.place.Path, t.Next)
 	return t, !begun, err
 }
 
-// lockBare locks a plain file, and reports whether it is still the open one.
-func (p *Partition) lockBare(now *segment.Active) (ok bool, err error) {
-	for _, name := range []string{now.Index, now.Records} { // the records may be missing during a save
+// lockPlain locks a plain file, and reports whether it is still the open one.
+func (p *Partition) lockPlain(active *segment.Active) (ok bool, err error) {
+	for _, name := range []string{active.Index, active.Records} { // the records may be missing during a save
 		if ok, err := p.lockFile(name); err != nil || !ok {
 			return false, err
 		}
 	}
-	return now.LockedBy(&p.locks) == nil && now.IndexLockedBy(&p.locks) == nil, nil
+	return active.LockedBy(&p.locks) == nil && active.IndexLockedBy(&p.locks) == nil, nil
 }
 
 // lockDir locks the directory and reads partition.json. If now is still the
 // active segment, it locks that too.
-func (p *Partition) lockDir(now *segment.Active, t *hooks.Taken) (ok bool, err error) {
+func (p *Partition) lockDir(active *segment.Active, t *hooks.Taken) (ok bool, err error) {
 	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return false, err
 	}
 	meta, err := p.readMeta()
-	if err != nil || meta == nil || !p.agrees(meta, now) {
+	if err != nil || meta == nil || !p.metaMatches(meta, active) {
 		return false, err
 	}
-	if ok, err := p.lockFile(now.Records); err != nil || !ok {
+	if ok, err := p.lockFile(active.Records); err != nil || !ok {
 		return false, err
 	}
 	if err := p.loadSigner(meta); err != nil {
@@ -164,7 +164,7 @@ func (p *Partition) lockDir(now *segment.Active, t *hooks.Taken) (ok bool, err e
 	}
 	p.meta.restart(*meta)
 	t.Position, t.Created = meta.Synced.Position, meta.Created
-	return now.LockedBy(&p.locks) == nil, nil
+	return active.LockedBy(&p.locks) == nil, nil
 }
 
 // lockFile locks a file, unless there is none.
@@ -179,15 +179,15 @@ func (p *Partition) lockFile(name string) (ok bool, err error) {
 // agrees reports whether partition.json names the open segment and this writer's
 // guarantees. Otherwise recovery would assume the wrong guarantees for its
 // records.
-func (p *Partition) agrees(meta *segment.Meta, now *segment.Active) bool {
+func (p *Partition) metaMatches(meta *segment.Meta, active *segment.Active) bool {
 	mode := p.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
-		meta.Audit == mode.Audit && meta.Synced.Base == now.Base
+		meta.Audit == mode.Audit && meta.Synced.Base == active.Base
 }
 
-// recoverAgain recovers the log as Open does. If it fails, the next batch
+// recoverShared recovers the log as Open does. If it fails, the next batch
 // retries.
-func (p *Partition) recoverAgain() (hooks.Taken, error) {
+func (p *Partition) recoverShared() (hooks.Taken, error) {
 	a, next, report, err := p.recover()
 	p.pairs = nil
 	if err != nil {

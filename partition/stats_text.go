@@ -31,16 +31,16 @@ func (s Stats) String() string {
 		line("stalls", "%d", w.Stalls)
 	}
 	if w.Rolls+w.RollsPutOff > 0 {
-		line("rolls", "%d, deferred %d%s", w.Rolls, w.RollsPutOff, becauseText(w.RollError))
+		line("rolls", "%d, deferred %d%s", w.Rolls, w.RollsPutOff, reasonText(w.RollError))
 	}
 	if r := s.Retention; r.Rounds+r.Segments > 0 {
-		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, heldText(r.Held), becauseText(r.Error))
+		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, heldText(r.Held), reasonText(r.Error))
 	}
 	if c := s.Compression; c.Segments > 0 || len(c.Skipped) > 0 || c.Error != "" {
-		line("compress", "%d segments, %d bytes to %d, skipped %d%s", c.Segments, c.Bytes, c.CompressedBytes, len(c.Skipped), becauseText(c.Error))
+		line("compress", "%d segments, %d bytes to %d, skipped %d%s", c.Segments, c.Bytes, c.CompressedBytes, len(c.Skipped), reasonText(c.Error))
 	}
 	if x := s.SearchIndex; x != (SearchIndexStats{}) {
-		line("search", "%d records indexed%s", x.Records, becauseText(x.Error))
+		line("search", "%d records indexed%s", x.Records, reasonText(x.Error))
 	}
 	r := s.Read
 	line("read", "%d bytes in %d blocks, %d point reads", r.Bytes, r.Blocks, r.Gets)
@@ -61,8 +61,8 @@ func heldText(holds []Hold) string {
 	return text
 }
 
-// becauseText formats an optional reason.
-func becauseText(reason string) string {
+// reasonText formats an optional reason.
+func reasonText(reason string) string {
 	if reason == "" {
 		return ""
 	}

@@ -98,7 +98,7 @@ func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 		// The dropped segments have made room for sealing the active one.
 		var rest TrimPlan
 		if rest, err = pass(); rest.Done {
-			rest.after(&plan)
+			rest.prepend(&plan)
 			plan = rest
 		}
 	}
@@ -157,41 +157,41 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	if err != nil {
 		return plan, err
 	}
-	var sealing error
+	var sealErr error
 	if plan.seals() {
-		if sealing = turn.Roll(); errors.Is(sealing, ErrEmptySegment) {
-			sealing = nil // another roll sealed it first
+		if sealErr = turn.Roll(); errors.Is(sealErr, ErrEmptySegment) {
+			sealErr = nil // another roll sealed it first
 		}
 		// Plan again: records appended before the roll may have to be kept.
 		if plan, err = p.planTrim(policy, holds, false); err != nil {
-			return plan, errors.Join(sealing, err)
+			return plan, errors.Join(sealErr, err)
 		}
 	}
 	if plan.NewStart == plan.Start {
-		if vfs.IsDiskFull(sealing) {
-			sealing = fmt.Errorf("cannot seal the active segment to drop it: %w; free a few kilobytes on this file system and trim again", sealing)
+		if vfs.IsDiskFull(sealErr) {
+			sealErr = fmt.Errorf("cannot seal the active segment to drop it: %w; free a few kilobytes on this file system and trim again", sealErr)
 		}
-		return plan, sealing
+		return plan, sealErr
 	}
 	// The newer records justify dropping the older ones, so they must be durable
 	// first. Sealed records already are, so this does not wait for a roll.
 	if p.Writer().Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
-			return plan, errors.Join(sealing, err)
+			return plan, errors.Join(sealErr, err)
 		}
 	}
 	// The path may name another directory by now.
 	if err := turn.CheckNames(); err != nil {
-		return plan, errors.Join(sealing, err)
+		return plan, errors.Join(sealErr, err)
 	}
 	if err := p.commitTrim(&plan); err != nil {
-		return plan, errors.Join(sealing, err)
+		return plan, errors.Join(sealErr, err)
 	}
 	plan.Done = true
 	for _, s := range plan.Segments[:plan.dropped()] {
 		p.statCache.Delete(s.Base)
 	}
-	return plan, errors.Join(sealing, p.log.Refresh())
+	return plan, errors.Join(sealErr, p.log.Refresh())
 }
 
 // planTrim applies policy to the current segments.

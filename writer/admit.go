@@ -2,7 +2,7 @@ package writer
 
 // admit waits until a batch may be written and returns why it may not. mine
 // says that the caller has the turn. The caller holds mu.
-func (w *Writer) admit(mine bool) error {
+func (w *Writer) admit(exclusive bool) error {
 	stalled := false
 	for {
 		if w.err == nil && w.publishErr != nil {
@@ -13,9 +13,9 @@ func (w *Writer) admit(mine bool) error {
 			return w.err
 		case w.publishErr != nil:
 			return w.publishErr
-		case w.turns.taken() && !mine:
+		case w.tickets.busy() && !exclusive:
 			w.changed.Wait()
-		case !w.shared() && w.farBehind():
+		case !w.shared() && w.backlogFull():
 			if !stalled {
 				w.stats.stalls, stalled = w.stats.stalls+1, true
 			}
@@ -26,7 +26,7 @@ func (w *Writer) admit(mine bool) error {
 	}
 }
 
-func (w *Writer) farBehind() bool {
+func (w *Writer) backlogFull() bool {
 	if w.end()-w.synced.position >= stallBytes ||
 		w.opts.Sync == SyncInterval && w.dirty.age() >= 2*w.opts.interval() {
 		w.tasks.wantSync()

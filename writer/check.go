@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// shareBytes is how much there must be to check for other processors to
+	// parallelBytes is how much there must be to check for other processors to
 	// be asked to help: less takes about as long as it takes to wake them.
-	shareBytes = 256 << 10
-	// shareParts is how many parts each processor gets. There are more than
+	parallelBytes = 256 << 10
+	// partsPerWorker is how many parts each processor gets. There are more than
 	// one, because some processors have other work.
-	shareParts = 4
+	partsPerWorker = 4
 )
 
 // prepare validates all records of a call, and returns them as they are to be stored.
@@ -56,9 +56,9 @@ func (o *Options) explain(err error) error {
 // check checks every record and returns the first that is none, with what is
 // wrong with it; len(data) where all are good.
 func (o *Options) check(data [][]byte) (bad int, err error) {
-	if len(data) > 1 && lineBytes(data) >= shareBytes {
+	if len(data) > 1 && lineBytes(data) >= parallelBytes {
 		if procs := runtime.GOMAXPROCS(0); procs > 1 { // GOMAXPROCS takes a lock, so it comes last
-			return o.checkShared(data, min(procs, len(data)))
+			return o.checkParallel(data, min(procs, len(data)))
 		}
 	}
 	return o.checkPart(data)
@@ -77,22 +77,22 @@ func (o *Options) checkPart(data [][]byte) (bad int, err error) {
 	return len(data), nil
 }
 
-// checkShared is check by n goroutines, the caller's among them; the others
+// checkParallel is check by n goroutines, the caller's among them; the others
 // have ended when it returns. They take parts of about the same size from the
 // front, so all parts before the first bad record are looked at whatever comes
 // later. They get a copy of the slice: else that of every caller, also of one
 // record, would have to be on the heap.
-func (o *Options) checkShared(data [][]byte, n int) (bad int, err error) {
-	parts := split(slices.Clone(data), lineBytes(data)/int64(n*shareParts)+1)
+func (o *Options) checkParallel(data [][]byte, n int) (bad int, err error) {
+	parts := split(slices.Clone(data), lineBytes(data)/int64(n*partsPerWorker)+1)
 	var next, found atomic.Int64 // the part that is taken next; bad parts so far
-	bads, errs := make([]int, len(parts)), make([]error, len(parts))
+	firstBad, errs := make([]int, len(parts)), make([]error, len(parts))
 	work := func() {
 		for found.Load() == 0 {
 			i := int(next.Add(1)) - 1
 			if i >= len(parts) {
 				return
 			}
-			bads[i], errs[i] = o.checkPart(parts[i])
+			firstBad[i], errs[i] = o.checkPart(parts[i])
 			if errs[i] != nil {
 				found.Add(1)
 			}
@@ -107,7 +107,7 @@ func (o *Options) checkShared(data [][]byte, n int) (bad int, err error) {
 	at := 0
 	for i, part := range parts {
 		if errs[i] != nil {
-			return at + bads[i], errs[i]
+			return at + firstBad[i], errs[i]
 		}
 		at += len(part)
 	}

@@ -36,7 +36,7 @@ func (w *Writer) appendDirect(data [][]byte) result {
 		if !w.opts.rolls() || !w.rollDue(len(data), lineBytes(data)) {
 			return w.writeBatch(data)
 		}
-		w.rollInTurn(len(data), lineBytes(data))
+		w.lockAndRollIfDue(len(data), lineBytes(data))
 	}
 }
 
@@ -48,13 +48,13 @@ func (w *Writer) end() int64 {
 // writeBatch stores the records of one batch. The caller holds mu.
 func (w *Writer) writeBatch(data [][]byte) result {
 	size := lineBytes(data)
-	room, err := w.room(size, len(data))
+	room, err := w.tailBuffer(size, len(data))
 	if err != nil {
 		return result{first: w.live.Next(), err: err}
 	}
 	buf := w.encode(room, size, data)
 	first := w.live.Next()
-	w.begun()
+	w.markFirstRecord()
 	if room != nil && w.opts.Sync == SyncBuffered {
 		w.live.Buffer(w.ends, buf)
 	} else {
@@ -75,7 +75,7 @@ func (w *Writer) writeBatch(data [][]byte) result {
 // room returns the memory of the tail in which a batch is encoded, so that it
 // needs no copy; nil where it is too large to be kept there. Such a batch is
 // written at once under SyncBuffered too, behind what that holds back.
-func (w *Writer) room(size int64, lines int) ([]byte, error) {
+func (w *Writer) tailBuffer(size int64, lines int) ([]byte, error) {
 	room := w.live.Room(size, lines)
 	if room != nil || w.opts.Sync != SyncBuffered {
 		return room, nil
@@ -117,7 +117,7 @@ func (w *Writer) afterWrite() error {
 			return err
 		}
 	}
-	if len(w.live.Pending()) >= maxPending || w.due.Load() {
+	if len(w.live.Pending()) >= maxPending || w.publishDue.Load() {
 		w.publish()
 	} else {
 		w.tasks.wantPublish()
@@ -159,7 +159,7 @@ func (w *Writer) publish() {
 	if w.err != nil || w.flush() != nil {
 		return
 	}
-	w.due.Store(false)
+	w.publishDue.Store(false)
 	pending := w.live.Pending()
 	if len(pending) == 0 {
 		return
@@ -178,7 +178,7 @@ func (w *Writer) publish() {
 		w.poison(err)
 	case err != nil:
 		w.publishErr = err
-		w.due.Store(true)
+		w.publishDue.Store(true)
 		w.tasks.wantPublish()
 	}
 }

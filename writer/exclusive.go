@@ -1,16 +1,16 @@
 package writer
 
-// appendAlone excludes all other appends while it stores data. Conditional appends
+// appendExclusive excludes all other appends while it stores data. Conditional appends
 // need that, and so do calls that span several batches.
-func (w *Writer) appendAlone(data [][]byte, expect *uint64) result {
+func (w *Writer) appendExclusive(data [][]byte, expect *uint64) result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.takeTurn()
-	defer w.giveTurn()
-	if err := w.enterHolding(); err != nil {
+	w.beginExclusive()
+	defer w.endExclusive()
+	if err := w.lockSharedWithMu(); err != nil {
 		return result{err: err}
 	}
-	defer w.leave()
+	defer w.unlockShared()
 	all := result{first: w.live.Next()}
 	if expect != nil && all.first != *expect {
 		all.err = &ConflictError{Expect: *expect, Next: all.first}
@@ -38,13 +38,13 @@ func (w *Writer) fit(data [][]byte) int {
 	return len(data)
 }
 
-// appendPart stores one batch. The caller has called takeTurn and holds mu.
+// appendPart stores one batch. The caller has called beginExclusive and holds mu.
 func (w *Writer) appendPart(data [][]byte) result {
 	if err := w.admit(true); err != nil {
 		return result{err: err}
 	}
 	if w.opts.Sync != SyncAlways && !w.shared() {
-		w.rollBefore(len(data), lineBytes(data))
+		w.rollIfDue(len(data), lineBytes(data))
 		if w.err != nil {
 			return result{err: w.err}
 		}

@@ -93,24 +93,24 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 
 // fits reports whether a group has room for so many more records and bytes.
 func (w *Writer) fits(g *group, records int, size int64) bool {
-	most := w.opts.SegmentRecords
-	return int64(len(g.buf))+size <= w.batch && (most == 0 || uint64(len(g.ends)+records) <= most)
+	limit := w.opts.SegmentRecords
+	return int64(len(g.buf))+size <= w.batch && (limit == 0 || uint64(len(g.ends)+records) <= limit)
 }
 
 // commitForming closes the group to others, commits it and hands the lead to
 // one caller of the group that gathered meanwhile.
 func (w *Writer) commitForming(g *group) {
-	entered := w.enter() // while the locks are waited for, others still join
+	lockErr := w.lockShared() // while the locks are waited for, others still join
 	w.mu.Lock()
 	w.forming = nil
 	w.changed.Broadcast()
 	w.mu.Unlock()
 
-	if entered == nil {
+	if lockErr == nil {
 		w.commit(g)
-		w.leave()
+		w.unlockShared()
 	} else {
-		g.result = result{err: entered}
+		g.result = result{err: lockErr}
 	}
 
 	w.mu.Lock()
@@ -133,14 +133,14 @@ func (w *Writer) commit(g *group) {
 	}
 	if w.opts.rolls() {
 		w.mu.Lock()
-		w.rollBefore(len(g.ends), int64(len(g.buf)))
+		w.rollIfDue(len(g.ends), int64(len(g.buf)))
 		w.mu.Unlock()
 	}
 	start := w.active.End()
 	for i := range g.ends {
 		g.ends[i] += start
 	}
-	if err := w.catchUp(); err != nil {
+	if err := w.syncBacklog(); err != nil {
 		// It gathered behind one that poisoned the writer: nothing of it was
 		// written, and that is known.
 		g.result = result{err: err}
@@ -154,7 +154,7 @@ func (w *Writer) commit(g *group) {
 	if stored > 0 && w.owner.Stored != nil {
 		w.owner.Stored(w.active.Base, g.buf[:g.ends[stored-1]-start])
 	}
-	w.outcome(g, stored, err)
+	w.finishGroup(g, stored, err)
 	w.committing.Unlock()
 	if err := w.saveAge(); err != nil && g.result.err == nil {
 		// They are stored, and the writer is poisoned: the caller learns of it.
@@ -163,7 +163,7 @@ func (w *Writer) commit(g *group) {
 }
 
 // outcome notes what became of a group.
-func (w *Writer) outcome(g *group, stored int, err error) {
+func (w *Writer) finishGroup(g *group, stored int, err error) {
 	start := w.active.End()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -175,7 +175,7 @@ func (w *Writer) outcome(g *group, stored int, err error) {
 		w.accept(g.ends[:stored], g.buf, start)
 		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))
 	}
-	if cap(g.buf) <= minBatch { // larger buffers are released
+	if cap(g.buf) <= defaultBatch { // larger buffers are released
 		w.spare = &group{buf: g.buf, ends: g.ends}
 	} else {
 		w.spare = nil
@@ -185,7 +185,7 @@ func (w *Writer) outcome(g *group, stored int, err error) {
 // accept acknowledges what is on the disk and in the index.
 func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	n := ends[len(ends)-1] - start
-	w.begun()
+	w.markFirstRecord()
 	w.active.Accept(n)
 	w.active.AddChecksums(w.live.Next(), lines[:n], ends, w.opts.Validate == Strict)
 	signal(w.tasks.checksums)
@@ -207,7 +207,7 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	a := w.active
 	if err := a.Write(buf); err != nil {
-		return 0, w.afterCut(err)
+		return 0, w.syncRollback(err)
 	}
 	if err := w.syncBatch(buf); err != nil {
 		return 0, err
@@ -221,7 +221,7 @@ func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	if err == nil {
 		return k, nil
 	}
-	return k, w.cutUnpublished(ends, k, err)
+	return k, w.rollBackUnpublished(ends, k, err)
 }
 
 // syncBatch makes a written batch durable under SyncAlways.
@@ -239,9 +239,9 @@ func (w *Writer) syncBatch(buf []byte) error {
 	return nil
 }
 
-// afterCut makes the cut of a failed write durable: else its bytes could come
+// syncRollback makes the cut of a failed write durable: else its bytes could come
 // back after a power loss, behind records that were acknowledged later.
-func (w *Writer) afterCut(err error) error {
+func (w *Writer) syncRollback(err error) error {
 	if errors.Is(err, segment.ErrUncertain) || w.opts.Sync != SyncAlways {
 		return err
 	}
@@ -251,10 +251,10 @@ func (w *Writer) afterCut(err error) error {
 	return err
 }
 
-// cutUnpublished takes back the records of a batch whose entries could not be
+// rollBackUnpublished takes back the records of a batch whose entries could not be
 // written: they are on the disk, and a recovery would adopt them although the
 // caller is told that they are not stored.
-func (w *Writer) cutUnpublished(ends []int64, k int, err error) error {
+func (w *Writer) rollBackUnpublished(ends []int64, k int, err error) error {
 	if errors.Is(err, segment.ErrUncertain) {
 		return err
 	}
@@ -262,8 +262,8 @@ func (w *Writer) cutUnpublished(ends []int64, k int, err error) error {
 	if k > 0 {
 		keep = ends[k-1] - w.active.End()
 	}
-	if cutErr := w.active.CutTo(ends[len(ends)-1]-w.active.End(), keep); cutErr != nil {
-		return errors.Join(err, cutErr)
+	if truncateErr := w.active.CutTo(ends[len(ends)-1]-w.active.End(), keep); truncateErr != nil {
+		return errors.Join(err, truncateErr)
 	}
-	return w.afterCut(err)
+	return w.syncRollback(err)
 }

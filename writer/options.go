@@ -124,21 +124,21 @@ type Options struct {
 	tooLarge   error // if set, it replaces the error for a record above MaxRecordBytes
 }
 
-// minBatch is the default batch size limit in bytes.
-const minBatch = 4 << 20
+// defaultBatch is the default batch size limit in bytes.
+const defaultBatch = 4 << 20
 
 // BatchBytes returns the effective batch size limit: the larger of Batch and
 // MaxRecordBytes+1, after applying their defaults.
 func (o Options) BatchBytes() int64 {
 	batch := o.Batch
 	if batch <= 0 {
-		batch = minBatch
+		batch = defaultBatch
 	}
 	return max(batch, min(int64(o.maxRecord()), math.MaxInt64-1)+1)
 }
 
-// leastBuffered is the memory that SyncBuffered needs.
-const leastBuffered = 2 * bufferBytes
+// minBufferedTail is the memory that SyncBuffered needs.
+const minBufferedTail = 2 * bufferBytes
 
 func (o Options) tail() int {
 	tail := max(o.TailCache, 0)
@@ -146,7 +146,7 @@ func (o Options) tail() int {
 		tail = segment.DefaultTail
 	}
 	if o.Sync == SyncBuffered {
-		tail = max(tail, leastBuffered)
+		tail = max(tail, minBufferedTail)
 	}
 	return tail
 }

@@ -16,8 +16,8 @@ import (
 // rollRetry is the time between attempts to roll where one failed.
 const rollRetry = time.Second
 
-// nearRoll is how much of a segment's limit may be left to sync by the roll.
-const nearRoll = 8
+// syncAheadDivisor is how much of a segment's limit may be left to sync by the roll.
+const syncAheadDivisor = 8
 
 // ErrEmpty is returned by [Writer.Roll] when the active segment holds no
 // record.
@@ -28,12 +28,12 @@ var ErrNoSegments = errors.New("a plain file has no segments; use a partition di
 
 // rolling is the state of rolling. The writer's mu guards it.
 type rolling struct {
-	created time.Time // since when the active segment holds records
-	old     bool      // that is longer ago than SegmentAge
-	unsaved bool      // created is not in partition.json, where others look for it
-	ahead   bool      // a sync ahead of the roll was asked for
-	retryAt time.Time // a roll was put off until then; zero where none was
-	timer   goroutines
+	created     time.Time // since when the active segment holds records
+	expired     bool      // that is longer ago than SegmentAge
+	unsaved     bool      // created is not in partition.json, where others look for it
+	syncedAhead bool      // a sync ahead of the roll was asked for
+	retryAt     time.Time // a roll was put off until then; zero where none was
+	timer       goroutines
 }
 
 // Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
@@ -42,64 +42,64 @@ type rolling struct {
 func (w *Writer) Roll() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.takeTurn()
-	defer w.giveTurn()
-	if err := w.enterHolding(); err != nil {
+	w.beginExclusive()
+	defer w.endExclusive()
+	if err := w.lockSharedWithMu(); err != nil {
 		return err
 	}
-	defer w.leave()
-	return w.rollAlone()
+	defer w.unlockShared()
+	return w.rollExclusive()
 }
 
-// rollAlone is Roll for a caller that has the turn, and holds mu.
-func (w *Writer) rollAlone() error {
+// rollExclusive is Roll for a caller that has the turn, and holds mu.
+func (w *Writer) rollExclusive() error {
 	switch {
 	case w.err != nil:
 		return w.err
 	case w.owner.Next == nil:
 		return ErrNoSegments
-	case w.inSegment() == 0:
+	case w.activeRecords() == 0:
 		return ErrEmpty
 	}
 	return w.roll()
 }
 
-// inSegment is how many records the active segment holds.
-func (w *Writer) inSegment() uint64 { return w.live.Next() - w.active.Base }
+// activeRecords is how many records the active segment holds.
+func (w *Writer) activeRecords() uint64 { return w.live.Next() - w.active.Base }
 
 // rollDue reports whether a batch of that many records and bytes must go to a
 // new segment. The caller holds mu.
 func (w *Writer) rollDue(records int, size int64) bool {
 	o := &w.opts
-	if !o.rolls() || w.inSegment() == 0 || w.err != nil {
+	if !o.rolls() || w.activeRecords() == 0 || w.err != nil {
 		return false
 	}
-	due := w.rolling.old ||
+	due := w.rolling.expired ||
 		o.SegmentBytes > 0 && w.end()+size > o.SegmentBytes ||
-		o.SegmentRecords > 0 && w.inSegment()+uint64(records) > o.SegmentRecords
+		o.SegmentRecords > 0 && w.activeRecords()+uint64(records) > o.SegmentRecords
 	return due && !time.Now().Before(w.rolling.retryAt)
 }
 
-// rollBefore makes room for a batch, for a caller that keeps all others from
+// rollIfDue makes room for a batch, for a caller that keeps all others from
 // appending. Where that fails, the batch goes to the old segment, or the
 // writer is poisoned. The caller holds mu, which is not held on the way.
-func (w *Writer) rollBefore(records int, size int64) {
+func (w *Writer) rollIfDue(records int, size int64) {
 	if w.rollDue(records, size) {
 		_ = w.roll() // told to the owner, and kept in the statistics or as what poisoned the writer
 	}
 }
 
-// rollInTurn is rollBefore for a caller that holds mu only. Somebody else may
+// lockAndRollIfDue is rollIfDue for a caller that holds mu only. Somebody else may
 // have rolled by the time that it is his turn.
-func (w *Writer) rollInTurn(records int, size int64) {
-	w.takeTurn()
-	defer w.giveTurn()
-	if err := w.enterHolding(); err != nil {
+func (w *Writer) lockAndRollIfDue(records int, size int64) {
+	w.beginExclusive()
+	defer w.endExclusive()
+	if err := w.lockSharedWithMu(); err != nil {
 		w.rolling.retryAt = time.Now().Add(rollRetry)
 		return // whoever has the locks rolls, or the next append does
 	}
-	defer w.leave()
-	w.rollBefore(records, size)
+	defer w.unlockShared()
+	w.rollIfDue(records, size)
 }
 
 // roll does it. The caller keeps all others from appending, and holds mu,
@@ -117,7 +117,7 @@ func (w *Writer) roll() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.rolling.retryAt = time.Now().Add(rollRetry)
-	w.stats.rollsPutOff++
+	w.stats.deferredRolls++
 	w.stats.rollError = err.Error()
 	return err
 }
@@ -144,8 +144,8 @@ func (w *Writer) rollFiles() error {
 	w.stats.seal(w.active.Base)
 	w.active = next
 	w.live.Roll()
-	w.synced, w.dirty = target{0, base}, dirty{}
-	w.rolling.created, w.rolling.old, w.rolling.ahead, w.rolling.retryAt = time.Now(), false, false, time.Time{}
+	w.synced, w.dirty = syncPoint{0, base}, dirty{}
+	w.rolling.created, w.rolling.expired, w.rolling.syncedAhead, w.rolling.retryAt = time.Now(), false, false, time.Time{}
 	w.stats.rolls++
 	w.stats.rollError = ""
 	w.changed.Broadcast()
@@ -177,7 +177,7 @@ func (w *Writer) seal() error {
 	return unpublished
 }
 
-func (w *Writer) sealFiles(to target) error {
+func (w *Writer) sealFiles(to syncPoint) error {
 	if err := w.checkFiles(); err != nil {
 		return err
 	}
@@ -193,10 +193,10 @@ func (w *Writer) sealFiles(to target) error {
 // has little left to sync. The caller holds mu.
 func (w *Writer) syncAhead() bool {
 	limit := w.opts.SegmentBytes
-	if limit < minBatch || w.end() < limit-limit/nearRoll || w.rolling.ahead {
+	if limit < defaultBatch || w.end() < limit-limit/syncAheadDivisor || w.rolling.syncedAhead {
 		return false
 	}
-	w.rolling.ahead = true
+	w.rolling.syncedAhead = true
 	return true
 }
 
@@ -207,7 +207,7 @@ func (o *Options) rolls() bool {
 
 // bound is the most bytes of a batch: calls that are larger are several, and
 // so fit the segments that they go to.
-func (o *Options) bound() int64 {
+func (o *Options) batchLimit() int64 {
 	if o.SegmentBytes > 0 {
 		return min(o.BatchBytes(), o.SegmentBytes)
 	}

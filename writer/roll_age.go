@@ -4,8 +4,8 @@ import "time"
 
 // begun notes when an empty segment gets its first record: one that was empty
 // for long is not old. The caller holds mu.
-func (w *Writer) begun() {
-	if w.opts.SegmentAge > 0 && w.inSegment() == 0 {
+func (w *Writer) markFirstRecord() {
+	if w.opts.SegmentAge > 0 && w.activeRecords() == 0 {
 		w.rolling.created = time.Now()
 		w.rolling.unsaved = w.shared()
 	}
@@ -46,15 +46,15 @@ func (w *Writer) startRoller() {
 		r.created = c // a clock that was put back would keep it for ever
 	}
 	if w.opts.SegmentAge > 0 && w.owner.Next != nil {
-		w.noteAge()
+		w.updateExpired()
 		r.timer.running.Go(w.rollByAge)
 	}
 }
 
-// noteAge notes that the active segment is old, where it is. The caller holds
+// updateExpired notes that the active segment is old, where it is. The caller holds
 // mu.
-func (w *Writer) noteAge() {
-	w.rolling.old = w.inSegment() > 0 && time.Since(w.rolling.created) >= w.opts.SegmentAge
+func (w *Writer) updateExpired() {
+	w.rolling.expired = w.activeRecords() > 0 && time.Since(w.rolling.created) >= w.opts.SegmentAge
 }
 
 func (w *Writer) rollByAge() {
@@ -63,23 +63,23 @@ func (w *Writer) rollByAge() {
 	for {
 		select {
 		case <-timer.C:
-			timer.Reset(w.rollOld())
+			timer.Reset(w.rollIfExpired())
 		case <-w.rolling.timer.quit:
 			return
 		}
 	}
 }
 
-// rollOld rolls where that is due by age and returns when to look again.
-func (w *Writer) rollOld() time.Duration {
+// rollIfExpired rolls where that is due by age and returns when to look again.
+func (w *Writer) rollIfExpired() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.noteAge()
-	if w.rolling.old {
-		w.rollInTurn(0, 0)
+	w.updateExpired()
+	if w.rolling.expired {
+		w.lockAndRollIfDue(0, 0)
 	}
 	age := w.opts.SegmentAge
-	if w.inSegment() == 0 || w.err != nil {
+	if w.activeRecords() == 0 || w.err != nil {
 		return max(age, time.Millisecond)
 	}
 	now := time.Now()

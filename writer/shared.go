@@ -28,7 +28,7 @@ func (w *Writer) shared() bool { return w.owner.Enter != nil }
 
 // enter begins a turn, for a caller that keeps all others of this process from
 // appending. It does not hold mu.
-func (w *Writer) enter() error {
+func (w *Writer) lockShared() error {
 	if !w.shared() {
 		return nil // what it does sees whether the writer is poisoned
 	}
@@ -39,22 +39,22 @@ func (w *Writer) enter() error {
 	if err != nil {
 		return err
 	}
-	w.takeIn(t)
+	w.loadShared(t)
 	return nil
 }
 
-// enterHolding is enter for a caller that holds mu, which is not held on the way.
-func (w *Writer) enterHolding() error {
+// lockSharedWithMu is enter for a caller that holds mu, which is not held on the way.
+func (w *Writer) lockSharedWithMu() error {
 	if !w.shared() {
 		return w.err
 	}
 	w.mu.Unlock()
 	defer w.mu.Lock()
-	return w.enter()
+	return w.lockShared()
 }
 
 // leave ends a turn that has begun.
-func (w *Writer) leave() {
+func (w *Writer) unlockShared() {
 	if w.shared() {
 		w.owner.Leave()
 	}
@@ -72,7 +72,7 @@ func (t Turn) Roll() error {
 	}
 	t.w.mu.Lock()
 	defer t.w.mu.Unlock()
-	return t.w.rollAlone()
+	return t.w.rollExclusive()
 }
 
 // Sync is like [Writer.Sync].
@@ -92,22 +92,22 @@ func (w *Writer) Alone(do func(Turn) error) error {
 		return do(Turn{w})
 	}
 	w.mu.Lock()
-	w.takeTurn()
+	w.beginExclusive()
 	w.mu.Unlock()
 	defer func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.giveTurn()
+		w.endExclusive()
 	}()
-	if err := w.enter(); err != nil {
+	if err := w.lockShared(); err != nil {
 		return err
 	}
-	defer w.leave()
+	defer w.unlockShared()
 	return do(Turn{w})
 }
 
-// takeIn makes the state of the writer that of the log.
-func (w *Writer) takeIn(t hooks.Taken) {
+// loadShared makes the state of the writer that of the log.
+func (w *Writer) loadShared(t hooks.Taken) {
 	old := w.active
 	if t.Active != old {
 		// A sync of the old one may be under way, and ends before it is closed.
@@ -119,15 +119,15 @@ func (w *Writer) takeIn(t hooks.Taken) {
 	defer w.mu.Unlock()
 	if t.Active.Base != old.Base {
 		w.stats.seal(old.Base)
-		w.rolling.created, w.rolling.ahead, w.rolling.retryAt = time.Now(), false, time.Time{}
-		w.synced = target{0, t.Active.Base}
+		w.rolling.created, w.rolling.syncedAhead, w.rolling.retryAt = time.Now(), false, time.Time{}
+		w.synced = syncPoint{0, t.Active.Base}
 	}
 	if t.Active != old { // a sync reads it without mu
 		w.active = t.Active
 	}
 	w.live.Restart(t.Active.Base, t.Next, t.Active.End())
 	if end := t.Active.End(); t.Recovered || t.Position == end {
-		w.synced, w.dirty = target{end, t.Next}, dirty{}
+		w.synced, w.dirty = syncPoint{end, t.Next}, dirty{}
 		w.raiseDurable(t.Next)
 	} else if t.Position > w.synced.position {
 		w.synced.position = t.Position
@@ -141,14 +141,14 @@ func (w *Writer) takeIn(t hooks.Taken) {
 		if c := t.Created; !c.IsZero() && c.Before(time.Now()) {
 			w.rolling.created = c
 		}
-		w.noteAge()
+		w.updateExpired()
 	}
 }
 
-// syncBehind is what the goroutine that syncs does. Where others append as
+// syncInBackground is what the goroutine that syncs does. Where others append as
 // well, the bulk of it comes before the turn, so that they wait for the rest
 // only.
-func (w *Writer) syncBehind() error {
+func (w *Writer) syncInBackground() error {
 	if !w.shared() {
 		return w.syncAll()
 	}
@@ -159,15 +159,15 @@ func (w *Writer) syncBehind() error {
 	if idle {
 		return nil // and nobody is kept waiting
 	}
-	if err := w.syncEarly(); err != nil {
+	if err := w.presync(); err != nil {
 		return err
 	}
 	return w.syncAll()
 }
 
-// syncEarly brings to the disk what is written, and says so to nobody. It holds
+// presync brings to the disk what is written, and says so to nobody. It holds
 // syncMu, so that the file is not closed meanwhile.
-func (w *Writer) syncEarly() error {
+func (w *Writer) presync() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
 	if err := w.Err(); err != nil {
@@ -184,30 +184,30 @@ func (w *Writer) syncEarly() error {
 // syncAll makes everything durable that is accepted when it begins.
 func (w *Writer) syncAll() error { return w.Alone(Turn.Sync) }
 
-// lastSync is that of Close, which has the turn.
-func (w *Writer) lastSync() error {
+// syncAtClose is that of Close, which has the turn.
+func (w *Writer) syncAtClose() error {
 	if !w.shared() {
 		return w.syncNow()
 	}
 	// Others may have the locks for long. Everything that this process has
 	// written is in this file, or in one that was synced before it was sealed.
-	if err := w.syncEarly(); err != nil {
+	if err := w.presync(); err != nil {
 		return err
 	}
-	if w.enter() != nil {
+	if w.lockShared() != nil {
 		return w.Err() // the next one who has the locks says how far it is synced
 	}
-	defer w.leave()
+	defer w.unlockShared()
 	return w.syncNow()
 }
 
-// catchUp syncs within a turn where so much is unsynced that appends must wait,
+// syncBacklog syncs within a turn where so much is unsynced that appends must wait,
 // and returns why nothing may be written, if so.
-func (w *Writer) catchUp() error {
+func (w *Writer) syncBacklog() error {
 	w.mu.Lock()
-	err, far := w.err, w.shared() && w.farBehind()
+	err, full := w.err, w.shared() && w.backlogFull()
 	w.mu.Unlock()
-	if err != nil || !far {
+	if err != nil || !full {
 		return err
 	}
 	return w.syncNow()

@@ -40,15 +40,15 @@ const maxSealed = 64
 // counts holds the counters for Stats. They are guarded by mu, because an atomic
 // addition would double the cost of a record.
 type counts struct {
-	batchRecords Histogram
-	batchBytes   Histogram
-	indexEntries Histogram
-	fsync        Histogram
-	group        Histogram
-	stalls       uint64
-	rolls        uint64
-	rollsPutOff  uint64
-	rollError    string
+	batchRecords  Histogram
+	batchBytes    Histogram
+	indexEntries  Histogram
+	fsync         Histogram
+	group         Histogram
+	stalls        uint64
+	rolls         uint64
+	deferredRolls uint64
+	rollError     string
 
 	// before holds the totals when the active segment was started. Its statistics are
 	// derived by subtraction, so appends need no extra counters.
@@ -91,7 +91,7 @@ func (w *Writer) Stats() Stats {
 		Published: c.indexEntries.Sum, Stalls: c.stalls,
 		BatchRecords: c.batchRecords, BatchBytes: c.batchBytes, IndexEntries: c.indexEntries,
 		Fsync: c.fsync, Group: c.group,
-		Rolls: c.rolls, RollsPutOff: c.rollsPutOff, RollError: c.rollError,
+		Rolls: c.rolls, RollsPutOff: c.deferredRolls, RollError: c.rollError,
 		Segments: append(slices.Clone(c.sealed), c.segment(w.live.Base())),
 	}
 }

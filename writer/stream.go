@@ -16,12 +16,12 @@ const (
 	// streamBytes is the size of each of a stream's two buffers. At a quarter of this
 	// size, handoffs take half of the time.
 	streamBytes = 1 << 20
-	// streamRead is the minimum buffer space for a read.
-	streamRead = 64 << 10
-	// emptyReads limits consecutive reads that return no data.
-	emptyReads = 100
-	// shownBytes limits LineError.Data for an oversized line.
-	shownBytes = 1 << 10
+	// minRead is the minimum buffer space for a read.
+	minRead = 64 << 10
+	// maxEmptyReads limits consecutive reads that return no data.
+	maxEmptyReads = 100
+	// maxShownBytes limits LineError.Data for an oversized line.
+	maxShownBytes = 1 << 10
 )
 
 // LineError identifies an invalid line in the input of [Writer.ReadFrom].
@@ -55,14 +55,14 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	if err := cmp.Or(w.Err(), w.checkOwner()); err != nil {
 		return 0, &BatchError{Err: err}
 	}
-	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.put(lines, nil) })
+	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.appendValid(lines, nil) })
 }
 
 // ReadLines implements [Writer.ReadFrom] for any destination. It passes validated lines to
 // put, which has the results of [Writer.AppendBatch]. One call of put runs at a time.
 func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64, err error)) (int64, error) {
 	s := &stream{opts: (*Options)(o), put: put, r: r, line: 1}
-	s.moved = sync.NewCond(&s.mu)
+	s.changed = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {
 		err = s.failure // it concerns earlier lines than err
@@ -88,21 +88,21 @@ type stream struct {
 	line  uint64 // number of the next line
 	split jsonl.Splitter
 
-	buf   []byte   // lines already handed over, followed by newer input
-	at    int      // start of the incomplete line in buf
-	fresh [][]byte // lines that are being handed over
-	other []byte   // the previous buffer; the two alternate
-	left  int      // value of handed at the last buffer swap
+	buf          []byte   // lines already handed over, followed by newer input
+	partial      int      // start of the incomplete line in buf
+	pending      [][]byte // lines that are being handed over
+	spare        []byte   // the previous buffer; the two alternate
+	queuedAtSwap int      // value of handed at the last buffer swap
 
-	mu      sync.Mutex
-	moved   *sync.Cond // signals a change to the fields below
-	ready   [][]byte   // valid lines waiting to be stored
-	handed  int        // total lines handed over
-	done    int        // lines whose memory can be reused
-	ended   bool       // the input has ended
-	first   uint64
-	stored  int
-	failure error
+	mu       sync.Mutex
+	changed  *sync.Cond // signals a change to the fields below
+	ready    [][]byte   // valid lines waiting to be stored
+	queued   int        // total lines handed over
+	released int        // lines whose memory can be reused
+	ended    bool       // the input has ended
+	first    uint64
+	stored   int
+	failure  error
 }
 
 // run reads the input and waits for the storing goroutine, even if r panics.
@@ -112,7 +112,7 @@ func (s *stream) run() error {
 	defer func() {
 		s.mu.Lock()
 		s.ended = true
-		s.moved.Broadcast()
+		s.changed.Broadcast()
 		s.mu.Unlock()
 		storer.Wait()
 	}()
@@ -127,7 +127,7 @@ func (s *stream) storeAll() {
 	defer s.mu.Unlock()
 	for {
 		for len(s.ready) == 0 && !s.ended {
-			s.moved.Wait()
+			s.changed.Wait()
 		}
 		if len(s.ready) == 0 {
 			return
@@ -146,8 +146,8 @@ func (s *stream) storeAll() {
 				s.stored += failed.Stored
 			}
 		}
-		s.done += len(batch)
-		s.moved.Broadcast()
+		s.released += len(batch)
+		s.changed.Broadcast()
 	}
 }
 
@@ -162,11 +162,11 @@ func (s *stream) readAll() error {
 		s.read += int64(n)
 		if n > 0 {
 			empty = 0
-		} else if empty++; err == nil && empty == emptyReads {
+		} else if empty++; err == nil && empty == maxEmptyReads {
 			err = io.ErrNoProgress
 		}
-		err = s.cut(err)
-		s.handOver()
+		err = s.splitLines(err)
+		s.enqueue()
 		if err == io.EOF {
 			return nil
 		}
@@ -178,68 +178,68 @@ func (s *stream) readAll() error {
 
 // makeRoom ensures buffer space for a read and reports whether to continue. If the
 // buffer is full, it waits until the other one is stored and swaps them.
-func (s *stream) makeRoom() (goOn bool) {
+func (s *stream) makeRoom() (ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if cap(s.buf)-len(s.buf) >= streamRead {
+	if cap(s.buf)-len(s.buf) >= minRead {
 		return s.failure == nil
 	}
-	for s.done < s.left {
-		s.moved.Wait()
+	for s.released < s.queuedAtSwap {
+		s.changed.Wait()
 	}
-	rest := s.buf[s.at:]
-	if cap(s.other)-len(rest) < streamRead {
-		s.other = make([]byte, 0, max(streamBytes, 2*len(rest)))
+	rest := s.buf[s.partial:]
+	if cap(s.spare)-len(rest) < minRead {
+		s.spare = make([]byte, 0, max(streamBytes, 2*len(rest)))
 	}
-	s.buf, s.other = append(s.other[:0], rest...), s.buf
-	s.at, s.left = 0, s.handed
+	s.buf, s.spare = append(s.spare[:0], rest...), s.buf
+	s.partial, s.queuedAtSwap = 0, s.queued
 	return s.failure == nil
 }
 
-// handOver passes the fresh lines to the storing goroutine.
-func (s *stream) handOver() {
-	if len(s.fresh) == 0 {
+// enqueue passes the fresh lines to the storing goroutine.
+func (s *stream) enqueue() {
+	if len(s.pending) == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ready = append(s.ready, s.fresh...)
-	s.handed += len(s.fresh)
-	s.fresh = s.fresh[:0]
-	s.moved.Broadcast()
+	s.ready = append(s.ready, s.pending...)
+	s.queued += len(s.pending)
+	s.pending = s.pending[:0]
+	s.changed.Broadcast()
 }
 
 // cut collects the complete lines in fresh, up to the first invalid one. If all
 // are valid, it returns end, the error of the last Read.
-func (s *stream) cut(end error) error {
+func (s *stream) splitLines(readErr error) error {
 	for {
-		data := s.buf[s.at:]
-		from, to, ok := s.split.Next(data, end == io.EOF)
-		s.at += to
+		data := s.buf[s.partial:]
+		from, to, ok := s.split.Next(data, readErr == io.EOF)
+		s.partial += to
 		if !ok {
 			break
 		}
 		if data[to-1] == '\n' {
 			to--
 		}
-		s.fresh = append(s.fresh, data[from:to])
+		s.pending = append(s.pending, data[from:to])
 	}
-	good, err := s.opts.check(s.fresh)
-	s.line += uint64(good)
+	valid, err := s.opts.check(s.pending)
+	s.line += uint64(valid)
 	if err != nil {
-		err = s.refuse(s.fresh[good], err)
-		s.fresh = s.fresh[:good]
+		err = s.lineError(s.pending[valid], err)
+		s.pending = s.pending[:valid]
 		return err
 	}
-	if limit := s.opts.maxRecord(); len(s.buf)-s.at > limit {
-		return s.refuse(s.buf[s.at:], s.opts.explain(fmt.Errorf("%w: longer than %d bytes", jsonl.ErrTooLarge, limit)))
+	if limit := s.opts.maxRecord(); len(s.buf)-s.partial > limit {
+		return s.lineError(s.buf[s.partial:], s.opts.explain(fmt.Errorf("%w: longer than %d bytes", jsonl.ErrTooLarge, limit)))
 	}
-	return end
+	return readErr
 }
 
-func (s *stream) refuse(line []byte, err error) error {
+func (s *stream) lineError(line []byte, err error) error {
 	if errors.Is(err, jsonl.ErrTooLarge) {
-		line = line[:min(len(line), shownBytes)]
+		line = line[:min(len(line), maxShownBytes)]
 	}
 	return &LineError{Line: s.line, Data: bytes.Clone(line), Err: err}
 }

@@ -274,7 +274,7 @@ func TestCheckShared(t *testing.T) {
 		}
 		data[rng.IntN(len(data))] = []byte(`"` + strings.Repeat("x", rng.IntN(3000)) + `"`)
 		want, wantErr := w.opts.checkPart(data)
-		got, err := w.opts.checkShared(data, 1+rng.IntN(4))
+		got, err := w.opts.checkParallel(data, 1+rng.IntN(4))
 		require.Equal(t, want, got)
 		require.Equal(t, wantErr, err)
 	}

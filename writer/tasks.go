@@ -21,11 +21,11 @@ const (
 // checksums and watch for editors. They live from New to Close.
 type tasks struct {
 	goroutines
-	publish   chan struct{}
-	sync      chan struct{}
-	checksums chan struct{} // nil without a checksummer
-	publishOn bool          // a publication is on its way; guarded by the writer's mu
-	syncMu    sync.Mutex
+	publish          chan struct{}
+	sync             chan struct{}
+	checksums        chan struct{} // nil without a checksummer
+	publishScheduled bool          // a publication is on its way; guarded by the writer's mu
+	syncMu           sync.Mutex
 }
 
 func (w *Writer) start() {
@@ -62,8 +62,8 @@ func (g *goroutines) stop() {
 // wantPublish makes sure that a publication is on its way. The caller holds
 // the writer's mu.
 func (t *tasks) wantPublish() {
-	if !t.publishOn {
-		t.publishOn = true
+	if !t.publishScheduled {
+		t.publishScheduled = true
 		signal(t.publish)
 	}
 }
@@ -100,7 +100,7 @@ func (w *Writer) publisher() {
 		case <-timer.C:
 			next := w.live.Next()
 			switch {
-			case next != seen && !w.due.Swap(true):
+			case next != seen && !w.publishDue.Swap(true):
 				seen = next
 				timer.Reset(delay)
 			case !w.publishNow():
@@ -121,7 +121,7 @@ func (w *Writer) publishNow() bool {
 	if w.publishErr != nil {
 		return false
 	}
-	w.tasks.publishOn = false
+	w.tasks.publishScheduled = false
 	return true
 }
 
@@ -141,7 +141,7 @@ func (w *Writer) syncer() {
 		case <-w.tasks.quit:
 			return
 		}
-		if w.syncBehind() == nil {
+		if w.syncInBackground() == nil {
 			continue
 		}
 		if w.Err() != nil {
@@ -161,7 +161,7 @@ func (w *Writer) syncer() {
 }
 
 // target is a line end up to which everything is to become durable.
-type target struct {
+type syncPoint struct {
 	position int64
 	next     uint64
 }
@@ -223,27 +223,27 @@ func (w *Writer) syncRecords() error {
 // may or may not be covered. unpublished is why the index does not describe
 // all of it (a full disk): then the records are synced all the same, because
 // that was promised, and nothing else is.
-func (w *Writer) beginSync() (to target, unpublished, err error) {
+func (w *Writer) beginSync() (to syncPoint, unpublished, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err == nil && w.opts.Sync != SyncAlways {
 		w.publish()
 	}
 	if w.err != nil {
-		return target{}, nil, w.err
+		return syncPoint{}, nil, w.err
 	}
 	w.dirty.syncing, w.dirty.since = w.dirty.since, time.Time{}
 	w.active.StageChecksums(w.live.Next())
-	return target{w.active.End(), w.live.Next()}, w.publishErr, nil
+	return syncPoint{w.active.End(), w.live.Next()}, w.publishErr, nil
 }
 
-func (w *Writer) syncedTo() target {
+func (w *Writer) syncedTo() syncPoint {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.synced
 }
 
-func (w *Writer) syncFiles(to target, published bool) error {
+func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	if err := w.fsync(); err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ type Writer struct {
 	live  *segment.Live
 	owner hooks.Owner
 
-	durable atomic.Uint64 // offset below which records survive a power loss
-	due     atomic.Bool   // a publication is: the next append does it
+	durable    atomic.Uint64 // offset below which records survive a power loss
+	publishDue atomic.Bool   // a publication is: the next append does it
 
 	// committing is held while a group is written and accepted. It is taken after
 	// tasks.syncMu and before mu.
@@ -32,15 +32,15 @@ type Writer struct {
 	changed    *sync.Cond // a wait for turn, space, sync or an end is over
 	active     *segment.Active
 	stats      counts
-	err        error // sticky
-	publishErr error // of the index, to be returned by the next append
-	turns      turns // of callers that append alone
-	leading    bool  // a group is being committed (SyncAlways)
+	err        error   // sticky
+	publishErr error   // of the index, to be returned by the next append
+	tickets    tickets // of callers that append alone
+	leading    bool    // a group is being committed (SyncAlways)
 	forming    *group
 	spare      *group // a finished group, for its buffers
 	buf        []byte // lines on their way to the file (other modes)
 	ends       []int64
-	synced     target // up to where everything is on the disk
+	synced     syncPoint // up to where everything is on the disk
 	dirty      dirty
 	rolling    rolling
 
@@ -82,17 +82,17 @@ func (w *Writer) append(data [][]byte, expect *uint64) (uint64, error) {
 	if err != nil {
 		return 0, &BatchError{Err: err}
 	}
-	return w.put(data, expect)
+	return w.appendValid(data, expect)
 }
 
 // put stores records that were checked.
-func (w *Writer) put(data [][]byte, expect *uint64) (uint64, error) {
+func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
 	case len(data) == 0 && expect == nil:
 		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.checkOwner())}
 	case expect != nil || lineBytes(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
-		r = w.appendAlone(data, expect)
+		r = w.appendExclusive(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():
 		r = w.appendGrouped(data)
 	default:
@@ -183,46 +183,46 @@ func (w *Writer) Close() error {
 		w.tasks.stop() // and so do its syncs
 	}
 	w.mu.Lock()
-	w.takeTurn()
+	w.beginExclusive()
 	if errors.Is(w.err, fs.ErrClosed) {
-		w.giveTurn()
+		w.endExclusive()
 		w.mu.Unlock()
 		return w.err
 	}
 	w.mu.Unlock()
 	w.tasks.stop()
-	err := w.lastSync()
+	err := w.syncAtClose()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.err = fs.ErrClosed
-	w.giveTurn()
+	w.endExclusive()
 	w.live.Close()
 	return errors.Join(err, w.active.Close())
 }
 
 // turns are tickets, served in order: without an order, one goroutine that
 // takes its turn again and again would keep Close out.
-type turns struct {
+type tickets struct {
 	next    uint64 // ticket that the next caller gets
 	serving uint64 // ticket whose turn it is
 }
 
 // taken reports whether somebody has the turn or waits for it.
-func (t *turns) taken() bool { return t.next != t.serving }
+func (t *tickets) busy() bool { return t.next != t.serving }
 
-// takeTurn waits until nobody else appends and keeps everybody out. The
+// beginExclusive waits until nobody else appends and keeps everybody out. The
 // caller holds mu.
-func (w *Writer) takeTurn() {
-	ticket := w.turns.next
-	w.turns.next++
-	for w.turns.serving != ticket || w.leading || w.forming != nil {
+func (w *Writer) beginExclusive() {
+	ticket := w.tickets.next
+	w.tickets.next++
+	for w.tickets.serving != ticket || w.leading || w.forming != nil {
 		w.changed.Wait()
 	}
 }
 
-// giveTurn lets the others in again. The caller holds mu.
-func (w *Writer) giveTurn() {
-	w.turns.serving++
+// endExclusive lets the others in again. The caller holds mu.
+func (w *Writer) endExclusive() {
+	w.tickets.serving++
 	w.changed.Broadcast()
 }
 

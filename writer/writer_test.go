@@ -342,5 +342,5 @@ func TestCloseGetsItsTurn(t *testing.T) {
 	}
 	require.NoError(t, w.Close())
 	<-stopped
-	require.LessOrEqual(t, w.turns.next-w.turns.serving, uint64(1))
+	require.LessOrEqual(t, w.tickets.next-w.tickets.serving, uint64(1))
 }
