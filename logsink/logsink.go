@@ -71,12 +71,12 @@ type Writer struct {
 	closed   bool
 	partial  []byte // the start of a line whose newline has not arrived
 	overlong bool   // the start of the current line was reported as too large
-	failure  error  // the first since the last Sync
+	failure  error  // the first failure since the last Sync
 
-	log      *partition.Partition // nil while the log cannot be opened
-	next     uint64               // the offset after the last record known to be stored
-	lastHash uint64               // of that record
-	refused  refusal
+	log        *partition.Partition // nil while the log cannot be opened
+	next       uint64               // the offset after the last record known to be stored
+	lastHash   uint64               // the hash of that record
+	lastFailed failedOpen
 }
 
 // Open opens or creates the log at path. Its errors are those of [partition.Open].
@@ -138,7 +138,7 @@ func (w *Writer) split(p []byte) (lines [][]byte) {
 		record := bytes.TrimSuffix(line, []byte("\r"))
 		switch {
 		case w.overlong || len(record) > limit:
-			// Reporting it in pieces bounds the memory for a line that never ends.
+			// Reporting it in parts bounds the memory for a line that never ends.
 			w.report(fmt.Errorf("%w: MaxRecordBytes is %d", partition.ErrTooLarge, limit), line)
 			w.overlong = !complete
 		case !complete:

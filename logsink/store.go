@@ -17,8 +17,8 @@ const retryInterval = time.Second
 
 var seed = maphash.MakeSeed()
 
-// refusal is the last attempt to open a damaged log.
-type refusal struct {
+// failedOpen is the last attempt to open a damaged log.
+type failedOpen struct {
 	err      error
 	at       time.Time
 	modified time.Time // of the log's directory or plain file
@@ -130,17 +130,17 @@ func (w *Writer) reopen() error {
 	if info, err := w.opts.Log.FS.Stat(w.path); err == nil {
 		modified = info.ModTime
 	}
-	if time.Since(w.refused.at) < retryInterval && modified.Equal(w.refused.modified) {
-		return w.refused.err
+	if time.Since(w.lastFailed.at) < retryInterval && modified.Equal(w.lastFailed.modified) {
+		return w.lastFailed.err
 	}
-	w.refused = refusal{}
+	w.lastFailed = failedOpen{}
 	err := w.open()
 	if _, damaged := errors.AsType[*partition.CorruptError](err); damaged {
 		err = fmt.Errorf("%w; logging resumes after a repair; run 'jlq repair' to preview it", err)
-		w.refused = refusal{err, time.Now(), modified}
+		w.lastFailed = failedOpen{err, time.Now(), modified}
 	} else if errors.Is(err, partition.ErrAuditMismatch) {
 		err = fmt.Errorf("%w; logging resumes after the signed files are restored", err)
-		w.refused = refusal{err, time.Now(), modified}
+		w.lastFailed = failedOpen{err, time.Now(), modified}
 	}
 	if err != nil {
 		return err

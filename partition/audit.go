@@ -305,7 +305,7 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 
 // checkpoint returns the log's checkpoint, or nil if it is not an audit log.
 func (p *Partition) checkpoint() (*merkle.Checkpoint, error) {
-	if p.meta != nil && !p.audited.Load() { // a writer knows without reading
+	if p.meta != nil && !p.audited.Load() { // a writer has determined this in recovery
 		return nil, nil
 	}
 	c, err := merkle.ReadCheckpoint(p.opts.FS, p.place.Path)

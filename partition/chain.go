@@ -101,7 +101,7 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	if err != nil {
 		return err
 	}
-	defer h.Close() // it was only read
+	defer h.Close() // closing a read-only file cannot lose data
 	end, err := index.Entry(h.Idx, next-before.Base)
 	if next > before.Base && (err != nil || end < h.RecInfo.Size) {
 		return nil // the index is incomplete, so trust the next segment's name
@@ -125,7 +125,7 @@ func (p *Partition) lockRecords(chain []segment.Files) error {
 	return nil
 }
 
-// lockActive leaves the records of the active segment locked, and no others.
+// lockActive leaves only the records of a locked. Recovery may have just created them.
 func (p *Partition) lockActive(chain []segment.Files, a *segment.Active) error {
 	created := true
 	for _, f := range chain {

@@ -126,11 +126,11 @@ func WriteConfig(path string, opts *Options, c Config) error {
 //
 // The effect of a power loss before each step:
 //
-//	create a missing log        nothing has changed
-//	create the lock file        the log exists, with the old settings or none
-//	write and sync a new file   the same; an empty lock file may remain
-//	rename it to jlq-config.json    the same; a temporary file may remain and is ignored
-//	sync the directory          the old or the new settings, complete
+//	create a missing log          nothing has changed
+//	create the lock file          the log exists, with the old settings or none
+//	write and sync a new file     the same; an empty lock file may remain
+//	rename it to jlq-config.json  the same; a temporary file may remain and is ignored
+//	sync the directory            the old or the new settings, complete
 func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
 	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
 	o := &p.opts

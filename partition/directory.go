@@ -83,7 +83,7 @@ func (p *Partition) readMeta() (*segment.Meta, error) {
 	return &meta, nil
 }
 
-// away returns the error for a missing segment.
+// missingSegment returns the error for a segment whose files were moved or lost.
 func (p *Partition) missingSegment(base uint64) error {
 	return &SegmentAwayError{Path: p.store().Pair(base).Records, Base: base}
 }
@@ -138,10 +138,10 @@ func (p *Partition) mode() segment.Meta {
 	}
 }
 
-// syncDirEntry makes the log's directory entry durable before any record is
-// acknowledged. Existing files prove nothing: a user, a copy or a killed writer
-// may have created the directory without a sync. If partition.json exists, an
-// earlier writer has passed this step, so an unreadable parent is not an error.
+// syncDirEntry makes the log's directory entry durable before any record is acknowledged. Existing
+// files prove nothing: a user, a copy or a killed writer may have created the directory without a
+// sync. If partition.json exists, an earlier writer has passed this step, so an unreadable parent
+// is not an error.
 func (p *Partition) syncDirEntry(meta *segment.Meta) error {
 	err := vfs.SyncParent(p.opts.FS, p.place.Path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {

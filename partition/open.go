@@ -162,7 +162,7 @@ func (p *Partition) recoverAtOpen() (a *segment.Active, next uint64, err error) 
 	return a, next, err
 }
 
-// find locates the log, or makes an empty one.
+// find locates the log, or creates an empty one.
 func (p *Partition) find(path string) error {
 	place, err := segment.Locate(p.opts.FS, path)
 	if errors.Is(err, fs.ErrNotExist) && !p.opts.NoCreate {
@@ -191,7 +191,7 @@ func (p *Partition) refuseSegment() error {
 		Err: errors.New("is a file of a partition; use the partition directory instead")}
 }
 
-// make creates what Locate did not find, durably.
+// create durably creates an empty plain file, or creates the directory of a partition.
 func (p *Partition) create(path string) error {
 	if filepath.Ext(path) == filename.IndexExt {
 		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
@@ -221,7 +221,7 @@ func (p *Partition) create(path string) error {
 	case err == nil:
 		err = f.Close()
 	case errors.Is(err, fs.ErrExist):
-		err = nil // another process made it first; the lock decides
+		err = nil // another process created it first; the lock decides which one writes
 	default:
 		return err
 	}
@@ -235,7 +235,7 @@ func (p *Partition) refuseNetwork() error {
 	return p.refuseNetworkDir(p.place.Path)
 }
 
-// refuseNetworkDir must be called before anything is created in dir.
+// refuseNetworkDir rejects a dir on a network file system. Call it before creating files there.
 func (p *Partition) refuseNetworkDir(dir string) error {
 	n, ok := p.opts.FS.(vfs.Networker)
 	if !ok || p.opts.AllowNetwork {
@@ -285,7 +285,7 @@ func (p *Partition) recoverPlain() (*segment.Active, uint64, RecoveryReport, err
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
-	if a.IndexLockedBy(&p.locks) != nil { // it was made just now
+	if a.IndexLockedBy(&p.locks) != nil { // recovery has just created the index
 		err = p.locks.Take(p.opts.FS, pair.Index)
 	}
 	if err := errors.Join(err, a.LockedBy(&p.locks), a.IndexLockedBy(&p.locks)); err != nil {

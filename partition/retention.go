@@ -167,7 +167,7 @@ func (p *TrimPlan) dropped() (n int) {
 	return n
 }
 
-// after extends the plan by what an earlier pass of the same trim has dropped.
+// prepend adds the segments that an earlier pass of the same trim has dropped.
 func (p *TrimPlan) prepend(earlier *TrimPlan) {
 	p.Done, p.Start = true, earlier.Start
 	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)

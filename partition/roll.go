@@ -68,7 +68,7 @@ func (p *Partition) owner() hooks.Owner {
 }
 
 // relock locks the file that has replaced the records file. A writer that waits for
-// a bare file can hold that lock for a moment, until it fails to lock the index.
+// a plain file can hold that lock for a moment, until it fails to lock the index.
 func (p *Partition) relock(records string) error {
 	if err := p.locks.Unlock(records); err != nil {
 		return err

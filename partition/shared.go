@@ -21,7 +21,7 @@ func (o *Options) checkShared() error {
 	return nil
 }
 
-// locking wraps try so that it releases all locks if it fails.
+// releaseOnError wraps try so that it releases all locks if it fails.
 func (p *Partition) releaseOnError(try func() error) func() error {
 	return func() error {
 		err := try()
@@ -32,14 +32,14 @@ func (p *Partition) releaseOnError(try func() error) func() error {
 	}
 }
 
-// enter takes the locks for one batch and finds the current end of the log.
+// lockShared takes the locks for one batch and finds the current end of the log.
 func (p *Partition) lockShared(active *segment.Active) (t hooks.Taken, err error) {
 	err = p.handoff.wait(p.releaseOnError(func() (err error) {
 		var ok bool
 		if t, ok, err = p.catchUp(active); err != nil || ok {
 			return err
 		}
-		// A file that differs from the log is left to recovery, as at opening.
+		// A file that differs from the log is left to recovery, as in Open.
 		if report, err := active.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			p.warn(err.Error())
 		} else if err != nil {
@@ -82,7 +82,7 @@ func (p *Partition) saveChecksums(active *segment.Active) error {
 	return nil
 }
 
-// leave signs a batch of an audit log, and releases the locks.
+// unlockShared signs a batch of an audit log, and releases the locks.
 func (p *Partition) unlockShared() {
 	if err := p.signing.sign(); err != nil {
 		p.warn(err.Error()) // the records are stored, and the next batch adopts them
@@ -138,7 +138,7 @@ func (p *Partition) catchUp(active *segment.Active) (t hooks.Taken, ok bool, err
 
 // lockPlain locks a plain file, and reports whether it is still the open one.
 func (p *Partition) lockPlain(active *segment.Active) (ok bool, err error) {
-	for _, name := range []string{active.Index, active.Records} { // the records may be missing during a save
+	for _, name := range []string{active.Index, active.Records} { // the records may be missing while an editor saves them
 		if ok, err := p.lockFile(name); err != nil || !ok {
 			return false, err
 		}
@@ -146,8 +146,8 @@ func (p *Partition) lockPlain(active *segment.Active) (ok bool, err error) {
 	return active.LockedBy(&p.locks) == nil && active.IndexLockedBy(&p.locks) == nil, nil
 }
 
-// lockDir locks the directory and reads partition.json. If now is still the
-// active segment, it locks that too.
+// lockDir locks the directory and reads partition.json. If that still names active as the active
+// segment, it locks its records too.
 func (p *Partition) lockDir(active *segment.Active, t *hooks.Taken) (ok bool, err error) {
 	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return false, err
@@ -167,7 +167,7 @@ func (p *Partition) lockDir(active *segment.Active, t *hooks.Taken) (ok bool, er
 	return active.LockedBy(&p.locks) == nil, nil
 }
 
-// lockFile locks a file, unless there is none.
+// lockFile locks a file. ok is false if the file does not exist.
 func (p *Partition) lockFile(name string) (ok bool, err error) {
 	err = p.locks.Take(p.opts.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -176,9 +176,8 @@ func (p *Partition) lockFile(name string) (ok bool, err error) {
 	return err == nil, err
 }
 
-// agrees reports whether partition.json names the open segment and this writer's
-// guarantees. Otherwise recovery would assume the wrong guarantees for its
-// records.
+// metaMatches reports whether partition.json names the open segment and this writer's guarantees.
+// Otherwise recovery would assume the wrong guarantees for its records.
 func (p *Partition) metaMatches(meta *segment.Meta, active *segment.Active) bool {
 	mode := p.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&

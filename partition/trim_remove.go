@@ -17,7 +17,7 @@ import (
 //
 // The effect of a power loss on a full disk, after each step:
 //
-//	removing checksums, search indexes  the log is whole without them
+//	removing checksums, search indexes  the log is complete without them
 //	overwriting one index               reading that segment fails until the next trim or repair
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (p *Partition) commitTrim(plan *TrimPlan) error {

@@ -1,7 +1,7 @@
 package writer
 
-// admit waits until a batch may be written and returns why it may not. mine
-// says that the caller has the turn. The caller holds mu.
+// admit waits until a batch may be written, or returns the error that prevents it. exclusive is
+// set if the caller has called beginExclusive. The caller holds mu.
 func (w *Writer) admit(exclusive bool) error {
 	stalled := false
 	for {
@@ -16,6 +16,8 @@ func (w *Writer) admit(exclusive bool) error {
 		case w.tickets.busy() && !exclusive:
 			w.changed.Wait()
 		case !w.shared() && w.backlogFull():
+			// A shared writer calls syncBacklog under its locks instead, because its
+			// background sync would have to wait for exclusive access.
 			if !stalled {
 				w.stats.stalls, stalled = w.stats.stalls+1, true
 			}
@@ -26,6 +28,8 @@ func (w *Writer) admit(exclusive bool) error {
 	}
 }
 
+// backlogFull reports whether appends must wait for a sync, and if so requests one. The caller
+// holds mu.
 func (w *Writer) backlogFull() bool {
 	if w.end()-w.synced.position >= stallBytes ||
 		w.opts.Sync == SyncInterval && w.dirty.age() >= 2*w.opts.interval() {

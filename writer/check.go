@@ -11,11 +11,10 @@ import (
 )
 
 const (
-	// parallelBytes is how much there must be to check for other processors to
-	// be asked to help: less takes about as long as it takes to wake them.
+	// parallelBytes is the least input that is validated in parallel. Less takes about as long as
+	// waking the other processors.
 	parallelBytes = 256 << 10
-	// partsPerWorker is how many parts each processor gets. There are more than
-	// one, because some processors have other work.
+	// partsPerWorker is more than one, because some processors have other work.
 	partsPerWorker = 4
 )
 
@@ -53,8 +52,7 @@ func (o *Options) explain(err error) error {
 	return err
 }
 
-// check checks every record and returns the first that is none, with what is
-// wrong with it; len(data) where all are good.
+// check returns the index of the first invalid record and its error, or len(data) and nil.
 func (o *Options) check(data [][]byte) (bad int, err error) {
 	if len(data) > 1 && lineBytes(data) >= parallelBytes {
 		if procs := runtime.GOMAXPROCS(0); procs > 1 { // GOMAXPROCS takes a lock, so it comes last
@@ -77,14 +75,12 @@ func (o *Options) checkPart(data [][]byte) (bad int, err error) {
 	return len(data), nil
 }
 
-// checkParallel is check by n goroutines, the caller's among them; the others
-// have ended when it returns. They take parts of about the same size from the
-// front, so all parts before the first bad record are looked at whatever comes
-// later. They get a copy of the slice: else that of every caller, also of one
-// record, would have to be on the heap.
+// checkParallel is check on n goroutines, including the caller's. The others end before it
+// returns. The workers take parts in order, so every part before an invalid record is checked.
+// They use a copy of data, because otherwise the slice of every append would escape to the heap.
 func (o *Options) checkParallel(data [][]byte, n int) (bad int, err error) {
 	parts := split(slices.Clone(data), lineBytes(data)/int64(n*partsPerWorker)+1)
-	var next, found atomic.Int64 // the part that is taken next; bad parts so far
+	var next, found atomic.Int64 // the next part to take; the number of invalid parts
 	firstBad, errs := make([]int, len(parts)), make([]error, len(parts))
 	work := func() {
 		for found.Load() == 0 {
@@ -114,7 +110,7 @@ func (o *Options) checkParallel(data [][]byte, n int) (bad int, err error) {
 	return len(data), nil
 }
 
-// split cuts data into runs of records of about size bytes.
+// split divides data into parts of about size bytes.
 func split(data [][]byte, size int64) (parts [][][]byte) {
 	begin, sum := 0, int64(0)
 	for i, rec := range data {

@@ -9,23 +9,22 @@ import (
 )
 
 const (
-	// syncBytes is how many unsynced bytes start a background sync.
+	// syncBytes is the number of unsynced bytes that starts a background sync.
 	syncBytes = 64 << 20
-	// syncEntries is how many unsynced index entries of a bare file do. There
-	// is no partition.json that says which entries to derive again; a hole
-	// that a power loss left in the last 524,288 of them is found all the
-	// same, see index.Trusted.
+	// syncEntries is the number of unsynced index entries that starts one in a plain file. No
+	// partition.json records which of its entries to rebuild, and index.Trusted finds a hole from
+	// a power loss only in the last 524,288.
 	syncEntries = 1 << 18
-	// stallBytes is how many unsynced bytes appends wait for.
+	// stallBytes is the number of unsynced bytes at which appends block.
 	stallBytes = segment.MaxUnsynced
-	// bufferBytes is how much SyncBuffered keeps before it flushes.
+	// bufferBytes is the number of bytes at which SyncBuffered flushes.
 	bufferBytes = 256 << 10
-	// maxPending bounds the entries that wait to be published.
+	// maxPending limits the index entries that wait to be published.
 	maxPending = 1 << 16
 )
 
-// appendDirect is the way of the modes that do not wait for the disk: one
-// write under the mutex.
+// appendDirect stores a batch with one write under mu. It serves the modes that do not wait for an
+// fsync.
 func (w *Writer) appendDirect(data [][]byte) result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,7 +39,7 @@ func (w *Writer) appendDirect(data [][]byte) result {
 	}
 }
 
-// end is where the next record begins.
+// end returns the position of the next record, counting buffered records.
 func (w *Writer) end() int64 {
 	return w.active.End() + int64(w.live.Unwritten())
 }
@@ -72,9 +71,9 @@ func (w *Writer) writeBatch(data [][]byte) result {
 	return result{first: first, stored: len(data), unknown: err != nil, err: err}
 }
 
-// room returns the memory of the tail in which a batch is encoded, so that it
-// needs no copy; nil where it is too large to be kept there. Such a batch is
-// written at once under SyncBuffered too, behind what that holds back.
+// tailBuffer returns memory in the tail cache for encoding a batch, which saves a copy. It returns
+// nil if the batch is too large for the cache. SyncBuffered writes such a batch immediately, so
+// tailBuffer first flushes the earlier records.
 func (w *Writer) tailBuffer(size int64, lines int) ([]byte, error) {
 	room := w.live.Room(size, lines)
 	if room != nil || w.opts.Sync != SyncBuffered {
@@ -86,8 +85,7 @@ func (w *Writer) tailBuffer(size int64, lines int) ([]byte, error) {
 	return w.live.Room(size, lines), nil
 }
 
-// encode lays the lines of data one behind the other, in room where that is
-// not nil, and their ends.
+// encode returns the lines of data, in room if that is not nil. It sets w.ends.
 func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 	buf := room
 	if buf == nil {
@@ -106,7 +104,7 @@ func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 	return buf
 }
 
-// afterWrite sets in motion what follows an acknowledged batch.
+// afterWrite starts or schedules the sync, flush and publication of a stored batch.
 func (w *Writer) afterWrite() error {
 	if w.opts.Sync == SyncInterval && w.dirty.since.IsZero() {
 		w.dirty.since = time.Now()
@@ -122,10 +120,10 @@ func (w *Writer) afterWrite() error {
 	} else {
 		w.tasks.wantPublish()
 	}
-	return w.err // what publishing saw of other programs, if it did
+	return w.err // publish may have detected a change by another program
 }
 
-// syncIfDue starts a background sync when enough is unsynced.
+// syncIfDue requests a background sync if enough data is unsynced, or a roll is near.
 func (w *Writer) syncIfDue() {
 	bare := w.owner.Save == nil
 	if w.end()-w.synced.position >= syncBytes || bare && w.live.Next()-w.synced.next >= syncEntries {
@@ -135,8 +133,8 @@ func (w *Writer) syncIfDue() {
 	}
 }
 
-// flush writes what SyncBuffered holds back. Those records were acknowledged
-// and seen, so a failure is for good. The caller holds mu.
+// flush writes the records that SyncBuffered holds. A failure poisons the writer, because they
+// were acknowledged and readers may have seen them. The caller holds mu.
 func (w *Writer) flush() error {
 	for lines := w.live.Buffered(); len(lines) > 0; lines = w.live.Buffered() {
 		if err := w.active.Write(lines); err != nil {
@@ -151,9 +149,8 @@ func (w *Writer) flush() error {
 	return nil
 }
 
-// publish writes the index entries that wait, which makes their records
-// visible to other processes. What cannot be written stays and is tried
-// again. The caller holds mu.
+// publish writes the pending index entries, which makes their records visible to other processes.
+// Entries that cannot be written stay pending and are retried. The caller holds mu.
 func (w *Writer) publish() {
 	w.publishErr = nil
 	if w.err != nil || w.flush() != nil {

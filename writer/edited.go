@@ -13,8 +13,8 @@ import (
 const watchInterval = 500 * time.Millisecond
 
 // reconcile handles the result of a file check. It returns nil if the check passed, or
-// if an editor's save changed nothing and the file is whole again; see
-// [segment.Active.Reconcile]. The caller keeps all others from writing.
+// if an editor's save changed nothing and the file is complete again; see
+// [segment.Active.Reconcile]. The caller excludes all other writes.
 func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
 	if !errors.Is(checkErr, segment.ErrReplaced) && !errors.Is(checkErr, segment.ErrForeignWrite) {
 		return checkErr

@@ -38,7 +38,7 @@ func (w *Writer) fit(data [][]byte) int {
 	return len(data)
 }
 
-// appendPart stores one batch. The caller has called beginExclusive and holds mu.
+// appendPart stores one batch. The caller has exclusive access and holds mu.
 func (w *Writer) appendPart(data [][]byte) result {
 	if err := w.admit(true); err != nil {
 		return result{err: err}

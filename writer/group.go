@@ -7,14 +7,15 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// group is the records of the callers that share one fdatasync (SyncAlways).
+// group is a batch of records from concurrent callers. They share one fdatasync, or one
+// acquisition of the locks of a shared log. One caller, the leader, commits it.
 type group struct {
 	buf    []byte
-	ends   []int64   // from the beginning of buf; positions once it is committed
-	since  time.Time // when its first caller came
+	ends   []int64   // where each record ends in buf; commit converts them to file positions
+	since  time.Time // when the first caller joined
 	done   chan struct{}
-	lead   chan struct{} // tells one of its callers to commit it
-	result result        // of the whole group, when done
+	lead   chan struct{} // makes one of its callers the leader
+	result result        // of the whole group; valid once done is closed
 }
 
 func (w *Writer) newGroup() *group {
@@ -27,7 +28,7 @@ func (w *Writer) newGroup() *group {
 	return g
 }
 
-// add lays the lines of data behind those of the others.
+// add appends the lines of data to the group.
 func (g *group) add(data [][]byte) {
 	for _, rec := range data {
 		g.buf = append(append(g.buf, rec...), '\n')
@@ -35,7 +36,7 @@ func (g *group) add(data [][]byte) {
 	}
 }
 
-// part is the outcome for the n records from number at of the group on.
+// part returns the outcome of the n records that start at index at of the group.
 func (g *group) part(at, n int) result {
 	r := g.result
 	r.first += uint64(at)
@@ -46,9 +47,8 @@ func (g *group) part(at, n int) result {
 	return r
 }
 
-// appendGrouped joins the group that is forming. Its first caller commits it,
-// as soon as no other group is being committed; the rest wait. While one
-// group is on its way to the disk, the next one gathers.
+// appendGrouped adds data to the forming group and waits for its commit. One group is committed at
+// a time, and the next one forms meanwhile.
 func (w *Writer) appendGrouped(data [][]byte) result {
 	w.mu.Lock()
 	g, at, err := w.join(data)
@@ -70,7 +70,7 @@ func (w *Writer) appendGrouped(data [][]byte) result {
 	return g.part(at, len(data))
 }
 
-// join adds data to the forming group, when there is room for it.
+// join waits for room in the forming group and adds data at index at. The caller holds mu.
 func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 	size := lineBytes(data)
 	for {
@@ -91,16 +91,16 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 	return g, at, nil
 }
 
-// fits reports whether a group has room for so many more records and bytes.
+// fits reports whether g has room for more records of size bytes in total.
 func (w *Writer) fits(g *group, records int, size int64) bool {
 	limit := w.opts.SegmentRecords
 	return int64(len(g.buf))+size <= w.batch && (limit == 0 || uint64(len(g.ends)+records) <= limit)
 }
 
-// commitForming closes the group to others, commits it and hands the lead to
-// one caller of the group that gathered meanwhile.
+// commitForming closes g to further callers and commits it. It then makes one caller of the next
+// group the leader.
 func (w *Writer) commitForming(g *group) {
-	lockErr := w.lockShared() // while the locks are waited for, others still join
+	lockErr := w.lockShared() // other callers can still join during this wait
 	w.mu.Lock()
 	w.forming = nil
 	w.changed.Broadcast()
@@ -124,8 +124,8 @@ func (w *Writer) commitForming(g *group) {
 	close(g.done)
 }
 
-// commit brings a group to the disk and publishes it. One group is on its way
-// at a time: its caller leads, or has the turn.
+// commit stores a group and sets its result. The caller is the leader or has exclusive access, so
+// one commit runs at a time. It does not hold mu.
 func (w *Writer) commit(g *group) {
 	if err := w.checkOwner(); err != nil {
 		g.result = result{err: err}
@@ -141,8 +141,8 @@ func (w *Writer) commit(g *group) {
 		g.ends[i] += start
 	}
 	if err := w.syncBacklog(); err != nil {
-		// It gathered behind one that poisoned the writer: nothing of it was
-		// written, and that is known.
+		// An earlier group may have poisoned the writer. Nothing of this one was written, so its
+		// outcome is known.
 		g.result = result{err: err}
 		return
 	}
@@ -157,12 +157,13 @@ func (w *Writer) commit(g *group) {
 	w.finishGroup(g, stored, err)
 	w.committing.Unlock()
 	if err := w.saveAge(); err != nil && g.result.err == nil {
-		// They are stored, and the writer is poisoned: the caller learns of it.
+		// The records are stored, but the caller must learn that the writer is poisoned.
 		g.result.unknown, g.result.err = true, err
 	}
 }
 
-// outcome notes what became of a group.
+// finishGroup sets the result of g and accepts its stored records. An uncertain outcome poisons
+// the writer.
 func (w *Writer) finishGroup(g *group, stored int, err error) {
 	start := w.active.End()
 	w.mu.Lock()
@@ -182,7 +183,7 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 	}
 }
 
-// accept acknowledges what is on the disk and in the index.
+// accept adds written and published records to the writer's state. The caller holds mu.
 func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	n := ends[len(ends)-1] - start
 	w.markFirstRecord()
@@ -201,9 +202,8 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	w.syncIfDue()
 }
 
-// store takes the lines of one batch through steps 1 to 4 of the package
-// comment, step 2 under SyncAlways only, and returns how many records are stored. An error that matches
-// [segment.ErrUncertain] means that more of them may be.
+// store runs steps 1 to 4 of the write path for one batch, and returns the number of records
+// stored. If the error matches [segment.ErrUncertain], more may have been stored.
 func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	a := w.active
 	if err := a.Write(buf); err != nil {
@@ -212,8 +212,8 @@ func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	if err := w.syncBatch(buf); err != nil {
 		return 0, err
 	}
-	// From here the batch survives a power loss, but no other process sees
-	// it. Another program may have replaced the file meanwhile.
+	// From here the batch survives a power loss, but no other process sees it. Another program may
+	// have replaced the file during the fsync.
 	if err := w.reconcile(a.Check(int64(len(buf))), buf); err != nil {
 		return 0, err
 	}
@@ -239,8 +239,8 @@ func (w *Writer) syncBatch(buf []byte) error {
 	return nil
 }
 
-// syncRollback makes the cut of a failed write durable: else its bytes could come
-// back after a power loss, behind records that were acknowledged later.
+// syncRollback syncs the truncation after the failure err, and returns err. Otherwise a power loss
+// could restore the failed write after records that were acknowledged later.
 func (w *Writer) syncRollback(err error) error {
 	if errors.Is(err, segment.ErrUncertain) || w.opts.Sync != SyncAlways {
 		return err
@@ -251,9 +251,8 @@ func (w *Writer) syncRollback(err error) error {
 	return err
 }
 
-// rollBackUnpublished takes back the records of a batch whose entries could not be
-// written: they are on the disk, and a recovery would adopt them although the
-// caller is told that they are not stored.
+// rollBackUnpublished truncates a batch to the k records whose index entries were written. The
+// others are reported as not stored, so recovery must not find and adopt them.
 func (w *Writer) rollBackUnpublished(ends []int64, k int, err error) error {
 	if errors.Is(err, segment.ErrUncertain) {
 		return err

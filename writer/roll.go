@@ -7,16 +7,14 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// A roll seals the active segment and begins the next; the order of its steps
-// is in package internal/storage/segment. It is done by whoever keeps all others from
-// appending: the caller that has the turn, or the leader of a group. So
-// appends wait for it, which is why most of a segment is synced in the
-// background before.
+// A roll seals the active segment and starts the next one. Package segment specifies the order of
+// its steps. Only a group leader or a caller with exclusive access rolls, so appends wait for it.
+// Most of the segment is therefore synced in the background beforehand.
 
-// rollRetry is the time between attempts to roll where one failed.
+// rollRetry is the delay after a failed roll.
 const rollRetry = time.Second
 
-// syncAheadDivisor is how much of a segment's limit may be left to sync by the roll.
+// syncAheadDivisor starts a sync when 1/8 of SegmentBytes remains.
 const syncAheadDivisor = 8
 
 // ErrEmpty is returned by [Writer.Roll] when the active segment holds no
@@ -26,14 +24,14 @@ var ErrEmpty = errors.New("the active segment is empty; there is nothing to seal
 // ErrNoSegments is returned by [Writer.Roll] if the log is a plain file.
 var ErrNoSegments = errors.New("a plain file has no segments; use a partition directory")
 
-// rolling is the state of rolling. The writer's mu guards it.
+// rolling holds the state that decides when to roll. Writer.mu guards it.
 type rolling struct {
-	created     time.Time // since when the active segment holds records
-	expired     bool      // that is longer ago than SegmentAge
-	unsaved     bool      // created is not in partition.json, where others look for it
-	syncedAhead bool      // a sync ahead of the roll was asked for
-	retryAt     time.Time // a roll was put off until then; zero where none was
-	timer       goroutines
+	created     time.Time  // when the active segment got its first record
+	expired     bool       // created is at least SegmentAge ago
+	unsaved     bool       // created is not yet in partition.json, where other shared writers read it
+	syncedAhead bool       // syncAhead has requested its sync
+	retryAt     time.Time  // when to retry a deferred roll; zero if there is none
+	timer       goroutines // rolls by age
 }
 
 // Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
@@ -51,7 +49,7 @@ func (w *Writer) Roll() error {
 	return w.rollExclusive()
 }
 
-// rollExclusive is Roll for a caller that has the turn, and holds mu.
+// rollExclusive is Roll for a caller that has exclusive access and holds mu.
 func (w *Writer) rollExclusive() error {
 	switch {
 	case w.err != nil:
@@ -64,11 +62,10 @@ func (w *Writer) rollExclusive() error {
 	return w.roll()
 }
 
-// activeRecords is how many records the active segment holds.
+// activeRecords returns the number of records in the active segment.
 func (w *Writer) activeRecords() uint64 { return w.live.Next() - w.active.Base }
 
-// rollDue reports whether a batch of that many records and bytes must go to a
-// new segment. The caller holds mu.
+// rollDue reports whether a batch of size bytes needs a new segment. The caller holds mu.
 func (w *Writer) rollDue(records int, size int64) bool {
 	o := &w.opts
 	if !o.rolls() || w.activeRecords() == 0 || w.err != nil {
@@ -80,30 +77,29 @@ func (w *Writer) rollDue(records int, size int64) bool {
 	return due && !time.Now().Before(w.rolling.retryAt)
 }
 
-// rollIfDue makes room for a batch, for a caller that keeps all others from
-// appending. Where that fails, the batch goes to the old segment, or the
-// writer is poisoned. The caller holds mu, which is not held on the way.
+// rollIfDue rolls if a batch needs a new segment. If that fails, the batch goes to the old
+// segment, unless the writer is poisoned. It has the locking rules of roll.
 func (w *Writer) rollIfDue(records int, size int64) {
 	if w.rollDue(records, size) {
-		_ = w.roll() // told to the owner, and kept in the statistics or as what poisoned the writer
+		_ = w.roll() // the error goes to the owner and the statistics, or poisons the writer
 	}
 }
 
-// lockAndRollIfDue is rollIfDue for a caller that holds mu only. Somebody else may
-// have rolled by the time that it is his turn.
+// lockAndRollIfDue is rollIfDue for a caller that holds only mu. Another caller may roll while it
+// waits for exclusive access.
 func (w *Writer) lockAndRollIfDue(records int, size int64) {
 	w.beginExclusive()
 	defer w.endExclusive()
 	if err := w.lockSharedWithMu(); err != nil {
 		w.rolling.retryAt = time.Now().Add(rollRetry)
-		return // whoever has the locks rolls, or the next append does
+		return // the process that has the locks will roll, or else the next append
 	}
 	defer w.unlockShared()
 	w.rollIfDue(records, size)
 }
 
-// roll does it. The caller keeps all others from appending, and holds mu,
-// which is not held on the way.
+// roll starts a new segment, or defers the roll if that fails. The caller excludes all other
+// appends and holds mu, which roll releases while it works.
 func (w *Writer) roll() error {
 	w.mu.Unlock()
 	defer w.mu.Lock()
@@ -122,8 +118,8 @@ func (w *Writer) roll() error {
 	return err
 }
 
-// rollFiles holds syncMu: a sync of the old segment ends before its files are
-// closed, and none of the new one begins before it is the active one.
+// rollFiles seals the active segment and switches to a new one. It holds syncMu, so a sync of the
+// old segment ends before its files are closed, and no sync starts during the switch.
 func (w *Writer) rollFiles() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
@@ -140,7 +136,7 @@ func (w *Writer) rollFiles() error {
 	if err != nil {
 		return err
 	}
-	// Only from here on is anything appended to the new segment.
+	// Appends to the new segment start only after this point.
 	w.stats.seal(w.active.Base)
 	w.active = next
 	w.live.Roll()
@@ -155,8 +151,8 @@ func (w *Writer) rollFiles() error {
 	return nil
 }
 
-// seal publishes and syncs everything, and makes sure that the files are ours
-// alone: nothing looks at a sealed segment again. The caller holds syncMu.
+// seal publishes and syncs the active segment. It also checks that no other program has changed
+// the files, because a sealed segment is never checked again. The caller holds syncMu.
 func (w *Writer) seal() error {
 	to, unpublished, err := w.beginSync()
 	if err != nil {
@@ -171,7 +167,7 @@ func (w *Writer) seal() error {
 		return w.poison(err)
 	}
 	if unpublished != nil {
-		w.dirty.since = w.dirty.syncing // they wait for the next sync as before
+		w.dirty.since = w.dirty.syncing // nothing was synced, so those writes keep their age
 	}
 	w.dirty.syncing = time.Time{}
 	return unpublished
@@ -189,8 +185,8 @@ func (w *Writer) sealFiles(to syncPoint) error {
 	return w.active.SyncIndex()
 }
 
-// syncAhead asks for a sync as a segment comes near its limit, so that a roll
-// has little left to sync. The caller holds mu.
+// syncAhead reports, once for each segment, that the size limit is near. A sync at that point
+// leaves little for the roll to sync. The caller holds mu.
 func (w *Writer) syncAhead() bool {
 	limit := w.opts.SegmentBytes
 	if limit < defaultBatch || w.end() < limit-limit/syncAheadDivisor || w.rolling.syncedAhead {
@@ -200,13 +196,13 @@ func (w *Writer) syncAhead() bool {
 	return true
 }
 
-// rolls reports whether anything limits a segment.
+// rolls reports whether a segment limit is set.
 func (o *Options) rolls() bool {
 	return o.SegmentBytes > 0 || o.SegmentRecords > 0 || o.SegmentAge > 0
 }
 
-// bound is the most bytes of a batch: calls that are larger are several, and
-// so fit the segments that they go to.
+// batchLimit returns the maximum size of a batch. A larger call is divided into several batches,
+// so that each fits in a segment.
 func (o *Options) batchLimit() int64 {
 	if o.SegmentBytes > 0 {
 		return min(o.BatchBytes(), o.SegmentBytes)

@@ -2,8 +2,8 @@ package writer
 
 import "time"
 
-// begun notes when an empty segment gets its first record: one that was empty
-// for long is not old. The caller holds mu.
+// markFirstRecord starts the age of an empty segment, which does not expire while it has no
+// records. The caller holds mu.
 func (w *Writer) markFirstRecord() {
 	if w.opts.SegmentAge > 0 && w.activeRecords() == 0 {
 		w.rolling.created = time.Now()
@@ -11,8 +11,8 @@ func (w *Writer) markFirstRecord() {
 	}
 }
 
-// saveAge tells the others who append, whose clock the age of the segment would
-// begin at when it was made, that it has its first record now.
+// saveAge stores the time of the segment's first record for the other shared writers. They would
+// otherwise count its age from its creation.
 func (w *Writer) saveAge() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -26,8 +26,8 @@ func (w *Writer) saveAge() error {
 	return nil
 }
 
-// createdAt is what partition.json is told of the age of the segment; zero
-// where it has no limit.
+// createdAt returns the time of the segment's first record for partition.json, or zero without an
+// age limit.
 func (w *Writer) createdAt() time.Time {
 	if w.opts.SegmentAge <= 0 {
 		return time.Time{}
@@ -37,13 +37,13 @@ func (w *Writer) createdAt() time.Time {
 	return w.rolling.created
 }
 
-// startRoller starts what rolls by age when nobody appends.
+// startRoller starts the goroutine that rolls an expired segment when no append does.
 func (w *Writer) startRoller() {
 	r := &w.rolling
 	r.timer.quit = make(chan struct{})
 	r.created = time.Now()
 	if c := w.owner.Created; !c.IsZero() && c.Before(r.created) {
-		r.created = c // a clock that was put back would keep it for ever
+		r.created = c // a future time means that the clock was set back, and would delay the roll
 	}
 	if w.opts.SegmentAge > 0 && w.owner.Next != nil {
 		w.updateExpired()
@@ -51,8 +51,7 @@ func (w *Writer) startRoller() {
 	}
 }
 
-// updateExpired notes that the active segment is old, where it is. The caller holds
-// mu.
+// updateExpired compares the age of the active segment with its limit. The caller holds mu.
 func (w *Writer) updateExpired() {
 	w.rolling.expired = w.activeRecords() > 0 && time.Since(w.rolling.created) >= w.opts.SegmentAge
 }
@@ -70,7 +69,7 @@ func (w *Writer) rollByAge() {
 	}
 }
 
-// rollIfExpired rolls where that is due by age and returns when to look again.
+// rollIfExpired rolls an expired segment, and returns the delay until the next check.
 func (w *Writer) rollIfExpired() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

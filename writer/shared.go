@@ -6,31 +6,28 @@ import (
 	"example.com/jlq/internal/storage/hooks"
 )
 
-// A log that other processes append to as well is shared: its locks are held for
-// a turn only, by whoever keeps all others of this process from appending, the
-// caller that has the turn or the leader of a group. A turn begins with what
-// the others have left (Owner.Enter) and ends when nothing of its own is left to
-// do: whatever was written is published. So between turns the files say all
-// there is to know, and a process that dies then leaves nothing to recover. In
-// one that dies within its turn:
+// A shared writer holds the locks of its log only for one turn: from lockShared to
+// unlockShared. Only a group leader or a caller with exclusive access takes a turn. It
+// first loads the changes of other processes, and publishes all of its records before it
+// ends. Between turns the files are therefore complete, and a crash leaves nothing to
+// recover. After a crash within a turn, the kernel releases the locks:
 //
-//	it dies before     the next turn, of any process, finds
+//	crash before       the next turn of any process finds
 //	the write          nothing new
-//	the fdatasync      lines behind the index: recovers as at opening
-//	the entries        the same; nobody was told that they are stored
-//	the unlock         all of them published, and takes them in
+//	the fdatasync      unacknowledged lines after the index, and recovers as Open does
+//	the index entries  the same
+//	the unlock         published records, and loads them
 //
-// The kernel gives up the locks of a process that dies. What it was told of
-// before is published, and under SyncAlways on the disk.
+// Every acknowledged record is published, and with SyncAlways it is also durable.
 
-// shared reports whether others append to the log as well.
+// shared reports whether other processes may append to the log.
 func (w *Writer) shared() bool { return w.owner.Enter != nil }
 
-// enter begins a turn, for a caller that keeps all others of this process from
-// appending. It does not hold mu.
+// lockShared begins a turn if the log is shared. The caller excludes all other appends of this
+// process, and does not hold mu.
 func (w *Writer) lockShared() error {
 	if !w.shared() {
-		return nil // what it does sees whether the writer is poisoned
+		return nil // the caller's operation checks for a poisoned writer
 	}
 	if err := w.Err(); err != nil {
 		return err
@@ -43,7 +40,7 @@ func (w *Writer) lockShared() error {
 	return nil
 }
 
-// lockSharedWithMu is enter for a caller that holds mu, which is not held on the way.
+// lockSharedWithMu is lockShared for a caller that holds mu. It releases mu while it waits.
 func (w *Writer) lockSharedWithMu() error {
 	if !w.shared() {
 		return w.err
@@ -53,7 +50,7 @@ func (w *Writer) lockSharedWithMu() error {
 	return w.lockShared()
 }
 
-// leave ends a turn that has begun.
+// unlockShared ends a turn after a successful lockShared.
 func (w *Writer) unlockShared() {
 	if w.shared() {
 		w.owner.Leave()
@@ -106,11 +103,11 @@ func (w *Writer) Alone(do func(Turn) error) error {
 	return do(Turn{w})
 }
 
-// loadShared makes the state of the writer that of the log.
+// loadShared updates the writer's state to include the changes of other processes.
 func (w *Writer) loadShared(t hooks.Taken) {
 	old := w.active
 	if t.Active != old {
-		// A sync of the old one may be under way, and ends before it is closed.
+		// Wait for a running sync of the old segment before its files are closed.
 		w.tasks.syncMu.Lock()
 		defer w.tasks.syncMu.Unlock()
 		defer w.owner.Retire(old)
@@ -145,19 +142,18 @@ func (w *Writer) loadShared(t hooks.Taken) {
 	}
 }
 
-// syncInBackground is what the goroutine that syncs does. Where others append as
-// well, the bulk of it comes before the turn, so that they wait for the rest
-// only.
+// syncInBackground is the sync of the syncer goroutine. In a shared log it syncs most of the data
+// before its turn, so that other writers wait only for the rest.
 func (w *Writer) syncInBackground() error {
 	if !w.shared() {
 		return w.syncAll()
 	}
-	// By offsets: where the segment ends belongs to whoever has the turn.
+	// Compare offsets, because the end position may be read only during a turn.
 	w.mu.Lock()
 	idle := w.live.Next() == w.synced.next
 	w.mu.Unlock()
 	if idle {
-		return nil // and nobody is kept waiting
+		return nil // without making other writers wait for the locks
 	}
 	if err := w.presync(); err != nil {
 		return err
@@ -165,8 +161,8 @@ func (w *Writer) syncInBackground() error {
 	return w.syncAll()
 }
 
-// presync brings to the disk what is written, and says so to nobody. It holds
-// syncMu, so that the file is not closed meanwhile.
+// presync syncs the written records, but does not raise the durable watermark. It holds syncMu, so
+// that the file is not closed meanwhile.
 func (w *Writer) presync() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
@@ -181,28 +177,28 @@ func (w *Writer) presync() error {
 	return nil
 }
 
-// syncAll makes everything durable that is accepted when it begins.
+// syncAll makes every record that was accepted before the call durable.
 func (w *Writer) syncAll() error { return w.Alone(Turn.Sync) }
 
-// syncAtClose is that of Close, which has the turn.
+// syncAtClose is the last sync. The caller has exclusive access.
 func (w *Writer) syncAtClose() error {
 	if !w.shared() {
 		return w.syncNow()
 	}
-	// Others may have the locks for long. Everything that this process has
-	// written is in this file, or in one that was synced before it was sealed.
+	// Another process may hold the locks for a long time, so sync without them first. Every record
+	// of this writer is in this file, or in one that was synced before it was sealed.
 	if err := w.presync(); err != nil {
 		return err
 	}
 	if w.lockShared() != nil {
-		return w.Err() // the next one who has the locks says how far it is synced
+		return w.Err() // the next holder of the locks saves the durable watermark
 	}
 	defer w.unlockShared()
 	return w.syncNow()
 }
 
-// syncBacklog syncs within a turn where so much is unsynced that appends must wait,
-// and returns why nothing may be written, if so.
+// syncBacklog syncs within the turn of a shared writer whose backlog is full. It also returns the
+// error of a poisoned writer, shared or not.
 func (w *Writer) syncBacklog() error {
 	w.mu.Lock()
 	err, full := w.err, w.shared() && w.backlogFull()

@@ -88,16 +88,16 @@ type stream struct {
 	line  uint64 // number of the next line
 	split jsonl.Splitter
 
-	buf          []byte   // lines already handed over, followed by newer input
+	buf          []byte   // queued lines, followed by newer input
 	partial      int      // start of the incomplete line in buf
-	pending      [][]byte // lines that are being handed over
+	pending      [][]byte // complete lines that are not queued yet
 	spare        []byte   // the previous buffer; the two alternate
-	queuedAtSwap int      // value of handed at the last buffer swap
+	queuedAtSwap int      // value of queued at the last buffer swap
 
 	mu       sync.Mutex
 	changed  *sync.Cond // signals a change to the fields below
 	ready    [][]byte   // valid lines waiting to be stored
-	queued   int        // total lines handed over
+	queued   int        // total number of lines added to ready
 	released int        // lines whose memory can be reused
 	ended    bool       // the input has ended
 	first    uint64
@@ -196,7 +196,7 @@ func (s *stream) makeRoom() (ok bool) {
 	return s.failure == nil
 }
 
-// enqueue passes the fresh lines to the storing goroutine.
+// enqueue passes the pending lines to the storing goroutine.
 func (s *stream) enqueue() {
 	if len(s.pending) == 0 {
 		return
@@ -209,8 +209,8 @@ func (s *stream) enqueue() {
 	s.changed.Broadcast()
 }
 
-// cut collects the complete lines in fresh, up to the first invalid one. If all
-// are valid, it returns end, the error of the last Read.
+// splitLines adds the complete lines to pending, up to the first invalid one. If all are valid, it
+// returns readErr, the error of the last Read.
 func (s *stream) splitLines(readErr error) error {
 	for {
 		data := s.buf[s.partial:]

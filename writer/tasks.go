@@ -7,25 +7,24 @@ import (
 )
 
 const (
-	// publishDelay leaves time to gather entries. Twice as long is the
-	// longest that a record is invisible to other processes: 2 ms, with room
-	// for timers that come late.
+	// publishDelay is how long index entries are collected. A record stays invisible to other
+	// processes for at most twice as long, which leaves room for late timers within 2 ms.
 	publishDelay = 800 * time.Microsecond
-	// flushDelay is that of SyncBuffered, which has 10 ms.
+	// flushDelay replaces publishDelay for SyncBuffered, whose limit is 10 ms.
 	flushDelay = 4500 * time.Microsecond
 	// retryDelay is the time between attempts to publish on a full disk.
 	retryDelay = 100 * time.Millisecond
 )
 
-// tasks are the writer's goroutines, which publish index entries, sync, save
-// checksums and watch for editors. They live from New to Close.
+// tasks are the writer's goroutines, which publish index entries, sync, save checksums and watch
+// for editors. They run until Close.
 type tasks struct {
 	goroutines
 	publish          chan struct{}
 	sync             chan struct{}
 	checksums        chan struct{} // nil without a checksummer
-	publishScheduled bool          // a publication is on its way; guarded by the writer's mu
-	syncMu           sync.Mutex
+	publishScheduled bool          // guarded by Writer.mu
+	syncMu           sync.Mutex    // serializes syncs, and keeps the active files open during one
 }
 
 func (w *Writer) start() {
@@ -59,8 +58,7 @@ func (g *goroutines) stop() {
 	g.running.Wait()
 }
 
-// wantPublish makes sure that a publication is on its way. The caller holds
-// the writer's mu.
+// wantPublish schedules a publication, unless one is scheduled. The caller holds Writer.mu.
 func (t *tasks) wantPublish() {
 	if !t.publishScheduled {
 		t.publishScheduled = true
@@ -68,7 +66,7 @@ func (t *tasks) wantPublish() {
 	}
 }
 
-// wantSync makes sure that a sync is on its way.
+// wantSync requests a background sync.
 func (t *tasks) wantSync() { signal(t.sync) }
 
 // signal wakes the goroutine that receives from c, without blocking.
@@ -79,10 +77,9 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// publisher publishes what was appended, a little after the first record of a
-// burst. While appends keep coming, it tells them that it is time and they do
-// it themselves: they have the mutex, which they would have to wait for
-// otherwise, and nobody has to be woken for each burst.
+// publisher publishes pending entries shortly after the first record of a burst. While appends
+// continue, it sets publishDue and the next append publishes. That append already holds mu, so it
+// does not wait for the publisher, and no goroutine is woken for each burst.
 func (w *Writer) publisher() {
 	delay := publishDelay
 	if w.opts.Sync == SyncBuffered {
@@ -112,8 +109,8 @@ func (w *Writer) publisher() {
 	}
 }
 
-// publishNow reports whether everything is published, or never will be; the
-// next append then wakes the publisher again.
+// publishNow publishes the pending entries, and returns false if that must be retried. Otherwise
+// the next append wakes the publisher again.
 func (w *Writer) publishNow() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -125,8 +122,8 @@ func (w *Writer) publishNow() bool {
 	return true
 }
 
-// syncer syncs when enough was written or, under SyncInterval, when the
-// interval is over. A failure poisons the writer, which tells it to everyone.
+// syncer syncs on request and, with SyncInterval, after each interval. A failed sync poisons the
+// writer, so every later call reports it.
 func (w *Writer) syncer() {
 	var tick <-chan time.Time
 	if w.opts.Sync == SyncInterval {
@@ -147,9 +144,8 @@ func (w *Writer) syncer() {
 		if w.Err() != nil {
 			return
 		}
-		// The index could not be published (a full disk), so there is nothing
-		// to vouch for yet; appends that wait for this sync are told so. Or
-		// another process has the locks.
+		// The index could not be written (a full disk), or another process holds the locks. Wake
+		// the appends that wait for this sync, so that they see an index error.
 		w.changed.Broadcast()
 		select {
 		case <-time.After(retryDelay):
@@ -160,15 +156,15 @@ func (w *Writer) syncer() {
 	}
 }
 
-// target is a line end up to which everything is to become durable.
+// syncPoint is the end of a record, as a byte position and as the next offset.
 type syncPoint struct {
 	position int64
 	next     uint64
 }
 
-// syncNow makes everything durable that is accepted when it begins, in an
-// order that makes no promise before it holds: records, index, checksums,
-// partition.json. Appends go on meanwhile.
+// syncNow makes every record that was accepted before the call durable. Appends continue
+// meanwhile. It syncs the records, the index, the checksums and partition.json in that order, so
+// that no file refers to data that a power loss could remove.
 func (w *Writer) syncNow() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
@@ -196,14 +192,13 @@ func (w *Writer) syncNow() error {
 	return errors.Join(unpublished, w.err)
 }
 
-// syncRecords makes the records durable that are accepted when it begins, and
-// leaves the index and partition.json to the next sync: recovery adopts them.
-// So the disk may be full, which poisons no writer here; a failed fdatasync
-// does, as everywhere.
+// syncRecords is like syncNow, but leaves the index and partition.json to the next sync. After a
+// crash, recovery adopts the records. A full disk therefore does not poison the writer here. A
+// failed fdatasync does.
 func (w *Writer) syncRecords() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
-	to, _, err := w.beginSync() // what the index does not describe is synced as well
+	to, _, err := w.beginSync() // unpublished records are synced too
 	if err != nil {
 		return err
 	}
@@ -219,10 +214,10 @@ func (w *Writer) syncRecords() error {
 	return nil
 }
 
-// beginSync takes the target before the fdatasync: what is written during it
-// may or may not be covered. unpublished is why the index does not describe
-// all of it (a full disk): then the records are synced all the same, because
-// that was promised, and nothing else is.
+// beginSync publishes the pending entries and returns the end that a sync will cover. It must
+// precede the fdatasync, which may miss later writes. unpublished is the error that left the index
+// incomplete, such as a full disk. The caller must then still sync the records, as the sync mode
+// guarantees, but nothing else.
 func (w *Writer) beginSync() (to syncPoint, unpublished, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -254,23 +249,22 @@ func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	if err := w.active.SyncIndex(); err != nil {
 		return err
 	}
-	// Another directory may have the name by now, and its partition.json must
-	// not be told how far these files are synced.
+	// The path may name another directory by now. Its partition.json must not get the watermark of
+	// these files.
 	if w.active.CheckNames() != nil {
 		if err := w.checkFiles(); err != nil {
 			return err
 		}
 	}
 	if w.owner.Save == nil {
-		_ = w.active.MarkSynced(to.position) // only the next recovery is slower
+		_ = w.active.MarkSynced(to.position) // a failure only slows the next recovery
 		return nil
 	}
 	w.saveChecksums(true)
 	return w.owner.Save(to.position, w.createdAt())
 }
 
-// raiseDurable moves the durable offset up, never down: a group commit may
-// have passed it.
+// raiseDurable advances the durable watermark to next, unless a group commit has passed it.
 func (w *Writer) raiseDurable(next uint64) {
 	for {
 		old := w.durable.Load()
@@ -280,7 +274,7 @@ func (w *Writer) raiseDurable(next uint64) {
 	}
 }
 
-// fsync makes the written records durable, and counts.
+// fsync syncs the records file and measures the latency. The caller does not hold mu.
 func (w *Writer) fsync() error {
 	start := time.Now()
 	err := w.active.SyncRecords()

@@ -22,25 +22,25 @@ type Writer struct {
 	owner hooks.Owner
 
 	durable    atomic.Uint64 // offset below which records survive a power loss
-	publishDue atomic.Bool   // a publication is: the next append does it
+	publishDue atomic.Bool   // the next append must publish the pending index entries
 
 	// committing is held while a group is written and accepted. It is taken after
 	// tasks.syncMu and before mu.
 	committing sync.Mutex
 
-	mu         sync.Mutex // guards what follows, and the active segment
-	changed    *sync.Cond // a wait for turn, space, sync or an end is over
+	mu         sync.Mutex // guards the fields below, and the active segment
+	changed    *sync.Cond // wakes callers that wait for exclusive access, space or a sync
 	active     *segment.Active
 	stats      counts
-	err        error   // sticky
-	publishErr error   // of the index, to be returned by the next append
-	tickets    tickets // of callers that append alone
-	leading    bool    // a group is being committed (SyncAlways)
-	forming    *group
-	spare      *group // a finished group, for its buffers
-	buf        []byte // lines on their way to the file (other modes)
-	ends       []int64
-	synced     syncPoint // up to where everything is on the disk
+	err        error     // why the writer is poisoned or closed; sticky
+	publishErr error     // the last index write failed; the next append retries it
+	tickets    tickets   // the queue for exclusive access
+	leading    bool      // a leader is committing a group
+	forming    *group    // the group that appends join; nil if there is none
+	spare      *group    // the buffers of a finished group, for reuse
+	buf        []byte    // encodes a direct batch that does not fit in the tail cache
+	ends       []int64   // the end position of each record of a direct batch
+	synced     syncPoint // the records and the index are durable up to here
 	dirty      dirty
 	rolling    rolling
 
@@ -85,7 +85,7 @@ func (w *Writer) append(data [][]byte, expect *uint64) (uint64, error) {
 	return w.appendValid(data, expect)
 }
 
-// put stores records that were checked.
+// appendValid stores records that passed validation.
 func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
@@ -128,11 +128,12 @@ func lineBytes(data [][]byte) int64 {
 type result struct {
 	first   uint64
 	stored  int
-	unknown bool
+	unknown bool // more records may have been stored
 	err     error
 }
 
-// poison ends all writing. The first reason stays.
+// poison stops the writer permanently, and returns the first error that did so. The caller holds
+// mu.
 func (w *Writer) poison(err error) error {
 	if w.err == nil {
 		w.err = &PoisonedError{Err: err}
@@ -178,9 +179,9 @@ func (w *Writer) Sync() error { return w.syncAll() }
 // Close does not release the locks. If the Writer came from a partition, close the
 // partition instead.
 func (w *Writer) Close() error {
-	w.rolling.timer.stop() // it takes turns like those who append
+	w.rolling.timer.stop() // first, because it needs exclusive access to finish
 	if w.shared() {
-		w.tasks.stop() // and so do its syncs
+		w.tasks.stop() // so does the sync of a shared log
 	}
 	w.mu.Lock()
 	w.beginExclusive()
@@ -200,18 +201,18 @@ func (w *Writer) Close() error {
 	return errors.Join(err, w.active.Close())
 }
 
-// turns are tickets, served in order: without an order, one goroutine that
-// takes its turn again and again would keep Close out.
+// tickets grant exclusive access in the order of arrival. Otherwise a goroutine that asks for it
+// in a loop could starve Close.
 type tickets struct {
-	next    uint64 // ticket that the next caller gets
-	serving uint64 // ticket whose turn it is
+	next    uint64 // the ticket of the next caller
+	serving uint64 // the ticket that has exclusive access, or gets it next
 }
 
-// taken reports whether somebody has the turn or waits for it.
+// busy reports whether a caller has exclusive access or waits for it.
 func (t *tickets) busy() bool { return t.next != t.serving }
 
-// beginExclusive waits until nobody else appends and keeps everybody out. The
-// caller holds mu.
+// beginExclusive waits for the appends in flight, and blocks all others of this process until
+// endExclusive. The caller holds mu, and may release it in between.
 func (w *Writer) beginExclusive() {
 	ticket := w.tickets.next
 	w.tickets.next++
@@ -220,18 +221,19 @@ func (w *Writer) beginExclusive() {
 	}
 }
 
-// endExclusive lets the others in again. The caller holds mu.
+// endExclusive admits other appends again. The caller holds mu.
 func (w *Writer) endExclusive() {
 	w.tickets.serving++
 	w.changed.Broadcast()
 }
 
-// dirty says since when there are bytes that are not synced.
+// dirty holds the times of the oldest unsynced writes.
 type dirty struct {
-	since   time.Time // of those that no sync under way covers; zero if none
-	syncing time.Time // of those that one covers
+	since   time.Time // the oldest write that no running sync covers; zero if none
+	syncing time.Time // the oldest write that the running sync covers; zero if none
 }
 
+// age returns how long the oldest unsynced write has waited.
 func (d *dirty) age() time.Duration {
 	if oldest := cmp.Or(d.syncing, d.since); !oldest.IsZero() {
 		return time.Since(oldest)
