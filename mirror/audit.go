@@ -5,43 +5,28 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"path/filepath"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/store"
 )
 
 // partHashes is the number of hashes in one file on a cluster. They take 64 KiB, which is
 // far below the default max_payload.
 const partHashes = 2048
 
-// checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
-func (l *link) checkpoint(path string) (*merkle.Checkpoint, error) {
-	if !remote.IsURL(path) {
-		if info, err := l.fs.Stat(path); err == nil && !info.Mode.IsDir() {
-			return nil, nil
-		}
-	}
-	c, err := merkle.CheckpointAt(store.Resolve(l.fs, path))
-	return c, ignore(err, merkle.ErrNotAudit)
-}
+// hashParts passes one level of hashes to put, at most partHashes at a time. index is the
+// number of the first.
+type hashParts func(put func(index int64, hashes []byte) error) error
 
 // sourceCheckpoint returns the checkpoint and the history of the source, and checks that
 // they continue those of the destination. It returns nil if the destination has that
 // checkpoint and its records, or if neither is an audit log.
 func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err error) {
 	old := l.signed
-	switch c, err = l.checkpoint(l.from); {
+	switch c, err = l.from.checkpoint(); {
 	case err != nil, c == nil && old == nil:
 		return nil, nil, err
 	case c == nil:
@@ -49,7 +34,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 	case old != nil && bytes.Equal(c.Note, old.Note) && l.next >= c.Next():
 		return nil, nil, nil
 	}
-	if history, err = merkle.HistoryText(store.Resolve(l.fs, l.from), c); err != nil || old == nil {
+	if history, err = merkle.HistoryText(l.from.Location, c); err != nil || old == nil {
 		return c, history, err
 	}
 	switch {
@@ -65,39 +50,6 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 	return c, history, err
 }
 
-// copyCheckpoint stores c, after the records that it covers. tree is their tree.
-func (l *link) copyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
-	if l.local != nil {
-		if err = private.Of(l.local).CopyCheckpoint(ctx, c, history); errors.Is(err, merkle.ErrMismatch) {
-			err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
-		}
-	} else {
-		if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
-			err = remote.Update(remote.Join(l.to, filename.History), func(old []byte) ([]byte, error) {
-				if bytes.HasPrefix(old, history) {
-					return old, nil // another mirror may have stored a checkpoint that needs the rest
-				}
-				return history, nil
-			})
-		}
-		if err == nil {
-			err = remote.Update(remote.Join(l.to, filename.Checkpoint), func(old []byte) ([]byte, error) {
-				if !bytes.Equal(old, c.Note) && !bytes.Equal(old, cmp.Or(l.signed, &merkle.Checkpoint{}).Note) {
-					return nil, diverged(l.from, l.to, "another writer replaced its checkpoint")
-				}
-				return c.Note, nil
-			})
-		}
-		if err == nil && c.Size > 0 {
-			err = remote.Update(remote.Join(l.to, filename.Frontier), func([]byte) ([]byte, error) { return tree.Bytes(), nil })
-		}
-	}
-	if err == nil {
-		l.signed, l.frontier = c, tree
-	}
-	return err
-}
-
 // copyTrimmed copies the hashes of the signed records below the start of the destination.
 // It runs before the records are copied, because a later trim of the source removes some.
 func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
@@ -108,11 +60,11 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 	if size == 0 {
 		return nil
 	}
-	source, err := l.hashes(l.from, c)
+	source, err := l.from.hashes(c)
 	if err != nil {
 		return err
 	}
-	stored, err := l.hashes(l.to, c)
+	stored, err := l.to.hashes(c)
 	if err != nil {
 		return err
 	}
@@ -128,7 +80,7 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 		if first == end || l.next > l.start && stored(level, end-1, last) == nil && (l.signed != nil || source(level, end-1, last) != nil) {
 			continue
 		}
-		parts := func(put func(index int64, hashes []byte) error) error {
+		err := l.to.storeHashes(c, level, first, func(put func(index int64, hashes []byte) error) error {
 			for index := first; index < end; index += partHashes {
 				hashes := buf[:min(end-index, partHashes)*tlog.HashSize]
 				if err := cmp.Or(context.Cause(ctx), source(level, index, hashes)); err != nil {
@@ -139,25 +91,7 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint) error {
 				}
 			}
 			return nil
-		}
-		if l.cluster != nil {
-			err = parts(func(index int64, hashes []byte) error {
-				name, _ := partName(c, level, index)
-				return remote.Update(remote.Join(l.to, name), func([]byte) ([]byte, error) { return hashes, nil })
-			})
-		} else {
-			name := fmt.Sprint(filename.TilesPrefix, level)
-			if level == 0 {
-				name, _ = partName(c, level, first)
-			}
-			like := vfs.Like(l.fs, filepath.Join(l.to, filename.Partition))
-			err = vfs.Replace(like, filepath.Join(l.to, name), 0, func(w io.Writer) error {
-				return parts(func(_ int64, hashes []byte) error {
-					_, err := w.Write(hashes)
-					return err
-				})
-			})
-		}
+		})
 		if err != nil {
 			return fmt.Errorf("cannot copy the hashes of the trimmed records below offset %d: %w", l.start, err)
 		}
@@ -172,25 +106,4 @@ func partName(c *merkle.Checkpoint, level int, index int64) (name string, positi
 		return fmt.Sprint(filename.EdgePrefix, c.First+uint64(index-within)), within * tlog.HashSize
 	}
 	return fmt.Sprintf("%s%d.%d", filename.TilesPrefix, level, index/partHashes), index % partHashes * tlog.HashSize
-}
-
-// hashes returns the stored hashes of the log at path. On a cluster, one read must stay
-// within one file.
-func (l *link) hashes(path string, c *merkle.Checkpoint) (merkle.HashSource, error) {
-	if !remote.IsURL(path) {
-		tree, err := merkle.OpenTree(l.fs, path, c)
-		return tree.Read, err
-	}
-	return func(level int, index int64, dst []byte) error {
-		name, position := partName(c, level, index)
-		data, err := vfs.ReadFile(l.fs, remote.Join(path, name), partHashes*tlog.HashSize)
-		if err := ignore(err, fs.ErrNotExist); err != nil {
-			return err
-		}
-		if int64(len(data)) < position+int64(len(dst)) {
-			return &merkle.MismatchError{Path: remote.Join(path, name), Reason: "the file is missing or too short; records were removed from the stream"}
-		}
-		copy(dst, data[position:])
-		return nil
-	}, nil
 }

@@ -12,14 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"example.com/jlq/audit"
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
-	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -31,15 +27,15 @@ import (
 // Differences and damage are in the report. An error means that the check is incomplete,
 // for example because a log does not exist or cannot be read. The report then has no verdict.
 func Check(ctx context.Context, from, to string, opts *Options) (Report, error) {
-	j, err := newJob(from, to, opts)
-	if err != nil {
+	j := newJob(opts)
+	if err := j.setEnds(store.Resolve(j.fs, from), store.Resolve(j.fs, to)); err != nil {
 		return Report{}, err
 	}
 	if j.Follow {
 		return Report{}, fmt.Errorf("%w: a check cannot follow", fs.ErrInvalid)
 	}
 	c := &checker{job: j, deadline: time.Now().Add(j.patience)}
-	err = c.note(from, c.run(ctx))
+	err := c.note(j.from.String(), c.run(ctx))
 	for _, f := range c.kept {
 		c.Findings = append(c.Findings, *f)
 	}
@@ -94,19 +90,19 @@ func (c *checker) run(ctx context.Context) error {
 	links := []*link{{job: c.job, from: c.from, to: c.to}}
 	var m, old topic.Meta
 	var err error
-	switch from, to := c.isTopic(c.from), c.isTopic(c.to); {
+	switch from, to := c.from.isTopic(), c.to.isTopic(); {
 	case from && to:
 		// The destination is read first, so that a running mirror cannot make it the later one.
-		if old, err = private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.to)); err == nil {
-			m, err = private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.from))
+		if old, err = c.to.topicMeta(); err == nil {
+			m, err = c.from.topicMeta()
 		}
 		if err != nil {
 			return err
 		}
 		if err := c.compareTopics(&old, &m); err != nil {
-			c.add(Finding{Verdict: Different, Path: c.to, Reason: err.(*DivergedError).Reason})
+			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: err.(*DivergedError).Reason})
 		} else if !reflect.DeepEqual(old, m) {
-			c.add(Finding{Verdict: Behind, Path: c.to, Reason: "its topic.json lacks a change of the source: " + topicChange(&old, &m)})
+			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, &m)})
 		}
 		links = nil
 		for _, i := range m.All() {
@@ -117,7 +113,7 @@ func (c *checker) run(ctx context.Context) error {
 		if to {
 			other, reason = c.from, "it is a topic, but the source is not"
 		}
-		log, err := links[0].read(other, false)
+		log, err := c.read(other, false)
 		if err != nil {
 			return err
 		}
@@ -162,17 +158,17 @@ func topicChange(old, m *topic.Meta) string {
 // notePartition is like note. In a topic, it also records a missing partition.
 func (c *checker) notePartition(l *link, err error) error {
 	if err == nil || l.partitions == 0 {
-		return c.note(l.from, err)
+		return c.note(l.from.String(), err)
 	}
-	if m, metaErr := private.Of(&topic.Options{}).ReadMeta(store.Resolve(c.fs, c.from)); metaErr == nil && !m.Has(l.number) {
-		c.add(Finding{Verdict: Identical, Path: l.from, Reason: "not compared: the partition was deleted during the check"})
+	if m, metaErr := c.from.topicMeta(); metaErr == nil && !m.Has(l.number) {
+		c.add(Finding{Verdict: Identical, Path: l.from.String(), Reason: "not compared: the partition was deleted during the check"})
 		return nil
 	}
-	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == l.from || e.Path == l.to) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, segment.ErrNotLog)) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == l.from.String() || e.Path == l.to.String()) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, segment.ErrNotLog)) {
 		c.add(Finding{Verdict: Different, Path: e.Path, Reason: "the partition is missing"})
 		return nil
 	}
-	return c.note(l.from, err)
+	return c.note(l.from.String(), err)
 }
 
 func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
@@ -186,7 +182,7 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	// A crash can leave acknowledged records without index entries.
 	unpublished, _, err := l.source.Behind()
 	if g.next += unpublished; err == nil {
-		g.signed, err = l.checkpoint(l.from)
+		g.signed, err = l.from.checkpoint()
 	}
 	return g, err
 }
@@ -206,7 +202,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	// and the destination before the source.
 	var signedErr error
 	for {
-		l.signed, signedErr = l.checkpoint(l.to)
+		l.signed, signedErr = l.to.checkpoint()
 		l.start, l.next, err = dest.Bounds(ctx)
 		if cmp.Or(signedErr, err) != nil || l.next >= g.next && g.covered(l.signed) || time.Now().After(c.deadline) || !sleep(ctx, retry) {
 			break
@@ -221,37 +217,37 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 		return err
 	}
 
-	c.addRange(Identical, l.to, l.start, min(start, l.next), trimmedSource)
-	c.addRange(Different, l.to, l.next, start, "missing, and trimmed from the source, so the copy cannot be continued")
-	c.addRange(Different, l.to, start, min(l.start, end), trimmedCopy)
+	c.addRange(Identical, l.to.String(), l.start, min(start, l.next), trimmedSource)
+	c.addRange(Different, l.to.String(), l.next, start, "missing, and trimmed from the source, so the copy cannot be continued")
+	c.addRange(Different, l.to.String(), start, min(l.start, end), trimmedCopy)
 	if err := c.records(ctx, l, dest, start, end); err != nil {
 		return err
 	}
-	c.addRange(Different, l.to, max(l.start, end), l.next, "not in the source")
-	c.addRange(Behind, l.to, max(l.next, start), min(end, g.next), "not copied yet")
-	c.addRange(Behind, l.to, max(l.next, end), g.next, "not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair' on the source")
+	c.addRange(Different, l.to.String(), max(l.start, end), l.next, "not in the source")
+	c.addRange(Behind, l.to.String(), max(l.next, start), min(end, g.next), "not copied yet")
+	c.addRange(Behind, l.to.String(), max(l.next, end), g.next, "not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair' on the source")
 	if l.next >= g.next && !g.covered(l.signed) {
-		c.add(Finding{Verdict: Behind, Path: l.to, Reason: "the latest checkpoint is not copied yet"})
+		c.add(Finding{Verdict: Behind, Path: l.to.String(), Reason: "the latest checkpoint is not copied yet"})
 	}
 	if g.signed != nil {
-		if err := c.verifySigned(ctx, l, l.source); err != nil {
+		if err := l.from.verifySigned(ctx, c, l.source); err != nil {
 			return err
 		}
 	}
 	if l.signed != nil {
-		return c.verifySigned(ctx, l, dest)
+		return l.to.verifySigned(ctx, c, dest)
 	}
 	return nil
 }
 
 // noteState notes errs, and the damage that no read within the bounds of log would find.
-func (c *checker) noteState(log *reader.Log, errs ...error) error {
-	if private.Of(log).Remote() == nil && !private.Of(log).Place().Bare {
+func (c *checker) noteState(log *openLog, errs ...error) error {
+	if log.segmented {
 		_, _, err := segment.ReadMeta(c.fs, log.Path())
 		errs = append(errs, err, log.CheckEnd())
 	}
 	for _, err := range errs {
-		if err := c.note(log.Path(), err); err != nil {
+		if err := c.note(log.at.String(), err); err != nil {
 			return err
 		}
 	}
@@ -266,17 +262,17 @@ const (
 
 // records reads all records of both logs, and compares those that both hold. start and end
 // are the bounds of the source.
-func (c *checker) records(ctx context.Context, l *link, dest *reader.Log, start, end uint64) error {
+func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, end uint64) error {
 	first := max(start, l.start)
 	next := max(first, min(end, l.next))
 	progress := c.meter(end - start + l.next - l.start)
 	// inspect records the damage of a chunk. A trim during the check is not damage.
-	inspect := func(log *reader.Log, k chunk) error {
+	inspect := func(log *openLog, k chunk) error {
 		progress(k.next-k.first, len(k.lines))
 		if e, ok := errors.AsType[*partition.CorruptError](k.err); ok {
 			c.addRange(Different, e.Path, k.first, k.next, e.Err.Error())
 		} else if errors.As(k.err, new(*partition.SegmentAwayError)) {
-			c.addRange(Different, log.Path(), k.first, k.next, "the segment is missing")
+			c.addRange(Different, log.at.String(), k.first, k.next, "the segment is missing")
 		} else if !trimmed(k) {
 			return k.err
 		}
@@ -300,21 +296,21 @@ func (c *checker) records(ctx context.Context, l *link, dest *reader.Log, start,
 	if err := alone(0, first); err != nil {
 		return err
 	}
-	differ := "not the same as in " + l.from
+	differ := "not the same as in " + l.from.String()
 	for a, b := range l.inStep(ctx, dest, first, next) {
 		if err := cmp.Or(inspect(l.source, a), inspect(dest, b)); err != nil {
 			return err
 		}
 		switch {
 		case trimmed(b) && !trimmed(a):
-			c.addRange(Different, l.to, a.first, a.next, trimmedCopy)
+			c.addRange(Different, l.to.String(), a.first, a.next, trimmedCopy)
 		case trimmed(a):
-			c.addRange(Identical, l.to, a.first, a.next, trimmedSource)
+			c.addRange(Identical, l.to.String(), a.first, a.next, trimmedSource)
 		case a.lines != nil && b.lines != nil:
 			c.Compared += a.next - a.first
 		}
 		for offset := range differences(a, b) {
-			c.addRange(Different, l.to, offset, offset+1, differ)
+			c.addRange(Different, l.to.String(), offset, offset+1, differ)
 		}
 	}
 	return alone(next, math.MaxUint64)
@@ -323,51 +319,4 @@ func (c *checker) records(ctx context.Context, l *link, dest *reader.Log, start,
 func trimmed(k chunk) bool {
 	e, ok := errors.AsType[*partition.RangeError](k.err)
 	return ok && e.Gone() > 0
-}
-
-// verifySigned checks the records, hashes and history of an audit log against its own
-// checkpoint. Equal logs can be wrong in the same way.
-func (c *checker) verifySigned(ctx context.Context, l *link, log *reader.Log) error {
-	path := log.Path()
-	if !remote.IsURL(path) {
-		progress := c.pass()
-		report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
-			UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
-		})
-		for _, part := range report.Partitions {
-			for _, p := range part.Problems {
-				if !p.Note && p.Kind != partition.KindChecksum { // those were reported with the records
-					c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
-				}
-			}
-			c.Omitted += part.Omitted
-		}
-		if errors.Is(err, audit.ErrMismatch) { // the report is complete
-			c.Verdict, err = Different, nil
-		}
-		return err
-	}
-	signed, err := l.checkpoint(path)
-	if signed == nil {
-		return c.note(path, err)
-	}
-	if _, err := merkle.HistoryText(store.Resolve(c.fs, path), signed); c.note(path, err) != nil {
-		return err
-	}
-	start, next, err := log.Bounds(ctx)
-	if err != nil {
-		return err
-	}
-	if start < signed.First || start > signed.Next() || next < signed.Next() {
-		c.add(Finding{Verdict: Different, Path: path, Reason: "it does not hold the records that its checkpoint signs"})
-		return nil
-	}
-	tree, err := l.trimmedTree(path, signed, start)
-	if err == nil {
-		err = l.hashRecords(ctx, path, tree, signed.Next())
-	}
-	if err == nil && !tree.Matches(signed) {
-		c.add(Finding{Different, path, start, signed.Next() - start, "the signed root does not match the records, or the hashes of trimmed ones"})
-	}
-	return c.note(path, err)
 }

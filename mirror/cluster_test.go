@@ -17,8 +17,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -63,12 +63,12 @@ func TestCluster(t *testing.T) {
 		from, restored := paths(t)
 		add(t, from, &partition.Options{SigningKey: newKey(t)}, 2, 0)
 		polluted := c.Path("polluted")
-		log, err := remote.OpenOrCreate(polluted, 0)
+		log, err := store.Resolve(nil, polluted).OpenOrCreateLog(t.Context(), 0)
 		require.NoError(t, err)
 		_, _, err = log.Append(nil, [][]byte{[]byte(`{"x":0}`), []byte(`{"n":1}`)})
 		require.NoError(t, err)
 		for _, name := range []string{filename.History, filename.Checkpoint} {
-			require.NoError(t, remote.Update(remote.Join(polluted, name), func([]byte) ([]byte, error) { return os.ReadFile(filepath.Join(from, name)) }))
+			require.NoError(t, store.Resolve(nil, polluted).Join(name).Update(0, func([]byte) ([]byte, error) { return os.ReadFile(filepath.Join(from, name)) }))
 		}
 		for _, to := range []string{restored, c.Path("clean")} {
 			_, err = Copy(t.Context(), polluted, to, nil)
@@ -95,7 +95,7 @@ func TestCluster(t *testing.T) {
 		}
 		require.EqualValues(t, 5010, update())
 		require.EqualValues(t, 10, update())
-		require.NoError(t, remote.Update(remote.Join(second, filename.Frontier), func(old []byte) ([]byte, error) { return flip(0)(bytes.Clone(old)), nil }))
+		require.NoError(t, store.Resolve(nil, second).Join(filename.Frontier).Update(0, func(old []byte) ([]byte, error) { return flip(0)(bytes.Clone(old)), nil }))
 		require.EqualValues(t, 5030, update())
 		require.EqualValues(t, 10, update())
 	})
@@ -105,7 +105,7 @@ func TestCluster(t *testing.T) {
 		add(t, from, nil, 1, 0)
 		_, err := Check(t.Context(), from, c.Path("absent"), nil)
 		require.ErrorIs(t, err, fs.ErrNotExist)
-		_, err = remote.Open(c.Path("absent"))
+		_, err = store.Resolve(nil, c.Path("absent")).OpenLog(t.Context())
 		require.ErrorIs(t, err, fs.ErrNotExist)
 	})
 
@@ -115,7 +115,7 @@ func TestCluster(t *testing.T) {
 		add(t, topic.PartitionPath(from, 1), nil, 5, 0)
 		_, err := topic.Delete(from, topic.Deletion{Partitions: []int{0}, Force: true}, nil)
 		require.NoError(t, err)
-		_, err = remote.OpenOrCreate(c.Path("interrupted/0"), 0)
+		_, err = store.Resolve(nil, c.Path("interrupted/0")).OpenOrCreateLog(t.Context(), 0)
 		require.NoError(t, err)
 		for _, to := range []string{c.Path("interrupted"), c.Path("headless")} {
 			require.EqualValues(t, 5, mustCopy(t, from, to).Records)
@@ -166,7 +166,7 @@ func TestCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, oddLines, got.Lines)
 
-		log, err := remote.Open(c.Path("bytes"))
+		log, err := store.Resolve(nil, c.Path("bytes")).OpenLog(t.Context())
 		require.NoError(t, err)
 		_, _, err = log.Append(nil, [][]byte{[]byte("{\n}")})
 		require.NoError(t, err)
@@ -180,7 +180,7 @@ func TestCluster(t *testing.T) {
 		add(t, from, nil, 10, 0)
 		to := c.Path("diverged")
 		_, err := Copy(t.Context(), from, to, &Options{batch: 5, Progress: func(Result) {
-			if log, err := remote.Open(to); err == nil {
+			if log, err := store.Resolve(nil, to).OpenLog(t.Context()); err == nil {
 				_, _, _ = log.Append(nil, [][]byte{[]byte("{}")})
 			}
 		}})

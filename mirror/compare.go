@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"iter"
 
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/partition"
-	"example.com/jlq/reader"
 )
 
 // overlap is the number of records that are compared before a copy resumes.
@@ -25,7 +22,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		return err
 	}
 	defer dest.Close() // it was only read
-	if l.signed, err = l.checkpoint(l.to); err != nil {
+	if l.signed, err = l.to.checkpoint(); err != nil {
 		return err
 	}
 	if _, _, err := l.sourceCheckpoint(); err != nil {
@@ -72,7 +69,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 }
 
 // digests returns the SHA-256 of each record in [from, to).
-func digests(log *reader.Log, from, to uint64) (sums [][sha256.Size]byte, err error) {
+func digests(log *openLog, from, to uint64) (sums [][sha256.Size]byte, err error) {
 	if from == to {
 		return nil, nil
 	}
@@ -90,22 +87,22 @@ func digests(log *reader.Log, from, to uint64) (sums [][sha256.Size]byte, err er
 	return sums, nil
 }
 
-func changed(log *reader.Log, offset uint64) error {
-	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.Path(), offset)
+func changed(log *openLog, offset uint64) error {
+	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.at, offset)
 }
 
 // differs returns the error for a record that is not the same in both logs. If one of them
 // fails its checksum there, it is damaged, and restoring it is enough.
 func (l *link) differs(ctx context.Context, offset uint64) error {
-	for _, path := range []string{l.from, l.to} {
-		log, err := l.read(path, false)
+	for _, e := range []end{l.from, l.to} {
+		log, err := l.read(e, false)
 		if err != nil {
 			return err
 		}
 		defer log.Close() // it was only read
 		for c := range l.scan(ctx, log, offset, offset+1) {
 			if isDamage(c.err) {
-				return l.damaged(log, c.err)
+				return log.damaged(c.err)
 			}
 		}
 	}
@@ -128,10 +125,9 @@ func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 		return start, end, nil
 	}
 	if err := l.source.CheckEnd(); err != nil {
-		return 0, 0, l.damaged(l.source, err)
+		return 0, 0, l.source.damaged(err)
 	}
-	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
-	if private.Of(l.source).Place().Bare {
+	if l.source.plain {
 		// A copy that did not follow may have taken a last line that still lacks its newline.
 		if all, err := l.read(l.from, false); err == nil {
 			defer all.Close() // it was only read
@@ -139,12 +135,10 @@ func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 				return start, end, nil
 			}
 		}
-	} else if !remote.IsURL(l.from) {
-		if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
-			return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
-		}
+	} else if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
+		return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
 	}
-	return 0, 0, diverged(l.from, l.to, "%s", reason)
+	return 0, 0, diverged(l.from, l.to, "its next offset is %d, but that of the source is only %d", l.next, end)
 }
 
 // compareLast checks that the source still has the last record of the destination.
@@ -164,7 +158,7 @@ func (l *link) compareLast(ctx context.Context) error {
 
 // inStep scans the records [from, end) of the source and of dest, and yields chunks that
 // have the same range.
-func (l *link) inStep(ctx context.Context, dest *reader.Log, from, end uint64) iter.Seq2[chunk, chunk] {
+func (l *link) inStep(ctx context.Context, dest *openLog, from, end uint64) iter.Seq2[chunk, chunk] {
 	return func(yield func(source, dest chunk) bool) {
 		pull, stop := iter.Pull(l.scan(ctx, dest, from, end))
 		defer stop()

@@ -6,33 +6,33 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"strconv"
 	"sync"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// hold keeps a consumer group of a local source at the position of the destination, until
+// hold keeps a consumer group of the source at the position of the destination, until
 // stop is called. Only a follower registers the group. Any copy advances an existing one.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that
 // is hidden from consumers.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
-	if remote.IsURL(j.from) {
+	if !j.from.Can(store.Retention) {
 		return stop
 	}
-	to := remote.Join(j.to)
-	if abs, err := filepath.Abs(to); err == nil && !remote.IsURL(to) {
+	to := j.to.Join().String()
+	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
 		to = abs
 	}
 	sum := sha256.Sum256([]byte(to))
 	name := fmt.Sprintf("mirror-%x", sum[:4])
-	place, err := offsets.Locate(store.Resolve(j.fs, j.from))
+	place, err := offsets.Locate(j.from.Location)
 	if err != nil {
 		return stop // opening the source reports it
 	}
@@ -72,7 +72,7 @@ func (j *job) hold() (stop func()) {
 		})
 		if err != nil {
 			if !warned {
-				j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from, "error", err)
+				j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from.String(), "error", err)
 			}
 			warned = true
 			return
@@ -112,7 +112,7 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 		if i == place.Partition {
 			continue
 		}
-		if log, err := reader.Open(topic.PartitionPath(place.Dir.Path(), i), &reader.Options{FS: j.fs}); err == nil {
+		if log, err := reader.Open(place.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs}); err == nil {
 			if _, next, err := log.Bounds(context.Background()); err == nil {
 				at[i] = position{next, next}
 			}

@@ -13,10 +13,8 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/partition"
-	"example.com/jlq/topic"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -82,8 +80,8 @@ func (e *DivergedError) Error() string {
 	return fmt.Sprintf("%s has diverged from %s: %s", e.To, e.From, e.Reason)
 }
 
-func diverged(from, to, format string, args ...any) error {
-	return &DivergedError{From: from, To: to, Reason: fmt.Sprintf(format, args...)}
+func diverged(from, to end, format string, args ...any) error {
+	return &DivergedError{From: from.String(), To: to.String(), Reason: fmt.Sprintf(format, args...)}
 }
 
 // Copy appends to the log at to the durable records of the log at from that it lacks. It
@@ -98,64 +96,60 @@ func diverged(from, to, format string, args ...any) error {
 // [*DivergedError]. If ctx ends, the error is its cause. The result is valid even after
 // an error. Its records are durable, and another call continues after them.
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
-	j, err := newJob(from, to, opts)
+	j := newJob(opts)
+	err := j.setEnds(store.Resolve(j.fs, from), store.Resolve(j.fs, to))
 	if err != nil {
 		return Result{}, err
 	}
 	stop := j.hold()
-	if j.isTopic(from) {
+	if j.from.isTopic() {
 		err = j.copyTopic(ctx)
 	} else if err = j.checkSource(ctx); err == nil {
-		err = (&link{job: j, from: from, to: to}).run(ctx)
+		err = (&link{job: j, from: j.from, to: j.to}).run(ctx)
 	}
 	stop()
 	return j.result, err
 }
 
-func newJob(from, to string, opts *Options) (*job, error) {
-	j := &job{from: from, to: to, slots: make(chan struct{}, maxCopying), at: map[int]position{}}
+func newJob(opts *Options) *job {
+	j := &job{slots: make(chan struct{}, maxCopying), at: map[int]position{}}
 	if opts != nil {
 		j.Options = *opts
 	}
 	j.fs, j.patience = cmp.Or(j.fs, vfs.OS), cmp.Or(j.patience, defaultPatience)
 	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
+	return j
+}
 
-	if remote.IsURL(from) || remote.IsURL(to) {
-		if remote.Join(from) == remote.Join(to) {
-			return nil, sameLog(from, to)
-		}
-	} else if a, err := j.fs.Stat(from); err != nil {
-		return nil, err
-	} else if b, err := j.fs.Stat(to); err == nil && a.Same(b) {
-		return nil, sameLog(from, to)
+// setEnds sets the source and the destination, and checks that they differ.
+func (j *job) setEnds(from, to store.Location) error {
+	j.from, j.to = newEnd(from), newEnd(to)
+	source, err := j.from.identity()
+	if err != nil {
+		return err
 	}
-	return j, nil
-}
-
-func (j *job) isTopic(path string) bool {
-	return topic.IsTopic(path, &topic.Options{Partition: partition.Options{FS: j.fs}})
-}
-
-func sameLog(from, to string) error {
-	return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, remote.Redact(from), remote.Redact(to))
+	if dest, err := j.to.identity(); err == nil && dest == source {
+		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
+	}
+	return nil
 }
 
 // checkSource refuses a local source whose lines are not records, such as a compressed file.
 func (j *job) checkSource(ctx context.Context) error {
-	if remote.IsURL(j.from) {
+	if !j.from.Can(store.Segments) {
 		return nil
 	}
-	place, err := segment.Locate(j.fs, j.from)
+	place, err := segment.Locate(j.fs, j.from.Path())
 	if err != nil || !place.Bare {
 		return err
 	}
-	return foreign.Check(ctx, j.fs, j.from, segment.BarePair(j.from).Index, foreign.ReadLines)
+	return foreign.Check(ctx, j.fs, j.from.Path(), segment.BarePair(j.from.Path()).Index, foreign.ReadLines)
 }
 
 // job is one call of Copy or Check.
 type job struct {
 	Options
-	from, to string
+	from, to end
 	slots    chan struct{} // has an element for each partition that is being copied
 	started  atomic.Bool   // the destination has passed its checks
 

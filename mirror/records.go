@@ -9,9 +9,8 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
-	"example.com/jlq/reader"
 )
 
 // A batch ends at batchBytes or batchRecords. Each one costs a local destination an fsync.
@@ -31,7 +30,7 @@ type batch struct {
 // batches passes the records of log in [from, end) to do, after they have passed their
 // checksums. It reads one batch while do handles the previous one. After a read error, do
 // still receives every record before the error.
-func (l *link) batches(ctx context.Context, log *reader.Log, from, end uint64, do func(*batch) error) error {
+func (l *link) batches(ctx context.Context, log *openLog, from, end uint64, do func(*batch) error) error {
 	if from >= end {
 		return nil
 	}
@@ -57,12 +56,8 @@ func (l *link) batches(ctx context.Context, log *reader.Log, from, end uint64, d
 }
 
 // readBatches fills batches from free with the records in [from, end), and sends them to full.
-func (l *link) readBatches(ctx context.Context, log *reader.Log, from, end uint64, free <-chan *batch, full chan<- *batch) (err error) {
-	most := batchRecords
-	if l.cluster != nil {
-		most = remote.MaxBatch
-	}
-	most = cmp.Or(l.batch, most)
+func (l *link) readBatches(ctx context.Context, log *openLog, from, end uint64, free <-chan *batch, full chan<- *batch) (err error) {
+	most, limit := cmp.Or(l.batch, l.to.maxBatch()), l.to.MaxBytes()
 	var b *batch
 	send := func() {
 		if b != nil {
@@ -74,18 +69,18 @@ func (l *link) readBatches(ctx context.Context, log *reader.Log, from, end uint6
 	defer send()
 	for c := range l.scan(ctx, log, from, end) {
 		if c.err != nil {
-			return l.damaged(log, c.err)
+			return log.damaged(c.err)
 		}
 		hasNUL := bytes.IndexByte(c.lines, 0) >= 0
 		for line := range bytes.Lines(c.lines) {
 			record := bytes.TrimSuffix(line, newline)
 			// Recovery takes NUL bytes for a torn write, so no partition can hold them.
 			if hasNUL && bytes.IndexByte(record, 0) >= 0 {
-				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.Path(), from, jsonl.ErrNUL)
+				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}
-			if l.cluster != nil && len(record) > l.limit {
+			if len(record) > limit {
 				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload and run the mirror again",
-					log.Path(), from, partition.ErrTooLarge, len(record), l.limit)
+					log.at, from, partition.ErrTooLarge, len(record), limit)
 			}
 			if b == nil {
 				b = <-free
@@ -102,41 +97,22 @@ func (l *link) readBatches(ctx context.Context, log *reader.Log, from, end uint6
 }
 
 // store appends a batch at l.next.
-func (l *link) store(b *batch) (err error) {
+func (l *link) store(b *batch) error {
 	b.records = b.records[:0]
-	begin, longest := 0, 0
+	begin := 0
 	for _, end := range b.ends {
-		b.records = append(b.records, b.lines[begin:end-1])
-		begin, longest = end, max(longest, end-1-begin)
+		b.records, begin = append(b.records, b.lines[begin:end-1]), end
 	}
-	if l.cluster != nil {
-		expect := l.next
-		var stored int
-		if _, stored, err = l.cluster.Append(&expect, b.records); err != nil && stored > 0 {
-			sum := sha256.Sum256(b.records[stored-1])
-			l.next, l.last = l.next+uint64(stored), sum[:]
-			l.advance(l.number, position{l.next, l.end}, stored, b.ends[stored-1])
-		}
-	} else {
-		// partition.json stores the limit, and a higher one slows recovery. So it is
-		// raised only for a record that needs it.
-		if longest > l.limit {
-			err, l.local = l.local.Close(), nil
-			if err == nil {
-				err = l.openLocal(l.start, longest)
-			}
-		}
-		if err == nil {
-			err = l.local.AppendAt(l.next, b.records...)
-		}
+	stored, err := l.to.append(l, b.records)
+	if stored > 0 {
+		sum := sha256.Sum256(b.records[stored-1])
+		l.next, l.last = l.next+uint64(stored), sum[:]
+		l.advance(l.number, position{l.next, l.end}, stored, b.ends[stored-1])
 	}
-	if _, conflict := errors.AsType[*partition.ConflictError](err); conflict || errors.Is(err, remote.ErrConflict) {
+	if _, conflict := errors.AsType[*partition.ConflictError](err); conflict || errors.Is(err, store.ErrConflict) {
 		return diverged(l.from, l.to, "another writer appended to it at offset %d", l.next)
 	} else if err != nil {
 		return fmt.Errorf("%s: cannot store the records from offset %d: %w; the earlier records are stored; run the mirror again to resume", l.to, l.next, err)
 	}
-	sum := sha256.Sum256(b.records[len(b.records)-1])
-	l.next, l.last = l.next+uint64(len(b.records)), sum[:]
-	l.advance(l.number, position{l.next, l.end}, len(b.records), len(b.lines))
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -46,12 +47,12 @@ func isDamage(err error) bool {
 }
 
 // damaged adds the remedies to an error that reports damaged records of log.
-func (l *link) damaged(log *reader.Log, err error) error {
-	if !errors.As(err, new(*segment.CorruptError)) || private.Of(log).Remote() != nil {
+func (log *openLog) damaged(err error) error {
+	if !errors.As(err, new(*segment.CorruptError)) || !log.at.Can(store.Segments) {
 		return err
 	}
-	path := human.ShellQuote(log.Path())
-	if c, _ := l.checkpoint(log.Path()); c != nil { // a repair cannot bring back signed records
+	path := human.ShellQuote(log.at.String())
+	if c, _ := log.at.checkpoint(); c != nil { // a repair cannot bring back signed records
 		return fmt.Errorf("%w: %w; run 'jlq verify %s' and restore the files that it names", merkle.ErrMismatch, err, path)
 	}
 	return fmt.Errorf("%w; restore the file, or accept the change with 'jlq repair %s', and run the mirror again", err, path)
@@ -60,11 +61,13 @@ func (l *link) damaged(log *reader.Log, err error) error {
 // scan yields chunks that cover the records [from, end) of log, and compares the records
 // with their checksums if they have any. It continues after an error. The lines are valid
 // until the next iteration. end must not exceed the result of an earlier log.Bounds.
-func (j *job) scan(ctx context.Context, log *reader.Log, from, end uint64) iter.Seq[chunk] {
+func (j *job) scan(ctx context.Context, log *openLog, from, end uint64) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
-		s := &scanner{job: j, ctx: ctx, log: log.View(ctx, reader.ViewOptions{}), next: from, yield: yield}
-		if private.Of(log).Remote() == nil && !private.Of(log).Place().Bare {
-			pairs := private.Of(log).Files()
+		view := *log
+		view.Log = log.View(ctx, reader.ViewOptions{})
+		s := &scanner{job: j, ctx: ctx, log: &view, next: from, yield: yield}
+		if log.segmented {
+			pairs := private.Of(log.Log).Files()
 			for i, pair := range pairs {
 				until := end
 				if i+1 < len(pairs) {
@@ -83,7 +86,7 @@ func (j *job) scan(ctx context.Context, log *reader.Log, from, end uint64) iter.
 type scanner struct {
 	*job
 	ctx   context.Context
-	log   *reader.Log
+	log   *openLog
 	next  uint64 // the first record that was not yielded
 	yield func(chunk) bool
 	buf   []byte
@@ -153,7 +156,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 // appendUnpublished completes s.buf, which holds the start of a block, from the records
 // file. A power loss can keep a checksum and lose the index entries of its last records.
 func (s *scanner) appendUnpublished(pair segment.Pair, sum checksum.Block) error {
-	h, err := private.Of(s.log).Place().Segments(s.fs).Open(pair)
+	h, err := private.Of(s.log.Log).Place().Segments(s.fs).Open(pair)
 	if err != nil {
 		return err
 	}
@@ -196,7 +199,7 @@ func (s *scanner) unchecked(end uint64) bool {
 
 // vanished returns the reason why the reader omitted records from s.next on.
 func (s *scanner) vanished() error {
-	if !private.Of(s.log).Place().Bare {
+	if !s.log.plain {
 		start, next, err := s.log.Bounds(s.ctx)
 		if err != nil {
 			return err

@@ -6,17 +6,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"io/fs"
 	"time"
 
-	"golang.org/x/mod/sumdb/tlog"
-
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
 )
 
 // copySigned copies the records that c covers, and then c. It reads them twice. The first
@@ -61,49 +56,39 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		digests = digests[1:]
 		return l.store(b)
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = l.to.storeCheckpoint(ctx, l, c, history, tree)
 	}
-	return l.copyCheckpoint(ctx, c, history, tree)
+	if err == nil {
+		l.signed, l.frontier = c, tree
+	}
+	return err
 }
 
-// auditError reports damage to the audit log at path.
-func auditError(path, format string, args ...any) error {
-	remedy := "run 'jlq verify " + human.ShellQuote(path) + "' and restore the files that it names"
-	if remote.IsURL(path) {
+// auditError reports damage to the audit log at e.
+func auditError(e end, format string, args ...any) error {
+	remedy := "run 'jlq verify " + human.ShellQuote(e.String()) + "' and restore the files that it names"
+	if !e.Can(store.Segments) {
 		remedy = "use another copy of the log"
 	}
-	return &merkle.MismatchError{Path: path, Reason: fmt.Sprintf(format, args...) + "; " + remedy}
+	return &merkle.MismatchError{Path: e.String(), Reason: fmt.Sprintf(format, args...) + "; " + remedy}
 }
 
 // destinationTree returns the tree of a prefix of the destination, for the checkpoint c of
 // the source. It never needs the source's hashes of records that the destination holds.
 func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merkle.Frontier, error) {
-	switch {
-	case l.frontier != nil:
+	if l.frontier != nil {
 		return l.frontier, nil
-	case l.signed == nil:
-	case l.cluster != nil:
-		data, err := vfs.ReadFile(l.fs, remote.Join(l.to, filename.Frontier), partHashes*tlog.HashSize)
-		if tree := merkle.ParseFrontier(data, l.signed); tree != nil || ignore(err, fs.ErrNotExist) != nil {
-			return tree, ignore(err, fs.ErrNotExist)
+	}
+	if l.signed != nil {
+		if tree, err := l.to.signedTree(l, c); tree != nil || err != nil {
+			return tree, err
 		}
-	default:
-		stored, err := l.hashes(l.to, l.signed)
-		if err != nil {
-			return nil, err
-		}
-		next := min(l.next, l.signed.Next()) // a repair may have removed signed records
-		tree, err := merkle.LoadFrontier(stored, c, next, merkle.TopLevel(next-c.First))
-		if isDamage(err) || err == nil && next == l.signed.Next() && !tree.Matches(l.signed) {
-			return nil, &merkle.MismatchError{Path: l.to, Reason: "the stored hashes do not match the checkpoint", Hashes: true}
-		}
-		return tree, err
 	}
 	if err := l.copyTrimmed(ctx, c); err != nil {
 		return nil, err
 	}
-	tree, err := l.trimmedTree(l.to, c, l.start)
+	tree, err := trimmedTree(l.to, c, l.start)
 	if isDamage(err) { // they were just copied
 		err = auditError(l.from, "the hashes of the trimmed records below offset %d are damaged", l.start)
 	}
@@ -111,9 +96,9 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merk
 }
 
 // trimmedTree returns the tree of the records below start, the first offset of the log at
-// path. It checks that all levels of stored hashes agree, so that the root confirms each.
-func (l *link) trimmedTree(path string, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
-	stored, err := l.hashes(path, c)
+// e. It checks that all levels of stored hashes agree, so that the root confirms each.
+func trimmedTree(e end, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
+	stored, err := e.hashes(c)
 	if err != nil {
 		return nil, err
 	}
@@ -121,26 +106,26 @@ func (l *link) trimmedTree(path string, c *merkle.Checkpoint, start uint64) (*me
 	for level := 2; err == nil && level <= merkle.TopLevel(start-c.First); level++ {
 		var other *merkle.Frontier
 		if other, err = merkle.LoadFrontier(stored, c, start, level); err == nil && !bytes.Equal(other.Bytes(), tree.Bytes()) {
-			err = auditError(path, "the hashes of the trimmed records below offset %d are damaged", start)
+			err = auditError(e, "the hashes of the trimmed records below offset %d are damaged", start)
 		}
 	}
 	return tree, err
 }
 
-// hashRecords adds the records of the log at path to tree, up to offset end.
-func (l *link) hashRecords(ctx context.Context, path string, tree *merkle.Frontier, end uint64) error {
+// hashRecords adds the records of the log at e to tree, up to offset end.
+func (j *job) hashRecords(ctx context.Context, e end, tree *merkle.Frontier, end uint64) error {
 	if tree.Next() >= end {
 		return nil
 	}
-	log, err := l.read(path, false)
+	log, err := j.read(e, false)
 	if err != nil {
 		return err
 	}
 	defer log.Close() // it was only read
-	progress := l.meter(end - tree.Next())
-	for c := range l.scan(ctx, log, tree.Next(), end) {
+	progress := j.meter(end - tree.Next())
+	for c := range j.scan(ctx, log, tree.Next(), end) {
 		if c.err != nil {
-			return l.damaged(log, c.err)
+			return log.damaged(c.err)
 		}
 		tree.Add(c.lines)
 		progress(c.next-c.first, len(c.lines))
@@ -161,7 +146,7 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 		return err
 	}
 	for a, b := range l.inStep(ctx, dest, max(first, start), min(l.next, c.Next())) {
-		if err := cmp.Or(l.damaged(l.source, a.err), b.err); err != nil {
+		if err := cmp.Or(l.source.damaged(a.err), b.err); err != nil {
 			return err
 		}
 		for offset := range differences(a, b) {
@@ -188,7 +173,7 @@ func (l *link) abandoned(advanced bool) bool {
 		l.waiting = time.Now()
 	case time.Since(l.waiting) > l.patience:
 		l.Logger.Warn("copying records that no writer has signed; they are checked against the root once they are signed",
-			"log", l.from, "offset", l.next, "records", l.end-l.next)
+			"log", l.from.String(), "offset", l.next, "records", l.end-l.next)
 		l.waiting = time.Time{}
 		return true
 	}

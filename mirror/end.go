@@ -1,0 +1,102 @@
+package mirror
+
+import (
+	"context"
+	"math"
+	"strconv"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// end is the source or the destination of a copy: a log or a topic.
+type end struct {
+	store.Location
+	backend
+}
+
+// backend has the steps that depend on how an end is stored. The methods from open on
+// write to a destination, and their l is its link. Only open acquires resources.
+type backend interface {
+	// identity returns a comparable value that is the same for every name of a log, and
+	// changes if its files are replaced.
+	identity() (any, error)
+	// hashes returns the stored hashes of the tree of c.
+	hashes(c *merkle.Checkpoint) (merkle.HashSource, error)
+	// verifySigned checks the records, hashes and history of an audit log against its own
+	// checkpoint. Equal logs can be wrong in the same way.
+	verifySigned(ctx context.Context, c *checker, log *openLog) error
+
+	// open opens the log for appending. If it is missing, it is created at the offset start.
+	open(ctx context.Context, l *link, start uint64) error
+	// maxBatch returns the most records that append accepts.
+	maxBatch() int
+	// append stores records at l.next. stored counts them, also after an error.
+	append(l *link, records [][]byte) (stored int, err error)
+	// signedTree returns the tree of a prefix of the log, which has the checkpoint l.signed.
+	// It returns nil if the records must be hashed again. c is the checkpoint of the source.
+	signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error)
+	// storeHashes stores one level of the hashes of trimmed records, from number first on.
+	storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error
+	// storeCheckpoint stores c, after the records that it covers. tree is their tree.
+	storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) error
+	close() error
+
+	// claimTopic prepares an end without a topic.json. If it holds anything but the remains
+	// of an interrupted copy, the error wraps notTopic.
+	claimTopic(notTopic error) error
+	// addPartition prepares a partition of a topic for open.
+	addPartition() error
+	// storeTopic makes data the durable content of topic.json. nil keeps the content.
+	storeTopic(data []byte) error
+}
+
+func newEnd(loc store.Location) end {
+	if loc.Can(store.Segments) {
+		return end{loc, &files{Location: loc}}
+	}
+	return end{loc, &stream{Location: loc}}
+}
+
+func (e end) partition(i int) end { return newEnd(e.Join(strconv.Itoa(i))) }
+
+func (e end) isTopic() bool {
+	_, err := e.Join(filename.Topic).Stat()
+	return err == nil
+}
+
+func (e end) topicMeta() (topic.Meta, error) {
+	return private.Of(&topic.Options{}).ReadMeta(e.Location)
+}
+
+// checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
+func (e end) checkpoint() (*merkle.Checkpoint, error) {
+	if e.Can(store.Segments) {
+		if info, err := e.Stat(); err == nil && !info.Dir {
+			return nil, nil // a plain file
+		}
+	}
+	c, err := merkle.CheckpointAt(e.Location)
+	return c, ignore(err, merkle.ErrNotAudit)
+}
+
+// openLog is an end that is open for reading.
+type openLog struct {
+	*reader.Log
+	at        end
+	plain     bool // it is a plain file
+	segmented bool // it has segments and a partition.json
+}
+
+func (j *job) read(e end, wholeLines bool) (*openLog, error) {
+	log, err := reader.Open(e.Path(), &reader.Options{FS: j.fs, MaxRecordBytes: math.MaxInt32, WholeLines: wholeLines, Logger: j.Logger})
+	if err != nil {
+		return nil, err
+	}
+	plain := private.Of(log).Place().Bare
+	return &openLog{log, e, plain, !plain && e.Can(store.Segments)}, nil
+}

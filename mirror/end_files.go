@@ -1,0 +1,196 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// files is the backend of an end with [store.Segments].
+type files struct {
+	store.Location
+	writer *partition.Partition // nil unless it is open
+	limit  int                  // the largest record that writer accepts, in bytes
+}
+
+func (f *files) identity() (any, error) {
+	info, err := f.FS().Stat(f.Path())
+	return [2]uint64{info.Dev, info.Ino}, err
+}
+
+func (f *files) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
+	tree, err := merkle.OpenTree(f.FS(), f.Path(), c)
+	return tree.Read, err
+}
+
+func (f *files) verifySigned(ctx context.Context, c *checker, _ *openLog) error {
+	progress := c.pass()
+	report, err := audit.Verify(ctx, f.Path(), &audit.VerifyOptions{
+		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
+	})
+	for _, part := range report.Partitions {
+		for _, p := range part.Problems {
+			if !p.Note && p.Kind != partition.KindChecksum { // those were reported with the records
+				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
+			}
+		}
+		c.Omitted += part.Omitted
+	}
+	if errors.Is(err, audit.ErrMismatch) { // the report is complete
+		c.Verdict, err = Different, nil
+	}
+	return err
+}
+
+func (f *files) open(ctx context.Context, l *link, start uint64) error {
+	// Opening a writer changes partition.json, so a wrong destination is refused before
+	// that. Other errors may be the result of a crash, which the writer repairs.
+	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
+		return err
+	}
+	return f.openWriter(l, start, 0)
+}
+
+// openWriter opens the log for records of at least size bytes.
+func (f *files) openWriter(l *link, start uint64, size int) error {
+	// A plain file cannot tell a torn record from a whole one, so a copy could not resume.
+	if info, err := f.Stat(); err == nil && !info.Dir || err != nil && foreign.LinesName(f.Path()) {
+		return fmt.Errorf("%s: %w: the destination cannot be a plain file; specify a directory, without an extension such as .jsonl", l.to, fs.ErrInvalid)
+	}
+	c, err := l.from.checkpoint()
+	if err != nil {
+		return err
+	}
+	var mode fs.FileMode
+	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
+		if mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
+			return err
+		}
+	}
+	f.limit = max(size, jsonl.DefaultMaxBytes)
+	f.writer, err = private.Of(&partition.Options{
+		MaxRecordBytes: f.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
+	}).OpenMirror(f.Path(), start, c != nil)
+	return err
+}
+
+func (*files) maxBatch() int { return batchRecords }
+
+func (f *files) append(l *link, records [][]byte) (stored int, err error) {
+	longest := 0
+	for _, record := range records {
+		longest = max(longest, len(record))
+	}
+	// partition.json stores the limit, and a higher one slows recovery. So it is raised only
+	// for a record that needs it.
+	if longest > f.limit {
+		if err = f.close(); err == nil {
+			err = f.openWriter(l, l.start, longest)
+		}
+	}
+	if err == nil {
+		err = f.writer.AppendAt(l.next, records...)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return len(records), nil
+}
+
+func (f *files) signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error) {
+	stored, err := f.hashes(l.signed)
+	if err != nil {
+		return nil, err
+	}
+	next := min(l.next, l.signed.Next()) // a repair may have removed signed records
+	tree, err := merkle.LoadFrontier(stored, c, next, merkle.TopLevel(next-c.First))
+	if isDamage(err) || err == nil && next == l.signed.Next() && !tree.Matches(l.signed) {
+		return nil, &merkle.MismatchError{Path: f.String(), Reason: "the stored hashes do not match the checkpoint", Hashes: true}
+	}
+	return tree, err
+}
+
+func (f *files) storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error {
+	name := fmt.Sprint(filename.TilesPrefix, level)
+	if level == 0 {
+		name, _ = partName(c, level, first)
+	}
+	like := vfs.Like(f.FS(), f.Join(filename.Partition).Path())
+	return vfs.Replace(like, f.Join(name).Path(), 0, func(w io.Writer) error {
+		return parts(func(_ int64, hashes []byte) error {
+			_, err := w.Write(hashes)
+			return err
+		})
+	})
+}
+
+func (f *files) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoint, history []byte, _ *merkle.Frontier) error {
+	err := private.Of(f.writer).CopyCheckpoint(ctx, c, history)
+	if errors.Is(err, merkle.ErrMismatch) {
+		err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
+	}
+	return err
+}
+
+func (f *files) close() (err error) {
+	if f.writer != nil {
+		err, f.writer = f.writer.Close(), nil
+	}
+	return err
+}
+
+func (f *files) claimTopic(notTopic error) error {
+	if err := f.FS().Mkdir(f.Path(), 0o700); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if info, err := f.Stat(); err != nil || !info.Dir {
+		return cmp.Or(err, notTopic)
+	}
+	names, err := f.List()
+	for _, name := range names {
+		// An interrupted call leaves partitions, the lock file and temporary files.
+		if _, numbered := offsets.ParsePartition(name); !numbered && filename.Classify(name).Owner != filename.OfTopic && name != filename.LostAndFound {
+			return fmt.Errorf("%w (it contains %s)", notTopic, name)
+		}
+	}
+	return err
+}
+
+// addPartition creates the directory, which package partition does not do in an audit topic.
+func (f *files) addPartition() error {
+	return ignore(vfs.Like(f.FS(), f.Dir().Path()).Mkdir(f.Path(), 0), fs.ErrExist)
+}
+
+func (f *files) storeTopic(data []byte) error {
+	fsys, dir := f.FS(), f.Path()
+	if data == nil { // an earlier call may have been killed before these syncs
+		return cmp.Or(fsys.SyncDir(dir), ignore(vfs.SyncParent(fsys, dir), fs.ErrPermission))
+	}
+	path, lock := filepath.Join(dir, filename.Topic), filepath.Join(dir, filename.TopicLock)
+	created, err := vfs.Like(fsys, path).Open(lock, os.O_RDONLY|os.O_CREATE, 0)
+	if err != nil {
+		return err
+	}
+	var locks segment.Locks
+	if err = errors.Join(created.Close(), locks.Take(fsys, lock)); err == nil {
+		err = cmp.Or(vfs.ReplaceFile(vfs.Like(fsys), path, data, 0), vfs.SyncParent(fsys, dir))
+	}
+	return errors.Join(err, locks.Release())
+}

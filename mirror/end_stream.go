@@ -1,0 +1,144 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io/fs"
+	"strings"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// stream is the backend of an end whose logs are [store.Log] values.
+type stream struct {
+	store.Location
+	log store.Log // nil until it is opened
+}
+
+func (s *stream) identity() (any, error) { return s.Path(), nil }
+func (*stream) maxBatch() int            { return store.MaxBatch }
+func (*stream) addPartition() error      { return nil }
+func (*stream) close() error             { return nil }
+
+// hashes returns a source in which one read must stay within one file.
+func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
+	return func(level int, index int64, dst []byte) error {
+		name, position := partName(c, level, index)
+		data, err := s.Join(name).Read(partHashes * tlog.HashSize)
+		if err := ignore(err, fs.ErrNotExist); err != nil {
+			return err
+		}
+		if int64(len(data)) < position+int64(len(dst)) {
+			return &merkle.MismatchError{Path: s.Join(name).String(), Reason: "the file is missing or too short; records were removed from the stream"}
+		}
+		copy(dst, data[position:])
+		return nil
+	}, nil
+}
+
+func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) error {
+	path := s.String()
+	signed, err := log.at.checkpoint()
+	if signed == nil {
+		return c.note(path, err)
+	}
+	if _, err := merkle.HistoryText(s.Location, signed); c.note(path, err) != nil {
+		return err
+	}
+	start, next, err := log.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	if start < signed.First || start > signed.Next() || next < signed.Next() {
+		c.add(Finding{Verdict: Different, Path: path, Reason: "it does not hold the records that its checkpoint signs"})
+		return nil
+	}
+	tree, err := trimmedTree(log.at, signed, start)
+	if err == nil {
+		err = c.hashRecords(ctx, log.at, tree, signed.Next())
+	}
+	if err == nil && !tree.Matches(signed) {
+		c.add(Finding{Different, path, start, signed.Next() - start, "the signed root does not match the records, or the hashes of trimmed ones"})
+	}
+	return c.note(path, err)
+}
+
+func (s *stream) open(_ context.Context, l *link, start uint64) (err error) {
+	if l.partitions == 0 && strings.Contains(s.Name(), "/") {
+		s.log, err = s.OpenLog(context.Background()) // only its topic creates a partition
+	} else {
+		s.log, err = s.OpenOrCreateLog(context.Background(), start)
+	}
+	return err
+}
+
+func (s *stream) append(l *link, records [][]byte) (stored int, err error) {
+	expect := l.next
+	_, stored, err = s.log.Append(&expect, records)
+	return stored, err
+}
+
+func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {
+	data, err := s.Join(filename.Frontier).Read(partHashes * tlog.HashSize)
+	return merkle.ParseFrontier(data, l.signed), ignore(err, fs.ErrNotExist)
+}
+
+func (s *stream) storeHashes(c *merkle.Checkpoint, level int, _ int64, parts hashParts) error {
+	return parts(func(index int64, hashes []byte) error {
+		name, _ := partName(c, level, index)
+		return s.put(name, hashes)
+	})
+}
+
+func (s *stream) storeCheckpoint(_ context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
+	if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
+		err = s.Join(filename.History).Update(0, func(old []byte) ([]byte, error) {
+			if bytes.HasPrefix(old, history) {
+				return old, nil // another mirror may have stored a checkpoint that needs the rest
+			}
+			return history, nil
+		})
+	}
+	if err == nil {
+		err = s.Join(filename.Checkpoint).Update(0, func(old []byte) ([]byte, error) {
+			if !bytes.Equal(old, c.Note) && !bytes.Equal(old, cmp.Or(l.signed, &merkle.Checkpoint{}).Note) {
+				return nil, diverged(l.from, l.to, "another writer replaced its checkpoint")
+			}
+			return c.Note, nil
+		})
+	}
+	if err == nil && c.Size > 0 {
+		err = s.put(filename.Frontier, tree.Bytes())
+	}
+	return err
+}
+
+func (s *stream) claimTopic(notTopic error) error {
+	_, err := s.OpenLog(context.Background())
+	if err == nil {
+		return notTopic
+	}
+	return ignore(ignore(err, fs.ErrNotExist), segment.ErrTopic) // an interrupted call leaves partitions
+}
+
+func (s *stream) storeTopic(data []byte) error {
+	if data == nil {
+		return nil
+	}
+	// A cluster finds a topic by its partition 0, even if that is deleted.
+	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); err != nil {
+		return err
+	}
+	return s.put(filename.Topic, data)
+}
+
+// put replaces a small file of the log or topic.
+func (s *stream) put(name string, data []byte) error {
+	return s.Join(name).Update(0, func([]byte) ([]byte, error) { return data, nil })
+}
