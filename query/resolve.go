@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -162,18 +162,8 @@ func (in *input) resolve(n need) (err error) {
 	}
 	if from.Kind == AtTime && r.OnBad == Skip {
 		// The search ignored damaged records. Those just before its result may be in the range.
-		back := reader.ViewOptions{RejectNUL: true, Skip: func(d reader.Damage) error {
-			if !errors.Is(d.Err, partition.ErrTooLarge) {
-				span.From -= d.Records
-				return nil
-			}
-			return d.Err
-		}}
-		for _, err := range in.log.View(in.ctx, back).Backward(span.From) {
-			if _, failed := errors.AsType[*fs.PathError](err); failed {
-				return err
-			}
-			break // at the first record that is readable, too large or trimmed
+		if span.From, err = private.Of(in.log).DamageBefore(in.ctx, span.From, true); err != nil {
+			return err
 		}
 	}
 	if to.Kind != AtEnd {

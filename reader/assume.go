@@ -10,8 +10,7 @@ import (
 // order, so that reads need not count the lines before them. It fails with [ErrChanged]
 // if the log does not read the file that info describes.
 func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
-	l := (*Log)(p)
-	seg, _, err := l.openPlain()
+	_, seg, _, err := (*Log)(p).openPlain()
 	if err != nil {
 		return err
 	}

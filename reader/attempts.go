@@ -1,9 +1,6 @@
 package reader
 
-import (
-	"errors"
-	"io/fs"
-)
+import "errors"
 
 // maxAttempts bounds the retries of a read whose files keep changing.
 const maxAttempts = 16
@@ -16,8 +13,7 @@ type attempts struct {
 }
 
 // another reports whether another attempt is allowed.
-func (t *attempts) another(l *Log, most int) bool {
-	ly := l.layout.Load()
+func (t *attempts) another(ly *layout, most int) bool {
 	start, last := ly.start, uint64(0)
 	if s := ly.last(); s != nil {
 		last = s.Base
@@ -30,5 +26,5 @@ func (t *attempts) another(l *Log, most int) bool {
 }
 
 func (l *Log) errFilesChanging() error {
-	return &fs.PathError{Op: "read", Path: l.place.Path, Err: errors.New("the log's files keep changing during the read; try again")}
+	return l.loc.Error("read", errors.New("the log's files keep changing during the read; try again"))
 }

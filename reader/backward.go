@@ -16,7 +16,7 @@ func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrow()
 		defer r.recycle()
-		r.recordsBack(r.startBack(before), yield)
+		r.recordsBack(r.cursor.startBack(before), yield)
 	}
 }
 
@@ -39,7 +39,7 @@ func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 // prev is Next for going backwards.
 func (r *Reader) prev() (Record, error) {
 	r.poisonLine(r.i)
-	for r.i == 0 {
+	if r.i == 0 {
 		if err := r.fillBack(); err != nil {
 			return Record{}, err
 		}
@@ -49,14 +49,17 @@ func (r *Reader) prev() (Record, error) {
 	return Record{r.next, r.block.positions[r.i], r.block.data(r.i)}, nil
 }
 
-// startBack positions the reader for reading backwards. r.next is then the offset
-// after the next record, and r.i the number of lines left in the block.
 func (r *Reader) startBack(before uint64) error {
+	_, next, err := r.log.source.watermark()
+	if r.next = min(before, next); err == nil && before > next {
+		err = r.log.reportEnd(r.log.truncated())
+	}
+	return err
+}
+
+func (r *plainCursor) startBack(before uint64) error {
 	if err := r.seekBefore(before); err != nil {
 		return err
-	}
-	if r.log.indexed() {
-		return nil
 	}
 	size, err := r.lease.seg.size()
 	r.end, r.bounded = size, true
@@ -66,18 +69,25 @@ func (r *Reader) startBack(before uint64) error {
 	return err
 }
 
-// fillBack reads the block of records that ends before r.next.
+// fillBack reads the block that ends before r.next.
 func (r *Reader) fillBack() error {
 	r.endBlock()
-	if r.log.remote != nil {
-		return r.fillRemoteBack()
+	r.bad = badRange{}
+	err := r.cursor.backward()
+	if err == nil {
+		r.i = r.block.n
+		r.countBlock()
 	}
+	return err
+}
+
+func (r *segmentCursor) backward() error {
 	final := false
-	for t := (attempts{}); t.another(r.log, maxAttempts); {
+	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
 		if done, err := r.loadRecentBack(); done || err != nil {
-			r.i = r.block.n
-			return r.loaded(err)
+			r.makeRoom()
+			return err
 		}
 		if err := r.readyBack(); err != nil {
 			return err
@@ -87,10 +97,10 @@ func (r *Reader) fillBack() error {
 		}
 		err := r.loadBack(final)
 		if err == nil && r.block.n > 0 {
-			r.i = r.block.n
-			return r.loaded(nil)
+			r.makeRoom()
+			return nil
 		}
-		if err != nil && !final && r.mayBeStale(err) {
+		if !final && mayBeStale(err) {
 			final, err = true, r.reopen(r.next-1)
 		} else if err != nil {
 			err = r.widenDamage(err, true)
@@ -103,17 +113,11 @@ func (r *Reader) fillBack() error {
 }
 
 // readyBack opens the segment of the previous record, or returns io.EOF.
-func (r *Reader) readyBack() error {
+func (r *segmentCursor) readyBack() error {
 	if err := r.log.alive(); err != nil {
 		return err
 	}
-	if r.step == 0 {
-		if r.line.pos == 0 {
-			return io.EOF
-		}
-		return nil
-	}
-	if r.next <= r.log.layout.Load().start {
+	if r.next <= r.files.layout.Load().start {
 		return io.EOF
 	}
 	if seg := r.lease.seg; seg != nil && r.next == seg.Base {
@@ -126,24 +130,22 @@ func (r *Reader) readyBack() error {
 }
 
 // loadBack reads the block that ends before r.next.
-func (r *Reader) loadBack(final bool) error {
-	seg := r.lease.seg
-	if r.byLine && (r.step == 0 || r.line.pos > seg.lines.first.pos) {
-		return r.loadLinesBack()
-	}
-	k := r.next - seg.Base
-	n, live, err := r.visibleBack(seg, k)
+func (r *segmentCursor) loadBack(final bool) error {
+	n, live, err := r.visibleBack(r.lease.seg, r.next-r.lease.seg.Base)
 	if err != nil {
 		return err
 	}
-	if n == 0 && !r.log.indexed() {
-		return r.switchToLinesBack()
-	}
+	return r.loadIndexedBack(n, live, final)
+}
+
+// loadIndexedBack is loadIndexed for the records before r.next.
+func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
+	seg, n := r.lease.seg, min(n, blockEntries)
 	var positions []int64
 	if live {
 		positions, err = r.livePositions(r.next-n, n)
 	} else {
-		positions, err = r.window.behind(seg, k, n)
+		positions, err = r.window.behind(seg, r.next-seg.Base, n)
 	}
 	if err != nil {
 		return r.markDamaged(r.indexError(seg, r.next-1, err))
@@ -157,20 +159,16 @@ func (r *Reader) loadBack(final bool) error {
 	return r.readBlockBack(seg, positions[fitBack(positions):], final)
 }
 
-// visibleBack returns how many records that end with k-1 are described in one
-// place; 0 where no index reaches as far.
-func (r *Reader) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
+// visibleBack is like visible for the records before record k of seg.
+func (r *segmentCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
 		if published := w.Published() - seg.Base; k > published {
-			return min(k-published, blockEntries), true, nil
+			return k - published, true, nil
 		}
-		return min(k, blockEntries), false, nil
+		return k, false, nil
 	}
 	if k <= r.indexed {
-		return min(k, blockEntries), false, nil
-	}
-	if !r.log.indexed() {
-		return 0, false, nil
+		return k, false, nil
 	}
 	count, err := seg.recount()
 	if err != nil {
@@ -179,7 +177,7 @@ func (r *Reader) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, e
 	if r.indexed = min(count, r.segEnd-seg.Base); k > r.indexed {
 		return 0, false, r.markLost(r.gapError(seg, count, seg.Base+count), k-r.indexed)
 	}
-	return min(k, blockEntries), false, nil
+	return k, false, nil
 }
 
 // increasingSuffix cuts posts before the last run of those that increase, but not to
@@ -201,7 +199,7 @@ func fitBack(positions []int64) int {
 
 // readBlockBack reads the records between posts, the last of which is
 // r.next-1.
-func (r *Reader) readBlockBack(seg *openSegment, positions []int64, final bool) error {
+func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, final bool) error {
 	n := len(positions) - 1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
 		positions, n = positions[n-1:], 1
@@ -209,7 +207,7 @@ func (r *Reader) readBlockBack(seg *openSegment, positions []int64, final bool) 
 			return err
 		}
 	}
-	r.block = block{positions: positions, noNUL: r.log.noNUL()}
+	r.block = block{positions: positions, noNUL: r.log.opts.RejectNUL}
 	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
 		return err
 	}
@@ -226,8 +224,8 @@ func (r *Reader) readBlockBack(seg *openSegment, positions []int64, final bool) 
 
 // withinLimitBack cuts the block after a record that is larger than the
 // limit.
-func (r *Reader) withinLimitBack() error {
-	limit := r.log.layout.Load().limit
+func (r *fileCursor) withinLimitBack() error {
+	limit := r.files.recordLimit()
 	if limit >= blockBytes {
 		return nil
 	}

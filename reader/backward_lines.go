@@ -1,11 +1,11 @@
 package reader
 
-import "bytes"
+import "math"
 
 // switchToLinesBack leaves the end of the file for the index: records that the
 // index does not reach are found by their newlines.
-func (r *Reader) switchToLinesBack() error {
-	m, err := r.log.seekLine(r.ctx, r.lease.seg, r.next, r.end)
+func (r *plainCursor) switchToLinesBack() error {
+	m, err := r.files.seekLine(r.ctx, r.lease.seg, r.next, r.end)
 	if err != nil {
 		return err
 	}
@@ -17,11 +17,11 @@ func (r *Reader) switchToLinesBack() error {
 }
 
 // loadLastLine makes a last line without newline, from pos on, the block.
-func (r *Reader) loadLastLine(pos int64) error {
+func (r *plainCursor) loadLastLine(pos int64) error {
 	if err := r.seekPosition(pos); err != nil {
 		return err
 	}
-	body, _, err := r.readBody(int(min(r.end-pos, r.log.layout.Load().limit)))
+	body, _, err := r.readBody(int(min(r.end-pos, r.files.recordLimit())))
 	if err != nil {
 		return err
 	}
@@ -37,12 +37,12 @@ func (r *Reader) loadLastLine(pos int64) error {
 }
 
 // loadLinesBack reads lines that end before r.line.pos.
-func (r *Reader) loadLinesBack() error {
+func (r *plainCursor) loadLinesBack() error {
 	seg, floor := r.lease.seg, int64(0)
 	if r.step == 1 {
 		floor = seg.lines.first.pos
 	}
-	limit := r.log.layout.Load().limit
+	limit := r.files.recordLimit()
 	for want := int64(blockBytes); ; want *= 2 {
 		from := max(floor, r.line.pos-want)
 		if err := r.readBytes(seg, from, r.line.pos); err != nil {
@@ -69,35 +69,22 @@ func (r *Reader) loadLinesBack() error {
 
 // tooLongBack is called where the line that ends before r.line.pos is larger
 // than the limit. Where it begins is looked for without keeping it.
-func (r *Reader) tooLongBack(floor int64) error {
+func (r *plainCursor) tooLongBack(floor int64) error {
 	seg, end := r.lease.seg, r.line.pos-1
-	start, err := r.log.lineStart(seg, end, floor, 1)
+	start, err := r.files.lineStart(seg, end, floor, 1)
 	if err != nil {
 		return err
 	}
 	return r.checkLimit(seg.Records, r.next-r.step, start, end-start)
 }
 
-// findLinesBack finds the lines that begin at position from or after it.
-func (r *Reader) findLinesBack(from int64) {
-	b := &r.block
-	positions := r.positions[:0]
+// findLinesBack makes the last lines that start at or after position from the block.
+func (r *plainCursor) findLinesBack(from int64) {
+	b, positions := &r.block, r.positions[:0]
 	if from == 0 {
 		positions = append(positions, 0)
 	}
-	for at := 0; at < len(b.buf); {
-		i := bytes.IndexByte(b.buf[at:], '\n')
-		if i < 0 {
-			break
-		}
-		at += i + 1
-		positions = append(positions, b.at+int64(at))
-	}
-	r.positions = positions
-	b.n = len(positions) - 1
-	if b.n > maxLines {
-		positions = positions[b.n-maxLines:]
-		b.n = maxLines
-	}
-	b.positions = positions
+	r.positions = appendLineEnds(positions, b.buf, b.at, math.MaxInt)
+	b.n = min(len(r.positions)-1, maxLines)
+	b.positions = r.positions[len(r.positions)-1-b.n:]
 }

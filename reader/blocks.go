@@ -30,7 +30,7 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
 		r := l.borrowRange(from, true)
 		defer r.recycle()
-		r.checksums = l.opts.Checksums && !l.place.Bare
+		r.checksums = l.opts.Checksums
 		r.blocks(r.bound(to), yield)
 	}
 }
@@ -47,7 +47,7 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	}
 	for err == nil {
 		for r.i < r.block.n {
-			if !yield(r.takeChecked(), nil) {
+			if !yield(r.cursor.takeLines(), nil) {
 				return
 			}
 		}

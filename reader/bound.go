@@ -29,22 +29,14 @@ func (r *Reader) bound(to uint64) error {
 	if r.clamp && r.next >= to {
 		return io.EOF
 	}
-	if r.tail != nil {
-		if err := r.seekTail(); err != nil {
-			return err
-		}
-	}
-	if !r.log.indexed() {
-		if r.lease.seg == nil {
-			if err := r.enter(); err != nil {
-				return err
-			}
-		}
-		size, err := r.lease.seg.size()
-		r.limit, r.end, r.bounded = to, size, true
+	if err := r.resolveTail(); err != nil {
 		return err
 	}
-	start, next, err := r.log.watermark()
+	return r.cursor.limitTo(to)
+}
+
+func (r *Reader) limitTo(to uint64) error {
+	start, next, err := r.log.source.watermark()
 	if isMissingSegment(err) {
 		next = math.MaxUint64 // read up to the missing segment, then fail
 	} else if err != nil {
@@ -66,23 +58,22 @@ func (r *Reader) bound(to uint64) error {
 	return nil
 }
 
-// unbound removes the limits that bound set.
-func (r *Reader) unbound() {
-	r.limit, r.end, r.bounded, r.lostEnd = math.MaxUint64, math.MaxInt64, false, nil
-}
+func (r *Reader) unlimit() { r.limit, r.bounded, r.lostEnd = math.MaxUint64, false, nil }
 
 // begin resolves a start that is relative to either end of the log.
 func (r *Reader) begin() error {
-	switch {
-	case r.tail != nil:
-		return r.seekTail()
-	case r.floating && !r.bounded && r.log.indexed():
-		start, _, err := r.log.watermark()
-		if err != nil && !isMissingSegment(err) {
-			return err
-		}
-		r.floatTo(start)
+	if r.tail == nil && r.floating && !r.bounded {
+		return r.cursor.floatToStart()
 	}
+	return r.resolveTail()
+}
+
+func (r *Reader) floatToStart() error {
+	start, _, err := r.log.source.watermark()
+	if err != nil && !isMissingSegment(err) {
+		return err
+	}
+	r.floatTo(start)
 	return nil
 }
 
@@ -90,6 +81,6 @@ func (r *Reader) begin() error {
 func (r *Reader) floatTo(start uint64) {
 	if r.floating && r.next < start {
 		r.next = start
-		r.releaseSegment()
+		r.cursor.releaseSegment()
 	}
 }

@@ -16,7 +16,7 @@ type checksumPage struct {
 
 // checksumsAhead returns checksum blocks, starting with the first that ends after
 // the reader's next record, and the number of that record within its segment.
-func (r *Reader) checksumsAhead() (blocks checksum.Blocks, n uint64) {
+func (r *fileCursor) checksumsAhead() (blocks checksum.Blocks, n uint64) {
 	seg := r.lease.seg
 	if !r.checksums || seg == nil {
 		return nil, 0
@@ -43,7 +43,7 @@ func (r *Reader) checksumsAhead() (blocks checksum.Blocks, n uint64) {
 
 // alignToChecksums shortens a read of count records so that it ends with a checksum
 // block, if one ends within it. A block that is split cannot be checked.
-func (r *Reader) alignToChecksums(count int) int {
+func (r *fileCursor) alignToChecksums(count int) int {
 	blocks, n := r.checksumsAhead()
 	aligned := count
 	for _, b := range blocks {
@@ -55,8 +55,8 @@ func (r *Reader) alignToChecksums(count int) int {
 	return aligned
 }
 
-// takeChecked is takeBlock up to the next boundary of a checksum block.
-func (r *Reader) takeChecked() Lines {
+// takeLines is takeBlock up to the next boundary of a checksum block.
+func (r *fileCursor) takeLines() Lines {
 	blocks, n := r.checksumsAhead()
 	if len(blocks) == 0 || blocks[0].Next-n > uint64(r.block.n-r.i) {
 		return r.takeBlock()

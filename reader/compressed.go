@@ -24,7 +24,7 @@ func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 
 // readAhead decodes the frames after the block between posts in the background. It starts
 // with the second block of a scan, because many reads need only one.
-func (r *Reader) readAhead(seg *openSegment, positions []int64) {
+func (r *fileCursor) readAhead(seg *openSegment, positions []int64) {
 	n := len(positions) - 1
 	if r.scannedTo == positions[0] && positions[0] > 0 {
 		// Estimate the end of the range, so that parallel pieces do not overlap much.
@@ -55,10 +55,10 @@ func (s *openSegment) lastFrame(positions []int64) []int64 {
 }
 
 // lostFrame makes the records of a damaged frame skippable, as far as the read covers them.
-func (r *Reader) lostFrame(e segment.CorruptError, backward bool) error {
+func (r *fileCursor) lostFrame(e segment.CorruptError, backward bool) error {
 	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, r.segEnd))
 	if backward {
-		from, to = min(r.next-1, max(e.Offset, r.log.layout.Load().start)), r.next
+		from, to = min(r.next-1, max(e.Offset, r.files.layout.Load().start)), r.next
 	}
 	e.Offset, e.Records = from, to-from
 	r.bad = badRange{set: true, records: e.Records}
@@ -67,7 +67,7 @@ func (r *Reader) lostFrame(e segment.CorruptError, backward bool) error {
 
 // compressedPiece halves n until that many records from offset from fit in a [Piece]. It
 // uses only the index. ok is false if the segment is plain.
-func (l *Log) compressedPiece(s *slot, from, n uint64) (records uint64, ok bool) {
+func (l *segmentSource) compressedPiece(s *slot, from, n uint64) (records uint64, ok bool) {
 	seg, err := l.acquire(s)
 	if err != nil {
 		return n, false

@@ -18,12 +18,12 @@ type Damage struct {
 
 // badRange is the records that caused the last error and that Skip moves past.
 type badRange struct {
-	set      bool
-	line     bool   // an oversized line; only its start is known
-	boundary bool   // a mismatch between adjacent segments; no record is affected
-	records  uint64 // otherwise, the number of affected records
-	start    int64  // position of an oversized record
-	end      int64  // 0 if unknown
+	set       bool
+	oversized bool   // one record that exceeds the limit
+	boundary  bool   // a mismatch between adjacent segments; no record is affected
+	records   uint64 // the number of affected records
+	start     int64  // position of an oversized record
+	end       int64  // 0 if unknown
 }
 
 // markDamaged marks err as skippable, unless it is an I/O error, which says nothing
@@ -41,13 +41,8 @@ func (r *Reader) Skip() error {
 	if !r.bad.set {
 		return nil
 	}
-	if r.bad.line {
-		if err := r.skipLine(); err != nil {
-			return err
-		}
-	}
-	if r.bad.boundary {
-		r.releaseSegment()
+	if err := r.cursor.skipped(false); err != nil {
+		return err
 	}
 	r.next += r.step * r.bad.records
 	r.bad, r.floating = badRange{}, false
@@ -105,8 +100,8 @@ func (r *Reader) skipOrFailBack(err error) error {
 	if err := r.skip(r.damage(err, r.next-r.step*r.bad.records)); err != nil {
 		return err
 	}
-	if r.bad.line {
-		r.line.pos = r.bad.start
+	if err := r.cursor.skipped(true); err != nil {
+		return err
 	}
 	r.next -= r.step * r.bad.records
 	r.bad = badRange{}
@@ -124,16 +119,16 @@ func (r *Reader) damage(err error, offset uint64) Damage {
 
 // widenDamage extends an error about one record to the whole run of unreadable records in
 // the direction of reading.
-func (r *Reader) widenDamage(err error, backward bool) error {
+func (r *fileCursor) widenDamage(err error, backward bool) error {
 	if e := segment.Undecodable(err); e != nil {
 		return r.lostFrame(*e, backward)
 	}
 	e, ok := errors.AsType[*segment.CorruptError](err)
-	seg, ly := r.lease.seg, r.log.layout.Load()
-	if !ok || !r.bad.set || r.byLine || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
+	seg, ly := r.lease.seg, r.files.layout.Load()
+	if !ok || !r.bad.set || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
 		return err
 	}
-	s, err := r.log.newResync(r.ctx, seg, ly.limit, r.log.noNUL())
+	s, err := r.files.newResync(r.ctx, seg, ly.limit, r.log.opts.RejectNUL)
 	if err != nil {
 		return err
 	}
@@ -160,7 +155,7 @@ func (r *Reader) widenDamage(err error, backward bool) error {
 	if err != nil {
 		return err
 	}
-	if hole && !r.log.place.Bare {
+	if hole && !seg.bare {
 		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
 	}
 	return &wide

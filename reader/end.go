@@ -72,7 +72,7 @@ func (s *openSegment) lineEnds(position uint64) (bool, error) {
 
 // countValid returns how many of the first n records lie up to the last valid entry. A
 // valid entry is greater than its predecessor and follows a newline in the file.
-func (l *Log) countValid(seg *openSegment, n uint64) (uint64, error) {
+func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 	if n == 0 {
 		return 0, nil
 	}
@@ -103,7 +103,7 @@ func (l *Log) countValid(seg *openSegment, n uint64) (uint64, error) {
 }
 
 // validEnd lowers next to exclude invalid entries at the end of the index.
-func (l *Log) validEnd(next uint64) (uint64, error) {
+func (l *segmentSource) validEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
 		return next, nil
@@ -134,14 +134,15 @@ func isIOError(err error) bool {
 // entries without records there. Recovery or repair removes them. The result is 0
 // for a plain file and in the writer's process.
 func (l *Log) Ahead() (uint64, error) {
-	if l.place.Bare || l.live != nil {
+	files, ok := l.external()
+	if !ok {
 		return 0, nil
 	}
-	s := l.layout.Load().last()
+	s := files.layout.Load().last()
 	if s == nil {
 		return 0, nil
 	}
-	seg, err := l.acquireFresh(s)
+	seg, err := files.acquireFresh(s)
 	if err != nil {
 		return 0, ignoreMissing(err)
 	}
@@ -154,7 +155,7 @@ func (l *Log) Ahead() (uint64, error) {
 		return 0, err
 	}
 	// Entries that a writer publishes from now on must not count as invalid.
-	n, err := l.validRecords(seg)
+	n, err := files.validRecords(seg)
 	if err != nil {
 		return 0, err
 	}
@@ -162,7 +163,7 @@ func (l *Log) Ahead() (uint64, error) {
 }
 
 // validRecords returns the number of records up to the segment's last valid entry.
-func (l *Log) validRecords(seg *openSegment) (uint64, error) {
+func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
 	n, err := seg.recount()
 	if err != nil {
 		return 0, err

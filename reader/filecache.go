@@ -45,11 +45,11 @@ func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
 
 // add installs a newly opened source in its slot, replacing any other. On success
 // the caller holds a reference. On failure the source is closed.
-func (c *fileCache) add(l *shared, seg *openSegment) error {
+func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	seg.refs.Store(2) // the slot and the caller
 	seg.used.Store(true)
 	c.mu.Lock()
-	if l.ended.Load() {
+	if l.root.ended.Load() {
 		c.mu.Unlock()
 		return errors.Join(ErrClosed, seg.Close())
 	}
@@ -99,7 +99,7 @@ func (c *fileCache) close(seg *openSegment) error {
 }
 
 // appendSegments appends the open sources of l, even those that have left their slots.
-func (c *fileCache) appendSegments(open []*openSegment, l *shared) []*openSegment {
+func (c *fileCache) appendSegments(open []*openSegment, l *fileSet) []*openSegment {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := l.open.Front(); e != nil; e = e.Next() {
@@ -136,10 +136,10 @@ func (l *lease) set(seg *openSegment) {
 	l.seg = seg
 }
 
-// makeRoom releases the reader's segment between blocks if too many are open. A plain
-// file stays open, because its offsets are valid only for that very file.
-func (r *Reader) makeRoom() {
-	if openFiles.overLimit() && r.log.indexed() && !r.single {
+// makeRoom releases the reader's segment between blocks if too many are open. A plainCursor
+// never does that, because its offsets are valid only for the file that it has open.
+func (r *segmentCursor) makeRoom() {
+	if openFiles.overLimit() && !r.single {
 		r.releaseSegment()
 	}
 }

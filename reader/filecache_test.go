@@ -114,11 +114,11 @@ func TestInUseNotEvicted(t *testing.T) {
 	r := logs[0].Reader(0)
 	_, err := r.Next()
 	require.NoError(t, err)
-	seg := r.lease.seg
+	seg := r.cursor.current()
 	require.NotNil(t, seg)
 	openFiles.evictIdle()
 	require.Same(t, seg, seg.slot.seg.Load())
-	r.releaseSegment()
+	r.cursor.releaseSegment()
 	openFiles.evictIdle()
 	require.Nil(t, seg.slot.seg.Load())
 }

@@ -28,30 +28,35 @@ import (
 // file is rewritten, and waits if it is removed. Options.Logger receives these events,
 // and a warning whenever records may have been missed.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) error { r.startAt(from); return nil })
+	return l.follow(ctx, l.borrow, func(r *Reader) error { r.startAt(from); return nil })
 }
 
 // FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
 // unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) error { r.tail = &n; return nil })
+	return l.follow(ctx, l.borrow, func(r *Reader) error { r.tail = &n; return nil })
 }
 
 // FollowAt is like [Log.Follow] for a plain file, but starts with the line that holds
 // the byte at position, or at the end of a shorter file. Records have [UnknownOffset].
 func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, error] {
-	return l.follow(ctx, func(r *Reader) error {
-		seg, size, err := l.openPlain()
+	files, err := l.plainFile()
+	if err != nil {
+		return func(yield func(Record, error) bool) { yield(Record{}, err) }
+	}
+	borrow := func() *Reader { return &files.newPlainCursor(true).Reader }
+	return l.follow(ctx, borrow, func(reader *Reader) error {
+		r := reader.cursor.(*plainCursor)
+		_, size, err := r.openFile()
 		if err != nil {
 			return err
 		}
-		r.hold(seg, UnknownOffset)
 		r.step, r.next = 0, UnknownOffset
 		return r.seekFileEnd(min(position, size))
 	})
 }
 
-func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[Record, error] {
+func (l *Log) follow(ctx context.Context, borrow func() *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -59,10 +64,11 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 		if l.isView {
 			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
 		}
-		f := &follower{log: l, r: l.borrowFollowing(ctx)}
+		f := &follower{log: l, r: borrow()}
+		f.r.startFollowing(ctx)
 		read, release := f.read, f.r.recycle
-		if !l.indexed() {
-			file := &fileFollower{log: l, current: &generation{r: f.r}}
+		if r, ok := f.r.cursor.(*plainCursor); ok {
+			file := &fileFollower{log: r.files, current: &generation{r: r}}
 			read, release = file.read, file.close
 		}
 		defer func() {
@@ -92,11 +98,9 @@ func (l *Log) follow(ctx context.Context, start func(*Reader) error) iter.Seq2[R
 	}
 }
 
-// borrowFollowing returns a pooled Reader for a follower.
-func (l *Log) borrowFollowing(ctx context.Context) *Reader {
-	r := l.borrow()
-	r.whole, r.following, r.ctx, r.retries = true, true, ctx, saveRetries
-	return r
+// startFollowing adapts r to a follower that ends with ctx.
+func (r *Reader) startFollowing(ctx context.Context) {
+	r.following, r.ctx, r.retries = true, ctx, saveRetries
 }
 
 // rebuildWait is how long a follower waits for a missing index.
@@ -123,13 +127,13 @@ func (f *follower) read() (Record, error) {
 	}
 	if f.indexWithdrawn(err) {
 		if !f.missed.IsZero() && time.Since(f.missed) > rebuildWait {
-			return Record{}, fmt.Errorf("%s: %w", f.log.place.Path,
+			return Record{}, fmt.Errorf("%s: %w", f.log.loc,
 				mismatch("the index ends before offset %d and was not rebuilt within %v", f.r.next, rebuildWait))
 		}
 		return Record{}, io.EOF
 	}
 	if e, ok := errors.AsType[*segment.RangeError](err); ok && f.begun && e.Offset > e.Next {
-		err = fmt.Errorf("%s: the log lost records that were already read; follow it again to continue: %w", f.log.place.Path, err)
+		err = fmt.Errorf("%s: the log lost records that were already read; follow it again to continue: %w", f.log.loc, err)
 	}
 	if err = f.r.skipOrFail(err); err == nil {
 		err = errAgain
@@ -142,14 +146,14 @@ func (f *follower) read() (Record, error) {
 // repair or the next writer to rebuild it.
 func (f *follower) indexWithdrawn(err error) bool {
 	l := f.log
-	if !f.begun || l.place.Bare || l.live != nil {
+	if !f.begun || l.live != nil {
 		return false
 	}
 	_, beyond := errors.AsType[*segment.RangeError](err)
 	if !beyond && !errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, ErrTruncated) {
 		return false
 	}
-	start, next, failed := l.watermark()
+	start, next, failed := l.source.watermark()
 	if failed != nil || f.r.next < start {
 		return false
 	}
@@ -165,19 +169,23 @@ func (f *follower) indexWithdrawn(err error) bool {
 	if f.missed.IsZero() {
 		f.missed = time.Now()
 		l.logger.Warn("index ends before the current offset; waiting for it to be rebuilt",
-			"path", l.place.Path, "read", f.r.next, "index", next)
+			"path", l.path, "read", f.r.next, "index", next)
 	}
-	f.r.releaseSegment()
+	f.r.cursor.releaseSegment()
 	return true
 }
 
 // hasUnindexed reports whether the last segment may have data after the end of its index.
 func (l *Log) hasUnindexed() bool {
-	s := l.layout.Load().last()
+	files, ok := l.external()
+	if !ok {
+		return false
+	}
+	s := files.layout.Load().last()
 	if s == nil {
 		return true
 	}
-	seg, err := l.acquireFresh(s)
+	seg, err := files.acquireFresh(s)
 	if err != nil {
 		return true
 	}

@@ -24,7 +24,7 @@ const (
 
 // fileFollower follows a plain file that another program writes and rotates.
 type fileFollower struct {
-	log     *Log
+	log     *fileSource
 	current *generation
 	rotated []*generation // oldest first
 	reading *generation   // has a block with unread records, or is nil
@@ -33,7 +33,7 @@ type fileFollower struct {
 
 // generation is a file that has or had the log's name.
 type generation struct {
-	r     *Reader
+	r     *plainCursor
 	file  *rotation.File // nil until r has opened the file
 	size  int64          // when r last reached the end
 	grown time.Time      // when that size was first seen
@@ -68,7 +68,7 @@ func (f *fileFollower) read() (Record, error) {
 	if len(f.rotated) > maxRotated {
 		g := f.rotated[0]
 		if g.late && time.Since(g.grown) < deletedFor {
-			f.log.missed(fmt.Errorf("%s: closing the oldest of %d rotated files, which a program still writes to; any further lines in it will be missed", f.log.place.Path, len(f.rotated)))
+			f.log.missed(fmt.Errorf("%s: closing the oldest of %d rotated files, which a program still writes to; any further lines in it will be missed", f.log.path, len(f.rotated)))
 		}
 		f.rotated = slices.Delete(f.rotated, 0, 1)
 		g.close()
@@ -84,7 +84,7 @@ func (f *fileFollower) read() (Record, error) {
 		return Record{}, f.advance()
 	}
 	// The file begins as before, but its end has changed.
-	info, statErr := f.log.opts.FS.Stat(f.log.place.Path)
+	info, statErr := f.log.opts.FS.Stat(f.log.path)
 	if statErr != nil || !info.Same(g.r.lease.seg.RecInfo) {
 		return Record{}, f.advance()
 	}
@@ -92,8 +92,8 @@ func (f *fileFollower) read() (Record, error) {
 		err = e.Err // the message has the path already
 	}
 	return Record{}, f.moveTo(&rotation.Successor{
-		Sibling: rotation.Sibling{Path: f.log.place.Path, Info: info},
-		Missed:  fmt.Errorf("%s: the file was truncated or rewritten (%w); any records that had not been read are lost", f.log.place.Path, err),
+		Sibling: rotation.Sibling{Path: f.log.path, Info: info},
+		Missed:  fmt.Errorf("%s: the file was truncated or rewritten (%w); any records that had not been read are lost", f.log.path, err),
 	})
 }
 
@@ -117,7 +117,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 	}
 	if g.file == nil {
 		seg.refs.Add(1)
-		file, failed := rotation.Adopt(f.log.opts.FS, f.log.place.Path, borrowed{seg.Rec, seg}, true)
+		file, failed := rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, true)
 		if failed != nil {
 			return Record{}, failed
 		}
@@ -161,7 +161,7 @@ func (b borrowed) Close() error {
 }
 
 // indexOutdated reports whether the index of src no longer describes the file at its path.
-func (l *Log) indexOutdated(seg *openSegment) bool {
+func (l *fileSource) indexOutdated(seg *openSegment) bool {
 	now, err := l.openSlot(seg.slot)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
@@ -172,9 +172,9 @@ func (l *Log) indexOutdated(seg *openSegment) bool {
 
 // detach makes the reader continue in g.file, line by line.
 func (g *generation) detach() {
-	r, l := g.r, g.r.log
+	r, l := g.r, g.r.files
 	slot := l.layout.Load().last()
-	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: slot.counted(), bare: true}
+	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: loadOrNew(&slot.counts), bare: true}
 	seg.refs.Store(1)
 	seg.lines.start(mark{})
 	r.lease.set(seg)
@@ -201,10 +201,10 @@ func (f *fileFollower) advance() error {
 	if next != nil {
 		return f.moveTo(next)
 	}
-	_, err = l.opts.FS.Stat(l.place.Path)
+	_, err = l.opts.FS.Stat(l.path)
 	removed := errors.Is(err, fs.ErrNotExist)
 	if removed && !f.removed {
-		l.logger.Info("file was removed; waiting for it to reappear", "path", l.place.Path)
+		l.logger.Info("file was removed; waiting for it to reappear", "path", l.path)
 	}
 	f.removed = removed
 	return io.EOF
@@ -219,20 +219,21 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 		f.current = f.rotated[i] // it has its name again
 		f.rotated = slices.Delete(f.rotated, i, i+1)
 	} else {
-		file, err := rotation.Open(l.opts.FS, l.place.Path, next.Sibling, true)
+		file, err := rotation.Open(l.opts.FS, l.path, next.Sibling, true)
 		if errors.Is(err, rotation.ErrMoved) {
 			return io.EOF
 		} else if err != nil {
 			return err
 		}
-		f.current = &generation{r: l.borrowFollowing(old.r.ctx), file: file}
+		f.current = &generation{r: l.newPlainCursor(true), file: file}
+		f.current.r.startFollowing(old.r.ctx)
 		f.current.detach()
 	}
 	l.stats.restarts.Add(1)
 	f.reading, f.removed = nil, false
 
-	attrs := []any{"path", l.place.Path}
-	if next.Path != l.place.Path {
+	attrs := []any{"path", l.path}
+	if next.Path != l.path {
 		attrs = append(attrs, "file", filepath.Base(next.Path))
 	}
 	if info, err := old.file.Stat(); err == nil && (state.Copied || !inPlace) && !state.Rewritten && info.Size > old.r.line.pos {

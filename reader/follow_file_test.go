@@ -24,7 +24,9 @@ type steps struct {
 func followSteps(t *testing.T, d disk) *steps {
 	s := &steps{t: t}
 	log := d.open(t, "app.jsonl", Options{}).View(t.Context(), ViewOptions{Missed: func(err error) { s.missed = append(s.missed, err.Error()) }})
-	s.f = &fileFollower{log: log, current: &generation{r: log.borrowFollowing(t.Context())}}
+	r := log.borrow().cursor.(*plainCursor)
+	r.startFollowing(t.Context())
+	s.f = &fileFollower{log: r.files, current: &generation{r: r}}
 	t.Cleanup(s.f.close)
 	return s
 }

@@ -479,7 +479,7 @@ func TestFollowBreak(t *testing.T) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.DeadlineExceeded)
-	for _, seg := range openFiles.appendSegments(nil, log.shared) {
+	for _, seg := range openFiles.appendSegments(nil, log.source.files().fileSet) {
 		require.EqualValues(t, 1, seg.refs.Load(), "only the slot holds a reference")
 	}
 }

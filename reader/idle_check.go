@@ -24,17 +24,17 @@ const missingFor = 3 * time.Second
 // while the reader was at its end. The open files would never grow, and the offset means
 // nothing in another log. Unless the end of the log has changed,
 // it checks once a second.
-func (r *Reader) checkFiles(changed bool) error {
-	l, d := r.log, &r.dir
-	if l.place.Bare || l.live != nil || !changed && time.Since(d.checked) < time.Second {
+func (r *segmentCursor) checkFiles(changed bool) error {
+	l, d := r.files, &r.dir
+	if l.live != nil || !changed && time.Since(d.checked) < time.Second {
 		return nil
 	}
-	info, err := l.opts.FS.Stat(l.place.Path)
+	info, err := l.opts.FS.Stat(l.path)
 	if err != nil {
 		return err
 	}
 	if !d.checked.IsZero() && !info.Same(d.info) {
-		return &fs.PathError{Op: "read", Path: l.place.Path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
+		return &fs.PathError{Op: "read", Path: l.path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
 	}
 	if seg := r.lease.seg; !changed && !d.checked.IsZero() {
 		if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {

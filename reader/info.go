@@ -37,12 +37,14 @@ type SegmentInfo struct {
 
 // Info returns a current description of the log's files. Values that depend on a
 // missing or unreadable file are zero; Err is set only for an unreadable one.
-func (l *Log) Info() Info {
-	ly, err := l.refresh()
+func (l *Log) Info() Info { return l.source.info() }
+
+func (l *fileSource) info() Info {
+	ly, err := l.reload()
 	if err != nil {
 		ly = l.layout.Load()
 	}
-	info := Info{Bare: l.place.Bare, Start: ly.start}
+	info := Info{Bare: l.bare, Start: ly.start}
 	info.note(err)
 	for i, s := range ly.slots {
 		si := l.segmentInfo(s, &info)
@@ -66,7 +68,7 @@ func (i *Info) note(err error) {
 	}
 }
 
-func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
+func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	si := SegmentInfo{Base: s.Base, Records: s.Records, Index: s.Index}
 	st, compressed, err := l.store.StatStored(s.Pair)
 	if err == nil && compressed {
@@ -88,7 +90,7 @@ func (l *Log) segmentInfo(s *slot, info *Info) SegmentInfo {
 
 // inspect corrects what is said of the last segment: an index that lies beside
 // a plain file need not be its own.
-func (l *Log) inspect(s *slot, info *Info) {
+func (l *fileSource) inspect(s *slot, info *Info) {
 	seg, err := l.acquireFresh(s)
 	if err != nil {
 		info.note(err)
@@ -100,13 +102,13 @@ func (l *Log) inspect(s *slot, info *Info) {
 	switch {
 	case !seg.useIndex:
 		last.Count = 0
-	case !l.place.Bare && l.live == nil:
+	case !l.bare && l.live == nil:
 		last.Count, err = l.validRecords(seg)
 		info.note(err)
 	}
 }
 
-func (l *Log) hasBOM(s *slot) bool {
+func (l *fileSource) hasBOM(s *slot) bool {
 	seg, err := l.acquire(s)
 	if err != nil {
 		return false
@@ -118,4 +120,4 @@ func (l *Log) hasBOM(s *slot) bool {
 }
 
 // Path returns the path with which the log was opened.
-func (l *Log) Path() string { return l.place.Path }
+func (l *Log) Path() string { return l.path }

@@ -69,21 +69,18 @@ func (ly *layout) find(offset uint64) (*slot, uint64) {
 // Refresh rereads partition.json and the list of segments. Reads do this
 // automatically when they miss a record, so Refresh is needed only to see a known
 // change at once.
-func (l *Log) Refresh() error {
-	_, err := l.refresh()
+func (l *Log) Refresh() error { return l.source.refresh() }
+
+func (l *fileSource) refresh() error {
+	_, err := l.reload()
 	return err
 }
 
-func (l *Log) refresh() (*layout, error) {
-	if l.remote != nil {
-		_, _, err := l.remoteBounds(l.ctx)
-		return l.layout.Load(), err
-	}
-	return l.refreshFrom(nil)
-}
+// reload reads and publishes a new layout.
+func (l *fileSource) reload() (*layout, error) { return l.reloadFrom(nil) }
 
-// refreshFrom is refresh where the segments were listed already.
-func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
+// reloadFrom is refresh where the segments were listed already.
+func (l *fileSource) reloadFrom(pairs []segment.Pair) (*layout, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	ly, pairs, err := l.readLayout(pairs)
@@ -106,15 +103,15 @@ func (l *Log) refreshFrom(pairs []segment.Pair) (*layout, error) {
 		s.seg.Swap(nil).release()
 	}
 	if len(ly.slots) > 1 {
-		l.sweeper.start(&l.root)
+		l.sweeper.start(l.root)
 	}
 	return ly, nil
 }
 
 // Rolled registers the new active segment of the writer in this process. It does no
-// I/O.
+// I/O. The log must come from Attach.
 func (p *privateLog) Rolled(base uint64) {
-	l := (*Log)(p)
+	l := p.source.files()
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	ly := *l.layout.Load()
@@ -125,7 +122,7 @@ func (p *privateLog) Rolled(base uint64) {
 	ly.missing, ly.synced = nil, segment.Mark{Base: base}
 	l.rolled = base
 	l.layout.Store(&ly)
-	l.sweeper.start(&l.root)
+	l.sweeper.start(l.root)
 }
 
 // slotsOf makes a slot of each pair, keeping those that old has. gone are the
@@ -152,8 +149,8 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 
 // readLayout reads the inputs of a layout. It reads partition.json first, so that the
 // listing includes every segment that the file mentions.
-func (l *Log) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
-	if l.place.Bare {
+func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
+	if l.bare {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
 	}
 	seen, err := l.statMeta()
@@ -172,10 +169,10 @@ func (l *Log) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) 
 		pairs = segment.WithRecords(files)
 	}
 	if !known && len(pairs) == 0 {
-		if err := segment.CheckTopicLost(l.opts.FS, l.place.Path); err != nil {
+		if err := segment.CheckTopicLost(l.opts.FS, l.path); err != nil {
 			return nil, nil, err
 		}
-		return nil, nil, &fs.PathError{Op: "open", Path: l.place.Path, Err: segment.ErrNotLog}
+		return nil, nil, &fs.PathError{Op: "open", Path: l.path, Err: segment.ErrNotLog}
 	}
 	if pairs, err = l.withoutLeftovers(pairs, meta, known); err != nil {
 		return nil, nil, err
@@ -202,14 +199,14 @@ func (l *Log) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) 
 // metaChanged reports whether partition.json says something else than it did when
 // ly was made: a segment that it mentioned then may have been dropped before the
 // names were read.
-func (l *Log) metaChanged(ly *layout) bool {
+func (l *fileSource) metaChanged(ly *layout) bool {
 	now, known, err := l.readMeta()
 	return err == nil && known && (now.Start != ly.start || now.Synced.Base != ly.synced.Base)
 }
 
 // statMeta tells which partition.json is about to be read; nil where there is
 // none, and in the process of the writer, who knows what it says.
-func (l *Log) statMeta() (*vfs.Info, error) {
+func (l *fileSource) statMeta() (*vfs.Info, error) {
 	if l.metaPath == "" {
 		return nil, nil
 	}
@@ -222,8 +219,8 @@ func (l *Log) statMeta() (*vfs.Info, error) {
 
 // readMeta reads partition.json. A damaged file is ignored, so that the records can
 // still be rescued.
-func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
-	meta, known, err = segment.ReadMeta(l.opts.FS, l.place.Path)
+func (l *fileSource) readMeta() (meta segment.Meta, known bool, err error) {
+	meta, known, err = segment.ReadMeta(l.opts.FS, l.path)
 	if bad, ok := errors.AsType[*segment.CorruptError](err); ok {
 		l.warnMeta.Do(func() { l.logger.Warn("partition.json is damaged; reading without it", "error", bad) })
 		return segment.Meta{}, false, nil
@@ -236,7 +233,7 @@ func (l *Log) readMeta() (meta segment.Meta, known bool, err error) {
 
 // missingLast returns an error if partition.json mentions a segment after all existing
 // ones.
-func (l *Log) missingLast(meta segment.Meta, pairs []segment.Pair) *segment.SegmentAwayError {
+func (l *fileSource) missingLast(meta segment.Meta, pairs []segment.Pair) *segment.SegmentAwayError {
 	base := max(meta.Synced.Base, meta.Start)
 	if len(pairs) > 0 && pairs[len(pairs)-1].Base >= base {
 		return nil
@@ -247,14 +244,14 @@ func (l *Log) missingLast(meta segment.Meta, pairs []segment.Pair) *segment.Segm
 	return l.missingSegment(base)
 }
 
-func (l *Log) missingSegment(base uint64) *segment.SegmentAwayError {
+func (l *fileSource) missingSegment(base uint64) *segment.SegmentAwayError {
 	return &segment.SegmentAwayError{Path: l.store.Pair(base).Records, Base: base}
 }
 
 // find returns the segment that holds offset, refreshing the layout if necessary. A
 // trim may be in progress, so a segment counts as missing only once the start offset
 // is stable.
-func (l *Log) find(offset uint64) (*slot, uint64, error) {
+func (l *fileSource) find(offset uint64) (*slot, uint64, error) {
 	ly := l.layout.Load()
 	for {
 		if s, end := ly.find(offset); s != nil {
@@ -262,7 +259,7 @@ func (l *Log) find(offset uint64) (*slot, uint64, error) {
 		}
 		start := ly.start
 		var err error
-		if ly, err = l.refresh(); err != nil {
+		if ly, err = l.reload(); err != nil {
 			return nil, 0, err
 		}
 		if s, end := ly.find(offset); s != nil {
@@ -277,7 +274,7 @@ func (l *Log) find(offset uint64) (*slot, uint64, error) {
 
 // notFoundError says why no segment of ly holds offset: io.EOF where one that does
 // may still come.
-func (l *Log) notFoundError(ly *layout, offset uint64) error {
+func (l *fileSource) notFoundError(ly *layout, offset uint64) error {
 	switch {
 	case offset < ly.start:
 		return l.rangeError(offset)

@@ -10,7 +10,7 @@ import (
 
 // withoutLeftovers omits the segments of unfinished or failed rolls. Those can only
 // follow the segment that partition.json names.
-func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
+func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
 	n := len(pairs)
 	if l.live != nil {
 		active := max(l.live.Base(), l.rolled)
@@ -44,7 +44,7 @@ func (l *Log) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bo
 // overlaps reports whether the base of pair lies within the previous segment. A
 // non-empty pair would then be another program's, so the overlapping record must
 // pass validation.
-func (l *Log) overlaps(before, pair segment.Pair) (bool, error) {
+func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {
 		return false, ignoreMissing(err)
@@ -62,7 +62,7 @@ func (l *Log) overlaps(before, pair segment.Pair) (bool, error) {
 }
 
 // hasRecord reports whether record k of a segment passes validation.
-func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
+func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	h, err := l.store.Open(pair)
 	if err != nil {
 		return false, ignoreMissing(err)
@@ -84,7 +84,7 @@ func (l *Log) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 
 // endsWithLeftover reports whether the empty last segment of ly starts inside the previous
 // segment.
-func (l *Log) endsWithLeftover(ly *layout) (bool, error) {
+func (l *segmentSource) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {
 		return false, nil

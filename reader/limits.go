@@ -8,8 +8,8 @@ import (
 
 // withinLimit cuts the block before a record that is larger than the limit.
 // Those that are larger than a block were looked at before they were read.
-func (r *Reader) withinLimit(offset uint64) error {
-	limit := r.log.layout.Load().limit
+func (r *fileCursor) withinLimit(offset uint64) error {
+	limit := r.files.recordLimit()
 	if limit >= blockBytes {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (r *Reader) withinLimit(offset uint64) error {
 
 // checkLength says whether a record that does not fit a block, or whose entries
 // do not increase, is one at all, before memory is taken for it.
-func (r *Reader) checkLength(seg *openSegment, offset uint64, start, end int64) error {
+func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int64) error {
 	size, err := seg.size()
 	switch {
 	case err != nil:
@@ -44,15 +44,15 @@ func (r *Reader) checkLength(seg *openSegment, offset uint64, start, end int64) 
 
 // checkLimit returns an error where length is beyond the limit. partition.json
 // is asked again first: a later writer may be allowed more.
-func (r *Reader) checkLimit(path string, offset uint64, start, length int64) error {
-	if length <= r.log.layout.Load().limit {
+func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64) error {
+	if length <= r.files.recordLimit() {
 		return nil
 	}
-	ly, err := r.log.refresh()
+	ly, err := r.files.reload()
 	if err != nil || length <= ly.limit {
 		return err
 	}
-	r.bad = badRange{set: true, line: r.byLine, records: 1, start: start, end: start + length + 1}
+	r.bad = badRange{set: true, oversized: true, records: 1, start: start, end: start + length + 1}
 	return tooLarge(path, offset, start, ly.limit)
 }
 

@@ -38,9 +38,9 @@ type lineState struct {
 
 // switchToLines leaves the index behind: from r.next on the file is read by its
 // newlines.
-func (r *Reader) switchToLines() error {
+func (r *plainCursor) switchToLines() error {
 	seg := r.lease.seg
-	m, err := r.log.seekLine(r.ctx, seg, r.next, r.end)
+	m, err := r.files.seekLine(r.ctx, seg, r.next, r.end)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (r *Reader) switchToLines() error {
 }
 
 // seekPosition makes the line that begins at pos the next one.
-func (r *Reader) seekPosition(pos int64) error {
+func (r *plainCursor) seekPosition(pos int64) error {
 	seg := r.lease.seg
 	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
 	n, err := seg.readAt(overlap, pos-int64(len(overlap)))
@@ -76,7 +76,7 @@ func (r *Reader) seekPosition(pos int64) error {
 }
 
 // beyondLines is called where the file has fewer lines than r.next.
-func (r *Reader) beyondLines(seg *openSegment, m mark) error {
+func (r *plainCursor) beyondLines(seg *openSegment, m mark) error {
 	open, err := r.hasUnterminated(seg, m.pos)
 	if err != nil {
 		return err
@@ -93,21 +93,21 @@ func (r *Reader) beyondLines(seg *openSegment, m mark) error {
 
 // hasUnterminated reports whether the bytes from pos to the end of what is read are a
 // last line without newline that counts.
-func (r *Reader) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
-	if r.whole {
+func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
+	if r.wholeLines() {
 		return false, nil
 	}
 	size, err := seg.size()
 	if err != nil {
 		return false, err
 	}
-	return r.log.complete(seg, pos, min(size, r.end))
+	return r.files.complete(seg, pos, min(size, r.end))
 }
 
 // complete reports whether the bytes from start to end are one complete JSON
 // object or array.
-func (l *Log) complete(seg *openSegment, start, end int64) (bool, error) {
-	if end <= start || end-start > l.layout.Load().limit {
+func (l *fileSource) complete(seg *openSegment, start, end int64) (bool, error) {
+	if end <= start || end-start > l.recordLimit() {
 		return false, nil
 	}
 	tail := make([]byte, end-start)
@@ -117,15 +117,15 @@ func (l *Log) complete(seg *openSegment, start, end int64) (bool, error) {
 
 // loadLines reads the lines that follow r.line.pos. Where there is no whole
 // line yet, r.block.n stays 0.
-func (r *Reader) loadLines() error {
-	limit := r.log.layout.Load().limit
+func (r *plainCursor) loadLines() error {
+	limit := r.files.recordLimit()
 	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
 		body, atEnd, err := r.readBody(int(want))
 		if err != nil {
 			return err
 		}
-		r.block.positions = r.findLines(body, r.lineLimit())
-		r.block.n = len(r.block.positions) - 1
+		r.positions = appendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
+		r.block.positions, r.block.n = r.positions, len(r.positions)-1
 		switch {
 		case r.block.n > 0:
 			return r.acceptLines()
@@ -141,8 +141,8 @@ func (r *Reader) loadLines() error {
 
 // firstRead is how many bytes are read at first: few where few lines are
 // wanted.
-func (r *Reader) firstRead() int64 {
-	if r.brief {
+func (r *plainCursor) firstRead() int64 {
+	if r.short {
 		return 4 * smallRead
 	}
 	if r.following {
@@ -156,7 +156,7 @@ func (r *Reader) firstRead() int64 {
 
 // readBody reads up to want bytes from r.line.pos on, and the lead before
 // them, which must be what it was.
-func (r *Reader) readBody(want int) (body []byte, atEnd bool, err error) {
+func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 	seg, place := r.lease.seg, &r.line
 	at := place.pos - int64(len(place.overlap))
 	n := len(place.overlap) + want
@@ -177,7 +177,7 @@ func (r *Reader) readBody(want int) (body []byte, atEnd bool, err error) {
 
 // checkOverlap compares what is read again with what it was. ended says that the
 // file, or what is read of it, ends with buf.
-func (r *Reader) checkOverlap(buf []byte, ended bool) error {
+func (r *plainCursor) checkOverlap(buf []byte, ended bool) error {
 	overlap := r.line.overlap
 	if r.line.unterminated && len(buf) == len(overlap)-1 {
 		overlap = overlap[:len(buf)] // the line still has no newline
@@ -193,37 +193,35 @@ func (r *Reader) checkOverlap(buf []byte, ended bool) error {
 	return nil
 }
 
-func (r *Reader) changed(format string, args ...any) error {
+func (r *plainCursor) changed(format string, args ...any) error {
 	reason := fmt.Errorf("%w: %s", ErrChanged, fmt.Sprintf(format, args...))
 	return r.lease.seg.corrupt(r.next, r.line.pos, 0, reason)
 }
 
 // lineLimit returns how many lines may be read at once.
-func (r *Reader) lineLimit() int {
+func (r *plainCursor) lineLimit() int {
 	if r.step == 0 {
 		return maxLines
 	}
 	return int(min(maxLines, r.limit-r.next))
 }
 
-// findLines returns the posts of up to most lines of body, which begins at
-// r.line.pos.
-func (r *Reader) findLines(body []byte, most int) []int64 {
-	positions := append(r.positions[:0], r.line.pos)
-	for at := 0; len(positions) <= most; {
-		i := bytes.IndexByte(body[at:], '\n')
+// appendLineEnds appends the position after each newline of p, which starts at position at,
+// until it has found the positions of most lines.
+func appendLineEnds(positions []int64, p []byte, at int64, most int) []int64 {
+	for done := 0; len(positions) <= most; {
+		i := bytes.IndexByte(p[done:], '\n')
 		if i < 0 {
 			break
 		}
-		at += i + 1
-		positions = append(positions, r.line.pos+int64(at))
+		done += i + 1
+		positions = append(positions, at+int64(done))
 	}
-	r.positions = positions
 	return positions
 }
 
 // acceptLines moves r.line after the block and lets the table of lines know.
-func (r *Reader) acceptLines() error {
+func (r *plainCursor) acceptLines() error {
 	if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
 		return err
 	}
@@ -234,7 +232,7 @@ func (r *Reader) acceptLines() error {
 	return nil
 }
 
-func (r *Reader) advanceLines(open bool) {
+func (r *plainCursor) advanceLines(open bool) {
 	end := r.block.positions[r.block.n]
 	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
 	overlap := append(r.line.overlap[:0], read[max(0, len(read)-overlapBytes):]...)
@@ -247,11 +245,11 @@ func (r *Reader) advanceLines(open bool) {
 
 // loadUnterminated makes the bytes after the last newline a block where they are
 // a line that counts.
-func (r *Reader) loadUnterminated(tail []byte) error {
-	if r.whole || len(tail) == 0 || r.lineLimit() == 0 {
+func (r *plainCursor) loadUnterminated(tail []byte) error {
+	if r.wholeLines() || len(tail) == 0 || r.lineLimit() == 0 {
 		return nil
 	}
-	if int64(len(tail)) > r.log.layout.Load().limit || !jsonl.Complete(tail) {
+	if int64(len(tail)) > r.files.recordLimit() || !jsonl.Complete(tail) {
 		return nil
 	}
 	r.block.positions = append(r.positions[:0], r.line.pos, r.line.pos+int64(len(tail))+1)
@@ -261,12 +259,22 @@ func (r *Reader) loadUnterminated(tail []byte) error {
 	return nil
 }
 
-// skipLine moves after the newline of a line that is too long to be held. It
-// returns io.EOF where the line does not end yet.
-func (r *Reader) skipLine() error {
-	end, err := r.log.lineEnd(r.ctx, r.lease.seg, r.line.pos, r.end)
+// skipped moves past an oversized line that the index does not cover. Forwards, it returns
+// io.EOF if the line has no newline yet.
+func (r *plainCursor) skipped(backward bool) error {
+	if !r.byLine || !r.bad.oversized {
+		return nil
+	}
+	if backward {
+		r.line.pos = r.bad.start
+		return nil
+	}
+	end, err := r.files.lineEnd(r.ctx, r.lease.seg, r.line.pos, r.end)
 	if err != nil {
 		return err
 	}
 	return r.seekPosition(end)
 }
+
+// wholeLines reports whether an unterminated last line is ignored.
+func (r *plainCursor) wholeLines() bool { return r.following || r.log.opts.WholeLines }

@@ -122,7 +122,7 @@ var scanBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
 // seekLine returns the start of the line at offset, counting from the nearest known
 // line. If there are too few lines, it returns the last line start before end.
-func (l *Log) seekLine(ctx context.Context, seg *openSegment, offset uint64, end int64) (mark, error) {
+func (l *fileSource) seekLine(ctx context.Context, seg *openSegment, offset uint64, end int64) (mark, error) {
 	if err := seg.confirm(); err != nil {
 		return mark{}, err
 	}
@@ -156,7 +156,7 @@ func (l *Log) seekLine(ctx context.Context, seg *openSegment, offset uint64, end
 
 // lineEnd returns the position after the first newline in [pos, end), or io.EOF if
 // there is none.
-func (l *Log) lineEnd(ctx context.Context, seg *openSegment, pos, end int64) (int64, error) {
+func (l *fileSource) lineEnd(ctx context.Context, seg *openSegment, pos, end int64) (int64, error) {
 	found := int64(-1)
 	err := l.scan(ctx, seg, pos, end, func(at int64, p []byte) bool {
 		if i := bytes.IndexByte(p, '\n'); i >= 0 {
@@ -172,7 +172,7 @@ func (l *Log) lineEnd(ctx context.Context, seg *openSegment, pos, end int64) (in
 
 // scan calls visit for each block of [pos, end), until the file ends or visit returns
 // false.
-func (l *Log) scan(ctx context.Context, seg *openSegment, pos, end int64, visit func(at int64, p []byte) bool) error {
+func (l *fileSource) scan(ctx context.Context, seg *openSegment, pos, end int64, visit func(at int64, p []byte) bool) error {
 	buf := scanBuffers.Get().(*[blockBytes]byte)
 	defer scanBuffers.Put(buf)
 	for pos < end {
@@ -193,17 +193,4 @@ func (l *Log) scan(ctx context.Context, seg *openSegment, pos, end int64, visit 
 		pos += int64(n)
 	}
 	return nil
-}
-
-// countTo returns the number of records of a plain file of that size.
-func (l *Log) countTo(ctx context.Context, seg *openSegment, size int64, whole bool) (uint64, error) {
-	m, err := l.seekLine(ctx, seg, UnknownOffset, size)
-	if err != nil || whole {
-		return m.offset, err
-	}
-	open, err := l.complete(seg, m.pos, size)
-	if open {
-		m.offset++
-	}
-	return m.offset, err
 }

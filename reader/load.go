@@ -7,54 +7,17 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"runtime"
 	"sort"
+	"sync"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/storage/segment"
 )
 
-// fillOnce is fill without waiting for an editor.
-func (r *Reader) fillOnce() error {
-	r.endBlock()
-	if err := r.begin(); err != nil {
-		return err
-	}
-	if r.log.remote != nil {
-		return r.fillRemote()
-	}
-	final := false
-	for t := (attempts{}); t.another(r.log, maxAttempts); {
-		r.bad = badRange{}
-		if done, err := r.loadRecent(); done || err != nil {
-			return r.loaded(err)
-		}
-		if err := r.ready(); err != nil {
-			return err
-		}
-		if r.lease.seg == nil {
-			continue
-		}
-		err := r.load(final)
-		if err == nil && r.block.n > 0 {
-			return r.loaded(nil)
-		}
-		if err == nil {
-			err = r.atSegmentEnd()
-		} else if !final && r.mayBeStale(err) {
-			final, err = true, r.reopen(r.next)
-		} else {
-			err = r.widenDamage(err, false)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return r.log.errFilesChanging()
-}
-
 // ready opens the segment of the next record, or returns io.EOF.
-func (r *Reader) ready() error {
-	if r.step == 1 && r.next >= r.limit {
+func (r *segmentCursor) ready() error {
+	if r.next >= r.limit {
 		if r.next == UnknownOffset && !r.bounded {
 			return r.log.rangeError(r.next)
 		}
@@ -68,77 +31,48 @@ func (r *Reader) ready() error {
 		return err
 	}
 	if r.lease.seg == nil {
-		return r.enter()
+		return r.enterAt(r.next)
 	}
 	return nil
 }
 
-// loaded counts the new block unless loading it failed with err, which it returns.
-func (r *Reader) loaded(err error) error {
-	if err == nil {
-		r.log.stats.blocks.Add(1)
-		r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
-		r.makeRoom()
-	}
-	return err
-}
-
-// mayBeStale reports whether err may come from files that were replaced.
-func (r *Reader) mayBeStale(err error) bool {
-	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
-}
-
 // reopen refreshes the layout and reopens the segment of offset if its files were
 // replaced.
-func (r *Reader) reopen(offset uint64) error {
-	r.log.stats.retries.Add(1)
-	r.window.seg = nil
-	if _, err := r.log.refresh(); err != nil {
+func (r *segmentCursor) reopen(offset uint64) error {
+	r.dropCaches()
+	if _, err := r.files.reload(); err != nil {
 		return err
 	}
 	seg := r.lease.seg
-	seg.mmap.current.Store(nil) // the files themselves are read
-	fresh, err := r.log.store.Fresh(seg.Handle)
+	fresh, err := r.files.store.Fresh(seg.Handle)
 	if err != nil || fresh {
 		return err
 	}
-	if !r.log.indexed() {
-		// Offsets of the file that was replaced mean nothing in the new
-		// one, so what was begun with the old one ends with it.
-		return nil
-	}
 	if seg.slot.seg.Load() == seg {
-		if err := r.log.replace(seg); err != nil {
+		if err := r.files.replace(seg); err != nil {
 			return err
 		}
 	}
-	if now, _ := r.log.layout.Load().find(offset); now == seg.slot {
+	if now, _ := r.files.layout.Load().find(offset); now == seg.slot {
 		r.releaseSegment()
 	}
 	return nil
 }
 
 // load reads a block, or leaves r.block.n at 0 if the segment has nothing at r.next.
-// With final, a block that fails validation is shortened to its valid prefix, if it
-// has one.
-func (r *Reader) load(final bool) error {
-	if r.byLine {
-		return r.loadLines()
-	}
-	seg := r.lease.seg
-	k := r.next - seg.Base
-	n, live, err := r.visible(k)
-	switch {
-	case err != nil:
+func (r *segmentCursor) load(final bool) error {
+	n, live, err := r.visible(r.next - r.lease.seg.Base)
+	if err != nil || n == 0 {
 		return err
-	case n == 0 && !r.log.indexed():
-		return r.switchToLines()
-	case n == 0:
-		return nil
 	}
-	if r.step == 1 {
-		n = min(n, r.limit-r.next)
-	}
+	return r.loadIndexed(n, live, final)
+}
+
+// loadIndexed reads a block of up to n records from r.next. With live, their positions come
+// from the writer instead of the index. With final, a block that fails validation is shortened
+// to its valid prefix, if it has one.
+func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
+	seg, n := r.lease.seg, min(n, r.limit-r.next)
 	size := int64(blockBytes)
 	if r.following {
 		n, size = min(n, followEntries), followBytes
@@ -147,7 +81,7 @@ func (r *Reader) load(final bool) error {
 	if live {
 		positions, err = r.livePositions(r.next, n)
 	} else {
-		positions, err = r.window.ahead(seg, k, n)
+		positions, err = r.window.ahead(seg, r.next-seg.Base, n)
 	}
 	if err != nil {
 		return r.markDamaged(r.indexError(seg, r.next, err))
@@ -167,7 +101,7 @@ func (r *Reader) load(final bool) error {
 
 // visible returns how many records the source shows from record k on, at
 // least; live says that their entries are in the tail of this process's writer.
-func (r *Reader) visible(k uint64) (n uint64, live bool, err error) {
+func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
 	if k < r.indexed {
 		return r.indexed - k, false, nil
 	}
@@ -187,16 +121,13 @@ func (r *Reader) visible(k uint64) (n uint64, live bool, err error) {
 			return next - min(next, k), true, nil
 		}
 	}
-	if r.bounded && !r.log.indexed() {
-		return 0, false, nil
-	}
 	count, err := seg.recount()
 	r.indexed = min(count, r.segEnd-seg.Base)
 	return r.indexed - min(r.indexed, k), false, err
 }
 
 // livePositions returns posts of records that the writer has not published.
-func (r *Reader) livePositions(offset, n uint64) ([]int64, error) {
+func (r *fileCursor) livePositions(offset, n uint64) ([]int64, error) {
 	positions := r.positionBuffer(int(min(n, blockEntries)) + 1)
 	got, ok := r.log.live.Positions(offset, positions)
 	if !ok {
@@ -207,7 +138,7 @@ func (r *Reader) livePositions(offset, n uint64) ([]int64, error) {
 
 // indexError makes an error of reading the index one with a place. What the
 // operating system says stays as it is: an I/O error is not corruption.
-func (r *Reader) indexError(seg *openSegment, offset uint64, err error) error {
+func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) error {
 	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
 	}
@@ -242,9 +173,9 @@ func fit(positions []int64, size int64) int {
 
 // readBlock reads the records between posts, of which the first has that
 // offset.
-func (r *Reader) readBlock(positions []int64, offset uint64, final bool) error {
+func (r *fileCursor) readBlock(positions []int64, offset uint64, final bool) error {
 	seg := r.lease.seg
-	r.block = block{positions: positions, noNUL: r.log.noNUL()}
+	r.block = block{positions: positions, noNUL: r.log.opts.RejectNUL}
 	if offset == seg.Base && positions[0] != 0 {
 		return r.markDamaged(r.indexError(seg, offset, mismatch("the first entry is %d, not 0", positions[0])))
 	}
@@ -264,15 +195,11 @@ func (r *Reader) readBlock(positions []int64, offset uint64, final bool) error {
 			return r.mismatchAt(seg, offset, 0)
 		}
 	}
-	if err := r.withinLimit(offset); err != nil || r.log.indexed() {
-		return err
-	}
-	r.advanceLines(false) // where the index ends, the lines go on from here
-	return nil
+	return r.withinLimit(offset)
 }
 
 // readBytes reads positions [start, end) and the byte before.
-func (r *Reader) readBytes(seg *openSegment, start, end int64) (err error) {
+func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	at := max(start-1, 0)
 	buf := r.bytes(int(end-at), at, r.log.opts.Retain)
 	var got int
@@ -286,8 +213,117 @@ func (r *Reader) readBytes(seg *openSegment, start, end int64) (err error) {
 }
 
 // mismatchAt makes the error about line i of the block.
-func (r *Reader) mismatchAt(seg *openSegment, offset uint64, i int) error {
+func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
 	start, end, defect := r.block.positions[i], r.block.positions[i+1], r.block.defect(i)
 	r.block.n = 0
 	return r.markDamaged(seg.corrupt(offset, start, end, mismatch("%s", defect)))
+}
+
+// fileCursor reads blocks through the index of one segment at a time. It is the common part
+// of segmentCursor and plainCursor.
+type fileCursor struct {
+	Reader
+	files     *fileSource
+	lease     *lease // the current segment
+	segEnd    uint64 // the offset at which it ends; MaxUint64 for the last one
+	indexed   uint64 // the number of its records that the index is known to cover
+	window    window
+	scannedTo int64 // end of the previous block of a compressed segment
+}
+
+func (r *fileCursor) init(l *fileSource, cursor blockCursor, pool *sync.Pool, pooled bool) {
+	r.Reader.init(&l.Log, cursor, pool)
+	r.files, r.segEnd, r.indexed, r.scannedTo = l, 0, 0, 0
+	if r.lease == nil {
+		r.lease = new(lease)
+	}
+	if !pooled {
+		runtime.AddCleanup(r, func(held *lease) { held.set(nil) }, r.lease)
+	}
+}
+
+func (r *fileCursor) reset() {
+	r.releaseSegment()
+	r.files = nil
+}
+
+func (r *fileCursor) current() *openSegment { return r.lease.seg }
+
+func (r *fileCursor) seek() {
+	if seg := r.lease.seg; seg != nil && (r.next < seg.Base || r.next >= r.segEnd) {
+		r.releaseSegment()
+	}
+}
+
+// mayBeStale reports whether err may come from files that were replaced.
+func mayBeStale(err error) bool {
+	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
+}
+
+// dropCaches makes the retry of a failed read use the files themselves.
+func (r *fileCursor) dropCaches() {
+	r.log.stats.retries.Add(1)
+	r.window.seg = nil
+	r.lease.seg.mmap.current.Store(nil)
+}
+
+// segmentCursor is the cursor of a segmentSource.
+type segmentCursor struct {
+	fileCursor
+	source *segmentSource
+	dir    directory
+}
+
+var segmentCursors sync.Pool
+
+func (l *segmentSource) newReader(pooled bool) *Reader {
+	r := newCursor[segmentCursor](&segmentCursors, pooled)
+	r.init(&l.fileSource, r, &segmentCursors, pooled)
+	r.source = l
+	return &r.Reader
+}
+
+func (r *segmentCursor) reset() {
+	r.fileCursor.reset()
+	r.source, r.dir = nil, directory{}
+}
+
+func (r *segmentCursor) skipped(bool) error {
+	if r.bad.boundary {
+		r.releaseSegment()
+	}
+	return nil
+}
+
+func (r *segmentCursor) forward() error {
+	final := false
+	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
+		r.bad = badRange{}
+		if done, err := r.loadRecent(); done || err != nil {
+			r.makeRoom()
+			return err
+		}
+		if err := r.ready(); err != nil {
+			return err
+		}
+		if r.lease.seg == nil {
+			continue
+		}
+		err := r.load(final)
+		if err == nil && r.block.n > 0 {
+			r.makeRoom()
+			return nil
+		}
+		if err == nil {
+			err = r.atSegmentEnd()
+		} else if !final && mayBeStale(err) {
+			final, err = true, r.reopen(r.next)
+		} else {
+			err = r.widenDamage(err, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.log.errFilesChanging()
 }

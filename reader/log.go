@@ -1,19 +1,16 @@
 package reader
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
-	"sync"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // Log is a partition directory or a plain JSON-lines file that is open for reading.
@@ -21,6 +18,7 @@ import (
 type Log struct {
 	logKey //lint:ignore U1000 private.Of uses it
 	*shared
+	source blockSource
 	opts   Options
 	ctx    context.Context // life, or the context of a view
 	isView bool
@@ -32,27 +30,14 @@ type Log struct {
 
 // shared is the state that a Log shares with its views.
 type shared struct {
-	root   Log // the Log that Open returns
 	loc    store.Location
-	place  segment.Place
+	path   string        // as passed to Open
 	live   *segment.Live // nil: the writer, if any, is another process
-	store  segment.Set
-	remote *remoteLog // nil for a local log
 	logger *slog.Logger
+	stats  counters
 
-	layoutMu sync.Mutex
-	rolled   uint64 // base of the last segment that this process created; guarded by surveying
-	layout   atomic.Pointer[layout]
-	open     list.List // of *source; guarded by openFiles.mu
-	stats    counters
-	sweeper  sweeper
-	warnMeta sync.Once
-	metaPath string                       // "" in the writer's process
-	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
-	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
-
-	ordered    atomic.Pointer[checkedOrder] // saved by the last search by time
-	smallBytes int64                        // smallLogBytes, except in tests
+	ordered    atomic.Pointer[timesearch.Checked] // saved by the last search by time
+	smallBytes int64                              // smallLogBytes, except in tests
 
 	// life is canceled by Close, which wakes followers and stops long scans.
 	life  context.Context
@@ -67,39 +52,26 @@ func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
 	loc := store.Resolve(filled.FS, path)
 	if !loc.Can(store.Segments) {
-		return openRemote(loc, filled)
+		return openBackend(newLog(loc, path, nil, filled))
 	}
 	place, err := segment.Locate(filled.FS, path)
 	if err != nil {
 		return nil, err
 	}
-	return open(loc, place, nil, nil, filled)
+	return openFileSource(newLog(loc, path, nil, filled), place, nil)
 }
 
-func open(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	l := newLog(loc, place, live, opts)
-	if err := l.probe(pairs); err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	return l, nil
-}
-
-func newLog(loc store.Location, place segment.Place, live *segment.Live, opts Options) *Log {
-	s := &shared{loc: loc, place: place, live: live, store: place.Segments(opts.FS), logger: opts.Logger, smallBytes: smallLogBytes}
-	s.root = Log{shared: s, opts: opts}
-	l := &s.root
-	if live == nil {
-		l.metaPath = filepath.Join(place.Path, filename.Partition)
-	}
-	l.life, l.end = context.WithCancelCause(context.Background())
-	l.ctx = l.life
-	return l
+// newLog returns a Log that has no source yet.
+func newLog(loc store.Location, path string, live *segment.Live, opts Options) Log {
+	s := &shared{loc: loc, path: path, live: live, logger: opts.Logger, smallBytes: smallLogBytes}
+	s.life, s.end = context.WithCancelCause(context.Background())
+	return Log{shared: s, opts: opts, ctx: s.life}
 }
 
 // probe opens the last segment, so that Open reports a missing or forbidden file.
 // Damage and missing segments are reported by the reads that reach them.
-func (l *Log) probe(pairs []segment.Pair) error {
-	ly, err := l.refreshFrom(pairs)
+func (l *fileSource) probe(pairs []segment.Pair) error {
+	ly, err := l.reloadFrom(pairs)
 	for err == nil && ly.last() != nil {
 		s := ly.last()
 		seg, failed := l.acquire(s)
@@ -107,7 +79,7 @@ func (l *Log) probe(pairs []segment.Pair) error {
 			seg.release()
 			return nil
 		}
-		if l.place.Bare || !errors.Is(failed, fs.ErrNotExist) {
+		if l.bare || !errors.Is(failed, fs.ErrNotExist) {
 			return failed
 		}
 		if dangling, err := l.danglingLink(s); dangling || err != nil {
@@ -115,7 +87,7 @@ func (l *Log) probe(pairs []segment.Pair) error {
 		}
 		// The segment was moved, or trimmed since it was listed. The latter is common with
 		// fast appends and short retention.
-		if ly, err = l.refresh(); err == nil && ly.last() == s {
+		if ly, err = l.reload(); err == nil && ly.last() == s {
 			return failed
 		}
 	}
@@ -128,16 +100,11 @@ func (l *Log) Close() error {
 	if l.isView {
 		return nil
 	}
-	l.end(&fs.PathError{Op: "read", Path: l.place.Path, Err: ErrClosed})
+	l.end(l.loc.Error("read", ErrClosed))
 	if l.ended.Swap(true) {
 		return ErrClosed
 	}
-	l.sweeper.stop()
-	var err error
-	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.shared) {
-		err = errors.Join(err, openFiles.close(seg))
-	}
-	return err
+	return l.source.close()
 }
 
 // alive returns an error once the log is closed or the view's context is done. It
@@ -160,7 +127,7 @@ func (l *Log) cause() error {
 }
 
 // acquire returns the source of s, opening it if necessary. The caller releases it.
-func (l *Log) acquire(s *slot) (*openSegment, error) {
+func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 	if l.ended.Load() {
 		return nil, ErrClosed
 	}
@@ -180,17 +147,17 @@ func (l *Log) acquire(s *slot) (*openSegment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return seg, openFiles.add(l.shared, seg)
+	return seg, openFiles.add(l.fileSet, seg)
 }
 
 // acquireFresh is like acquire, but reopens files that were replaced or rewritten.
-func (l *Log) acquireFresh(s *slot) (*openSegment, error) {
+func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	seg, err := l.acquire(s)
 	if err != nil {
 		return nil, err
 	}
 	fresh, err := l.store.Fresh(seg.Handle)
-	if err == nil && fresh && l.place.Bare && l.live == nil {
+	if err == nil && fresh && l.foreign {
 		fresh, err = seg.matchesIndex()
 	}
 	if err == nil && !fresh {
@@ -208,7 +175,7 @@ func (l *Log) acquireFresh(s *slot) (*openSegment, error) {
 
 // replace reopens the segment of src. If the file is missing, as it is during an
 // editor's save, src stays in use.
-func (l *Log) replace(seg *openSegment) error {
+func (l *fileSource) replace(seg *openSegment) error {
 	s := seg.slot
 	s.opening.Lock()
 	defer s.opening.Unlock()
@@ -227,7 +194,7 @@ func (l *Log) replace(seg *openSegment) error {
 	} else if !now.IsCompressed && !seg.IsCompressed {
 		l.logger.Info("files were replaced; reading the new ones", "path", s.Records)
 	}
-	if err := openFiles.add(l.shared, now); err != nil {
+	if err := openFiles.add(l.fileSet, now); err != nil {
 		return err
 	}
 	now.release()

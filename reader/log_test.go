@@ -119,7 +119,7 @@ func TestClosed(t *testing.T) {
 		_, writeErr := log.Reader(0).WriteTo(io.Discard)
 		_, nextErr := log.Tail(3).Next()
 		errs := []error{getErr, boundsErr, locateErr, timeErr, writeErr, nextErr, log.Close(), r.Seek(0)}
-		if !log.place.Bare {
+		if !log.source.files().bare {
 			_, _, err := log.Behind()
 			errs = append(errs, err)
 		}
@@ -173,7 +173,7 @@ func TestReaderAbandoned(t *testing.T) {
 		_, err := log.Reader(0).Next()
 		require.NoError(t, err)
 	}
-	seg := log.layout.Load().last().seg.Load()
+	seg := log.source.files().layout.Load().last().seg.Load()
 	require.Eventually(t, func() bool {
 		runtime.GC()
 		return seg.refs.Load() == 1
@@ -192,10 +192,10 @@ func TestReplacedIsReleased(t *testing.T) {
 		if rec.Offset == 0 {
 			d.rename(t, "app.jsonl", text("new"))
 			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
-			require.Len(t, openFiles.appendSegments(nil, log.shared), 2)
+			require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 2)
 		}
 	}
-	require.Len(t, openFiles.appendSegments(nil, log.shared), 1)
+	require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 1)
 }
 
 // TestInfo describes the files.
@@ -314,7 +314,7 @@ func TestRefresh(t *testing.T) {
 	log := d.open(t, "", Options{})
 	hundreds(t, d, 100)
 	require.NoError(t, log.Refresh())
-	require.Len(t, log.layout.Load().slots, 2)
+	require.Len(t, log.source.files().layout.Load().slots, 2)
 	require.Equal(t, segment.Place{Path: d.dir}, private.Of(log).Place())
 	_, _, err := log.Bounds(context.Background())
 	require.NoError(t, err)

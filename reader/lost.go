@@ -32,14 +32,15 @@ func (l *Log) CheckEnd() error {
 
 // checkEnd is CheckEnd without ViewOptions.LostEnd.
 func (l *Log) checkEnd() error {
-	if !l.mayLoseEnd() {
+	files, ok := l.external()
+	if !ok {
 		return nil
 	}
-	_, listed, err := l.watermark()
+	_, listed, err := files.watermark()
 	if err != nil {
 		return err
 	}
-	next, err := l.validEnd(listed)
+	next, err := files.validEnd(listed)
 	if err != nil {
 		return err
 	}
@@ -59,9 +60,6 @@ func (l *Log) checkEnd() error {
 	return l.truncated()
 }
 
-// mayLoseEnd reports whether the end of the log is taken from the files of a partition.
-func (l *Log) mayLoseEnd() bool { return !l.place.Bare && l.live == nil && l.remote == nil }
-
 // reportEnd passes a loss at the end of the log to ViewOptions.LostEnd, if that is set.
 func (l *Log) reportEnd(err error) error {
 	e, ok := errors.AsType[*segment.CorruptError](err)
@@ -75,10 +73,11 @@ func (l *Log) reportEnd(err error) error {
 // ends before the durable watermark. The caller has just called watermark, so an intact
 // log needs no I/O.
 func (l *Log) truncated() error {
-	if !l.mayLoseEnd() {
+	files, ok := l.external()
+	if !ok {
 		return nil
 	}
-	s, synced := l.layout.Load().last(), l.synced.Load()
+	s, synced := files.layout.Load().last(), files.synced.Load()
 	if s == nil || synced == nil || synced.Base != s.Base || synced.Position == 0 {
 		return nil
 	}
@@ -87,11 +86,11 @@ func (l *Log) truncated() error {
 	}
 	// A writer advances the watermark after the index, and a repair lowers it. Read both
 	// again, the watermark first.
-	meta, known, err := l.readMeta()
+	meta, known, err := files.readMeta()
 	if err != nil || !known || meta.Synced.Base != s.Base {
 		return err
 	}
-	seg, err := l.acquireFresh(s)
+	seg, err := files.acquireFresh(s)
 	if err != nil {
 		return ignoreMissing(err) // trimmed, or reported by the read that needs it
 	}
@@ -124,7 +123,7 @@ func (l *Log) truncated() error {
 // orphanAfter returns the error for the first segment after last whose index lists records
 // but whose records file is missing, or nil. It does no I/O unless the directory listing,
 // files, has an index without records there.
-func (l *Log) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
+func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
 	after, _ := segment.FindBase(files, last.Base+1)
 	for _, f := range files[after:] {
 		if n, err := l.store.OrphanRecords(f, 0); err != nil {

@@ -19,18 +19,19 @@ var watchFiles = slices.Contains([]string{"darwin", "ios", "freebsd", "openbsd",
 
 // target is what has to be watched to see a log grow.
 type target struct {
-	path string // a directory, or a file with watchFiles
-	name string // the plain file within that directory; "" for a partition
+	path string      // a directory, or a file with watchFiles
+	name string      // the plain file within that directory; "" for a partition
+	log  *backendLog // set instead for a log without files
 }
 
-func (l *Log) watchTarget() target {
+func (l *fileSource) watchTarget() target {
 	switch last := l.layout.Load().last(); {
-	case l.place.Bare && !watchFiles:
-		return target{filepath.Dir(l.place.Path), filepath.Base(l.place.Path)}
-	case !l.place.Bare && watchFiles && last != nil:
+	case l.bare && !watchFiles:
+		return target{path: filepath.Dir(l.path), name: filepath.Base(l.path)}
+	case !l.bare && watchFiles && last != nil:
 		return target{path: last.Index}
 	}
-	return target{path: l.place.Path}
+	return target{path: l.path}
 }
 
 // notifications serves all followers and waiters of the process, because Linux
@@ -56,6 +57,15 @@ type subscription struct {
 	target
 	changed chan<- struct{}
 	stale   atomic.Bool // the path was removed or renamed, which ends its watch
+	partial bool        // some changes raise no event, so the log must be polled too
+	stop    func()
+}
+
+// cancel ends s, which may be nil.
+func (s *subscription) cancel() {
+	if s != nil {
+		s.stop()
+	}
 }
 
 func (n *notifier) acquire() error {
@@ -99,18 +109,15 @@ func (n *notifier) subscribe(t target, changed chan<- struct{}) (*subscription, 
 	if err := n.watcher.Add(path); err != nil {
 		return nil, err
 	}
-	s := &subscription{target: target{path, t.name}, changed: changed}
+	s := &subscription{target: target{path: path, name: t.name}, changed: changed, partial: watchFiles}
+	s.stop = func() { n.unsubscribe(s) }
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.subs[path] = append(n.subs[path], s)
 	return s, nil
 }
 
-// unsubscribe ends s, which may be nil.
 func (n *notifier) unsubscribe(s *subscription) {
-	if s == nil {
-		return
-	}
 	n.control.Lock()
 	defer n.control.Unlock()
 	n.mu.Lock()

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"io/fs"
 	"log/slog"
 	"math"
@@ -100,14 +101,9 @@ func (o *Options) filled() Options {
 	if o != nil {
 		f = *o
 	}
-	if f.Poll <= 0 {
-		f.Poll = defaultPoll
-	}
+	f.Poll, f.FS = cmp.Or(max(f.Poll, 0), defaultPoll), cmp.Or(f.FS, vfs.OS)
 	if f.Logger == nil {
 		f.Logger = slog.New(slog.DiscardHandler)
-	}
-	if f.FS == nil {
-		f.FS = vfs.OS
 	}
 	return f
 }
@@ -123,6 +119,3 @@ func (o *Options) limit(batch int64) int64 {
 	}
 	return min(max(jsonl.DefaultMaxBytes, batch-1), math.MaxInt)
 }
-
-// noNUL reports whether a record with a NUL byte is damage.
-func (l *Log) noNUL() bool { return l.opts.RejectNUL && !l.place.Bare }

@@ -61,22 +61,6 @@ func TestCheckOrder(t *testing.T) {
 	}
 }
 
-// Of what was forgotten, a late record is told as later than it is, not as less.
-func TestCheckOrderForgets(t *testing.T) {
-	var o orderChecker
-	n := 3 * maxPeaks
-	for i := range n {
-		o.take(stamp{uint64(i), epoch.Add(time.Duration(i) * time.Second)})
-	}
-	require.LessOrEqual(t, len(o.peaks), maxPeaks)
-	for _, at := range []int{0, 1, 2, 1000, 1001, n / 2, n/2 + 1, n - 5, n - 2} {
-		real := uint64(n - at - 1)
-		got := uint64(n) - o.firstAfter(second(at)).offset
-		require.GreaterOrEqual(t, got, real, at)
-		require.LessOrEqual(t, got, real+real/100+8, at)
-	}
-}
-
 func TestCheckOrderErrors(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "none.jsonl", text(`{"n":1}`, `{"n":2}`))

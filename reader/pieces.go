@@ -27,7 +27,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	if from == Earliest {
 		from = 0
 	}
-	if l.place.Bare || l.opts.Skip != nil || l.remote != nil {
+	segments, ok := l.source.(*segmentSource)
+	if !ok || segments.bare || l.opts.Skip != nil {
 		return copies(l.Blocks(from, to))
 	}
 	return func(yield func(Piece) bool) {
@@ -39,8 +40,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 		from, last := max(from, start), min(to, next)
 		gaps := &gapGuard{firstRead: UnknownOffset}
 		for at := from; at < last; {
-			end := l.pieceEnd(at, last)
-			if !yield(l.piece(at, end, gaps)) {
+			end := segments.pieceEnd(at, last)
+			if !yield(segments.piece(at, end, gaps)) {
 				return
 			}
 			at = end
@@ -53,7 +54,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 
 // pieceEnd returns the end offset of the [Piece] that starts at from. It stays within
 // one segment to avoid opening another. Errors are left for the read to report.
-func (l *Log) pieceEnd(from, to uint64) uint64 {
+func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 	n := min(pieceRecords, to-from)
 	if s, end := l.layout.Load().find(from); s != nil {
 		n = min(n, end-from)
@@ -103,7 +104,7 @@ func (g *gapGuard) omit(from uint64) bool {
 
 // piece reads [from, to). The range lies in one segment, so a trim removes all of
 // it or nothing.
-func (l *Log) piece(from, to uint64, gaps *gapGuard) Piece {
+func (l *segmentSource) piece(from, to uint64, gaps *gapGuard) Piece {
 	return func(yield func(Lines, error) bool) {
 		empty := true
 		for lines, err := range l.Blocks(from, to) {

@@ -16,10 +16,11 @@ type Stretch struct{ From, To int64 }
 // Uncounted reports whether finding offsets in a plain file would be slow, because
 // more than 64 MiB of it are neither indexed nor counted by an earlier read.
 func (l *Log) Uncounted() (bool, error) {
-	if l.indexed() {
+	plain, ok := l.source.(*plainSource)
+	if !ok {
 		return false, nil
 	}
-	seg, size, err := l.openPlain()
+	seg, size, err := plain.openFile()
 	if err != nil {
 		return false, err
 	}
@@ -31,9 +32,9 @@ func (l *Log) Uncounted() (bool, error) {
 // [UnknownOffset].
 func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
-		r := l.borrow()
+		r, err := l.borrowAt(s, false)
 		defer r.recycle()
-		r.blocks(r.boundAt(s, false), yield)
+		r.blocks(err, yield)
 	}
 }
 
@@ -41,26 +42,36 @@ func (l *Log) BlocksAt(s Stretch) iter.Seq2[Lines, error] {
 // [UnknownOffset].
 func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		r := l.borrow()
+		r, err := l.borrowAt(s, false)
 		defer r.recycle()
-		r.records(r.boundAt(s, false), yield)
+		r.records(err, yield)
 	}
 }
 
 // PiecesAt is like [Log.Pieces] for a byte range of a plain file.
 func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] { return copies(l.BlocksAt(s)) }
 
-// boundAt restricts the reader to a byte range of a plain file and places it at the
-// start, or at the end for reading backwards. It returns io.EOF for an empty range.
-func (r *Reader) boundAt(s Stretch, backward bool) error {
+// borrowAt returns a pooled Reader for a byte range of a plain file. The error is io.EOF for
+// an empty range. The caller recycles the Reader, even after an error.
+func (l *Log) borrowAt(s Stretch, backward bool) (*Reader, error) {
 	if s.From >= s.To {
-		return io.EOF
+		return l.borrow(), io.EOF
 	}
-	seg, size, err := r.log.openPlain()
+	files, err := l.plainFile()
+	if err != nil {
+		return l.borrow(), err
+	}
+	r := files.newPlainCursor(true)
+	return &r.Reader, r.boundAt(s, backward)
+}
+
+// boundAt restricts the cursor to a byte range, and moves it to the start of the range, or to
+// its end for reading backwards.
+func (r *plainCursor) boundAt(s Stretch, backward bool) error {
+	_, size, err := r.openFile()
 	if err != nil {
 		return err
 	}
-	r.hold(seg, UnknownOffset)
 	r.step, r.next, r.ranging = 0, UnknownOffset, !backward
 	r.end, r.bounded = min(s.To, size), true
 	if !backward {
@@ -75,7 +86,7 @@ func (r *Reader) boundAt(s Stretch, backward bool) error {
 // BackwardAt is like [Log.RecordsAt] but yields the last record first.
 func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		r := l.borrow()
+		r, err := l.borrowAt(s, true)
 		defer r.recycle()
 		if skip := r.skip; skip != nil {
 			r.skip = func(d Damage) error {
@@ -85,7 +96,7 @@ func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 				return skip(d)
 			}
 		}
-		r.recordsBack(r.boundAt(s, true), func(rec Record, err error) bool {
+		r.recordsBack(err, func(rec Record, err error) bool {
 			if err == nil && rec.Position < s.From {
 				return false
 			}
@@ -100,7 +111,7 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	if n == 0 || len(parts) == 0 {
 		return nil, nil
 	}
-	seg, size, err := l.openPlain()
+	files, seg, size, err := l.openPlain()
 	if err != nil {
 		return nil, err
 	}
@@ -108,17 +119,17 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	n = min(n, math.MaxInt64)
 	for i, part := range slices.Backward(parts) {
 		end := min(part.To, size)
-		last, err := l.lineStart(seg, end, part.From, 1)
+		last, err := files.lineStart(seg, end, part.From, 1)
 		if err != nil {
 			return nil, err
 		}
-		if unterminated, err := l.complete(seg, last, end); err != nil {
+		if unterminated, err := files.complete(seg, last, end); err != nil {
 			return nil, err
 		} else if unterminated && !l.opts.WholeLines {
 			n--
 		}
 		// The newline before the first line of a part lies outside the part.
-		start, missing, err := l.countBack(seg, last, part.From, n+1)
+		start, missing, err := files.countBack(seg, last, part.From, n+1)
 		if err != nil {
 			return nil, err
 		}

@@ -28,18 +28,25 @@ func (o *privateOptions) SetName(name string) { o.name = name }
 // publishes them. pairs lists the segments; if it is nil, Attach reads the directory.
 func (o *privateOptions) Attach(place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
 	opts := (*Options)(o).filled()
-	return open(store.Resolve(opts.FS, place.Path), place, live, pairs, opts)
+	return openFileSource(newLog(store.Resolve(opts.FS, place.Path), place.Path, live, opts), place, pairs)
 }
 
 // Location returns where the log is stored.
 func (l *privateLog) Location() store.Location { return l.loc }
 
 // Place returns the path of the log, and whether it is a plain file.
-func (l *privateLog) Place() segment.Place { return l.place }
+func (l *privateLog) Place() segment.Place {
+	files := l.source.files()
+	return segment.Place{Path: l.path, Bare: files != nil && files.bare}
+}
 
 // Files returns the file names of the known segments, in order. It does no I/O.
 func (l *privateLog) Files() []segment.Pair {
-	slots := l.layout.Load().slots
+	files := l.source.files()
+	if files == nil {
+		return nil
+	}
+	slots := files.layout.Load().slots
 	pairs := make([]segment.Pair, len(slots))
 	for i, s := range slots {
 		pairs[i] = s.Pair
@@ -49,14 +56,21 @@ func (l *privateLog) Files() []segment.Pair {
 
 // Remote returns the backend's log, or nil if l reads files.
 func (l *privateLog) Remote() store.Log {
-	if l.remote == nil {
-		return nil
+	if s, ok := l.source.(*backendSource); ok {
+		return s.log
 	}
-	return l.remote.Log
+	return nil
+}
+
+// ReleaseStale drops the cached files of sealed segments that were converted or removed.
+func (l *privateLog) ReleaseStale() {
+	if files := l.source.files(); files != nil {
+		files.releaseStale()
+	}
 }
 
 // RecordLimit returns the size in bytes of the largest record that the log reads.
-func (l *privateLog) RecordLimit() int64 { return l.layout.Load().limit }
+func (l *privateLog) RecordLimit() int64 { return l.source.recordLimit() }
 
 // Attach opens a log in the process of its writer.
 //

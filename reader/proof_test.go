@@ -95,15 +95,15 @@ func TestMapReplaced(t *testing.T) {
 		if _, ok := d.fs.(vfs.Mapper); !ok {
 			t.Skip("this system does not map files")
 		}
-		seg := log.layout.Load().last().seg.Load()
-		_, _, ok := log.store.Map(seg.Handle)
+		seg := log.source.files().layout.Load().last().seg.Load()
+		_, _, ok := log.source.files().store.Map(seg.Handle)
 		require.True(t, ok)
 		if pair := segment.PairAt(".", 0); which == "index" {
 			d.rename(t, pair.Index, entries(records))
 		} else {
 			d.rename(t, pair.Records, records)
 		}
-		_, _, ok = log.store.Map(seg.Handle)
+		_, _, ok = log.source.files().store.Map(seg.Handle)
 		require.False(t, ok, which)
 	}
 }

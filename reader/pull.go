@@ -30,7 +30,7 @@ func (l *Log) PullBackward(before uint64) *Pull {
 func (p *Pull) Next() (rec Record, err error) {
 	if !p.started && p.err == nil {
 		if p.started = true; p.back {
-			p.err = p.r.startBack(p.to)
+			p.err = p.r.cursor.startBack(p.to)
 		} else {
 			p.err = p.r.bound(p.to)
 		}

@@ -12,8 +12,8 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // mmapState is what makes reading a source at random cheap, and scanning it again.
@@ -66,14 +66,19 @@ var scratches = sync.Pool{New: func() any { return new([]byte) }}
 // small. A capacity of one byte more than the record, and at least 16, is enough.
 // The whole capacity of dst may be overwritten.
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
-	if s, _ := l.layout.Load().find(offset); s != nil {
+	// This is the one path that runs per record, so it avoids a call through the interface.
+	segments, ok := l.source.(*segmentSource)
+	if !ok {
+		return l.getUnmapped(dst[:0], offset)
+	}
+	if s, _ := segments.layout.Load().find(offset); s != nil {
 		if seg := s.seg.Load(); seg != nil {
-			if data, ok := seg.mapped(dst[:0], offset-s.Base, l.noNUL()); ok {
+			if data, ok := seg.mapped(dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
 				return data, l.alive()
 			}
 		}
 	}
-	if data, ok := l.recent(dst[:0], offset); ok {
+	if data, ok := segments.recent(dst[:0], offset); ok {
 		return data, nil
 	}
 	return l.getUnmapped(dst[:0], offset)
@@ -121,7 +126,7 @@ func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 // index describes one that may be and a line begins there.
 func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok bool) {
 	defer vfs.Unguard(vfs.Guard(), fault)
-	dst = roomy(dst, 2*index.EntrySize)
+	dst = grown(dst, 2*index.EntrySize)
 	if _, err := m.idx.Copy(dst, int64(k)*index.EntrySize); err != nil {
 		return nil, false
 	}
@@ -130,19 +135,11 @@ func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok b
 		return nil, false
 	}
 	n := int(end - start)
-	dst = roomy(dst, n)
+	dst = grown(dst, n)
 	if _, err := m.rec.Copy(dst, int64(start)); err != nil {
 		return nil, false
 	}
 	return dst, start == 0 || m.rec.At(int64(start)-1) == '\n'
-}
-
-// roomy returns n bytes where dst begins, or new ones where it has too few.
-func roomy(dst []byte, n int) []byte {
-	if cap(dst) < n {
-		return slices.Grow(dst[:0], n)[:n]
-	}
-	return dst[:n]
 }
 
 // getUnmapped reads record offset from the files, or from the writer's tail.
@@ -154,8 +151,8 @@ func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
 		return dst, err
 	}
 	dst = append(dst, r.block.data(0)...)
-	if r.lease.seg != nil {
-		l.countMiss(r.lease.seg)
+	if seg := r.cursor.current(); seg != nil {
+		l.source.files().countMiss(seg)
 	}
 	return dst, nil
 }
@@ -163,7 +160,7 @@ func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
 // loadOne reads the block that is just the record at offset. One that was not there,
 // and is when the error about it is made, is looked for again.
 func (r *Reader) loadOne(offset uint64) error {
-	for t := (attempts{}); t.another(r.log, maxAttempts); {
+	for range maxAttempts {
 		r.next, r.limit, r.single = offset, offset+1, true
 		err := io.EOF
 		if offset != UnknownOffset {
@@ -184,7 +181,7 @@ func (r *Reader) loadOne(offset uint64) error {
 
 // countMiss counts a read that went without a mapping, and maps the source
 // when there were enough of them.
-func (l *Log) countMiss(seg *openSegment) {
+func (l *fileSource) countMiss(seg *openSegment) {
 	if !l.mayMap(seg) {
 		return
 	}
@@ -200,12 +197,12 @@ func (l *Log) countMiss(seg *openSegment) {
 // mayMap reports whether the source can be mapped. A plain file that another
 // program writes may be replaced at any time, and a read from the mapping does
 // not look at names.
-func (l *Log) mayMap(seg *openSegment) bool {
-	return seg.useIndex && l.indexed() && !seg.IsCompressed
+func (l *fileSource) mayMap(seg *openSegment) bool {
+	return seg.useIndex && !l.foreign && !seg.IsCompressed
 }
 
 // remap maps the source as it is now. That it cannot be mapped is not an error.
-func (l *Log) remap(seg *openSegment) {
+func (l *fileSource) remap(seg *openSegment) {
 	if !seg.mmap.mu.TryLock() {
 		return
 	}
@@ -219,7 +216,7 @@ func (l *Log) remap(seg *openSegment) {
 	l.stats.maps.Add(1)
 	seg.mmap.current.Store(&mapping{
 		idx: idx, rec: rec, count: index.Count(idx.Len()),
-		limit: l.layout.Load().limit, reads: seg.counts.mapping(),
+		limit: l.recordLimit(), reads: loadOrNew(&seg.counts.mapped),
 	})
 }
 
@@ -227,21 +224,23 @@ func (l *Log) remap(seg *openSegment) {
 // and its length without the newline. In a compressed segment, the position counts
 // decompressed bytes.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
-	if l.remote != nil {
-		return "", 0, 0, remote.Error("locate", l.place.Path, remote.ErrNoPositions)
+	if err := l.loc.Need("locate", store.Positions); err != nil {
+		return "", 0, 0, err
 	}
-	if h, _, ok := l.pinRecent(l.layout.Load(), offset); ok {
-		defer h.Release()
-		return l.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
+	if s, ok := l.source.(*segmentSource); ok {
+		if h, _, ok := s.pinRecent(s.layout.Load(), offset); ok {
+			defer h.Release()
+			return s.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
+		}
 	}
 	r := l.borrow()
 	defer r.recycle()
 	if err := r.loadOne(offset); err != nil {
 		return "", 0, 0, err
 	}
-	if r.lease.seg == nil {
+	seg, b := r.cursor.current(), &r.block
+	if seg == nil {
 		return l.Locate(offset) // it was appended just now, and is in memory
 	}
-	b := &r.block
-	return r.lease.seg.Path(), b.positions[0], int(b.positions[1] - b.positions[0] - 1), nil
+	return seg.Path(), b.positions[0], int(b.positions[1] - b.positions[0] - 1), nil
 }

@@ -27,7 +27,7 @@ func warm(t testing.TB, log *Log, offset uint64) {
 // mappable: what another program may replace at any time is never mapped.
 func mappable(log *Log) bool {
 	_, can := log.opts.FS.(vfs.Mapper)
-	return can && log.indexed()
+	return can && !log.source.files().foreign
 }
 
 // TestGetMapped reads the same from a mapping as from the files.

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"iter"
 	"math"
-	"runtime"
 	"sync"
 )
 
@@ -15,87 +14,57 @@ import (
 // Close: its resources are released when the log is closed or the Reader is garbage
 // collected.
 type Reader struct {
-	log *Log
+	log    *Log
+	cursor blockCursor // embeds this Reader
+	pool   *sync.Pool  // receives cursor after use
 	buffers
 	block block
-	i     int    // the line of block that Next gives next
+	i     int    // the line of block that Next returns next
 	next  uint64 // its offset
-	step  uint64 // 1, or 0 where offsets are not known
+	step  uint64 // 1, or 0 if offsets are unknown
 
-	lease  *lease
-	segEnd uint64 // the offset at which the segment ends; MaxUint64: it is the last
-	window window // entries of its index
-
-	dir directory
-
-	backStep  uint64 // records that the next backward read of a cluster asks for
-	scannedTo int64  // end of the previous block of a compressed segment
-
-	// indexed is how many records of the source are read through the index.
-	// Behind them, in a plain file, the reader goes line by line and keeps
-	// its own place.
-	indexed uint64
-	byLine  bool
-	line    lineState
-
-	// How far to read: below offset limit and, in a plain file, below
-	// position end.
-	limit   uint64
+	limit   uint64 // the offset at which the read ends
 	to      uint64 // the limit that the caller asked for
-	end     int64
-	bounded bool  // both were taken from the log when the range began
-	clamp   bool  // an offset beyond the end is an empty range
-	whole   bool  // a last line without newline is no record
-	lostEnd error // follows the last record, if the log is truncated before to
+	bounded bool   // limit was taken from the log when the range began
+	clamp   bool   // an offset past the end is an empty range
+	lostEnd error  // follows the last record, if the log is truncated before to
 
 	floating bool     // nothing was read yet, and a trim moves the start forward
-	tail     *uint64  // Tail was asked for this many and has not begun
-	bad      badRange // what the last error was about
+	tail     *uint64  // the argument of Tail, until the first read
+	bad      badRange // the records that caused the last error
 	skip     func(Damage) error
-	ctx      context.Context // stops the counting of lines
+	retries  int // left for a save in progress; see fill
+	ctx      context.Context
 
-	retries   int  // left for a save in progress; see fill
+	// The purpose of the read, to which a cursor may adapt.
 	checksums bool // it sets Lines.Valid
-	single    bool // it reads one record, and is asked where that lies
-	brief     bool // it will probably stop after a few lines
+	single    bool // it reads one record, and may be asked for its file
 	following bool // it belongs to a follower; see followBytes
-	ranging   bool // it belongs to a range over the log: what it reads may be read again
+	ranging   bool // it scans a range, which may be scanned again
 }
 
-var readers = sync.Pool{New: func() any { return &Reader{lease: new(lease)} }}
+// borrow returns a pooled Reader for one range or one record. The caller recycles it.
+func (l *Log) borrow() *Reader { return l.source.newReader(true) }
 
-// borrow returns a Reader for one range or one record.
-func (l *Log) borrow() *Reader {
-	r := readers.Get().(*Reader)
-	r.init(l)
-	return r
-}
-
-func (r *Reader) init(l *Log) {
-	*r = Reader{
-		log: l, buffers: r.buffers, lease: r.lease, line: lineState{overlap: r.line.overlap[:0]},
-		window: window{positions: r.window.positions[:0], raw: r.window.raw},
-		step:   1, limit: math.MaxUint64, end: math.MaxInt64,
-		whole: l.opts.WholeLines, skip: l.opts.skip(), ctx: l.ctx,
-	}
+// init prepares the Reader that cursor embeds, and keeps its buffers.
+func (r *Reader) init(l *Log, cursor blockCursor, pool *sync.Pool) {
+	*r = Reader{log: l, cursor: cursor, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), ctx: l.ctx}
 }
 
 // recycle ends the use of a borrowed Reader.
 func (r *Reader) recycle() {
 	r.endBlock()
-	r.releaseSegment()
+	r.cursor.reset()
 	r.log, r.ctx, r.block = nil, nil, block{}
 	if cap(r.buf) <= 4*blockBytes {
-		readers.Put(r)
+		r.pool.Put(r.cursor)
 	}
 }
 
 // Reader returns a cursor at offset from, which may be [Earliest].
 func (l *Log) Reader(from uint64) *Reader {
-	r := &Reader{lease: new(lease)}
-	r.init(l)
+	r := l.source.newReader(false)
 	r.startAt(from)
-	runtime.AddCleanup(r, func(held *lease) { held.set(nil) }, r.lease)
 	return r
 }
 
@@ -127,7 +96,7 @@ func (r *Reader) Next() (Record, error) {
 func (r *Reader) Records() iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		err := r.bound(math.MaxUint64)
-		defer r.unbound()
+		defer r.cursor.unlimit()
 		for err == nil {
 			var rec Record
 			if rec, err = r.Next(); err != nil {
@@ -147,7 +116,7 @@ func (r *Reader) Records() iter.Seq2[Record, error] {
 // the block that failed.
 func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
 	err = r.bound(math.MaxUint64)
-	defer r.unbound()
+	defer r.cursor.unlimit()
 	for err == nil {
 		if r.i < r.block.n {
 			n, err := r.writeBlock(w)
@@ -188,29 +157,20 @@ func (r *Reader) Seek(offset uint64) error {
 	}
 	r.endBlock()
 	r.startAt(offset)
-	r.step, r.tail, r.byLine, r.bad = 1, nil, false, badRange{}
-	if r.lease.seg != nil && (r.next < r.lease.seg.Base || r.next >= r.segEnd) {
-		r.releaseSegment()
-	}
+	r.step, r.tail, r.bad = 1, nil, badRange{}
+	r.cursor.seek()
 	return nil
 }
 
-// enter takes hold of the segment that the next record lies in.
-func (r *Reader) enter() error { return r.enterAt(r.next) }
-
-func (r *Reader) enterAt(offset uint64) error {
-	slot, end, err := r.log.find(offset)
+func (r *segmentCursor) enterAt(offset uint64) error {
+	slot, end, err := r.files.find(offset)
 	if err != nil {
-		if ly := r.log.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
+		if ly := r.files.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
 			r.markMissing(ly.start, offset, ly.slots[0].Base)
 		}
 		return err
 	}
-	acquire := r.log.acquire
-	if !r.log.indexed() {
-		acquire = r.log.acquireFresh
-	}
-	seg, err := acquire(slot)
+	seg, err := r.files.acquire(slot)
 	if err != nil {
 		return r.openFailed(slot, offset, err)
 	}
@@ -220,7 +180,7 @@ func (r *Reader) enterAt(offset uint64) error {
 
 // markMissing marks the records from base to end, of which that at offset is to be
 // read next, as a range that can be passed over, where it is known to end.
-func (r *Reader) markMissing(base, offset, end uint64) {
+func (r *segmentCursor) markMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {
 	case offset < r.next: // backwards
@@ -230,36 +190,36 @@ func (r *Reader) markMissing(base, offset, end uint64) {
 	}
 }
 
-// hold makes src, retained by the caller, what is read.
-func (r *Reader) hold(seg *openSegment, end uint64) {
+// hold makes seg, which ends at offset end, the current segment. It takes over the caller's
+// reference.
+func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.lease.set(seg)
-	r.segEnd, r.byLine, r.line = end, false, lineState{overlap: r.line.overlap[:0]}
-	r.indexed = min(seg.count.Load(), end-seg.Base)
+	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
 }
 
 // openFailed handles a segment that could not be opened: where it was unlinked
 // since its name was read, the names are read again. One that is still among
 // them may lead nowhere, as a link into cold storage does, or was back for a
 // moment only.
-func (r *Reader) openFailed(s *slot, offset uint64, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) || r.log.place.Bare {
+func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) || r.files.bare {
 		return err
 	}
-	if _, err := r.log.refresh(); err != nil {
+	if _, err := r.files.reload(); err != nil {
 		return err
 	}
-	now, end := r.log.layout.Load().find(offset)
+	now, end := r.files.layout.Load().find(offset)
 	if now != s {
 		return nil // another turn finds what there is instead
 	}
-	if _, err := r.log.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := r.files.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
 		return err // it was missing, and is back
 	}
 	r.markMissing(s.Base, offset, end)
-	return r.log.missingSegment(s.Base)
+	return r.files.missingSegment(s.Base)
 }
 
-func (r *Reader) releaseSegment() {
+func (r *fileCursor) releaseSegment() {
 	r.lease.set(nil)
 	r.window.seg = nil
 }
@@ -268,13 +228,10 @@ func (r *Reader) releaseSegment() {
 // the one being read. Saved offsets do not apply to the new file. The result is
 // false for a removed file and for a partition.
 func (r *Reader) Replaced() (bool, error) {
-	seg := r.lease.seg
-	if !r.log.place.Bare || seg == nil {
+	seg := r.cursor.current()
+	if seg == nil || !seg.bare {
 		return false, nil
 	}
-	info, err := r.log.store.Stat(r.log.store.Pair(0))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil && !info.Same(seg.RecInfo), err
+	info, err := r.log.source.files().store.Stat(seg.slot.Pair)
+	return err == nil && !info.Same(seg.RecInfo), ignoreMissing(err)
 }

@@ -2,84 +2,132 @@ package reader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"math"
-	"slices"
+	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
-// A log on a cluster has a layout without segments. Its blocks and bounds come from the
-// functions in this file, and everything that is built on blocks works unchanged.
+// backendSource reads a [store.Log], such as a log on a cluster. Its records have no positions.
+type backendSource struct {
+	Log
+	*backendLog
+}
 
-// remoteLog is a log on a cluster, and what its last state showed.
-type remoteLog struct {
-	remote.Log
-	next  atomic.Uint64 // the records below this offset are known to have been stored
-	small atomic.Bool   // see Log.isSmall
+// backendLog is a store.Log and its last known state, which all views share.
+type backendLog struct {
+	log         store.Log
+	limit       int64 // size of the largest record, in bytes
+	start, next atomic.Uint64
+	small       atomic.Bool // see isSmall
 }
 
 const (
-	// remoteBlockBytes amortizes a round trip.
-	remoteBlockBytes = 3 * blockBytes
+	// backendBlockBytes amortizes a round trip.
+	backendBlockBytes = 3 * blockBytes
 
-	// noPosition is where the posts of a block begin, so that every position is negative.
+	// noPosition is the position of the first line of a block, so that every position is negative.
 	noPosition = math.MinInt64 / 2
 )
 
-func openRemote(loc store.Location, opts Options) (*Log, error) {
-	log, err := loc.OpenLog(context.Background())
+func openBackend(base Log) (*Log, error) {
+	log, err := base.loc.OpenLog(base.ctx)
 	if err != nil {
 		return nil, err
 	}
-	l := newLog(loc, segment.Place{Path: loc.Path()}, nil, opts)
-	l.remote = &remoteLog{Log: log}
-	if opts.MaxRecordBytes == 0 {
-		opts.MaxRecordBytes = -1 // the server has its own limit
-	}
-	l.layout.Store(&layout{limit: opts.limit(0)})
-	return l, nil
+	// By default, only the backend's own limit applies.
+	return (&backendLog{log: log, limit: base.opts.limit(math.MaxInt64)}).view(base), nil
 }
 
-// remoteBounds asks the cluster for the bounds of the log.
-func (l *Log) remoteBounds(ctx context.Context) (start, next uint64, err error) {
+func (b *backendLog) view(base Log) *Log {
+	l := &backendSource{base, b}
+	l.source = l
+	return &l.Log
+}
+
+func (b *backendLog) recordLimit() int64     { return b.limit }
+func (b *backendLog) isSmall() (bool, error) { return b.small.Load(), nil }
+func (b *backendLog) watchTarget() target    { return target{log: b} }
+func (b *backendLog) files() *fileSource     { return nil }
+func (b *backendLog) addStats(s *Stats)      { s.Segments = []SegmentStats{} }
+func (b *backendLog) close() error           { return nil }
+
+func (b *backendLog) watch(w *Waiter, _ target) (*subscription, error) {
+	changed := w.changed
+	stop, err := b.log.Watch(func() { signal(changed) })
+	if err != nil {
+		return nil, err
+	}
+	return &subscription{stop: stop}, nil
+}
+
+func (l *backendSource) watermark() (start, next uint64, err error) { return l.bounds(l.ctx) }
+
+func (l *backendSource) refresh() error {
+	_, _, err := l.bounds(l.ctx)
+	return err
+}
+
+func (l *backendSource) info() (info Info) {
+	info.note(l.refresh())
+	info.Start = l.start.Load()
+	return info
+}
+
+func (l *backendSource) bounds(ctx context.Context) (start, next uint64, err error) {
 	if err := l.alive(); err != nil {
 		return 0, 0, err
 	}
-	state, err := l.remote.State(ctx)
+	state, err := l.log.State(ctx)
 	if err != nil {
-		return 0, 0, l.remoteError(ctx, err)
+		return 0, 0, cmp.Or(context.Cause(ctx), l.loc.Error("read", err))
 	}
-	l.remote.next.Store(state.Next)
-	l.remote.small.Store(state.Bytes <= l.smallBytes)
-	l.layout.Store(&layout{start: state.Start, limit: l.layout.Load().limit})
+	l.start.Store(state.Start)
+	l.next.Store(state.Next)
+	l.small.Store(state.Bytes <= l.smallBytes)
 	return state.Start, state.Next, nil
 }
 
-func (l *Log) remoteError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return remote.Error("read", l.place.Path, err)
+// backendCursor is the cursor of a backendSource. It holds nothing between blocks.
+type backendCursor struct {
+	Reader
+	source   *backendSource
+	backStep uint64 // records that the next backward read asks for
 }
 
-// fillRemote is fillOnce for a log on a cluster.
-func (r *Reader) fillRemote() error {
-	r.bad = badRange{}
+var backendCursors sync.Pool
+
+func (l *backendSource) newReader(pooled bool) *Reader {
+	r := newCursor[backendCursor](&backendCursors, pooled)
+	r.init(&l.Log, r, &backendCursors)
+	r.source = l
+	return &r.Reader
+}
+
+func (r *backendCursor) reset()                 { r.source, r.backStep = nil, 0 }
+func (r *backendCursor) mayBeSaving(error) bool { return false }
+func (r *backendCursor) takeLines() Lines       { return r.takeBlock() }
+func (r *backendCursor) current() *openSegment  { return nil }
+func (r *backendCursor) seek()                  {}
+func (r *backendCursor) skipped(bool) error     { return nil }
+func (r *backendCursor) releaseSegment()        {}
+
+func (r *backendCursor) forward() error {
 	if r.next >= r.limit && r.next != UnknownOffset {
 		return io.EOF
 	}
-	end := r.log.remote.next.Load()
+	end := r.source.next.Load()
 	if r.bounded {
 		end = r.limit
 	} else if r.next >= end {
-		start, next, err := r.log.remoteBounds(r.ctx)
+		start, next, err := r.source.bounds(r.ctx)
 		switch end = next; {
 		case err != nil:
 			return err
@@ -89,11 +137,11 @@ func (r *Reader) fillRemote() error {
 			return &segment.RangeError{Offset: r.next, Start: start, Next: next}
 		}
 	}
-	size := remoteBlockBytes
+	size := backendBlockBytes
 	if r.following {
 		size = followBytes * 4
 	}
-	records, err := r.readRemote(r.next, min(end, r.limit), size)
+	records, err := r.read(r.next, min(end, r.limit), size)
 	if err != nil {
 		return err
 	}
@@ -104,22 +152,22 @@ func (r *Reader) fillRemote() error {
 	if n == 0 {
 		return r.unreadable(r.next, records[0])
 	}
-	return r.setBlock(records[:n])
+	r.setBlock(records[:n])
+	return nil
 }
 
-// fillRemoteBack is fillBack for a log on a cluster. A stream can only be read forward, so
-// it starts a number of records earlier, and adapts that number to their size.
-func (r *Reader) fillRemoteBack() error {
-	r.bad = badRange{}
+// backward starts a number of records earlier, because a store.Log can only be read forwards.
+// It adapts that number to the size of the records.
+func (r *backendCursor) backward() error {
 	for {
-		start := r.log.layout.Load().start
+		start := r.source.start.Load()
 		if r.next <= start {
 			return io.EOF
 		}
 		count := min(max(r.backStep, 1), r.next-start)
-		records, err := r.readRemote(r.next-count, r.next, remoteBlockBytes)
+		records, err := r.read(r.next-count, r.next, backendBlockBytes)
 		switch _, trimmed := errors.AsType[*segment.RangeError](err); {
-		case trimmed && r.log.layout.Load().start > start:
+		case trimmed && r.source.start.Load() > start:
 		case err != nil && (count == 1 || !r.bad.set):
 			return err
 		case uint64(len(records)) < count:
@@ -132,45 +180,44 @@ func (r *Reader) fillRemoteBack() error {
 			if first == len(records) {
 				return r.unreadable(r.next-1, records[first-1])
 			}
-			r.i = len(records) - first
-			err := r.setBlock(records[first:])
+			r.setBlock(records[first:])
 			r.backStep = min(max(count, 8)*8, blockEntries, count*blockBytes/uint64(len(r.block.buf)))
-			return err
+			return nil
 		}
 	}
 }
 
-// readRemote reads at least the record at from, which is below the end of the log.
-func (r *Reader) readRemote(from, to uint64, size int) ([][]byte, error) {
-	l := r.log
+// read reads at least the record at from, which is below the end of the log.
+func (r *backendCursor) read(from, to uint64, size int) ([][]byte, error) {
+	l := r.source
 	if err := l.alive(); err != nil {
 		return nil, err
 	}
-	records, err := l.remote.Read(r.ctx, from, to, size)
+	records, err := l.log.Read(r.ctx, from, to, size)
 	if err == nil {
 		return records, nil
 	}
-	if !errors.Is(err, remote.ErrMissing) {
-		return nil, l.remoteError(r.ctx, err)
+	if !errors.Is(err, store.ErrMissing) {
+		return nil, cmp.Or(context.Cause(r.ctx), l.loc.Error("read", err))
 	}
-	switch start, next, err := l.remoteBounds(r.ctx); {
+	switch start, next, err := l.bounds(r.ctx); {
 	case err != nil:
 		return nil, err
 	case from < start || from >= next:
 		return nil, &segment.RangeError{Offset: from, Start: start, Next: next}
 	}
-	return nil, r.markDamaged(&segment.CorruptError{Path: l.place.Path, Offset: from, Records: 1, Position: -1, Err: remote.ErrMissing})
+	return nil, r.markDamaged(&segment.CorruptError{Path: l.loc.String(), Offset: from, Records: 1, Position: -1, Err: store.ErrMissing})
 }
 
 // readable reports whether a message can be a line. Other programs can publish anything.
-func (r *Reader) readable(data []byte) bool {
-	return int64(len(data)) <= r.log.layout.Load().limit && bytes.IndexByte(data, '\n') < 0 && !(r.log.noNUL() && bytes.IndexByte(data, 0) >= 0)
+func (r *backendCursor) readable(data []byte) bool {
+	return int64(len(data)) <= r.source.limit && bytes.IndexByte(data, '\n') < 0 && !(r.log.opts.RejectNUL && bytes.IndexByte(data, 0) >= 0)
 }
 
 // unreadable returns the error for a message that is not readable.
-func (r *Reader) unreadable(offset uint64, data []byte) error {
-	path, cause := r.log.place.Path, jsonl.ErrNUL
-	if limit := r.log.layout.Load().limit; int64(len(data)) > limit {
+func (r *backendCursor) unreadable(offset uint64, data []byte) error {
+	path, cause := r.log.loc.String(), jsonl.ErrNUL
+	if limit := r.source.limit; int64(len(data)) > limit {
 		r.bad = badRange{set: true, records: 1, end: int64(len(data)) + 1}
 		return tooLarge(path, offset, -1, limit)
 	}
@@ -181,7 +228,7 @@ func (r *Reader) unreadable(offset uint64, data []byte) error {
 }
 
 // setBlock makes records the current block.
-func (r *Reader) setBlock(records [][]byte) error {
+func (r *backendCursor) setBlock(records [][]byte) {
 	positions := r.positionBuffer(len(records) + 1)
 	positions[0] = noPosition
 	for i, data := range records {
@@ -192,27 +239,4 @@ func (r *Reader) setBlock(records [][]byte) error {
 		buf = append(append(buf, data...), '\n')
 	}
 	r.block = block{n: len(records), positions: positions, buf: buf, at: noPosition}
-	return r.loaded(nil)
-}
-
-// watchRemote subscribes w to the appends of l. Without a subscription, polling finds them.
-func (w *Waiter) watchRemote(l *Log) {
-	changed := w.changed
-	stop, err := l.remote.Watch(func() { signal(changed) })
-	if err != nil {
-		l.logger.Debug("cannot subscribe to appends; polling", "path", l.place.Path, "error", err)
-		return
-	}
-	w.remotes[l.remote] = stop
-	signal(changed) // the log may have grown before the subscription began
-}
-
-// unwatchRemotes ends the subscriptions to all logs but those of the places.
-func (w *Waiter) unwatchRemotes(keep []Place) {
-	for log, stop := range w.remotes {
-		if !slices.ContainsFunc(keep, func(p Place) bool { return p.Log.remote == log }) {
-			stop()
-			delete(w.remotes, log)
-		}
-	}
 }

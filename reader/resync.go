@@ -20,7 +20,7 @@ type damagedRun struct {
 // resync searches a damaged segment for valid records, so that reading can resume.
 // It trusts no index entry until the bytes confirm it.
 type resync struct {
-	log     *Log
+	log     *fileSource
 	ctx     context.Context
 	seg     *openSegment
 	entries *index.Cursor
@@ -33,7 +33,7 @@ type resync struct {
 }
 
 // newResync prepares a search in src, which must have an index.
-func (l *Log) newResync(ctx context.Context, seg *openSegment, limit int64, noNUL bool) (*resync, error) {
+func (l *fileSource) newResync(ctx context.Context, seg *openSegment, limit int64, noNUL bool) (*resync, error) {
 	size, err := seg.size()
 	return &resync{log: l, ctx: ctx, seg: seg, entries: index.NewCursor(seg.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
 }

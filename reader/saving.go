@@ -43,7 +43,7 @@ func (r *Reader) fill() error {
 			// A damaged log uses up the retries once, not at every damaged record.
 			r.retries = saveRetries
 		}
-		if err == nil || r.retries == 0 || !r.mayBeSaving(err) {
+		if err == nil || err == io.EOF || r.retries == 0 || !r.cursor.mayBeSaving(err) {
 			return err
 		}
 		r.retries, damage, bad = r.retries-1, err, r.bad
@@ -59,14 +59,29 @@ func (r *Reader) fill() error {
 	}
 }
 
-// mayBeSaving reports whether a save in progress could have caused err.
-func (r *Reader) mayBeSaving(err error) bool {
-	if err == io.EOF || r.log.remote != nil {
-		return false
-	}
-	ly := r.log.layout.Load()
+func (r *fileCursor) mayBeSaving(err error) bool {
 	if e, ok := errors.AsType[*segment.RangeError](err); ok {
-		return e.Gone() == 0 && ly.last() == nil // the only records file is missing
+		return e.Gone() == 0 && r.files.layout.Load().last() == nil // the only records file is missing
 	}
 	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
+}
+
+// fillOnce is fill without retries.
+func (r *Reader) fillOnce() error {
+	r.endBlock()
+	if err := r.begin(); err != nil {
+		return err
+	}
+	r.bad = badRange{}
+	err := r.cursor.forward()
+	if err == nil {
+		r.countBlock()
+	}
+	return err
+}
+
+// countBlock adds the current block to the statistics.
+func (r *Reader) countBlock() {
+	r.log.stats.blocks.Add(1)
+	r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
 }

@@ -15,13 +15,13 @@ package reader
 const scanMapped = 1 << 30
 
 // readRecords reads from the mapping if possible, and otherwise from the file.
-func (r *Reader) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
+func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
 	if m := seg.mmap.current.Load(); m != nil && m.read(p, at) {
 		return len(p), nil
 	}
 	n, err := seg.readAt(p, at)
 	if r.ranging && err == nil {
-		r.log.mapScanned(seg, n-1) // without the byte before the block
+		r.files.mapScanned(seg, n-1) // without the byte before the block
 	}
 	return n, err
 }
@@ -40,7 +40,7 @@ func (m *mapping) read(p []byte, at int64) bool {
 
 // mapScanned counts bytes scanned without a mapping, and maps the segment once it is
 // being scanned again.
-func (l *Log) mapScanned(seg *openSegment, bytes int) {
+func (l *fileSource) mapScanned(seg *openSegment, bytes int) {
 	if seg.mmap.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
 		return
 	}

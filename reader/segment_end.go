@@ -14,11 +14,9 @@ import (
 
 // atSegmentEnd handles a source that has no record at r.next. It returns nil if the read
 // should be retried, and io.EOF at the end of the log.
-func (r *Reader) atSegmentEnd() error {
+func (r *segmentCursor) atSegmentEnd() error {
 	seg := r.lease.seg
 	switch {
-	case r.byLine || !r.log.indexed():
-		return io.EOF
 	case r.next == r.segEnd:
 		return r.leaveSealed(seg)
 	case r.log.live != nil && r.log.live.Base() == seg.Base:
@@ -31,7 +29,7 @@ func (r *Reader) atSegmentEnd() error {
 
 // leaveSealed leaves a sealed segment after checking its record count against the base
 // offset of the next one.
-func (r *Reader) leaveSealed(seg *openSegment) error {
+func (r *segmentCursor) leaveSealed(seg *openSegment) error {
 	n, err := seg.recount()
 	if err != nil {
 		return err
@@ -51,11 +49,11 @@ func (r *Reader) leaveSealed(seg *openSegment) error {
 
 // gap handles an index that ends before the next segment, or before a high watermark
 // that was seen earlier.
-func (r *Reader) gap(seg *openSegment) error {
+func (r *segmentCursor) gap(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, r.next); left || err != nil {
 		return err // the missing data was restored, or the check failed
 	}
-	if fresh, err := r.log.store.Fresh(seg.Handle); err != nil || !fresh {
+	if fresh, err := r.files.store.Fresh(seg.Handle); err != nil || !fresh {
 		return errors.Join(err, r.reopen(r.next))
 	}
 	n, err := seg.recount()
@@ -75,8 +73,8 @@ func (r *Reader) gap(seg *openSegment) error {
 
 // releaseIfMoved refreshes the layout. It leaves src if offset now belongs to another
 // segment, or if the end of this segment has changed.
-func (r *Reader) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
-	ly, err := r.log.refresh()
+func (r *segmentCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
+	ly, err := r.files.reload()
 	if err != nil {
 		return false, err
 	}
@@ -89,7 +87,7 @@ func (r *Reader) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err
 
 // markLost extends an error about a short index to all the records it lacks, so that
 // they can be skipped.
-func (r *Reader) markLost(err error, records uint64) error {
+func (r *segmentCursor) markLost(err error, records uint64) error {
 	e, corrupt := errors.AsType[*segment.CorruptError](err)
 	if corrupt {
 		e.Records = records
@@ -103,7 +101,7 @@ func (r *Reader) markLost(err error, records uint64) error {
 // gapError distinguishes a missing segment from a truncated index. If the n indexed
 // records fill the records file, src is intact and the next segment is missing. offset
 // is the first unavailable record.
-func (r *Reader) gapError(seg *openSegment, n, offset uint64) error {
+func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
 	size, err := seg.size()
 	if err != nil {
 		return err
@@ -115,7 +113,7 @@ func (r *Reader) gapError(seg *openSegment, n, offset uint64) error {
 		}
 	}
 	if n > 0 && end == size && r.segEnd != math.MaxUint64 {
-		return r.log.missingSegment(seg.Base + n)
+		return r.files.missingSegment(seg.Base + n)
 	}
 	switch {
 	case seg.Idx == nil && r.segEnd != math.MaxUint64:
@@ -127,7 +125,7 @@ func (r *Reader) gapError(seg *openSegment, n, offset uint64) error {
 }
 
 // atLiveEnd distinguishes the end of the log from an offset past it.
-func (r *Reader) atLiveEnd() error {
+func (r *segmentCursor) atLiveEnd() error {
 	next := r.log.live.Next()
 	switch {
 	case r.next == next:
@@ -140,8 +138,8 @@ func (r *Reader) atLiveEnd() error {
 }
 
 // atEnd checks whether another process has published more records or segments.
-func (r *Reader) atEnd() error {
-	_, next, err := r.log.watermark()
+func (r *segmentCursor) atEnd() error {
+	_, next, err := r.source.watermark()
 	if moved := r.checkFiles(r.next != next); moved != nil {
 		return moved
 	}
@@ -161,7 +159,7 @@ func (r *Reader) atEnd() error {
 // warnOfCount warns, once per open sealed segment, if its record count disagrees
 // with the base of the next segment. A point read would not notice that. Valid
 // records are still read.
-func (r *Reader) warnOfCount(seg *openSegment) error {
+func (r *segmentCursor) warnOfCount(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || seg.countChecked.Load() {
 		return nil
 	}
@@ -192,7 +190,7 @@ func (r *Reader) warnOfCount(seg *openSegment) error {
 
 // warnOfSize warns if a sealed segment of n records does not end where its index says.
 // After an edit, the entries of some records can match other lines by chance.
-func (r *Reader) warnOfSize(seg *openSegment, n uint64) error {
+func (r *segmentCursor) warnOfSize(seg *openSegment, n uint64) error {
 	if n == 0 || !r.log.logger.Enabled(r.ctx, slog.LevelWarn) {
 		return nil
 	}

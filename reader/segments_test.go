@@ -310,7 +310,7 @@ func TestManySegments(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, numbered(int(offset), 1)[0], string(data))
 	}
-	require.LessOrEqual(t, len(openFiles.appendSegments(nil, log.shared)), maxOpen+1)
+	require.LessOrEqual(t, len(openFiles.appendSegments(nil, log.source.files().fileSet)), maxOpen+1)
 	_, err = held.Next()
 	require.NoError(t, err)
 }

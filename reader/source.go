@@ -33,14 +33,14 @@ type openSegment struct {
 	// The state of the file cache.
 	used           atomic.Bool  // read since the last eviction pass
 	refs           atomic.Int32 // one for the slot and one for each reader
-	owner          *shared      // nil once closed; guarded by openFiles.mu
+	owner          *fileSet     // nil once closed; guarded by openFiles.mu
 	inLog, inCache *list.Element
 }
 
 // openSlot opens the files that are currently at the paths of s.
-func (l *Log) openSlot(s *slot) (*openSegment, error) {
+func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	h, err := l.store.Open(s.Pair)
-	if l.place.Bare && errors.Is(err, fs.ErrPermission) {
+	if l.bare && errors.Is(err, fs.ErrPermission) {
 		// A plain file can be read without its index. If the records are what is
 		// forbidden, the same error comes again.
 		denied := err
@@ -52,7 +52,7 @@ func (l *Log) openSlot(s *slot) (*openSegment, error) {
 		return nil, err
 	}
 	l.stats.opens.Add(1)
-	seg := &openSegment{Handle: h, slot: s, counts: s.counted(), bare: l.place.Bare}
+	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), bare: l.bare}
 	seg.counts.size.Store(h.RecInfo.Size)
 	if err := l.checkIndex(seg); err != nil {
 		return nil, errors.Join(err, h.Close())
@@ -62,10 +62,10 @@ func (l *Log) openSlot(s *slot) (*openSegment, error) {
 
 // checkIndex decides whether to use the index. That of a partition or of a writer in
 // this process is always used. That of a plain file may predate a rewrite.
-func (l *Log) checkIndex(seg *openSegment) error {
+func (l *fileSource) checkIndex(seg *openSegment) error {
 	seg.useIndex = seg.Idx != nil
 	n, err := seg.recount()
-	if err != nil || !l.place.Bare || l.live != nil {
+	if err != nil || !l.foreign {
 		return err
 	}
 	if seg.useIndex {
@@ -84,7 +84,7 @@ func (l *Log) checkIndex(seg *openSegment) error {
 
 // validateIndex returns n if a sample of the index matches the file. Otherwise it disables
 // the index and returns 0.
-func (l *Log) validateIndex(seg *openSegment, n uint64) (uint64, error) {
+func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
 	// Get the size after the count, because a writer may be appending.
 	size, err := seg.size()
 	if err != nil {

@@ -10,14 +10,14 @@ import (
 // readable, but its disk space is not freed until it is closed.
 const sweepInterval = time.Minute
 
-// sweeper runs ReleaseStale periodically.
+// sweeper runs releaseStale periodically.
 type sweeper struct {
 	mu    sync.Mutex // held during a sweep, so that Close waits for it
 	timer *time.Timer
 }
 
 // start starts the sweeps unless they are running.
-func (s *sweeper) start(l *Log) {
+func (s *sweeper) start(l *fileSource) {
 	if !s.mu.TryLock() {
 		return // the holder is starting, sweeping or closing
 	}
@@ -29,7 +29,7 @@ func (s *sweeper) start(l *Log) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !l.ended.Load() {
-			(*privateLog)(l).ReleaseStale()
+			l.releaseStale()
 			s.timer.Reset(sweepInterval)
 		}
 	})
@@ -43,11 +43,10 @@ func (s *sweeper) stop() {
 	}
 }
 
-// ReleaseStale drops the cached files of sealed segments that were converted or removed.
+// releaseStale drops the cached files of sealed segments that were converted or removed.
 // A Reader that is within such a file keeps it until it moves on.
-func (p *privateLog) ReleaseStale() {
-	l := (*Log)(p)
-	for _, seg := range openFiles.appendSegments(nil, l.shared) {
+func (l *fileSource) releaseStale() {
+	for _, seg := range openFiles.appendSegments(nil, l.fileSet) {
 		if seg.slot == l.layout.Load().last() {
 			continue
 		}

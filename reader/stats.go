@@ -90,25 +90,6 @@ type segmentCounts struct {
 	size       atomic.Int64                // of the records file, when last looked at
 }
 
-// counted returns the counts of the segment, which it makes where there are
-// none.
-func (s *slot) counted() *segmentCounts {
-	if c := s.counts.Load(); c != nil {
-		return c
-	}
-	s.counts.CompareAndSwap(nil, new(segmentCounts))
-	return s.counts.Load()
-}
-
-// mapping returns the count of reads from mappings, likewise.
-func (c *segmentCounts) mapping() *mappedCount {
-	if m := c.mapped.Load(); m != nil {
-		return m
-	}
-	c.mapped.CompareAndSwap(nil, new(mappedCount))
-	return c.mapped.Load()
-}
-
 // mappedCount counts reads from mappings. It is spread over cache lines
 // by the offset of the record, and has reads and bytes in one number: these
 // reads are the one thing that many processors do at once in less time than it
@@ -169,12 +150,17 @@ func (l *Log) Stats() Stats {
 		Maps: c.maps.Load(), Opens: c.opens.Load(), Retries: c.retries.Load(),
 		Restarts: c.restarts.Load(), ScanBytes: c.scanBytes.Load(),
 	}
-	l.segmentStats(&s)
+	l.source.addStats(&s)
+	return s
+}
+
+func (l *fileSource) addStats(s *Stats) {
+	l.segmentStats(s)
 	if l.live != nil {
 		s.TailHeld, s.TailBound = l.live.Tail()
 	}
 	s.Gets += s.Mapping.Reads
-	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.shared) {
+	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.fileSet) {
 		s.OpenSegments++
 		s.OpenFiles++
 		if seg.Idx != nil {
@@ -185,11 +171,10 @@ func (l *Log) Stats() Stats {
 			s.MappedBytes += n
 		}
 	}
-	return s
 }
 
 // segmentStats fills in what is known of segments, and the sums.
-func (l *Log) segmentStats(s *Stats) {
+func (l *fileSource) segmentStats(s *Stats) {
 	gone := &l.stats.gone
 	gone.mu.Lock() // or a segment that goes now would be in no sum, or twice
 	defer gone.mu.Unlock()
@@ -227,7 +212,7 @@ func (ly *layout) touched() (n int) {
 
 // slotStats is what is known of a segment by itself. The size of one that is not
 // open is asked for by name where it may grow, or was only read from memory.
-func (l *Log) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
+func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
 	st := SegmentStats{Base: s.Base, Disk: c.disk.load(), Tail: c.tail.load()}
 	if m := c.mapped.Load(); m != nil {
 		st.Mapping = m.load()
@@ -255,4 +240,12 @@ func (s *openSegment) mappedBytes() int64 {
 		return 0
 	}
 	return m.idx.Len() + m.rec.Len()
+}
+
+// loadOrNew returns the value of p, which it allocates on the first call.
+func loadOrNew[T any](p *atomic.Pointer[T]) *T {
+	if p.Load() == nil {
+		p.CompareAndSwap(nil, new(T))
+	}
+	return p.Load()
 }

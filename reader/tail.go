@@ -17,63 +17,56 @@ func (l *Log) Tail(n uint64) *Reader {
 	return r
 }
 
-// seekTail finds the record that Tail was asked for.
-func (r *Reader) seekTail() error {
-	n := *r.tail
-	if err := r.placeAtEnd(); err != nil {
+// resolveTail finds the start of a Reader from Tail, on its first use.
+func (r *Reader) resolveTail() error {
+	if r.tail == nil {
+		return nil
+	}
+	err := r.cursor.seekTail(*r.tail)
+	if err == nil {
+		r.tail = nil
+	}
+	return err
+}
+
+func (r *Reader) seekTail(n uint64) error {
+	start, next, err := r.log.Bounds(r.ctx)
+	if err == nil {
+		r.next, r.floating = next-min(n, next-min(start, next)), n > 0
+	}
+	return err
+}
+
+func (r *plainCursor) seekTail(n uint64) error {
+	r.step = 1 // an attempt that failed may have changed it
+	if err := r.seekBefore(UnknownOffset); err != nil {
 		return err
 	}
-	r.tail = nil
 	if r.step == 0 {
 		return r.backLines(n)
 	}
-	start := r.log.layout.Load().start
-	r.floating = n > 0
-	r.next -= min(n, r.next-min(start, r.next))
-	if r.lease.seg != nil && r.next < r.lease.seg.Base {
-		r.releaseSegment()
-	}
+	r.next -= min(n, r.next)
 	return nil
-}
-
-// placeAtEnd makes the end of the log the offset that the reader stands at:
-// behind the last record that can be read.
-func (r *Reader) placeAtEnd() error {
-	if !r.log.indexed() {
-		return r.seekBefore(UnknownOffset)
-	}
-	_, next, err := r.log.Bounds(r.ctx)
-	r.next = next
-	return err
 }
 
 // seekBefore makes before, or the end of the log where that is lower, the
 // offset that the reader stands at. UnknownOffset is the end, and for a bare
 // file of which too much is not counted leaves the reader at the start of its
 // unterminated last line, or at its end, without offsets.
-func (r *Reader) seekBefore(before uint64) error {
-	if r.log.indexed() {
-		_, next, err := r.log.watermark()
-		if r.next = min(before, next); err == nil && before > next {
-			err = r.log.reportEnd(r.log.truncated())
-		}
-		return err
-	}
-	seg, size, err := r.log.openPlain()
+func (r *plainCursor) seekBefore(before uint64) error {
+	seg, size, err := r.openFile()
 	if err != nil {
 		return err
 	}
-	r.hold(seg, UnknownOffset)
 	if before <= r.indexed {
 		r.next = before
 		return nil
 	}
-	known := max(seg.lines.furthest().pos, 0)
-	if before == UnknownOffset && size-known > maxCounted {
+	if before == UnknownOffset && size-seg.lines.furthest().pos > maxCounted {
 		r.step, r.next = 0, UnknownOffset
 		return r.seekFileEnd(size)
 	}
-	m, err := r.log.seekLine(r.ctx, seg, before, size)
+	m, err := r.files.seekLine(r.ctx, seg, before, size)
 	if err != nil || m.offset == before {
 		r.next = before
 		return err
@@ -88,9 +81,9 @@ func (r *Reader) seekBefore(before uint64) error {
 
 // seekFileEnd makes the end of a file of that size the place of the reader:
 // behind its last newline, or after a last line that counts without one.
-func (r *Reader) seekFileEnd(size int64) error {
+func (r *plainCursor) seekFileEnd(size int64) error {
 	seg := r.lease.seg
-	last, err := r.log.lineStart(seg, size, 0, 1)
+	last, err := r.files.lineStart(seg, size, 0, 1)
 	if err != nil {
 		return err
 	}
@@ -106,7 +99,7 @@ func (r *Reader) seekFileEnd(size int64) error {
 }
 
 // backLines moves the reader, which stands at the end, n records back.
-func (r *Reader) backLines(n uint64) error {
+func (r *plainCursor) backLines(n uint64) error {
 	if r.line.unterminated {
 		r.line.unterminated = false
 		if n == 0 { // move past the unterminated last line
@@ -119,7 +112,7 @@ func (r *Reader) backLines(n uint64) error {
 	if n == 0 {
 		return nil
 	}
-	pos, err := r.log.lineStart(r.lease.seg, r.line.pos, 0, n+1)
+	pos, err := r.files.lineStart(r.lease.seg, r.line.pos, 0, n+1)
 	if err != nil {
 		return err
 	}
@@ -128,13 +121,13 @@ func (r *Reader) backLines(n uint64) error {
 
 // lineStart returns the position after the n-th newline before position end,
 // counted from there, or floor where there are fewer above it.
-func (l *Log) lineStart(seg *openSegment, end, floor int64, n uint64) (int64, error) {
+func (l *fileSource) lineStart(seg *openSegment, end, floor int64, n uint64) (int64, error) {
 	position, _, err := l.countBack(seg, end, floor, n)
 	return position, err
 }
 
 // countBack is like lineStart, but also returns how many of the n newlines it did not find.
-func (l *Log) countBack(seg *openSegment, end, floor int64, n uint64) (int64, uint64, error) {
+func (l *fileSource) countBack(seg *openSegment, end, floor int64, n uint64) (int64, uint64, error) {
 	buf := scanBuffers.Get().(*[blockBytes]byte)
 	defer scanBuffers.Put(buf)
 	for end > floor && n > 0 {

@@ -12,7 +12,7 @@ import (
 // pinRecent pins the cached lines that include offset, if offset is retained in ly and is
 // below the high watermark. The caller must keep using ly for these lines, because a
 // newer layout may start after them.
-func (l *Log) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
+func (l *segmentSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
 	}
@@ -26,12 +26,12 @@ func (l *Log) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64,
 }
 
 // loadRecent loads the block that starts at r.next from the tail cache, if it is there.
-func (r *Reader) loadRecent() (done bool, err error) {
+func (r *segmentCursor) loadRecent() (done bool, err error) {
 	if r.next >= r.limit {
 		return false, nil
 	}
-	ly := r.log.layout.Load()
-	h, next, ok := r.log.pinRecent(ly, r.next)
+	ly := r.files.layout.Load()
+	h, next, ok := r.source.pinRecent(ly, r.next)
 	if !ok {
 		return false, r.endRecent(next)
 	}
@@ -51,7 +51,7 @@ func (r *Reader) loadRecent() (done bool, err error) {
 
 // endRecent returns io.EOF if the reader is at the high watermark next. The next call
 // then reads any newer records from the cache instead of from the files.
-func (r *Reader) endRecent(next uint64) error {
+func (r *segmentCursor) endRecent(next uint64) error {
 	if r.log.live == nil || r.next != next || r.log.alive() != nil {
 		return nil
 	}
@@ -59,12 +59,12 @@ func (r *Reader) endRecent(next uint64) error {
 }
 
 // loadRecentBack is loadRecent for the lines that end before r.next.
-func (r *Reader) loadRecentBack() (done bool, err error) {
+func (r *segmentCursor) loadRecentBack() (done bool, err error) {
 	if r.next == 0 {
 		return false, nil
 	}
-	ly := r.log.layout.Load()
-	h, _, ok := r.log.pinRecent(ly, r.next-1)
+	ly := r.files.layout.Load()
+	h, _, ok := r.source.pinRecent(ly, r.next-1)
 	if !ok {
 		return false, nil
 	}
@@ -83,13 +83,13 @@ func (r *Reader) loadRecentBack() (done bool, err error) {
 }
 
 // tooLarge is checkLimit for a cached line.
-func (r *Reader) tooLarge(h segment.Held, offset uint64) error {
+func (r *segmentCursor) tooLarge(h segment.Held, offset uint64) error {
 	start := h.Position(offset)
-	return r.checkLimit(r.log.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
+	return r.checkLimit(r.files.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
 }
 
 // copyRecent copies the cached lines [from, to) into the current block.
-func (r *Reader) copyRecent(h segment.Held, from, to uint64) {
+func (r *segmentCursor) copyRecent(h segment.Held, from, to uint64) {
 	size, position := h.Size(from, to), h.Position(from)
 	positions := r.positionBuffer(int(to-from) + 1)
 	buf := r.bytes(size, position, r.log.opts.Retain)
@@ -98,18 +98,18 @@ func (r *Reader) copyRecent(h segment.Held, from, to uint64) {
 	if seg := r.lease.seg; seg != nil && seg.Base != h.Base() {
 		r.releaseSegment() // the lines belong to another segment
 	}
-	r.log.countRecent(from, size)
+	r.source.countRecent(from, size)
 }
 
 // countRecent adds a tail cache read to the statistics of the segment of offset.
-func (l *Log) countRecent(offset uint64, bytes int) {
+func (l *segmentSource) countRecent(offset uint64, bytes int) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
-		s.counted().tail.count(bytes)
+		loadOrNew(&s.counts).tail.count(bytes)
 	}
 }
 
 // recent appends the record at offset to dst, if the tail cache can serve it.
-func (l *Log) recent(dst []byte, offset uint64) ([]byte, bool) {
+func (l *segmentSource) recent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
 	h, _, ok := l.pinRecent(ly, offset)
 	if !ok {

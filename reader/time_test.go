@@ -17,6 +17,9 @@ import (
 
 var epoch = time.Date(2024, 5, 1, 0, 0, 0, 0, time.UTC)
 
+// The default slack and the sampling that TimeRange documents.
+const maxLate, samples, sampleRecords = 2048, 64, 8
+
 // stamped makes n records, one a second; each that f returns 0 for has no
 // time, the others are that many seconds away from their place.
 func stampedRecords(n int, f func(i int) (shift int, ok bool)) ([]string, []time.Time) {

@@ -2,12 +2,14 @@ package reader
 
 import (
 	"context"
-	"errors"
+	"slices"
 	"time"
+
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // ErrNoTime is returned by searches by time when no record has a timestamp.
-var ErrNoTime = errors.New("no record has a timestamp")
+var ErrNoTime = timesearch.ErrNoTime
 
 // TimeRange selects the records with Since ≤ timestamp < Until. A zero time leaves
 // that end of the range open.
@@ -40,9 +42,7 @@ type TimeRange struct {
 }
 
 // Holds reports whether t is in the range.
-func (r *TimeRange) Holds(t time.Time) bool {
-	return (r.Since.IsZero() || !t.Before(r.Since)) && (r.Until.IsZero() || t.Before(r.Until))
-}
+func (r *TimeRange) Holds(t time.Time) bool { return (*timesearch.Range)(r).Holds(t) }
 
 // Span is a half-open range of offsets.
 type Span struct{ From, To uint64 }
@@ -83,24 +83,15 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 		return next, l.skipEnd(l.opts.quietSkip())
 	}
 	r.Until = time.Time{}
-	s := l.newTimeSearch(ctx, &r, nil, start, next)
-	var offset uint64
-	err = s.tryBinary(func() (err error) {
-		offset, err = s.boundary(r.Since)
-		return err
-	})
-	if err == nil && (s.Scan || verify) {
-		if offset, err = next, s.scan(true); len(s.found) > 0 {
-			offset = s.found[0].From
-		}
-	}
+	s := l.searchOffsets(ctx, &r, start, next)
+	offset, err := s.Offset(verify)
 	if err == nil && offset == next {
-		err = l.skipEnd(s.skip)
+		err = l.skipEnd(l.opts.quietSkip())
 	}
 	if err != nil {
 		return 0, err
 	}
-	return offset, s.warnOfOlder(offset)
+	return offset, s.WarnOfOlder(offset)
 }
 
 // Between returns the offsets of the records in r, in ascending order. A nil r is the
@@ -118,55 +109,33 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := l.newTimeSearch(ctx, r, nil, start, next)
-	spans, err := s.spans()
-	if err == nil && l.checkEnd() != nil && !s.endsBeforeLog() {
-		err = l.skipEnd(s.skip)
+	s := l.searchOffsets(ctx, r, start, next)
+	found, err := s.Spans()
+	if err == nil && l.checkEnd() != nil && !s.EndsBeforeLog() {
+		err = l.skipEnd(l.opts.quietSkip())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return spans, nil
-}
-
-// endsBeforeLog reports whether the last readable record is later than the range. Records
-// that are lost after it then count as later too.
-func (s *timeSearch) endsBeforeLog() bool {
-	if s.Until.IsZero() || s.start == s.end {
-		return false
+	spans := slices.Grow([]Span(nil), len(found))
+	for _, span := range found {
+		spans = append(spans, Span(span))
 	}
-	p, err := s.first(s.end-1, s.end, 1, &s.Until)
-	return err == nil && p.timed && !s.Scan
+	return spans, nil
 }
 
 // BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It
 // needs no offsets, so it is fast even on a very large file without an index.
 func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stretch, err error) {
-	seg, size, err := l.openPlain()
+	s, err := l.searchPositions(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer seg.release()
-	s := l.newTimeSearch(ctx, r, seg, 0, uint64(size))
-	s.Scan = s.Scan || size <= l.smallBytes // an exact check of the slack would need offsets
-	spans, err := s.spans()
+	defer s.File.Close()
+	s.Scan = s.Scan || int64(s.End) <= l.smallBytes // an exact check of the slack would need offsets
+	spans, err := s.Spans()
 	for _, span := range spans {
 		parts = append(parts, Stretch{int64(span.From), int64(span.To)})
 	}
 	return parts, err
-}
-
-// spans returns the keys of the records in the range.
-func (s *timeSearch) spans() ([]Span, error) {
-	if s.start == s.end {
-		return nil, nil
-	}
-	err := s.tryBinary(s.search)
-	if err == nil && s.Scan {
-		err = s.scan(false)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.found, nil
 }

@@ -22,17 +22,18 @@ const settle = 20 * time.Millisecond
 // about to publish. If size equals [BehindLimit], there may be more. Both results
 // are 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
-	if l.place.Bare || l.live != nil || l.remote != nil {
+	files, ok := l.external()
+	if !ok {
 		return 0, 0, nil
 	}
-	if _, _, err := l.watermark(); err != nil && !isMissingSegment(err) {
+	if _, _, err := files.watermark(); err != nil && !isMissingSegment(err) {
 		return 0, 0, err
 	}
-	s := l.layout.Load().last()
+	s := files.layout.Load().last()
 	if s == nil {
 		return 0, 0, nil
 	}
-	seg, err := l.acquireFresh(s)
+	seg, err := files.acquireFresh(s)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -50,7 +51,7 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 		return 0, 0, err
 	}
 	from, end := end, min(fileSize, end+BehindLimit)
-	err = l.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
+	err = files.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
 			size = at + int64(last) + 1 - from
@@ -68,15 +69,16 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 // invisible until the partition is opened for writing. The result is false for a
 // plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
 func (l *Log) Unindexed() (bool, error) {
-	if l.place.Bare || l.live != nil {
+	files, ok := l.external()
+	if !ok {
 		return false, nil
 	}
-	ly := l.layout.Load()
+	ly := files.layout.Load()
 	s := ly.last()
 	if s == nil || s.Base != ly.synced.Base {
 		return false, nil
 	}
-	seg, err := l.acquireFresh(s)
+	seg, err := files.acquireFresh(s)
 	if err != nil {
 		return false, err
 	}

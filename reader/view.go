@@ -35,8 +35,8 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := &Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
-	return v
+	return l.source.view(v)
 }

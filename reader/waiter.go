@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -26,7 +25,6 @@ const watchedPoll = time.Second
 type Waiter struct {
 	changed  chan struct{}
 	subs     map[target]*subscription // nil for a target that could not be watched
-	remotes  map[*remoteLog]func()    // ends the subscription to each log on a cluster
 	retry    time.Time                // when to try those targets again
 	acquired bool                     // notifications must be released
 }
@@ -77,7 +75,6 @@ func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Dur
 func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 	if w.subs == nil {
 		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
-		w.remotes = map[*remoteLog]func(){}
 	}
 	retry := time.Now().After(w.retry)
 	wanted := make(map[target]bool, len(at))
@@ -85,22 +82,16 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 		if p.Log.live != nil {
 			continue
 		}
-		if p.Log.remote != nil {
-			if poll = cmp.Or(poll, watchedPoll); w.remotes[p.Log.remote] == nil {
-				w.watchRemote(p.Log)
-			}
-			continue
-		}
-		t := p.Log.watchTarget()
+		t := p.Log.source.watchTarget()
 		wanted[t] = true
 		s, tried := w.subs[t]
 		if !tried || s == nil && retry || s != nil && s.stale.Load() {
-			notifications.unsubscribe(s)
+			s.cancel()
 			s = w.subscribe(p.Log, t)
 			w.subs[t] = s
 		}
 		interval := watchedPoll
-		if s == nil || watchFiles {
+		if s == nil || s.partial {
 			interval = p.Log.opts.Poll
 		}
 		if poll == 0 || interval < poll {
@@ -109,42 +100,44 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 	}
 	for t, s := range w.subs {
 		if !wanted[t] {
-			notifications.unsubscribe(s)
+			s.cancel()
 			delete(w.subs, t)
 		}
 	}
-	w.unwatchRemotes(at)
 	return poll
 }
 
 // subscribe watches the target of l. It returns nil if l has to be polled.
-func (w *Waiter) subscribe(l *Log, t target) (s *subscription) {
-	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
-		return nil
-	}
-	var err error
-	if !w.acquired {
-		err = notifications.acquire()
-		w.acquired = err == nil
-	}
-	if err == nil {
-		s, err = notifications.subscribe(t, w.changed)
-	}
+func (w *Waiter) subscribe(l *Log, t target) *subscription {
+	s, err := l.source.watch(w, t)
 	if err != nil {
-		l.logger.Debug("file notifications are unavailable; polling", "path", t.path, "interval", l.opts.Poll, "error", err)
+		l.logger.Debug("notifications are unavailable; polling", "path", l.loc.String(), "interval", l.opts.Poll, "error", err)
 		w.retry = time.Now().Add(watchedPoll)
-		return nil
 	}
-	signal(w.changed) // the log may have grown before the watch began
+	if s != nil {
+		signal(w.changed) // the log may have grown before the watch began
+	}
 	return s
+}
+
+func (l *fileSource) watch(w *Waiter, t target) (*subscription, error) {
+	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
+		return nil, nil
+	}
+	if !w.acquired {
+		if err := notifications.acquire(); err != nil {
+			return nil, err
+		}
+		w.acquired = true
+	}
+	return notifications.subscribe(t, w.changed)
 }
 
 // Close ends watching. The Waiter may be used again.
 func (w *Waiter) Close() error {
 	for _, s := range w.subs {
-		notifications.unsubscribe(s)
+		s.cancel()
 	}
-	w.unwatchRemotes(nil)
 	acquired := w.acquired
 	*w = Waiter{}
 	if !acquired {

@@ -3,23 +3,41 @@ package reader
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 )
 
-// watermark returns the bounds of a log that is read through its index: a partition, or
-// any log that this process writes.
-func (l *Log) watermark() (start, next uint64, err error) {
+// segmentSource reads a log through its indexes: a partition, or any log that this process writes.
+type segmentSource struct{ fileSource }
+
+func newSegmentSource(base Log, set *fileSet) *Log {
+	l := new(segmentSource)
+	return l.init(base, set, l)
+}
+
+func (l *segmentSource) view(base Log) *Log { return newSegmentSource(base, l.fileSet) }
+
+// external returns the source of a partition that this process does not write. Only the end
+// of such a log is inferred from files, which a crash may have left inconsistent.
+func (l *Log) external() (*segmentSource, bool) {
+	s, ok := l.source.(*segmentSource)
+	return s, ok && l.live == nil
+}
+
+func (l *segmentSource) bounds(context.Context) (start, next uint64, err error) {
+	if start, next, err = l.watermark(); err == nil {
+		next, err = l.validEnd(next)
+	}
+	return start, next, err
+}
+
+func (l *segmentSource) watermark() (start, next uint64, err error) {
 	if err := l.alive(); err != nil {
 		return 0, 0, err
 	}
 	if l.live != nil {
 		return l.layout.Load().start, l.live.Next(), nil
 	}
-	if l.remote != nil {
-		return l.remoteBounds(l.ctx)
-	}
-	for t := (attempts{}); t.another(l, 4); {
+	for t := (attempts{}); t.another(l.layout.Load(), 4); {
 		ly := l.layout.Load()
 		next, more, err := l.lastSegmentEnd(ly)
 		if err != nil || !more {
@@ -28,7 +46,7 @@ func (l *Log) watermark() (start, next uint64, err error) {
 		if err := l.alive(); err != nil {
 			return 0, 0, err
 		}
-		if _, err := l.refresh(); err != nil {
+		if _, err := l.reload(); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -37,7 +55,7 @@ func (l *Log) watermark() (start, next uint64, err error) {
 
 // lastSegmentEnd returns the end offset of the last segment of ly. more reports that ly is stale,
 // because a segment was added or the last one was removed.
-func (l *Log) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
+func (l *segmentSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
 	if ly.missing != nil {
 		if _, err := l.store.Stat(l.store.Pair(ly.missing.Base)); err == nil {
 			return 0, true, nil // the segment was restored
@@ -99,7 +117,7 @@ func (l *Log) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
 // segment before it creates the next, so that one starts at next. It may be missing,
 // compressed or trimmed while later ones exist, so partition.json is read too, if it has
 // changed.
-func (l *Log) hasSuccessor(s *slot, next uint64) (bool, error) {
+func (l *segmentSource) hasSuccessor(s *slot, next uint64) (bool, error) {
 	_, err := l.store.StatActive(l.store.Pair(next))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err == nil, err
@@ -121,14 +139,14 @@ func (l *Log) hasSuccessor(s *slot, next uint64) (bool, error) {
 }
 
 // unlinked reports whether the segment's directory entry no longer exists.
-func (l *Log) unlinked(s *slot) (bool, error) {
+func (l *segmentSource) unlinked(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
 
 // danglingLink reports whether the segment is a symbolic link to a missing file, for
 // example in cold storage that is not mounted.
-func (l *Log) danglingLink(s *slot) (bool, error) {
+func (l *fileSource) danglingLink(s *slot) (bool, error) {
 	info, err := l.store.Lstat(s.Pair)
 	if err != nil || info.Mode.Type() != fs.ModeSymlink {
 		return false, ignoreMissing(err)
@@ -144,49 +162,9 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// indexed reports whether the index determines the end of the log. It is false only for
-// a plain file that this process does not write.
-func (l *Log) indexed() bool { return !l.place.Bare || l.live != nil }
-
 // Bounds returns the first retained offset and the offset of the next append.
 // Invalid entries at the end of the index are not counted. In a plain file, Bounds
 // counts the lines that the index does not cover; ctx cancels that.
 func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
-	if l.remote != nil {
-		return l.remoteBounds(ctx)
-	}
-	if l.indexed() {
-		if start, next, err = l.watermark(); err == nil {
-			next, err = l.validEnd(next)
-		}
-		return start, next, err
-	}
-	seg, size, err := l.openPlain()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer seg.release()
-	next, err = l.countTo(ctx, seg, size, l.opts.WholeLines)
-	return 0, next, err
-}
-
-// openPlain returns the source of a plain file and its current size. The caller releases
-// the source.
-func (l *Log) openPlain() (*openSegment, int64, error) {
-	if !l.place.Bare {
-		return nil, 0, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.place.Path)
-	}
-	if err := l.alive(); err != nil {
-		return nil, 0, err
-	}
-	seg, err := l.acquireFresh(l.layout.Load().last())
-	if err != nil {
-		return nil, 0, err
-	}
-	size, err := seg.size()
-	if err != nil {
-		seg.release()
-		return nil, 0, err
-	}
-	return seg, size, nil
+	return l.source.bounds(ctx)
 }

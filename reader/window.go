@@ -1,6 +1,10 @@
 package reader
 
-import "example.com/jlq/index"
+import (
+	"slices"
+
+	"example.com/jlq/index"
+)
 
 // window is a run of entries of one index, read at once and used for several
 // blocks.
@@ -72,10 +76,5 @@ func (w *window) read(seg *openSegment, first, n uint64) error {
 	return err
 }
 
-// grown returns s with length n; what was in it is lost.
-func grown[E any](s []E, n int) []E {
-	if cap(s) < n {
-		return make([]E, n)
-	}
-	return s[:n]
-}
+// grown returns s with length n. It does not keep the contents if it has to allocate.
+func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }

@@ -1,4 +1,4 @@
-package reader
+package timesearch
 
 import (
 	"cmp"
@@ -13,33 +13,16 @@ import (
 // maxSpans limits the result of a scan to 64 MiB.
 const maxSpans = 4 << 20
 
-// unreadable describes the records that walkReadable has passed over.
+// unreadable describes the records that a lenient walk has skipped.
 type unreadable struct {
 	records uint64
 	cause   error // the first error
 	fatal   error // the first error that the log's options do not skip
 }
 
-// walkReadable is like walk, but adds unreadable records to s.unreadable instead of
-// failing, because they may lie far from the requested range.
-func (s *timeSearch) walkReadable(from, to uint64, visit func(probe) bool) error {
-	policy := s.skip
-	defer func() { s.skip = policy }()
-	s.skip = func(d Damage) error {
-		if u := &s.unreadable; d.Records > 0 {
-			u.records, u.cause = u.records+d.Records, cmp.Or(u.cause, d.Err)
-			if policy == nil || policy(d) != nil {
-				u.fatal = cmp.Or(u.fatal, d.Err)
-			}
-		}
-		return nil
-	}
-	return s.walk(from, to, visit)
-}
-
 // tryBinary runs a binary search unless the log has to be scanned, in which case it sets
 // s.Scan. The search itself may also find disorder.
-func (s *timeSearch) tryBinary(search func() error) error {
+func (s *Search) tryBinary(search func() error) error {
 	if s.Scan {
 		return nil
 	}
@@ -52,16 +35,16 @@ func (s *timeSearch) tryBinary(search func() error) error {
 	}
 	switch {
 	case s.small:
-	case s.log.unordered != nil:
-		return s.log.unordered(err)
+	case s.Unordered != nil:
+		return s.Unordered(err)
 	default:
-		s.log.logger.Warn(err.Error())
+		s.Logger.Warn(err.Error())
 	}
 	return nil
 }
 
 // side returns -1, 0 or 1 for a time before, in or after the range.
-func (r *TimeRange) side(t time.Time) int {
+func (r *Range) side(t time.Time) int {
 	switch {
 	case r.Holds(t):
 		return 0
@@ -77,10 +60,10 @@ func (r *TimeRange) side(t time.Time) int {
 // Unreadable records are an error where the records around them lie on different sides
 // of a boundary, as in a binary search. Elsewhere they go with their predecessor: the
 // caller's read reports those in the range, and scan warns of the others.
-func (s *timeSearch) scan(firstOnly bool) error {
+func (s *Search) scan(firstOnly bool) error {
 	s.found, s.unreadable = nil, unreadable{}
 	var omitted unreadable
-	at, side, timed := s.start, s.side(time.Time{}), false
+	at, side, timed := s.Start, s.side(time.Time{}), false
 
 	// advance decides the records before key, at which a record on side next starts.
 	advance := func(key uint64, next int) error {
@@ -94,13 +77,13 @@ func (s *timeSearch) scan(firstOnly bool) error {
 			omitted.cause = cmp.Or(omitted.cause, s.unreadable.cause)
 		}
 		if len(s.found) > maxSpans {
-			return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.name(), maxSpans)
+			return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.Name, maxSpans)
 		}
 		at, side, s.unreadable = key, next, unreadable{}
 		return nil
 	}
 	var failed error
-	err := s.walkReadable(s.start, s.end, func(p probe) bool {
+	err := s.walk(s.Start, s.End, true, func(p probe) bool {
 		if !p.timed {
 			return true
 		}
@@ -111,34 +94,34 @@ func (s *timeSearch) scan(firstOnly bool) error {
 		return err
 	}
 	if !timed {
-		return cmp.Or(s.unreadable.fatal, s.noTime())
+		return cmp.Or(s.unreadable.fatal, s.NoTime())
 	}
 	endSide := 1 // the end of the log counts as later than any time
 	if s.Until.IsZero() {
 		endSide = 0
 	}
-	if err = advance(s.end, endSide); err == nil && omitted.records > 0 {
-		s.log.logger.Warn("the search by time assumes that unreadable records are outside the range",
-			"path", s.name(), "records", omitted.records, "reason", omitted.cause)
+	if err = advance(s.End, endSide); err == nil && omitted.records > 0 {
+		s.Logger.Warn("the search by time assumes that unreadable records are outside the range",
+			"path", s.Name, "records", omitted.records, "reason", omitted.cause)
 	}
 	return err
 }
 
-// warnOfOlder logs a warning if a record older than s.Since follows offset, because
+// WarnOfOlder logs a warning if a record older than s.Since follows offset, because
 // then no offset separates the older records from the newer ones.
-func (s *timeSearch) warnOfOlder(offset uint64) error {
-	if !s.log.logger.Enabled(s.ctx, slog.LevelWarn) {
+func (s *Search) WarnOfOlder(offset uint64) error {
+	if !s.Logger.Enabled(s.ctx, slog.LevelWarn) {
 		return nil
 	}
-	end := s.end
+	end := s.End
 	if !s.Scan && s.SlackTime <= 0 {
 		end = s.reach(offset, s.Slack+1)
 	}
-	return s.walkReadable(offset, end, func(p probe) bool {
+	return s.walk(offset, end, true, func(p probe) bool {
 		if p.timed && p.time.Before(s.Since) {
-			s.log.logger.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
+			s.Logger.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
 				"to select each record by its own timestamp, use 'jlq cat' with --since or --until",
-				s.name(), offset, formatTime(s.Since), p.From))
+				s.Name, offset, formatTime(s.Since), p.From))
 			return false
 		}
 		return s.Scan || s.SlackTime <= 0 || !p.timed || p.time.Sub(s.Since) < s.SlackTime

@@ -1,0 +1,56 @@
+package timesearch
+
+import (
+	"sort"
+	"time"
+)
+
+// maxPeaks limits the saved timestamps to 1.5 MiB. Beyond that, older peaks are thinned, and
+// distances to them are slightly overestimated.
+const maxPeaks = 64 << 10
+
+// stamp is a record with a timestamp.
+type stamp struct {
+	offset uint64
+	time   time.Time
+}
+
+// Order measures how far timestamps are out of order. The zero value is ready for use.
+type Order struct {
+	Last        time.Time     // latest timestamp
+	MostRecords uint64        // greatest result of Add
+	MostTime    time.Duration // greatest lag behind an earlier record
+	peaks       []stamp       // records that set a new latest timestamp, in order
+}
+
+// Add adds the next record. If an earlier record has a later timestamp, late is true and
+// behind is the distance from the first such record.
+func (o *Order) Add(key uint64, t time.Time) (behind uint64, late bool) {
+	switch {
+	case len(o.peaks) == 0 || t.After(o.Last):
+		o.Last = t
+		if o.peaks = append(o.peaks, stamp{key, t}); len(o.peaks) > maxPeaks {
+			o.thin()
+		}
+	case t.Before(o.Last):
+		behind, late = key-o.firstAfter(t).offset, true
+		o.MostRecords, o.MostTime = max(o.MostRecords, behind), max(o.MostTime, o.Last.Sub(t))
+	}
+	return behind, late
+}
+
+// thin merges the older half of the peaks in pairs. Each pair keeps the earlier offset
+// and the later time.
+func (o *Order) thin() {
+	half := len(o.peaks) / 2
+	kept := o.peaks[:0]
+	for i := 0; i+1 < half; i += 2 {
+		kept = append(kept, stamp{o.peaks[i].offset, o.peaks[i+1].time})
+	}
+	o.peaks = append(kept, o.peaks[half&^1:]...)
+}
+
+// firstAfter returns the first record that is later than t, which must be before o.Last.
+func (o *Order) firstAfter(t time.Time) stamp {
+	return o.peaks[sort.Search(len(o.peaks), func(i int) bool { return o.peaks[i].time.After(t) })]
+}

@@ -1,0 +1,264 @@
+package timesearch
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+const (
+	defaultSlack = 2048     // default of Range.Slack
+	probeRecords = 256      // records read at one place to find a timestamp
+	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
+	shortLine    = 4 << 10  // most lines have fewer bytes
+)
+
+// probe is the keys and the timestamp of one record.
+type probe struct {
+	Span
+	time  time.Time
+	timed bool
+	data  []byte // valid only during the visit
+}
+
+// NoTime returns ErrNoTime with an explanation that is based on the first JSON object.
+func (s *Search) NoTime() error {
+	var object []byte
+	left := probeRecords
+	err := s.walk(s.Start, s.reach(s.Start, probeRecords), true, func(p probe) bool {
+		if data := bytes.TrimSpace(bytes.TrimPrefix(p.data, []byte(jsonl.BOM))); bytes.HasPrefix(data, []byte("{")) {
+			object = bytes.Clone(data)
+		}
+		left--
+		return object == nil && left > 0
+	})
+	return cmp.Or(err, fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field)))
+}
+
+// align moves key forward to the start of a record, or to limit if there is none.
+func (s *Search) align(key, limit uint64) (uint64, error) {
+	if s.File == nil || key == 0 {
+		return key, nil
+	}
+	near := min(key+shortLine, limit)
+	at, err := s.File.LineEnd(key-1, near)
+	if err == io.EOF {
+		at, err = s.File.LineEnd(near, limit)
+	}
+	if err == io.EOF {
+		return limit, nil
+	}
+	return at, err
+}
+
+// back returns the key n records before key, or the start of the log.
+func (s *Search) back(key, n uint64) (uint64, error) {
+	if s.File == nil {
+		return key - min(n, key-s.Start), nil
+	}
+	return s.File.Back(key, n+1)
+}
+
+// forward returns the key n records after key, or the end of the log. n is at least 1.
+func (s *Search) forward(key, n uint64) (uint64, error) {
+	if s.File == nil {
+		return s.reach(key, n), nil
+	}
+	return s.File.Forward(key, s.End, n)
+}
+
+// reach returns a key up to which to read in order to see n records from key.
+func (s *Search) reach(key, n uint64) uint64 {
+	if s.File != nil {
+		return s.End
+	}
+	return key + min(n, s.End-key)
+}
+
+// first returns the first record of [from, to) that has a timestamp, ignoring those
+// before since unless that is nil. The result is not timed if there is no such record.
+// It is usually among the first n, so reads start with those and then grow.
+func (s *Search) first(from, to, n uint64, since *time.Time) (found probe, err error) {
+	for ; from < to && !found.timed && err == nil; n = max(2*n, probeRecords) {
+		end := min(s.reach(from, n), to)
+		err = s.walk(from, end, false, func(p probe) bool {
+			if since == nil || !p.time.Before(*since) {
+				found = p
+			}
+			return !found.timed
+		})
+		from = end
+	}
+	return found, err
+}
+
+// bisect returns the start of the log or the key after a record that is older than
+// t. If timestamps ascend, that is the last such record, to within s.grain.
+func (s *Search) bisect(t time.Time) (uint64, error) {
+	low, high := s.Start, s.End
+	for low+s.grain < high {
+		mid := low + (high-low)/2
+		from, err := s.align(mid, high)
+		if err != nil {
+			return 0, err
+		}
+		p, err := s.first(from, high, 1, nil)
+		gap, missing := s.Log.Gap(err)
+		if missing {
+			// Probe after the gap. If t is not there, search before it:
+			// the caller then reads into the gap, and fails, only if it has to.
+			mid = min(mid, gap.From)
+		}
+		for ; missing; gap, missing = s.Log.Gap(err) {
+			from = max(from+1, gap.To)
+			p, err = s.first(from, high, high-min(from, high), nil) // an error then covers the whole gap
+		}
+		switch {
+		case err != nil:
+			return 0, err
+		case p.timed && p.time.Before(t):
+			low = p.To
+		default:
+			high = mid
+		}
+	}
+	return low, nil
+}
+
+// boundary returns the key of the first record at or after t, or the end of the log. The
+// error may be an *unorderedError.
+func (s *Search) boundary(t time.Time) (uint64, error) {
+	low, err := s.bisect(t.Add(-max(s.SlackTime, 0)))
+	from := low
+	if err == nil && s.SlackTime <= 0 {
+		// The record before low may be out of order, so go back from it by the slack.
+		from, err = s.back(low, s.Slack+1)
+	}
+	if err != nil {
+		return 0, err
+	}
+	p, err := s.first(from, s.End, low-from+1, &t)
+	if err != nil {
+		return 0, err
+	}
+	if !p.timed {
+		p.From = s.End
+	}
+	return p.From, s.checkBoundary(low, p.From)
+}
+
+// search sets s.found to the keys of the records in the range. Only the records near its
+// two boundaries are read.
+func (s *Search) search() (err error) {
+	at := s.Start
+	if s.inRange = s.Since.IsZero(); !s.inRange {
+		if at, err = s.boundary(s.Since); err != nil {
+			return err
+		}
+		skipped, err := s.Log.SkippedBefore(at)
+		if err != nil {
+			return err
+		}
+		s.add(Span{max(skipped, s.Start), at})
+		if at, err = s.collect(s.Since, at, at); err != nil {
+			return err
+		}
+	}
+	if s.Until.IsZero() {
+		s.add(Span{at, s.End})
+		return nil
+	}
+	end, err := s.boundary(s.Until)
+	if err != nil {
+		return err
+	}
+	s.add(Span{at, end})
+	_, err = s.collect(s.Until, end, max(at, end))
+	return err
+}
+
+// collect tests each record from key at, for as long as records older than t can
+// still follow its boundary. It returns the key after the last record tested.
+func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
+	end, left, settled := s.End, s.Slack+1, t.Add(s.SlackTime)
+	if s.SlackTime <= 0 {
+		end = s.reach(boundary, left)
+	}
+	test := func(p probe) bool {
+		if s.inRange {
+			s.add(Span{at, p.From}) // unreadable records, which the caller's read must report
+		}
+		if p.timed {
+			s.inRange, s.last = s.Holds(p.time), p.time
+		}
+		if s.inRange {
+			s.add(p.Span)
+		}
+		at, left = p.To, left-min(left, 1)
+		if s.SlackTime > 0 {
+			return !p.timed || p.time.Before(settled)
+		}
+		return left > 0 || s.last.Before(t)
+	}
+	err := s.walk(at, end, false, test)
+	if left = 0; err == nil && end < s.End && s.last.Before(t) {
+		// Records without a timestamp may follow the last late record, and go with it.
+		err = s.walk(at, s.End, false, test)
+	}
+	return at, err
+}
+
+// add appends span to the result, merging it with an adjacent predecessor.
+func (s *Search) add(span Span) {
+	switch last := len(s.found) - 1; {
+	case span.From >= span.To:
+	case last >= 0 && s.found[last].To == span.From:
+		s.found[last].To = span.To
+	default:
+		s.found = append(s.found, span)
+	}
+}
+
+// EndsBeforeLog reports whether the last readable record is later than the range. Records
+// that are lost after it then count as later too.
+func (s *Search) EndsBeforeLog() bool {
+	if s.Until.IsZero() || s.Start == s.End {
+		return false
+	}
+	p, err := s.first(s.End-1, s.End, 1, &s.Until)
+	return err == nil && p.timed && !s.Scan
+}
+
+// Spans returns the keys of the records in the range.
+func (s *Search) Spans() ([]Span, error) {
+	if s.Start == s.End {
+		return nil, nil
+	}
+	err := s.tryBinary(s.search)
+	if err == nil && s.Scan {
+		err = s.scan(false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.found, nil
+}
+
+// Offset returns the key of the first record at or after s.Since, or s.End. With verify, it
+// tests every readable record before the result. s.Until must be zero.
+func (s *Search) Offset(verify bool) (key uint64, err error) {
+	err = s.tryBinary(func() (err error) {
+		key, err = s.boundary(s.Since)
+		return err
+	})
+	if err == nil && (s.Scan || verify) {
+		if key, err = s.End, s.scan(true); len(s.found) > 0 {
+			key = s.found[0].From
+		}
+	}
+	return key, err
+}

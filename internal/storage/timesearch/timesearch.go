@@ -1,0 +1,173 @@
+// Package timesearch finds the records of a log that lie in a range of time.
+//
+// A [Search] first checks that no record is further out of order than the slack allows: every
+// record of a small log, and samples of a large one. It then finds each end of the range by
+// binary search, and tests the records within the slack around it. If the check fails, it scans
+// the log. The search works on keys, which are offsets, or byte positions in a plain file
+// whose lines are too many to count.
+package timesearch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// ErrNoTime reports that no record has a timestamp.
+var ErrNoTime = errors.New("no record has a timestamp")
+
+// Range has the fields of reader.Range, which documents them.
+type Range struct {
+	Since, Until time.Time
+	Field        string
+	Slack        uint64
+	SlackTime    time.Duration
+	Scan         bool
+}
+
+// Holds reports whether t is in the range.
+func (r *Range) Holds(t time.Time) bool {
+	return (r.Since.IsZero() || !t.Before(r.Since)) && (r.Until.IsZero() || t.Before(r.Until))
+}
+
+// Span is a half-open range of keys.
+type Span struct{ From, To uint64 }
+
+// Log is the log that a [Search] reads.
+type Log interface {
+	// Open returns a cursor over the keys [from, to), which the caller closes even after an
+	// error. The error may be io.EOF. short says that few records will be read.
+	Open(from, to uint64, short bool) (Cursor, error)
+	// Tolerates reports whether the caller's damage policy skips the records that caused err.
+	Tolerates(err error) bool
+	// Gap returns the keys of the damaged or missing records that err is about, if it is.
+	Gap(err error) (Span, bool)
+	// SkippedBefore returns the start of the tolerated damage that ends at key, or key.
+	SkippedBefore(key uint64) (uint64, error)
+	// Small reports whether the log is small enough to check every record.
+	Small() (bool, error)
+	// Version identifies the last file of the log. A check is reused only for the same version.
+	Version() (vfs.Info, error)
+	// ByPosition returns a search of the same log by byte position, if that is the faster way to
+	// sample it, and otherwise nil. The caller closes its File.
+	ByPosition(r Range) (*Search, error)
+}
+
+// File finds lines for a search by byte position.
+type File interface {
+	// LineEnd returns the position after the first newline in [from, to), or io.EOF.
+	LineEnd(from, to uint64) (uint64, error)
+	// Back returns the position after the n-th newline before position, or 0.
+	Back(position, n uint64) (uint64, error)
+	// Forward returns the position after the n-th newline in [from, to), or to. n is at least 1.
+	Forward(from, to, n uint64) (uint64, error)
+	Close()
+}
+
+// Cursor reads a range of a [Log].
+type Cursor interface {
+	// Next returns the next lines, or io.EOF. Line i is data[positions[i]-positions[0]:] up to
+	// the newline before positions[i+1]. Both slices are valid until the next call.
+	Next() (offset uint64, positions []int64, data []byte, err error)
+	// Damaged reports whether Skip can move past the last error, and how many records it omits.
+	Damaged() (records uint64, ok bool)
+	Skip() error
+	Close()
+}
+
+// Config describes what a [Search] reads and where it reports.
+type Config struct {
+	Log        Log
+	File       File   // if set, keys are byte positions; otherwise they are offsets
+	Start, End uint64 // the keys of the log
+	Name       string // of the log, for messages
+	Logger     *slog.Logger
+	Checked    *atomic.Pointer[Checked] // shared by the searches of one log
+
+	// Unordered is called before a large log is scanned because it is out of order. Its error
+	// ends the search. If it is nil, the reason is logged.
+	Unordered func(reason error) error
+}
+
+// Search is one search by time. It is not safe for concurrent use.
+type Search struct {
+	Range
+	Config
+	ctx   context.Context
+	grain uint64 // the search stops halving at this many keys
+	small bool   // checkLog has read every record
+
+	unreadable unreadable
+	inRange    bool      // the last timestamp that collect saw is in the range
+	last       time.Time // that timestamp
+	found      []Span
+}
+
+// New prepares a search for r, which ctx cancels. It does no I/O.
+func New(ctx context.Context, r Range, c Config) *Search {
+	s := &Search{Range: r, Config: c, ctx: ctx}
+	if c.File != nil {
+		s.grain = bisectBytes
+	}
+	s.Slack = min(cmp.Or(s.Slack, defaultSlack), math.MaxInt64) // leaves room for additions
+	return s
+}
+
+// walk calls visit for the records of [from, to) until it returns false. It skips the damage
+// that the log tolerates. With lenient, it skips all damage and adds it to s.unreadable,
+// because it may lie far from the requested range.
+func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) error {
+	if from >= to {
+		return nil
+	}
+	c, err := s.Log.Open(from, to, !s.Scan)
+	defer c.Close()
+	for err == nil {
+		offset, positions, data, failed := c.Next()
+		if failed != nil {
+			err = s.skip(c, failed, lenient)
+			continue
+		}
+		for i, end := range positions[1:] {
+			if s.ctx.Err() != nil {
+				return context.Cause(s.ctx)
+			}
+			key := offset + uint64(i)
+			p := probe{Span: Span{key, key + 1}, data: data[positions[i]-positions[0] : end-1-positions[0]]}
+			if s.File != nil {
+				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
+			}
+			if p.time, p.timed = jsonl.Time(p.data, s.Field); !visit(p) {
+				return nil
+			}
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// skip moves c past the records that caused err if walk may omit them, and otherwise returns err.
+func (s *Search) skip(c Cursor, err error, lenient bool) error {
+	records, ok := c.Damaged()
+	tolerated := ok && s.Log.Tolerates(err)
+	if !ok || !tolerated && !lenient {
+		return err
+	}
+	if u := &s.unreadable; lenient && records > 0 {
+		u.records, u.cause = u.records+records, cmp.Or(u.cause, err)
+		if !tolerated {
+			u.fatal = cmp.Or(u.fatal, err)
+		}
+	}
+	return c.Skip()
+}

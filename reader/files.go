@@ -1,0 +1,107 @@
+package reader
+
+import (
+	"container/list"
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// fileSource is the part that the two sources with files have in common. A plain file is a
+// log of one segment, whose index is optional.
+type fileSource struct {
+	Log
+	*fileSet
+}
+
+// fileSet is the state of the files, which all views share.
+type fileSet struct {
+	root    *fileSource // of the Log that Open returns
+	store   segment.Set
+	bare    bool // the log is a plain file
+	foreign bool // and another program writes it, so that the index may be outdated
+
+	layoutMu sync.Mutex // serializes changes of layout
+	rolled   uint64     // base of the last segment that this process created; guarded by layoutMu
+	layout   atomic.Pointer[layout]
+	open     list.List // of *openSegment; guarded by openFiles.mu
+	sweeper  sweeper
+	warnMeta sync.Once
+	metaPath string                       // "" in the writer's process
+	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
+	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
+}
+
+// openFileSource chooses the source for the files at place. pairs lists the segments, or is nil.
+func openFileSource(base Log, place segment.Place, pairs []segment.Pair) (*Log, error) {
+	set := &fileSet{store: place.Segments(base.opts.FS), bare: place.Bare, foreign: place.Bare && base.live == nil}
+	if base.live == nil {
+		set.metaPath = filepath.Join(place.Path, filename.Partition)
+	}
+	var l *Log
+	if set.foreign {
+		l = newPlainSource(base, set)
+	} else {
+		l = newSegmentSource(base, set)
+	}
+	set.root = l.source.files()
+	if err := set.root.probe(pairs); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// init makes l a part of source, and returns its Log.
+func (l *fileSource) init(base Log, set *fileSet, source blockSource) *Log {
+	l.Log, l.fileSet, l.source = base, set, source
+	if set.bare {
+		l.opts.RejectNUL, l.opts.Checksums = false, false // they apply only to partitions
+	}
+	return &l.Log
+}
+
+func (l *fileSource) files() *fileSource { return l }
+
+func (l *fileSource) recordLimit() int64 { return l.layout.Load().limit }
+
+func (l *fileSource) close() (err error) {
+	l.sweeper.stop()
+	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.fileSet) {
+		err = errors.Join(err, openFiles.close(seg))
+	}
+	return err
+}
+
+// lastFile identifies the last segment. Another program may rewrite a plain file in
+// place, so every change to such a file changes the result.
+func (l *fileSource) lastFile() (vfs.Info, error) {
+	last := l.layout.Load().last()
+	if last == nil {
+		return vfs.Info{}, nil
+	}
+	seg, err := l.acquire(last)
+	if err != nil {
+		return vfs.Info{}, ignoreMissing(err)
+	}
+	defer seg.release()
+	if !l.foreign {
+		return seg.RecInfo, nil
+	}
+	return seg.Rec.Stat()
+}
+
+func (l *fileSource) isSmall() (bool, error) {
+	left := l.smallBytes
+	for _, s := range l.layout.Load().slots {
+		info, err := l.store.Stat(s.Pair)
+		if left -= info.Size; left < 0 || ignoreMissing(err) != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,169 @@
+package reader
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/timesearch"
+)
+
+// smallLogBytes is the size up to which a search by time checks every record.
+const smallLogBytes = 8 << 20
+
+// timeLog adapts a Log to [timesearch.Log] and, if file is set, to [timesearch.File].
+type timeLog struct {
+	log   *Log
+	ctx   context.Context
+	files *fileSource  // nil if the log has none
+	file  *openSegment // the plain file of a search by position
+}
+
+// searchOffsets prepares a search of the offsets [start, next). r may be nil.
+func (l *Log) searchOffsets(ctx context.Context, r *TimeRange, start, next uint64) *timesearch.Search {
+	return (&timeLog{l, ctx, l.source.files(), nil}).search(r, timesearch.Config{Start: start, End: next})
+}
+
+// searchPositions prepares a search of a plain file by position. The caller closes its File.
+func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Search, error) {
+	files, seg, size, err := l.openPlain()
+	if err != nil {
+		return nil, err
+	}
+	t := &timeLog{l, ctx, files, seg}
+	return t.search(r, timesearch.Config{File: t, End: uint64(size)}), nil
+}
+
+func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
+	l := t.log
+	c.Log, c.Name = t, cmp.Or(l.opts.name, l.opts.Name, l.loc.String())
+	c.Logger, c.Checked, c.Unordered = l.logger, &l.ordered, l.unordered
+	return timesearch.New(t.ctx, timesearch.Range(*cmp.Or(r, &TimeRange{})), c)
+}
+
+func (t *timeLog) Open(from, to uint64, short bool) (timesearch.Cursor, error) {
+	if t.file != nil {
+		r := t.files.newPlainCursor(true)
+		r.short = short
+		return (*timeCursor)(&r.Reader), r.boundAt(Stretch{int64(from), int64(to)}, false)
+	}
+	r := t.log.borrowRange(from, true)
+	if _, plain := t.log.source.(*plainSource); plain {
+		return (*timeCursor)(r), r.bound(to)
+	}
+	// The search knows the high watermark. Loading it again costs more than a probe.
+	r.to, r.limit, r.bounded = to, to, true
+	return (*timeCursor)(r), nil
+}
+
+func (t *timeLog) Tolerates(err error) bool {
+	skip := t.log.opts.quietSkip()
+	return skip != nil && skip(Damage{Err: err}) == nil
+}
+
+func (t *timeLog) Gap(err error) (timesearch.Span, bool) {
+	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Records > 0 && t.file == nil {
+		return timesearch.Span{From: e.Offset, To: e.Offset + e.Records}, true
+	}
+	e, ok := errors.AsType[*segment.SegmentAwayError](err)
+	if !ok {
+		return timesearch.Span{}, false
+	}
+	for _, slot := range t.files.layout.Load().slots {
+		if slot.Base > e.Base {
+			return timesearch.Span{From: e.Base, To: slot.Base}, true
+		}
+	}
+	return timesearch.Span{From: e.Base, To: math.MaxUint64}, true
+}
+
+func (t *timeLog) SkippedBefore(key uint64) (uint64, error) {
+	if t.file != nil || t.log.opts.Skip == nil {
+		return key, nil
+	}
+	return private.Of(t.log).DamageBefore(t.ctx, key, t.log.opts.RejectNUL)
+}
+
+// DamageBefore returns the start of the run of damaged records that ends at offset, or offset
+// if there is none. A search by time ignores such records. They may be in its range, so the read
+// that follows must include and report them.
+func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL bool) (uint64, error) {
+	skip := func(d Damage) error {
+		if errors.Is(d.Err, jsonl.ErrTooLarge) {
+			return d.Err
+		}
+		offset -= min(d.Records, offset)
+		return nil
+	}
+	for _, err := range (*Log)(l).View(ctx, ViewOptions{RejectNUL: rejectNUL, Skip: skip}).Backward(offset) {
+		if isIOError(err) {
+			return 0, err
+		}
+		break // at the first record that is readable, too large or trimmed
+	}
+	return offset, nil
+}
+
+func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
+
+func (t *timeLog) Version() (vfs.Info, error) {
+	if t.files == nil {
+		return vfs.Info{}, nil
+	}
+	return t.files.lastFile()
+}
+
+// ByPosition serves a plain file, in which each sample by offset would count a block of lines.
+func (t *timeLog) ByPosition(r timesearch.Range) (*timesearch.Search, error) {
+	if _, plain := t.log.source.(*plainSource); !plain || t.file != nil {
+		return nil, nil
+	}
+	return t.log.searchPositions(t.ctx, (*TimeRange)(&r))
+}
+
+func (t *timeLog) LineEnd(from, to uint64) (uint64, error) {
+	at, err := t.files.lineEnd(t.ctx, t.file, int64(from), int64(to))
+	return uint64(at), err
+}
+
+func (t *timeLog) Back(position, n uint64) (uint64, error) {
+	at, err := t.files.lineStart(t.file, int64(position), 0, n)
+	return uint64(at), err
+}
+
+func (t *timeLog) Forward(from, to, n uint64) (uint64, error) {
+	found := to
+	err := t.files.scan(t.ctx, t.file, int64(from), int64(to), func(at int64, p []byte) bool {
+		if lines := uint64(bytes.Count(p, newline)); lines < n {
+			n -= lines
+			return true
+		}
+		found = uint64(at) + uint64(nthNewline(p, n)) + 1
+		return false
+	})
+	return found, err
+}
+
+func (t *timeLog) Close() { t.file.release() }
+
+// timeCursor adapts a pooled Reader to [timesearch.Cursor].
+type timeCursor Reader
+
+func (c *timeCursor) Next() (offset uint64, positions []int64, data []byte, err error) {
+	r := (*Reader)(c)
+	if err := r.fill(); err != nil {
+		return 0, nil, nil, err
+	}
+	lines := r.takeBlock()
+	return lines.First, r.block.positions[:r.block.n+1], lines.Data, nil
+}
+
+func (c *timeCursor) Damaged() (uint64, bool) { return c.bad.records, c.bad.set }
+func (c *timeCursor) Skip() error             { return (*Reader)(c).Skip() }
+func (c *timeCursor) Close()                  { (*Reader)(c).recycle() }
