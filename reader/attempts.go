@@ -12,7 +12,7 @@ type attempts struct {
 	start, last uint64 // of the log
 }
 
-// another reports whether another attempt is allowed.
+// another reports whether another attempt is allowed. ly is the current layout.
 func (t *attempts) another(ly *layout, most int) bool {
 	start, last := ly.start, uint64(0)
 	if s := ly.last(); s != nil {

@@ -36,7 +36,7 @@ func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 	}
 }
 
-// prev is Next for going backwards.
+// prev is Next for reading backwards.
 func (r *Reader) prev() (Record, error) {
 	r.poisonLine(r.i)
 	if r.i == 0 {
@@ -180,8 +180,7 @@ func (r *segmentCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live 
 	return k, false, nil
 }
 
-// increasingSuffix cuts posts before the last run of those that increase, but not to
-// less than one record.
+// increasingSuffix returns the last increasing run of positions, but at least one record.
 func increasingSuffix(positions []int64) []int64 {
 	i := len(positions) - 2
 	for i > 0 && positions[i-1] < positions[i] {
@@ -190,15 +189,13 @@ func increasingSuffix(positions []int64) []int64 {
 	return positions[i:]
 }
 
-// fitBack returns the first of the posts from which on the records are read
-// at once.
+// fitBack returns the index of the first position of the last records that fit in a block.
 func fitBack(positions []int64) int {
 	n := len(positions) - 1
 	return min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= blockBytes }))
 }
 
-// readBlockBack reads the records between posts, the last of which is
-// r.next-1.
+// readBlockBack reads the records between positions, the last of which is r.next-1.
 func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, final bool) error {
 	n := len(positions) - 1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
@@ -222,8 +219,7 @@ func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, final bo
 	return r.withinLimitBack()
 }
 
-// withinLimitBack cuts the block after a record that is larger than the
-// limit.
+// withinLimitBack drops the last oversized record of the block and all before it.
 func (r *fileCursor) withinLimitBack() error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {

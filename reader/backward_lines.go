@@ -2,8 +2,7 @@ package reader
 
 import "math"
 
-// switchToLinesBack leaves the end of the file for the index: records that the
-// index does not reach are found by their newlines.
+// switchToLinesBack starts to read backwards by newlines, because the index does not reach r.next.
 func (r *plainCursor) switchToLinesBack() error {
 	m, err := r.files.seekLine(r.ctx, r.lease.seg, r.next, r.end)
 	if err != nil {
@@ -16,7 +15,7 @@ func (r *plainCursor) switchToLinesBack() error {
 	return r.loadLinesBack()
 }
 
-// loadLastLine makes a last line without newline, from pos on, the block.
+// loadLastLine loads the unterminated last line, which starts at pos.
 func (r *plainCursor) loadLastLine(pos int64) error {
 	if err := r.seekPosition(pos); err != nil {
 		return err
@@ -67,8 +66,8 @@ func (r *plainCursor) loadLinesBack() error {
 	}
 }
 
-// tooLongBack is called where the line that ends before r.line.pos is larger
-// than the limit. Where it begins is looked for without keeping it.
+// tooLongBack returns the error for the oversized line that ends before r.line.pos. It finds the
+// start of the line without buffering it.
 func (r *plainCursor) tooLongBack(floor int64) error {
 	seg, end := r.lease.seg, r.line.pos-1
 	start, err := r.files.lineStart(seg, end, floor, 1)

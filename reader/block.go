@@ -5,16 +5,15 @@ import (
 	"math/bits"
 )
 
-// block is a run of whole lines that was read at once, with the fence posts
-// between them: line i is the bytes from posts[i] up to posts[i+1], the last of
-// which is its newline.
+// block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
+// to positions[i+1], the last of which is its newline.
 type block struct {
-	n            int     // lines; 0: there is no block
+	n            int     // number of lines; 0 if there is no block
 	positions    []int64 // n+1 positions, increasing
-	buf          []byte  // the bytes from position at on
-	at           int64   // one below posts[0], or posts[0] where that is 0 or the lines come from memory
+	buf          []byte  // the bytes from position at
+	at           int64   // positions[0]-1, or positions[0] if that is 0 or the lines come from memory
 	noNUL        bool    // a line with a NUL byte does not pass validation
-	unterminated bool    // the last line has no newline, and its post is one beyond the bytes
+	unterminated bool    // the last line has no newline, so its end position is one past the bytes
 }
 
 // data returns line i without its newline.
@@ -32,8 +31,8 @@ func (b *block) lines(i int) []byte {
 	return b.buf[b.positions[i]-b.at : end]
 }
 
-// valid reports whether the bytes are what the posts say: a newline before
-// the first line, one at the end of each, and no others.
+// valid reports whether the bytes match the positions: there is a newline before the first
+// line and at the end of each, and nowhere else.
 func (b *block) valid() bool {
 	if !b.startsLine(0) {
 		return false
@@ -51,8 +50,8 @@ func (b *block) valid() bool {
 	return bytes.Count(body, newline) == b.n && !(b.noNUL && bytes.IndexByte(body, 0) >= 0)
 }
 
-// startsLine reports whether line i begins the file or follows a newline, or
-// the NUL byte that a hole made of it.
+// startsLine reports whether line i starts the file or follows a newline. With noNUL, it may
+// also follow a NUL byte, since a hole may have replaced the newline.
 func (b *block) startsLine(i int) bool {
 	before := b.positions[i] - 1 - b.at
 	if before < 0 {
@@ -103,7 +102,7 @@ func (b *block) validSuffix() int {
 
 var newline = []byte{'\n'}
 
-// nthNewline returns the place of the n-th newline of p, n ≥ 1, which p has.
+// nthNewline returns the index of the n-th newline of p. n is at least 1, and p has that many.
 func nthNewline(p []byte, n uint64) int {
 	const chunk = 4 << 10
 	at := 0
@@ -121,20 +120,18 @@ func nthNewline(p []byte, n uint64) int {
 	return at + bytes.IndexByte(p[at:], '\n')
 }
 
-// buffers is the memory of one reader. It is used again by other readers once
-// a range is over.
+// buffers is the memory of one Reader. A pooled Reader keeps it for its next use.
 type buffers struct {
 	buf       []byte
 	positions []int64
 }
 
-// cacheLine is what the kernel's copy is fastest in: some processors take
-// several times as long where source and destination are not equally far into
-// one.
+// cacheLine is the alignment that the kernel's copy needs. On some processors the copy takes
+// several times as long if source and destination are at different offsets in a cache line.
 const cacheLine = 64
 
-// bytes returns n bytes to read into what lies at position. fresh asks for
-// memory that nothing else refers to or will.
+// bytes returns a buffer of n bytes for the data at position. With fresh, the buffer is newly
+// allocated and never reused.
 func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	skew := int(position % cacheLine)
 	n += skew
@@ -147,8 +144,7 @@ func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	return b.buf[skew:n]
 }
 
-// roomFor rounds n up, so that blocks of slowly growing size do not allocate
-// one by one.
+// roomFor rounds n up, so that blocks of slowly growing size do not each allocate.
 func roomFor(n int) int {
 	if n >= blockBytes {
 		return max(n, blockBytes+overlapBytes)
@@ -156,7 +152,7 @@ func roomFor(n int) int {
 	return 1 << bits.Len(uint(n))
 }
 
-// positionBuffer returns room for n posts.
+// positionBuffer returns a buffer for n positions.
 func (b *buffers) positionBuffer(n int) []int64 {
 	if cap(b.positions) < n {
 		b.positions = make([]int64, 1<<bits.Len(uint(n)))

@@ -22,7 +22,7 @@ func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	return n + 1, err
 }
 
-// readAhead decodes the frames after the block between posts in the background. It starts
+// readAhead decodes the frames after the block between positions in the background. It starts
 // with the second block of a scan, because many reads need only one.
 func (r *fileCursor) readAhead(seg *openSegment, positions []int64) {
 	n := len(positions) - 1
@@ -34,7 +34,7 @@ func (r *fileCursor) readAhead(seg *openSegment, positions []int64) {
 	r.scannedTo = positions[n]
 }
 
-// firstFrame cuts posts at the end of the frame of the first record.
+// firstFrame cuts positions at the end of the frame of the first record.
 func (s *openSegment) firstFrame(positions []int64) []int64 {
 	if s.Frames != nil {
 		if i := slices.IndexFunc(positions[1:], s.Frames.StartsFrame); i >= 0 {
@@ -44,7 +44,7 @@ func (s *openSegment) firstFrame(positions []int64) []int64 {
 	return positions
 }
 
-// lastFrame cuts posts at the start of the frame of the last record.
+// lastFrame cuts positions at the start of the frame of the last record.
 func (s *openSegment) lastFrame(positions []int64) []int64 {
 	for i := len(positions) - 2; i > 0 && s.Frames != nil; i-- {
 		if s.Frames.StartsFrame(positions[i]) {

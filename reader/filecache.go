@@ -31,20 +31,20 @@ func cacheLimit(files int) int {
 }
 
 // fileCache tracks open segments and evicts idle ones with the clock algorithm, both
-// per log and per process. Sources are reference counted, so a segment that is
+// per log and per process. Segments are reference counted, so one that is
 // evicted, trimmed or replaced stays readable until its last reader releases it.
 type fileCache struct {
 	limit int
 	count atomic.Int64 // all.Len(), readable without mu
 
 	mu  sync.Mutex // also guards each log's list; never held during I/O
-	all list.List  // of *source, in clock order
+	all list.List  // of *openSegment, in clock order
 }
 
 func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
 
-// add installs a newly opened source in its slot, replacing any other. On success
-// the caller holds a reference. On failure the source is closed.
+// add installs a newly opened segment in its slot, replacing any other. On success
+// the caller holds a reference. On failure the segment is closed.
 func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	seg.refs.Store(2) // the slot and the caller
 	seg.used.Store(true)
@@ -62,8 +62,8 @@ func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	return nil
 }
 
-// evict advances a clock by up to steps while it holds more than limit sources. It
-// closes the idle sources that were not used since its previous pass.
+// evict advances a clock by up to steps while it holds more than limit segments. It
+// closes the idle segments that were not used since its previous pass.
 func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	for range steps {
 		c.mu.Lock()
@@ -80,10 +80,10 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	}
 }
 
-// evictIdle closes every source that is not in use, which takes two passes.
+// evictIdle closes every segment that is not in use, which takes two passes.
 func (c *fileCache) evictIdle() { c.evict(&c.all, 0, 2*int(c.count.Load())) }
 
-// close closes src unless it is closed already, even if it is in use.
+// close closes seg unless it is closed already, even if it is in use.
 func (c *fileCache) close(seg *openSegment) error {
 	c.mu.Lock()
 	if seg.owner == nil {
@@ -98,7 +98,7 @@ func (c *fileCache) close(seg *openSegment) error {
 	return seg.Close()
 }
 
-// appendSegments appends the open sources of l, even those that have left their slots.
+// appendSegments appends the open segments of l, even those that have left their slots.
 func (c *fileCache) appendSegments(open []*openSegment, l *fileSet) []*openSegment {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *fileCache) appendSegments(open []*openSegment, l *fileSet) []*openSegme
 	return open
 }
 
-// retain returns a reference to the slot's source, or nil if the segment is not open.
+// retain returns a reference to the slot's segment, or nil if it is not open.
 func (s *slot) retain() *openSegment {
 	for seg := s.seg.Load(); seg != nil; seg = s.seg.Load() {
 		if n := seg.refs.Load(); n > 0 && seg.refs.CompareAndSwap(n, n+1) {
@@ -126,11 +126,11 @@ func (s *openSegment) release() {
 	}
 }
 
-// lease is a Reader's reference to a source. It is allocated separately so that a
+// lease is a Reader's reference to an open segment. It is allocated separately so that a
 // cleanup can release it after the Reader has been collected.
 type lease struct{ seg *openSegment }
 
-// set replaces the referenced source with src, which may be nil.
+// set replaces the referenced segment with seg, which may be nil.
 func (l *lease) set(seg *openSegment) {
 	l.seg.release()
 	l.seg = seg

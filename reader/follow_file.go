@@ -124,7 +124,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 		g.file = file
 	}
 	if seg.Rec != g.file {
-		// The log's own source is used for as long as its index is.
+		// The log's own open segment is used for as long as its index is.
 		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(seg)
 		if r.byLine || stale {
 			g.detach()
@@ -145,7 +145,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 	return rec, err
 }
 
-// borrowed is the records file of a source that others may be reading too.
+// borrowed is the records file of an open segment that other readers may be using too.
 type borrowed struct {
 	segment.Blob
 	seg *openSegment
@@ -160,7 +160,7 @@ func (b borrowed) Close() error {
 	return nil
 }
 
-// indexOutdated reports whether the index of src no longer describes the file at its path.
+// indexOutdated reports whether the index of seg no longer describes the file at its path.
 func (l *fileSource) indexOutdated(seg *openSegment) bool {
 	now, err := l.openSlot(seg.slot)
 	if err != nil {
@@ -216,7 +216,7 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	state := old.file.State()
 	inPlace := next.Info.Same(old.file.Opened())
 	if i := slices.IndexFunc(f.rotated, func(g *generation) bool { return g.file.Opened().Same(next.Info) }); i >= 0 {
-		f.current = f.rotated[i] // it has its name again
+		f.current = f.rotated[i] // the file was renamed back
 		f.rotated = slices.Delete(f.rotated, i, i+1)
 	} else {
 		file, err := rotation.Open(l.opts.FS, l.path, next.Sibling, true)

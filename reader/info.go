@@ -61,7 +61,7 @@ func (l *fileSource) info() Info {
 	return info
 }
 
-// note keeps the first failure of the file system.
+// note keeps the first I/O error.
 func (i *Info) note(err error) {
 	if _, failed := errors.AsType[*fs.PathError](err); failed && i.Err == nil && !errors.Is(err, fs.ErrNotExist) {
 		i.Err = err
@@ -88,8 +88,8 @@ func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	return si
 }
 
-// inspect corrects what is said of the last segment: an index that lies beside
-// a plain file need not be its own.
+// inspect corrects the description of the last segment. The index next to a plain file may
+// belong to another file.
 func (l *fileSource) inspect(s *slot, info *Info) {
 	seg, err := l.acquireFresh(s)
 	if err != nil {

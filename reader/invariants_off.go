@@ -2,5 +2,5 @@
 
 package reader
 
-// invariants is off: finished blocks are used again as they are.
+// invariants is off: expired blocks are reused without being overwritten.
 const invariants = false

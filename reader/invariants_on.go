@@ -2,7 +2,6 @@
 
 package reader
 
-// invariants makes a reader overwrite what it handed out as soon as the
-// lifetime rule of [Record] says that it is no longer valid, so that a caller
-// who keeps a slice fails its own tests.
+// invariants makes a reader overwrite the data of a [Record] as soon as it expires, so that a
+// caller that keeps a slice fails its own tests.
 const invariants = true

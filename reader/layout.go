@@ -21,21 +21,20 @@ type slot struct {
 	counts  atomic.Pointer[segmentCounts]
 }
 
-// layout is the segments of a log as they were found at one moment. It is
-// never changed.
+// layout is an immutable snapshot of the segments of a log.
 type layout struct {
-	start uint64 // first offset kept
+	start uint64 // first retained offset
 	slots []*slot
 	limit int64 // bytes of the longest record
 
-	// away is a missing segment after the last one, which partition.json or a
+	// missing is a missing segment after the last one, which partition.json or a
 	// remaining index reveals. It is nil if nothing is missing at the end.
 	missing *segment.SegmentAwayError
-	synced  segment.Mark // how far the writer says that records are on the disk
-	known   bool         // there is a partition.json that says so
+	synced  segment.Mark // the durable watermark
+	known   bool         // partition.json exists and is intact
 }
 
-// last returns the active segment's slot; nil in a log that has none yet.
+// last returns the slot of the active segment, or nil if the log has no segment yet.
 func (ly *layout) last() *slot {
 	if len(ly.slots) == 0 {
 		return nil
@@ -43,8 +42,8 @@ func (ly *layout) last() *slot {
 	return ly.slots[len(ly.slots)-1]
 }
 
-// find returns the segment that offset lies in and the offset at which that
-// ends: where the next one begins, or MaxUint64. Nil where there is none.
+// find returns the segment that holds offset, or nil. It also returns the end of that segment:
+// the base of the next one, or MaxUint64.
 func (ly *layout) find(offset uint64) (*slot, uint64) {
 	i := len(ly.slots) - 1
 	if i >= 0 && offset < ly.slots[i].Base {
@@ -79,7 +78,7 @@ func (l *fileSource) refresh() error {
 // reload reads and publishes a new layout.
 func (l *fileSource) reload() (*layout, error) { return l.reloadFrom(nil) }
 
-// reloadFrom is refresh where the segments were listed already.
+// reloadFrom is like reload, but uses the listing pairs unless that is nil.
 func (l *fileSource) reloadFrom(pairs []segment.Pair) (*layout, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
@@ -125,9 +124,8 @@ func (p *privateLog) Rolled(base uint64) {
 	l.sweeper.start(l.root)
 }
 
-// slotsOf makes a slot of each pair, keeping those that old has. gone are the
-// others of old: segments that retention has taken. Both are in order, so that
-// a log of ten thousand segments is gone through once.
+// slotsOf returns a slot for each pair, and reuses those of old. gone are the other slots of
+// old, which retention has removed. Both lists are sorted, so one pass suffices.
 func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	var known []*slot
 	if old != nil {
@@ -196,16 +194,15 @@ func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, 
 	return ly, pairs, nil
 }
 
-// metaChanged reports whether partition.json says something else than it did when
-// ly was made: a segment that it mentioned then may have been dropped before the
-// names were read.
+// metaChanged reports whether partition.json has changed since ly was read. A segment that it
+// mentioned then may have been trimmed before the directory was listed.
 func (l *fileSource) metaChanged(ly *layout) bool {
 	now, known, err := l.readMeta()
 	return err == nil && known && (now.Start != ly.start || now.Synced.Base != ly.synced.Base)
 }
 
-// statMeta tells which partition.json is about to be read; nil where there is
-// none, and in the process of the writer, who knows what it says.
+// statMeta identifies the partition.json that is about to be read. It returns nil if there is
+// none, and in the writer's process, which does not poll the file.
 func (l *fileSource) statMeta() (*vfs.Info, error) {
 	if l.metaPath == "" {
 		return nil, nil
@@ -272,8 +269,8 @@ func (l *fileSource) find(offset uint64) (*slot, uint64, error) {
 	return nil, 0, l.notFoundError(ly, offset)
 }
 
-// notFoundError says why no segment of ly holds offset: io.EOF where one that does
-// may still come.
+// notFoundError explains why no segment of ly holds offset. It returns io.EOF if such a segment
+// may still be created.
 func (l *fileSource) notFoundError(ly *layout, offset uint64) error {
 	switch {
 	case offset < ly.start:
@@ -288,8 +285,7 @@ func (l *fileSource) notFoundError(ly *layout, offset uint64) error {
 	return l.rangeError(offset)
 }
 
-// rangeError makes a RangeError with the present bounds. Where these cannot
-// be had, the reason is more to the point.
+// rangeError returns a RangeError with the current bounds, or the error of loading them.
 func (l *Log) rangeError(offset uint64) error {
 	start, next, err := l.Bounds(l.ctx)
 	if err != nil && !isMissingSegment(err) {
@@ -318,7 +314,6 @@ func offsetNowExists(err error) (next uint64, ok bool) {
 	return e.Next, true
 }
 
-// isMissingSegment reports whether err is about a segment that is missing.
 func isMissingSegment(err error) bool {
 	_, missing := errors.AsType[*segment.SegmentAwayError](err)
 	return missing

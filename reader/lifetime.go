@@ -2,15 +2,15 @@ package reader
 
 import "bytes"
 
-// poisonLine overwrites line i once it is no longer valid.
+// poisonLine overwrites line i once it has expired.
 func (r *Reader) poisonLine(i int) {
 	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
 		poison(r.block.data(i))
 	}
 }
 
-// endBlock ends the use of the block. With invariants its memory is overwritten
-// and not used again, so that whoever kept a part of it sees that.
+// endBlock ends the use of the block. With invariants, its memory is overwritten and never
+// reused, so that a caller that kept a slice notices.
 func (r *Reader) endBlock() {
 	if invariants && r.log != nil && !r.log.opts.Retain {
 		poison(r.buf[:cap(r.buf)])

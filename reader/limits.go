@@ -6,8 +6,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// withinLimit cuts the block before a record that is larger than the limit.
-// Those that are larger than a block were looked at before they were read.
+// withinLimit ends the block before its first oversized record. checkLength has already checked
+// any record that is larger than a block.
 func (r *fileCursor) withinLimit(offset uint64) error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {
@@ -27,8 +27,8 @@ func (r *fileCursor) withinLimit(offset uint64) error {
 	return nil
 }
 
-// checkLength says whether a record that does not fit a block, or whose entries
-// do not increase, is one at all, before memory is taken for it.
+// checkLength validates the entries of a record that does not fit in a block, or whose entries do
+// not increase, before memory is allocated for it.
 func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int64) error {
 	size, err := seg.size()
 	switch {
@@ -42,8 +42,8 @@ func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int
 	return r.checkLimit(seg.Path(), offset, start, end-start-1)
 }
 
-// checkLimit returns an error where length is beyond the limit. partition.json
-// is asked again first: a later writer may be allowed more.
+// checkLimit returns an error if length exceeds the limit. It first rereads partition.json,
+// because a later writer may have a higher limit.
 func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64) error {
 	if length <= r.files.recordLimit() {
 		return nil

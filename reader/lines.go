@@ -11,15 +11,14 @@ import (
 )
 
 const (
-	// overlapBytes is how much of what was read is remembered and read again
-	// with the next block, to see that the file is still the same.
+	// overlapBytes is how many bytes are reread with the next block, to detect a rewrite.
 	overlapBytes = 256
 
-	// smallRead is what is read at first to find one line.
+	// smallRead is the size of the first read for a single line.
 	smallRead = 4 << 10
 
-	// maxLines bounds the lines of one block, so that a file of newlines
-	// does not take eight times its size in posts.
+	// maxLines bounds the lines of one block. The positions of a file of newlines would
+	// otherwise take eight times its size.
 	maxLines = 32 << 10
 )
 
@@ -27,17 +26,15 @@ const (
 // is wrapped in a partition.CorruptError.
 var ErrChanged = errors.New("file changed while it was being read")
 
-// lineState is where a reader stands that goes by newlines. lead are the last
-// bytes before pos, as they were when they were read: whoever rewrites a file
-// at its old length, or longer, is found out by them.
+// lineState is the position of a cursor that reads by newlines. overlap holds the last bytes
+// before pos as they were read. They reveal a rewrite that did not shorten the file.
 type lineState struct {
 	pos          int64
 	overlap      []byte
-	unterminated bool // what ends at pos was a last line without a newline: pos is one beyond it
+	unterminated bool // the last line had no newline, and pos is one past its end
 }
 
-// switchToLines leaves the index behind: from r.next on the file is read by its
-// newlines.
+// switchToLines starts to read by newlines, because the index ends before r.next.
 func (r *plainCursor) switchToLines() error {
 	seg := r.lease.seg
 	m, err := r.files.seekLine(r.ctx, seg, r.next, r.end)
@@ -48,7 +45,7 @@ func (r *plainCursor) switchToLines() error {
 		return r.beyondLines(seg, m)
 	}
 	if m.pos == r.line.pos && len(r.line.overlap) > 0 {
-		r.byLine = true // and what lies before it is known
+		r.byLine = true // the overlap is known already
 		return r.loadLines()
 	}
 	if err := r.seekPosition(m.pos); err != nil {
@@ -57,7 +54,7 @@ func (r *plainCursor) switchToLines() error {
 	return r.loadLines()
 }
 
-// seekPosition makes the line that begins at pos the next one.
+// seekPosition moves the cursor to the line that starts at pos.
 func (r *plainCursor) seekPosition(pos int64) error {
 	seg := r.lease.seg
 	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
@@ -75,7 +72,7 @@ func (r *plainCursor) seekPosition(pos int64) error {
 	return nil
 }
 
-// beyondLines is called where the file has fewer lines than r.next.
+// beyondLines handles a file that has fewer than r.next lines. m is its last line start.
 func (r *plainCursor) beyondLines(seg *openSegment, m mark) error {
 	open, err := r.hasUnterminated(seg, m.pos)
 	if err != nil {
@@ -91,8 +88,8 @@ func (r *plainCursor) beyondLines(seg *openSegment, m mark) error {
 	return &segment.RangeError{Offset: r.next, Next: next}
 }
 
-// hasUnterminated reports whether the bytes from pos to the end of what is read are a
-// last line without newline that counts.
+// hasUnterminated reports whether the bytes from pos to the end of the read are a record without
+// a newline.
 func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
 	if r.wholeLines() {
 		return false, nil
@@ -115,8 +112,7 @@ func (l *fileSource) complete(seg *openSegment, start, end int64) (bool, error) 
 	return err == nil && n == len(tail) && jsonl.Complete(tail), err
 }
 
-// loadLines reads the lines that follow r.line.pos. Where there is no whole
-// line yet, r.block.n stays 0.
+// loadLines reads the lines from r.line.pos. r.block.n stays 0 if there is no whole line yet.
 func (r *plainCursor) loadLines() error {
 	limit := r.files.recordLimit()
 	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
@@ -131,7 +127,7 @@ func (r *plainCursor) loadLines() error {
 			return r.acceptLines()
 		case int64(len(body)) > limit:
 			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
-			r.bad.end = 0 // the line may go on behind what was read
+			r.bad.end = 0 // the line may continue after the bytes that were read
 			return err
 		case atEnd:
 			return r.loadUnterminated(body)
@@ -139,8 +135,7 @@ func (r *plainCursor) loadLines() error {
 	}
 }
 
-// firstRead is how many bytes are read at first: few where few lines are
-// wanted.
+// firstRead returns the size of the first read, which is small if few lines are needed.
 func (r *plainCursor) firstRead() int64 {
 	if r.short {
 		return 4 * smallRead
@@ -154,8 +149,7 @@ func (r *plainCursor) firstRead() int64 {
 	return blockBytes
 }
 
-// readBody reads up to want bytes from r.line.pos on, and the lead before
-// them, which must be what it was.
+// readBody reads up to want bytes from r.line.pos. It rereads and checks the overlap too.
 func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 	seg, place := r.lease.seg, &r.line
 	at := place.pos - int64(len(place.overlap))
@@ -175,8 +169,7 @@ func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 	return buf[min(got, len(place.overlap)):got], got < n || at+int64(got) == r.end, nil
 }
 
-// checkOverlap compares what is read again with what it was. ended says that the
-// file, or what is read of it, ends with buf.
+// checkOverlap compares the start of buf with the saved overlap. ended says that the read was short.
 func (r *plainCursor) checkOverlap(buf []byte, ended bool) error {
 	overlap := r.line.overlap
 	if r.line.unterminated && len(buf) == len(overlap)-1 {
@@ -220,7 +213,7 @@ func appendLineEnds(positions []int64, p []byte, at int64, most int) []int64 {
 	return positions
 }
 
-// acceptLines moves r.line after the block and lets the table of lines know.
+// acceptLines moves r.line past the block, and adds its end to the line table.
 func (r *plainCursor) acceptLines() error {
 	if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
 		return err
@@ -232,6 +225,7 @@ func (r *plainCursor) acceptLines() error {
 	return nil
 }
 
+// advanceLines moves r.line to the end of the block, and saves the overlap.
 func (r *plainCursor) advanceLines(open bool) {
 	end := r.block.positions[r.block.n]
 	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
@@ -243,8 +237,7 @@ func (r *plainCursor) advanceLines(open bool) {
 	r.block.unterminated = open
 }
 
-// loadUnterminated makes the bytes after the last newline a block where they are
-// a line that counts.
+// loadUnterminated makes the bytes after the last newline the block, if they are a record.
 func (r *plainCursor) loadUnterminated(tail []byte) error {
 	if r.wholeLines() || len(tail) == 0 || r.lineLimit() == 0 {
 		return nil

@@ -99,20 +99,18 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	return r.readBlock(positions, r.next, final)
 }
 
-// visible returns how many records the source shows from record k on, at
-// least; live says that their entries are in the tail of this process's writer.
+// visible returns a lower bound of the number of records in the segment from record k. live
+// reports that their positions are not yet in the index, but in the writer of this process.
 func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
 	if k < r.indexed {
 		return r.indexed - k, false, nil
 	}
 	seg := r.lease.seg
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
-		// What is not written yet is in memory. What is published later than
-		// this is found in the index by the next turn. Written advances just before the
-		// watermark, and a reader that passed the watermark would be out of range.
+		// Unwritten records are in memory. The next attempt finds those that are published from now
+		// on in the index. Written advances just before the watermark, which a reader must not pass.
 		next, published := min(w.Written(), w.Next())-seg.Base, w.Published()-seg.Base
-		// A roll in between makes these numbers those of another segment; the
-		// index of this one has all of its records then.
+		// After a roll, these numbers belong to another segment, and this one is fully indexed.
 		if w.Base() == seg.Base {
 			r.indexed = published
 			if k < r.indexed {
@@ -126,18 +124,18 @@ func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
 	return r.indexed - min(r.indexed, k), false, err
 }
 
-// livePositions returns posts of records that the writer has not published.
+// livePositions returns the positions of records that the writer has not published.
 func (r *fileCursor) livePositions(offset, n uint64) ([]int64, error) {
 	positions := r.positionBuffer(int(min(n, blockEntries)) + 1)
 	got, ok := r.log.live.Positions(offset, positions)
 	if !ok {
-		return nil, nil // published meanwhile: the next turn reads the index
+		return nil, nil // they were published just now; the next attempt reads the index
 	}
 	return positions[:got], nil
 }
 
-// indexError makes an error of reading the index one with a place. What the
-// operating system says stays as it is: an I/O error is not corruption.
+// indexError converts an error of reading the index into a CorruptError. An I/O error is not
+// corruption, and is returned unchanged.
 func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) error {
 	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
@@ -151,9 +149,8 @@ func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) erro
 	}
 }
 
-// increasingPrefix cuts posts after the last of those that increase, but not to less
-// than one record: what is read at once is taken from the last, which must not
-// be noise.
+// increasingPrefix returns the first increasing run of positions, but at least one record. The
+// last position determines the size of the read, so it must not be garbage.
 func increasingPrefix(positions []int64) []int64 {
 	n := 2
 	for n < len(positions) && positions[n] > positions[n-1] {
@@ -162,7 +159,7 @@ func increasingPrefix(positions []int64) []int64 {
 	return positions[:n]
 }
 
-// fit returns how many of the records between posts fit in size bytes, but at least 1.
+// fit returns how many of the records between positions fit in size bytes, but at least 1.
 func fit(positions []int64, size int64) int {
 	n := len(positions) - 1
 	if positions[n]-positions[0] <= size {
@@ -171,8 +168,7 @@ func fit(positions []int64, size int64) int {
 	return max(1, sort.Search(n, func(i int) bool { return positions[i+1]-positions[0] > size }))
 }
 
-// readBlock reads the records between posts, of which the first has that
-// offset.
+// readBlock reads the records between positions. offset is that of the first.
 func (r *fileCursor) readBlock(positions []int64, offset uint64, final bool) error {
 	seg := r.lease.seg
 	r.block = block{positions: positions, noNUL: r.log.opts.RejectNUL}
@@ -212,7 +208,7 @@ func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	return err
 }
 
-// mismatchAt makes the error about line i of the block.
+// mismatchAt returns the error for line i of the block.
 func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
 	start, end, defect := r.block.positions[i], r.block.positions[i+1], r.block.defect(i)
 	r.block.n = 0

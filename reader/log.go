@@ -126,7 +126,7 @@ func (l *Log) cause() error {
 	return nil
 }
 
-// acquire returns the source of s, opening it if necessary. The caller releases it.
+// acquire returns the open segment of s, and opens it if necessary. The caller releases it.
 func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 	if l.ended.Load() {
 		return nil, ErrClosed
@@ -173,8 +173,8 @@ func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	return l.acquire(s)
 }
 
-// replace reopens the segment of src. If the file is missing, as it is during an
-// editor's save, src stays in use.
+// replace reopens the segment of seg. If the file is missing, as it is during an
+// editor's save, seg stays in use.
 func (l *fileSource) replace(seg *openSegment) error {
 	s := seg.slot
 	s.opening.Lock()

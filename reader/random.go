@@ -16,22 +16,21 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// mmapState is what makes reading a source at random cheap, and scanning it again.
+// mmapState decides when to map a segment, which speeds up point reads and repeated scans.
 //
-// It is mapped once enough reads went without: a single look-up is cheaper by
-// two system calls than by two mappings. The mapping ends where the file ended,
-// so a file that grows is mapped again once enough reads missed it. How many is
-// enough grows with the file, because a new mapping begins with no pages, and
-// reads have to bring them in again one by one.
+// A segment is mapped after enough reads without a mapping, because two system calls are
+// cheaper than two mappings for a single lookup. A mapping ends where the file ended, so a growing
+// file is mapped again after enough reads have missed it. That threshold grows with the file,
+// because reads must fault in the pages of a new mapping one by one.
 type mmapState struct {
 	current atomic.Pointer[mapping]
-	misses  atomic.Int64 // reads at random without a mapping
-	scanned atomic.Int64 // bytes that ranges read without one
+	misses  atomic.Int64 // point reads without a mapping
+	scanned atomic.Int64 // bytes scanned without a mapping
 	mu      sync.Mutex
 }
 
-// mapping is one mapping of both files. Neither it nor what it maps changes; the
-// garbage collector unmaps it when no read refers to it any more.
+// mapping is an immutable mapping of both files of a segment. The garbage collector unmaps it
+// when no read refers to it.
 type mapping struct {
 	idx, rec vfs.Mapping
 	count    uint64
@@ -84,8 +83,8 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	return l.getUnmapped(dst[:0], offset)
 }
 
-// mapped reads record k from the mapping. ok is false where that is not to be
-// had there, or is not what it should be; the caller then reads the files.
+// mapped reads record k from the mapping. If the record is not mapped or fails validation, ok is
+// false, and the caller reads the files.
 func (s *openSegment) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	m := s.mmap.current.Load()
 	if m == nil || k >= m.count {
@@ -101,13 +100,11 @@ func (s *openSegment) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok 
 	return data, ok
 }
 
-// get reads record k of the mapping. It stands between memory that anybody may
-// change or cut and the caller, so everything is proved on the copy. Both files
-// are read under one guard: it costs more than a read does.
+// get reads record k. Another program may change or truncate the mapped files, so get validates
+// the copy. One fault guard covers both files, because it costs more than a read.
 //
-// No branch on the way to a good record depends on what the record's bytes are,
-// as it would if the newline were searched for: the processor goes on to the
-// next call while the bytes of this one are still on their way from memory.
+// For a valid record, no branch depends on the position of a byte, as it would in a search for
+// the newline. The processor can therefore start the next call while this one waits for memory.
 func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	fault := false
 	dst, ok = m.copyLine(dst, k, &fault)
@@ -122,8 +119,8 @@ func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	return data, true
 }
 
-// copyLine copies line k, with the newline that should be its end, where the
-// index describes one that may be and a line begins there.
+// copyLine copies line k including its last byte, which should be a newline. ok reports that its
+// index entries are plausible and that a line starts at the first.
 func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok bool) {
 	defer vfs.Unguard(vfs.Guard(), fault)
 	dst = grown(dst, 2*index.EntrySize)
@@ -142,7 +139,7 @@ func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok b
 	return dst, start == 0 || m.rec.At(int64(start)-1) == '\n'
 }
 
-// getUnmapped reads record offset from the files, or from the writer's tail.
+// getUnmapped reads the record at offset through a Reader.
 func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
 	l.stats.gets.Add(1)
 	r := l.borrow()
@@ -157,8 +154,8 @@ func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
 	return dst, nil
 }
 
-// loadOne reads the block that is just the record at offset. One that was not there,
-// and is when the error about it is made, is looked for again.
+// loadOne loads a block of only the record at offset. It retries if the record appears between
+// the failed read and the creation of the error.
 func (r *Reader) loadOne(offset uint64) error {
 	for range maxAttempts {
 		r.next, r.limit, r.single = offset, offset+1, true
@@ -179,8 +176,7 @@ func (r *Reader) loadOne(offset uint64) error {
 	return r.log.errFilesChanging()
 }
 
-// countMiss counts a read that went without a mapping, and maps the source
-// when there were enough of them.
+// countMiss counts a point read without a mapping, and maps the segment after enough of them.
 func (l *fileSource) countMiss(seg *openSegment) {
 	if !l.mayMap(seg) {
 		return
@@ -194,14 +190,13 @@ func (l *fileSource) countMiss(seg *openSegment) {
 	}
 }
 
-// mayMap reports whether the source can be mapped. A plain file that another
-// program writes may be replaced at any time, and a read from the mapping does
-// not look at names.
+// mayMap reports whether seg may be mapped. A plain file that another program writes may be
+// replaced at any time, and a read from a mapping would not notice.
 func (l *fileSource) mayMap(seg *openSegment) bool {
 	return seg.useIndex && !l.foreign && !seg.IsCompressed
 }
 
-// remap maps the source as it is now. That it cannot be mapped is not an error.
+// remap maps the current contents of seg. If that fails, reads continue to use the files.
 func (l *fileSource) remap(seg *openSegment) {
 	if !seg.mmap.mu.TryLock() {
 		return

@@ -51,7 +51,7 @@ func (r *Reader) init(l *Log, cursor blockCursor, pool *sync.Pool) {
 	*r = Reader{log: l, cursor: cursor, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), ctx: l.ctx}
 }
 
-// recycle ends the use of a borrowed Reader.
+// recycle returns a borrowed Reader to its pool.
 func (r *Reader) recycle() {
 	r.endBlock()
 	r.cursor.reset()
@@ -162,6 +162,7 @@ func (r *Reader) Seek(offset uint64) error {
 	return nil
 }
 
+// enterAt makes the segment that holds offset the current one.
 func (r *segmentCursor) enterAt(offset uint64) error {
 	slot, end, err := r.files.find(offset)
 	if err != nil {
@@ -178,8 +179,8 @@ func (r *segmentCursor) enterAt(offset uint64) error {
 	return r.warnOfCount(seg)
 }
 
-// markMissing marks the records from base to end, of which that at offset is to be
-// read next, as a range that can be passed over, where it is known to end.
+// markMissing marks the missing records [base, end) as skippable, if their end is known. offset
+// is the one that is read next.
 func (r *segmentCursor) markMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {
@@ -197,10 +198,9 @@ func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
 }
 
-// openFailed handles a segment that could not be opened: where it was unlinked
-// since its name was read, the names are read again. One that is still among
-// them may lead nowhere, as a link into cold storage does, or was back for a
-// moment only.
+// openFailed handles a segment that could not be opened. If its file does not exist, the layout
+// is reloaded. A segment that is still listed then may be a dangling link into cold storage, or
+// may have reappeared only briefly.
 func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) || r.files.bare {
 		return err
@@ -210,10 +210,10 @@ func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
 	}
 	now, end := r.files.layout.Load().find(offset)
 	if now != s {
-		return nil // another turn finds what there is instead
+		return nil // the next attempt uses the new layout
 	}
 	if _, err := r.files.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
-		return err // it was missing, and is back
+		return err // the file has reappeared, or Stat failed
 	}
 	r.markMissing(s.Base, offset, end)
 	return r.files.missingSegment(s.Base)

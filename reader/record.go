@@ -13,7 +13,7 @@ const UnknownOffset = math.MaxUint64
 
 // Earliest is a start offset that means the first retained record. Unlike offset 0,
 // it remains valid after a trim. It is resolved when reading starts, and again if a
-// trim removes that record before it is read. A trim that overtakes the reader
+// trim removes that record before it is read. A trim that removes unread records
 // later is still an error. Get, GetInto and Locate do not accept Earliest.
 const Earliest uint64 = 3 << 62 // far from any valid offset, even after an underflow
 

@@ -32,7 +32,7 @@ type resync struct {
 	at  int64  // position of buf
 }
 
-// newResync prepares a search in src, which must have an index.
+// newResync prepares a search in seg, which must have an index.
 func (l *fileSource) newResync(ctx context.Context, seg *openSegment, limit int64, noNUL bool) (*resync, error) {
 	size, err := seg.size()
 	return &resync{log: l, ctx: ctx, seg: seg, entries: index.NewCursor(seg.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err

@@ -12,8 +12,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// atSegmentEnd handles a source that has no record at r.next. It returns nil if the read
-// should be retried, and io.EOF at the end of the log.
+// atSegmentEnd handles a segment that has no record at r.next. It returns nil if the read should
+// be retried, and io.EOF at the end of the log.
 func (r *segmentCursor) atSegmentEnd() error {
 	seg := r.lease.seg
 	switch {
@@ -35,7 +35,7 @@ func (r *segmentCursor) leaveSealed(seg *openSegment) error {
 		return err
 	}
 	if n > r.segEnd-seg.Base {
-		// A roll that was deferred may have left its files behind.
+		// A deferred roll may have left its empty files.
 		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (r *segmentCursor) gap(seg *openSegment) error {
 	return err
 }
 
-// releaseIfMoved refreshes the layout. It leaves src if offset now belongs to another
+// releaseIfMoved refreshes the layout. It leaves seg if offset now belongs to another
 // segment, or if the end of this segment has changed.
 func (r *segmentCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
 	ly, err := r.files.reload()
@@ -99,7 +99,7 @@ func (r *segmentCursor) markLost(err error, records uint64) error {
 }
 
 // gapError distinguishes a missing segment from a truncated index. If the n indexed
-// records fill the records file, src is intact and the next segment is missing. offset
+// records fill the records file, seg is intact and the next segment is missing. offset
 // is the first unavailable record.
 func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
 	size, err := seg.size()
@@ -169,7 +169,7 @@ func (r *segmentCursor) warnOfCount(seg *openSegment) error {
 	}
 	want := r.segEnd - seg.Base
 	if n != want {
-		// A roll that was deferred may have left its files behind.
+		// A deferred roll may have left its empty files.
 		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 			return err
 		}

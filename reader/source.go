@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// openSegment is an open segment and the cached facts about it.
+// openSegment is the open files of a segment and the cached facts about them.
 type openSegment struct {
 	*segment.Handle
 	slot   *slot
@@ -41,8 +41,8 @@ type openSegment struct {
 func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	h, err := l.store.Open(s.Pair)
 	if l.bare && errors.Is(err, fs.ErrPermission) {
-		// A plain file can be read without its index. If the records are what is
-		// forbidden, the same error comes again.
+		// A plain file can be read without its index. If the records are forbidden too,
+		// the error recurs.
 		denied := err
 		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
 			l.logger.Warn("index cannot be read; reading the file without it", "path", s.Index, "error", denied)
@@ -92,7 +92,7 @@ func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
 	}
 	ok, reason, err := index.Trusted(seg.Idx, n, seg.Rec, size)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		// Somebody is writing the files again at this moment.
+		// Another program is rewriting the files.
 		ok, reason, err = false, err.Error(), nil
 	}
 	if err != nil || ok {
@@ -142,7 +142,7 @@ func (s *openSegment) corrupt(offset uint64, position, end int64, err error) err
 	return &segment.CorruptError{Path: s.Path(), Offset: offset, Position: position, End: max(end, 0), Err: err}
 }
 
-// mismatch is ErrIndexMismatch with a reason.
+// mismatch returns ErrIndexMismatch with a reason.
 func mismatch(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", segment.ErrIndexMismatch, fmt.Sprintf(format, args...))
 }

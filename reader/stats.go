@@ -60,17 +60,17 @@ type SegmentStats struct {
 	Tail        Reads  `json:"tail"`
 }
 
-// counters is what Stats is made from, with what the slots count.
+// counters holds the totals of Stats. The slots hold the counts of each segment.
 type counters struct {
 	blocks, bytes, gets, maps, opens, retries, restarts, scanBytes atomic.Uint64
 
 	gone struct {
-		mu                  sync.Mutex // while the layout changes
+		mu                  sync.Mutex // held while the layout changes
 		disk, mapping, tail readCount
-	} // of segments that the log no longer has
+	} // the counts of removed segments
 }
 
-// readCount is Reads that are being counted.
+// readCount is the atomic form of Reads.
 type readCount struct{ reads, bytes atomic.Uint64 }
 
 func (c *readCount) count(bytes int) { c.add(Reads{1, uint64(bytes)}) }
@@ -82,30 +82,29 @@ func (c *readCount) add(r Reads) {
 
 func (c *readCount) load() Reads { return Reads{c.reads.Load(), c.bytes.Load()} }
 
-// segmentCounts is what was counted of one segment. A slot has one from when
-// its files are first opened, or its lines read from memory: a log of 10,000 segments may be asked for few.
+// segmentCounts holds the counts of one segment. A slot allocates it on the first read, because
+// most segments of a large log are never read.
 type segmentCounts struct {
 	disk, tail readCount
-	mapped     atomic.Pointer[mappedCount] // nil: it never was
-	size       atomic.Int64                // of the records file, when last looked at
+	mapped     atomic.Pointer[mappedCount] // nil if the segment was never mapped
+	size       atomic.Int64                // last known size of the records file
 }
 
-// mappedCount counts reads from mappings. It is spread over cache lines
-// by the offset of the record, and has reads and bytes in one number: these
-// reads are the one thing that many processors do at once in less time than it
-// takes to hand a shared counter around.
+// mappedCount counts reads from mappings. Many processors make these reads at once, and each is
+// faster than the transfer of a shared cache line. The count is therefore sharded by offset, and
+// packs reads and bytes into one word.
 type mappedCount struct {
 	shards [16]struct {
 		n atomic.Uint64 // reads in the upper 28 bits, bytes in the lower 36
 		_ [56]byte
 	}
-	full readCount // what was taken from lanes before they ran over
+	full readCount // drained from the shards before they overflow
 }
 
 const (
 	shardBits = 36
-	// shardFull are the highest bits of both numbers: as much again may come
-	// before what has one of them is taken out.
+	// shardFull holds the top bit of both numbers. A shard is drained when either is set, which
+	// leaves half of its range for concurrent additions.
 	shardFull = 1<<63 | 1<<(shardBits-1)
 )
 
@@ -118,7 +117,7 @@ func (m *mappedCount) count(offset uint64, bytes int) {
 
 func shardReads(n uint64) Reads { return Reads{n >> shardBits, n & (1<<shardBits - 1)} }
 
-// load may miss what is being taken out of a lane at this moment.
+// load may miss the count of a shard that is being drained.
 func (m *mappedCount) load() Reads {
 	r := m.full.load()
 	for i := range m.shards {
@@ -127,8 +126,8 @@ func (m *mappedCount) load() Reads {
 	return r
 }
 
-// retire keeps what was counted of a segment that the log no longer has. A
-// read that is under way may be missed. The caller holds gone.mu.
+// retire adds the counts of a removed segment to the totals. It may miss a read in progress. The
+// caller holds gone.mu.
 func (c *counters) retire(s *slot) {
 	counts := s.counts.Load()
 	if counts == nil {
@@ -173,10 +172,10 @@ func (l *fileSource) addStats(s *Stats) {
 	}
 }
 
-// segmentStats fills in what is known of segments, and the sums.
+// segmentStats sets the statistics of each segment and their sums.
 func (l *fileSource) segmentStats(s *Stats) {
 	gone := &l.stats.gone
-	gone.mu.Lock() // or a segment that goes now would be in no sum, or twice
+	gone.mu.Lock() // otherwise a segment that is being removed could count twice or not at all
 	defer gone.mu.Unlock()
 	s.Disk, s.Mapping, s.Tail = gone.disk.load(), gone.mapping.load(), gone.tail.load()
 	ly := l.layout.Load()
@@ -200,7 +199,7 @@ func (l *fileSource) segmentStats(s *Stats) {
 	}
 }
 
-// touched is how many segments have figures.
+// touched returns the number of segments that have counts.
 func (ly *layout) touched() (n int) {
 	for _, s := range ly.slots {
 		if s.counts.Load() != nil {
@@ -210,8 +209,8 @@ func (ly *layout) touched() (n int) {
 	return n
 }
 
-// slotStats is what is known of a segment by itself. The size of one that is not
-// open is asked for by name where it may grow, or was only read from memory.
+// slotStats returns the statistics of one segment. If the segment is not open, it gets the size
+// from the file system only if the segment may grow or was read only from memory.
 func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
 	st := SegmentStats{Base: s.Base, Disk: c.disk.load(), Tail: c.tail.load()}
 	if m := c.mapped.Load(); m != nil {
@@ -233,7 +232,7 @@ func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStat
 	return st
 }
 
-// mappedBytes is how much of the address space the source takes.
+// mappedBytes returns the size of the segment's mappings.
 func (s *openSegment) mappedBytes() int64 {
 	m := s.mmap.current.Load()
 	if m == nil {

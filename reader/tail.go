@@ -2,9 +2,8 @@ package reader
 
 import "bytes"
 
-// maxCounted is how much of a plain file is counted to know the offsets of its
-// last records. Beyond that, they are found from the end and their offsets are
-// unknown, so that the end of a file of 200 GB is there at once.
+// maxCounted is the most bytes of a plain file that are counted to find the offsets of its last
+// records. A larger file is read from its end without offsets, so that its size does not matter.
 const maxCounted = 64 << 20
 
 // Tail returns a cursor at the n-th record from the end, or at the first record if
@@ -49,10 +48,9 @@ func (r *plainCursor) seekTail(n uint64) error {
 	return nil
 }
 
-// seekBefore makes before, or the end of the log where that is lower, the
-// offset that the reader stands at. UnknownOffset is the end, and for a bare
-// file of which too much is not counted leaves the reader at the start of its
-// unterminated last line, or at its end, without offsets.
+// seekBefore moves to offset before, or to the end of the file if that is lower. If before is
+// UnknownOffset and more than maxCounted bytes are uncounted, it calls seekFileEnd and gives up
+// offsets.
 func (r *plainCursor) seekBefore(before uint64) error {
 	seg, size, err := r.openFile()
 	if err != nil {
@@ -79,8 +77,8 @@ func (r *plainCursor) seekBefore(before uint64) error {
 	return err
 }
 
-// seekFileEnd makes the end of a file of that size the place of the reader:
-// behind its last newline, or after a last line that counts without one.
+// seekFileEnd moves past the last newline before position size. It notes whether an unterminated
+// record follows.
 func (r *plainCursor) seekFileEnd(size int64) error {
 	seg := r.lease.seg
 	last, err := r.files.lineStart(seg, size, 0, 1)
@@ -98,7 +96,7 @@ func (r *plainCursor) seekFileEnd(size int64) error {
 	return nil
 }
 
-// backLines moves the reader, which stands at the end, n records back.
+// backLines moves the cursor n records back from the end of the file.
 func (r *plainCursor) backLines(n uint64) error {
 	if r.line.unterminated {
 		r.line.unterminated = false
@@ -119,8 +117,8 @@ func (r *plainCursor) backLines(n uint64) error {
 	return r.seekPosition(pos)
 }
 
-// lineStart returns the position after the n-th newline before position end,
-// counted from there, or floor where there are fewer above it.
+// lineStart returns the position after the n-th newline before position end, or floor if there
+// are fewer newlines above floor.
 func (l *fileSource) lineStart(seg *openSegment, end, floor int64, n uint64) (int64, error) {
 	position, _, err := l.countBack(seg, end, floor, n)
 	return position, err

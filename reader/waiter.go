@@ -16,8 +16,7 @@ type Place struct {
 	Next uint64
 }
 
-// watchedPoll is how often files are looked at although their directories are
-// watched: notification may be lost without a sign.
+// watchedPoll is how often a watched log is checked anyway, because a notification can be lost.
 const watchedPoll = time.Second
 
 // Waiter blocks until any of several logs may have new records. It belongs to

@@ -6,16 +6,15 @@ import (
 	"example.com/jlq/index"
 )
 
-// window is a run of entries of one index, read at once and used for several
-// blocks.
+// window caches a run of index entries for several blocks.
 type window struct {
 	seg       *openSegment
-	first     uint64  // the record that posts[0] begins
+	first     uint64  // the record that starts at positions[0]
 	positions []int64 // one more than there are records
 	raw       []byte
 }
 
-// ahead returns the posts of up to n records from record k on.
+// ahead returns the positions of up to n records from record k.
 func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	if held := w.held(seg, k); len(held) > 1 {
 		if uint64(len(held)-1) >= n {
@@ -31,7 +30,7 @@ func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	return w.positions, nil // the records before a bad entry come first
 }
 
-// behind returns the posts of up to n records that end with record k-1.
+// behind returns the positions of up to n records that end with record k-1.
 func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	n = min(n, k)
 	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
@@ -54,7 +53,7 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	return w.positions, nil
 }
 
-// held returns the posts from record k on that are there.
+// held returns the cached positions from record k.
 func (w *window) held(seg *openSegment, k uint64) []int64 {
 	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
 		return nil
@@ -62,8 +61,8 @@ func (w *window) held(seg *openSegment, k uint64) []int64 {
 	return w.positions[k-w.first:]
 }
 
-// read reads the posts of n records from record first on. Where there is an
-// error, the posts before the bad one are there.
+// read loads the positions of n records from record first. After an error, the window holds the
+// positions before the bad entry.
 func (w *window) read(seg *openSegment, first, n uint64) error {
 	want := int(n) + 1
 	w.raw = grown(w.raw, want*index.EntrySize)
