@@ -3,6 +3,7 @@ package reader
 import (
 	"bytes"
 	"math/bits"
+	"slices"
 )
 
 // block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
@@ -159,3 +160,33 @@ func (b *buffers) positionBuffer(n int) []int64 {
 	}
 	return b.positions[:n]
 }
+
+// grown returns s with length n. It does not keep the contents if it has to allocate.
+func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }
+
+// poisonLine overwrites line i once it has expired.
+func (r *Reader) poisonLine(i int) {
+	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
+		poison(r.block.data(i))
+	}
+}
+
+// endBlock ends the use of the block. With invariants, its memory is overwritten and never
+// reused, so that a caller that kept a slice notices.
+func (r *Reader) endBlock() {
+	if invariants && r.log != nil && !r.log.opts.Retain {
+		poison(r.buf[:cap(r.buf)])
+		r.buf = nil
+	}
+	r.block.n, r.i = 0, 0
+}
+
+func poison(p []byte) {
+	for len(p) > 0 {
+		p = p[copy(p, poisonBytes):]
+	}
+}
+
+// poisonBytes is long enough that the race detector, which sees one access for
+// each copy, does not slow overwriting down.
+var poisonBytes = bytes.Repeat([]byte{0xCC}, 4<<10)

@@ -175,26 +175,6 @@ func (f *follower) indexWithdrawn(err error) bool {
 	return true
 }
 
-// hasUnindexed reports whether the last segment may have data after the end of its index.
-func (l *Log) hasUnindexed() bool {
-	files, ok := l.external()
-	if !ok {
-		return false
-	}
-	s := files.layout.Load().last()
-	if s == nil {
-		return true
-	}
-	seg, err := files.acquireFresh(s)
-	if err != nil {
-		return true
-	}
-	defer seg.release()
-	size, sizeErr := seg.size()
-	end, err := seg.indexEnd()
-	return sizeErr != nil || err != nil || end < size
-}
-
 // errAgain asks the caller to call read again unless the context is done.
 var errAgain = errors.New("again")
 

@@ -2,12 +2,9 @@ package reader
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/timesearch"
@@ -68,32 +65,6 @@ func newLog(loc store.Location, path string, live *segment.Live, opts Options) L
 	return Log{shared: s, opts: opts, ctx: s.life}
 }
 
-// probe opens the last segment, so that Open reports a missing or forbidden file.
-// Damage and missing segments are reported by the reads that reach them.
-func (l *fileSource) probe(pairs []segment.Pair) error {
-	ly, err := l.reloadFrom(pairs)
-	for err == nil && ly.last() != nil {
-		s := ly.last()
-		seg, failed := l.acquire(s)
-		if failed == nil {
-			seg.release()
-			return nil
-		}
-		if l.bare || !errors.Is(failed, fs.ErrNotExist) {
-			return failed
-		}
-		if dangling, err := l.danglingLink(s); dangling || err != nil {
-			return err
-		}
-		// The segment was moved, or trimmed since it was listed. The latter is common with
-		// fast appends and short retention.
-		if ly, err = l.reload(); err == nil && ly.last() == s {
-			return failed
-		}
-	}
-	return err
-}
-
 // Close closes the log's files and stops all followers. It does not wait for reads
 // in progress; they fail with an error that matches [ErrClosed].
 func (l *Log) Close() error {
@@ -126,77 +97,53 @@ func (l *Log) cause() error {
 	return nil
 }
 
-// acquire returns the open segment of s, and opens it if necessary. The caller releases it.
-func (l *fileSource) acquire(s *slot) (*openSegment, error) {
-	if l.ended.Load() {
-		return nil, ErrClosed
-	}
-	if seg := s.retain(); seg != nil {
-		return seg, nil
-	}
-	s.opening.Lock()
-	defer s.opening.Unlock()
-	if seg := s.retain(); seg != nil {
-		return seg, nil
-	}
-	seg, err := l.openSlot(s)
-	if vfs.Exhausted(err) {
-		openFiles.evictIdle()
-		seg, err = l.openSlot(s)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return seg, openFiles.add(l.fileSet, seg)
+// Bounds returns the first retained offset and the offset of the next append.
+// Invalid entries at the end of the index are not counted. In a plain file, Bounds
+// counts the lines that the index does not cover; ctx cancels that.
+func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
+	return l.source.bounds(ctx)
 }
 
-// acquireFresh is like acquire, but reopens files that were replaced or rewritten.
-func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
-	seg, err := l.acquire(s)
-	if err != nil {
-		return nil, err
-	}
-	fresh, err := l.store.Fresh(seg.Handle)
-	if err == nil && fresh && l.foreign {
-		fresh, err = seg.matchesIndex()
-	}
-	if err == nil && !fresh {
-		err = l.replace(seg)
-	}
-	if err == nil && (fresh || s.seg.Load() == seg) {
-		return seg, nil
-	}
-	seg.release()
-	if err != nil {
-		return nil, err
-	}
-	return l.acquire(s)
+// Refresh rereads partition.json and the list of segments. Reads do this
+// automatically when they miss a record, so Refresh is needed only to see a known
+// change at once.
+func (l *Log) Refresh() error { return l.source.refresh() }
+
+// ViewOptions holds the settings that can differ between views of one log. A
+// field replaces any [Options] field of the same name, even if it is zero.
+type ViewOptions struct {
+	Skip      func(Damage) error
+	SkipLarge func(Damage) error
+	RejectNUL bool
+	Checksums bool
+
+	// Unordered is called when a search by time finds that a large log is not in time
+	// order, before it scans the log instead. The reason is a message for the user and
+	// starts with the log's path. If Unordered returns an error, the search stops and
+	// returns it. If Unordered is nil, the reason goes to Options.Logger as a warning.
+	Unordered func(reason error) error
+
+	// Missed is called when a follower of a plain file may have missed records, because
+	// the file was rewritten or a rotated file is gone. The reason is like that of
+	// Unordered. If Missed is nil, it goes to Options.Logger as a warning.
+	Missed func(reason error)
+
+	// LostEnd receives the error of [Log.CheckEnd], in place of its caller or of the sequence
+	// or search that found it. If LostEnd returns nil, they treat the last readable record as
+	// the end of the log. It may be called concurrently, and repeatedly for one loss. Index
+	// entries without records are ordinary damage to a sequence, and go to Skip.
+	LostEnd func(Damage) error
 }
 
-// replace reopens the segment of seg. If the file is missing, as it is during an
-// editor's save, seg stays in use.
-func (l *fileSource) replace(seg *openSegment) error {
-	s := seg.slot
-	s.opening.Lock()
-	defer s.opening.Unlock()
-	if s.seg.Load() != seg {
-		return nil // another goroutine already replaced it
-	}
-	now, err := l.openSlot(s)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if now.RecInfo.Same(seg.RecInfo) && now.Idx != nil && seg.Idx != nil && now.IdxInfo.Same(seg.IdxInfo) {
-		l.logger.Info("file was truncated or rewritten; reopening it", "path", s.Records)
-	} else if !now.IsCompressed && !seg.IsCompressed {
-		l.logger.Info("files were replaced; reading the new ones", "path", s.Records)
-	}
-	if err := openFiles.add(l.fileSet, now); err != nil {
-		return err
-	}
-	now.release()
-	return nil
+// View returns a Log that shares the open files, caches and statistics of l but has
+// its own context and damage policy. Once ctx is done, reads through the view fail
+// with the context's cause, at the latest after the current block.
+//
+// View does no I/O, so a program can create one per query. A view is valid until
+// the original Log is closed. Closing a view has no effect.
+func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
+	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
+	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
+	return l.source.view(v)
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"iter"
 	"math"
 	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Reader is a cursor over a log. It is not safe for concurrent use. It needs no
@@ -162,68 +165,6 @@ func (r *Reader) Seek(offset uint64) error {
 	return nil
 }
 
-// enterAt makes the segment that holds offset the current one.
-func (r *segmentCursor) enterAt(offset uint64) error {
-	slot, end, err := r.files.find(offset)
-	if err != nil {
-		if ly := r.files.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
-			r.markMissing(ly.start, offset, ly.slots[0].Base)
-		}
-		return err
-	}
-	seg, err := r.files.acquire(slot)
-	if err != nil {
-		return r.openFailed(slot, offset, err)
-	}
-	r.hold(seg, end)
-	return r.warnOfCount(seg)
-}
-
-// markMissing marks the missing records [base, end) as skippable, if their end is known. offset
-// is the one that is read next.
-func (r *segmentCursor) markMissing(base, offset, end uint64) {
-	end = min(end, r.limit)
-	switch {
-	case offset < r.next: // backwards
-		r.bad = badRange{set: true, records: r.next - base}
-	case end != math.MaxUint64:
-		r.bad = badRange{set: true, records: end - offset}
-	}
-}
-
-// hold makes seg, which ends at offset end, the current segment. It takes over the caller's
-// reference.
-func (r *fileCursor) hold(seg *openSegment, end uint64) {
-	r.lease.set(seg)
-	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
-}
-
-// openFailed handles a segment that could not be opened. If its file does not exist, the layout
-// is reloaded. A segment that is still listed then may be a dangling link into cold storage, or
-// may have reappeared only briefly.
-func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) || r.files.bare {
-		return err
-	}
-	if _, err := r.files.reload(); err != nil {
-		return err
-	}
-	now, end := r.files.layout.Load().find(offset)
-	if now != s {
-		return nil // the next attempt uses the new layout
-	}
-	if _, err := r.files.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
-		return err // the file has reappeared, or Stat failed
-	}
-	r.markMissing(s.Base, offset, end)
-	return r.files.missingSegment(s.Base)
-}
-
-func (r *fileCursor) releaseSegment() {
-	r.lease.set(nil)
-	r.window.seg = nil
-}
-
 // Replaced reports whether the path of a plain file now names a different file than
 // the one being read. Saved offsets do not apply to the new file. The result is
 // false for a removed file and for a partition.
@@ -234,4 +175,73 @@ func (r *Reader) Replaced() (bool, error) {
 	}
 	info, err := r.log.source.files().store.Stat(seg.slot.Pair)
 	return err == nil && !info.Same(seg.RecInfo), ignoreMissing(err)
+}
+
+// While an editor saves a records file, the file is missing or too short. After the
+// save of a stale buffer it stays too short until the writer restores it.
+const (
+	saveRetry   = 20 * time.Millisecond
+	saveRetries = 150 // 3 seconds
+)
+
+// fill reads the next block. It returns io.EOF if there is nothing to read now. A
+// reader that follows a log waits for a save in progress before it reports damage.
+func (r *Reader) fill() error {
+	var damage error // what the reader is waiting out
+	var bad badRange
+	for {
+		err := r.fillOnce()
+		if damage != nil && errors.Is(err, idle.ErrTimeout) {
+			r.bad = bad
+			return damage
+		}
+		if err == nil || err == io.EOF {
+			r.floating = false
+		} else if e, ok := errors.AsType[*segment.RangeError](err); ok && r.floating && e.Gone() > 0 {
+			// A trim came first. Start over as if the read had begun after it.
+			if r.floatTo(e.Start); r.bounded {
+				if err := r.bound(r.to); err != nil {
+					return err
+				}
+			}
+			continue
+		}
+		if err == io.EOF {
+			// A damaged log uses up the retries once, not at every damaged record.
+			r.retries = saveRetries
+		}
+		if err == nil || err == io.EOF || r.retries == 0 || !r.cursor.mayBeSaving(err) {
+			return err
+		}
+		r.retries, damage, bad = r.retries-1, err, r.bad
+		select {
+		case <-time.After(saveRetry):
+		case <-r.ctx.Done():
+			if errors.Is(context.Cause(r.ctx), idle.ErrTimeout) {
+				return damage // a follower that is stuck at damage is not idle
+			}
+			r.bad = badRange{}
+			return context.Cause(r.ctx)
+		}
+	}
+}
+
+// fillOnce is fill without retries.
+func (r *Reader) fillOnce() error {
+	r.endBlock()
+	if err := r.begin(); err != nil {
+		return err
+	}
+	r.bad = badRange{}
+	err := r.cursor.forward()
+	if err == nil {
+		r.countBlock()
+	}
+	return err
+}
+
+// countBlock adds the current block to the statistics.
+func (r *Reader) countBlock() {
+	r.log.stats.blocks.Add(1)
+	r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
 }

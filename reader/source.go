@@ -1,148 +1,93 @@
 package reader
 
 import (
-	"container/list"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"sync/atomic"
-
-	"example.com/jlq/index"
-	"example.com/jlq/internal/storage/segment"
+	"context"
+	"sync"
 )
 
-// openSegment is the open files of a segment and the cached facts about them.
-type openSegment struct {
-	*segment.Handle
-	slot   *slot
-	counts *segmentCounts // shared with the slot
+// blockSource is what a [Log] reads from. Open chooses one of three:
+//
+//	segmentSource  a partition, or any log that this process writes; the index defines its end
+//	plainSource    a plain file that another program writes; its last newline defines its end
+//	backendSource  a [store.Log], such as a log on a cluster
+//
+// The first two share a [fileSource]. A source embeds the Log that it serves, so it has the
+// context and the options of that view.
+type blockSource interface {
+	// view returns base with a source that shares the files and caches of this one.
+	view(base Log) *Log
+	// newReader returns a Reader at offset 0. The caller must recycle a pooled one.
+	newReader(pooled bool) *Reader
 
-	useIndex     bool          // the index exists and may be used
-	bare         bool          // a plain file, whose index is used entirely or not at all
-	count        atomic.Uint64 // records in the index at the last recount
-	checkedCount atomic.Uint64 // last count whose final entry was found to increase
-	indexedTo    atomic.Int64  // the value of that entry
-	validCount   atomic.Uint64 // last count whose final entry was found to end a line
-	matchedSize  atomic.Int64  // last size at which a plain file still matched its index
-	countChecked atomic.Bool   // count was compared with the base of the next segment
-	checksums    atomic.Pointer[checksumPage]
-	mmap         mmapState
-	lines        lineTable // for plain files
+	// bounds implements [Log.Bounds].
+	bounds(ctx context.Context) (start, next uint64, err error)
+	// watermark is like bounds, but next may include records that cannot be read.
+	watermark() (start, next uint64, err error)
+	// recordLimit returns the size in bytes of the largest record that may be read.
+	recordLimit() int64
+	// isSmall reports whether the log has at most smallBytes. It follows a call of bounds.
+	isSmall() (bool, error)
 
-	// The state of the file cache.
-	used           atomic.Bool  // read since the last eviction pass
-	refs           atomic.Int32 // one for the slot and one for each reader
-	owner          *fileSet     // nil once closed; guarded by openFiles.mu
-	inLog, inCache *list.Element
+	// watchTarget identifies what watch subscribes to. It may change when the log rolls.
+	watchTarget() target
+	// watch signals w.changed when the log may have grown. A nil result means that the
+	// log must be polled.
+	watch(w *Waiter, t target) (*subscription, error)
+
+	// files returns nil if the log has no files.
+	files() *fileSource
+	refresh() error
+	info() Info
+	addStats(*Stats)
+	close() error
 }
 
-// openSlot opens the files that are currently at the paths of s.
-func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
-	h, err := l.store.Open(s.Pair)
-	if l.bare && errors.Is(err, fs.ErrPermission) {
-		// A plain file can be read without its index. If the records are forbidden too,
-		// the error recurs.
-		denied := err
-		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
-			l.logger.Warn("index cannot be read; reading the file without it", "path", s.Index, "error", denied)
+// blockCursor is the part of a [Reader] that depends on the source. Each implementation
+// embeds the Reader. Its methods are called at most once per block, never per record.
+type blockCursor interface {
+	// forward loads the block that starts at r.next, and backward the block that ends
+	// before it. They return io.EOF if there is none.
+	forward() error
+	backward() error
+	// mayBeSaving reports whether an editor's save could have caused an error of forward.
+	mayBeSaving(err error) bool
+	// takeLines returns the next lines of the block and advances past them.
+	takeLines() Lines
+	// current returns the open segment that the cursor is in, or nil.
+	current() *openSegment
+
+	// seek is called after Seek has changed r.next, and skipped before r.next moves past
+	// r.bad. Both update the cursor's own position.
+	seek()
+	skipped(backward bool) error
+	// releaseSegment makes the next read look up r.next again.
+	releaseSegment()
+	// reset drops the references to the log before the cursor returns to its pool.
+	reset()
+
+	// Reader implements the remaining methods with the watermark of the source. plainCursor
+	// overrides them, because the watermark of a plain file is expensive to count.
+
+	// limitTo ends the read at offset to or at the current end of the log, whichever is
+	// lower. unlimit reverses that.
+	limitTo(to uint64) error
+	unlimit()
+	// floatToStart moves a floating reader to the first retained record.
+	floatToStart() error
+	// seekTail moves to the n-th record from the end.
+	seekTail(n uint64) error
+	// startBack moves to offset before, or to the end of the log if that is lower, for reading
+	// backwards. r.next is then the offset after the next record, and r.i the number of
+	// lines left in the block.
+	startBack(before uint64) error
+}
+
+// newCursor returns a cursor from pool if pooled is set, and otherwise a new one.
+func newCursor[C any](pool *sync.Pool, pooled bool) *C {
+	if pooled {
+		if c, ok := pool.Get().(*C); ok {
+			return c
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	l.stats.opens.Add(1)
-	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), bare: l.bare}
-	seg.counts.size.Store(h.RecInfo.Size)
-	if err := l.checkIndex(seg); err != nil {
-		return nil, errors.Join(err, h.Close())
-	}
-	return seg, nil
-}
-
-// checkIndex decides whether to use the index. That of a partition or of a writer in
-// this process is always used. That of a plain file may predate a rewrite.
-func (l *fileSource) checkIndex(seg *openSegment) error {
-	seg.useIndex = seg.Idx != nil
-	n, err := seg.recount()
-	if err != nil || !l.foreign {
-		return err
-	}
-	if seg.useIndex {
-		if n, err = l.validateIndex(seg, n); err != nil {
-			return err
-		}
-	}
-	// The line table starts where the index ends.
-	m := mark{offset: n}
-	if n > 0 {
-		m.pos, err = index.Entry(seg.Idx, n)
-	}
-	seg.lines.start(m)
-	return err
-}
-
-// validateIndex returns n if a sample of the index matches the file. Otherwise it disables
-// the index and returns 0.
-func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
-	// Get the size after the count, because a writer may be appending.
-	size, err := seg.size()
-	if err != nil {
-		return 0, err
-	}
-	ok, reason, err := index.Trusted(seg.Idx, n, seg.Rec, size)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		// Another program is rewriting the files.
-		ok, reason, err = false, err.Error(), nil
-	}
-	if err != nil || ok {
-		return n, err
-	}
-	l.logger.Warn("index does not match the file; reading the file without it", "path", seg.Index, "reason", reason)
-	seg.useIndex = false
-	seg.count.Store(0)
-	return 0, nil
-}
-
-// matchesIndex reports whether a plain file still contains the lines that were indexed when it
-// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
-// runs only if the size has changed.
-func (s *openSegment) matchesIndex() (bool, error) {
-	end := s.lines.first.pos
-	if !s.useIndex || end == 0 {
-		return true, nil
-	}
-	size, err := s.size()
-	if err != nil || size == s.matchedSize.Load() {
-		return err == nil, err
-	}
-	ok, err := s.lineEnds(uint64(end))
-	if ok {
-		s.matchedSize.Store(size)
-	}
-	return ok, err
-}
-
-// size returns the current size of the records file.
-func (s *openSegment) size() (int64, error) {
-	info, err := s.Rec.Stat()
-	return info.Size, err
-}
-
-// readAt reads the records file at position at. A short read at its end is not an
-// error.
-func (s *openSegment) readAt(p []byte, at int64) (int, error) {
-	n, err := s.Rec.ReadAt(p, at)
-	s.counts.disk.count(n)
-	return n, ignoreEOF(err)
-}
-
-// corrupt returns a CorruptError for the records starting at offset.
-func (s *openSegment) corrupt(offset uint64, position, end int64, err error) error {
-	return &segment.CorruptError{Path: s.Path(), Offset: offset, Position: position, End: max(end, 0), Err: err}
-}
-
-// mismatch returns ErrIndexMismatch with a reason.
-func mismatch(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", segment.ErrIndexMismatch, fmt.Sprintf(format, args...))
+	return new(C)
 }

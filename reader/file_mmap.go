@@ -2,18 +2,12 @@ package reader
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
-	"errors"
-	"io"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 )
 
 // mmapState decides when to map a segment, which speeds up point reads and repeated scans.
@@ -42,46 +36,6 @@ const (
 	missesBeforeMap = 16
 	bytesPerMiss    = 1 << 20
 )
-
-// Get returns a copy of the record at offset. A trimmed record may still be returned
-// while its segment is open.
-func (l *Log) Get(offset uint64) ([]byte, error) {
-	scratch := scratches.Get().(*[]byte)
-	defer scratches.Put(scratch)
-	data, err := l.GetInto(*scratch, offset)
-	if err != nil {
-		return nil, err
-	}
-	*scratch = data
-	if cap(data) > 4*blockBytes {
-		*scratch = nil
-	}
-	return slices.Clip(append(make([]byte, 0, len(data)), data...)), nil
-}
-
-var scratches = sync.Pool{New: func() any { return new([]byte) }}
-
-// GetInto is like [Log.Get] but reads into dst[:0], and allocates only if dst is too
-// small. A capacity of one byte more than the record, and at least 16, is enough.
-// The whole capacity of dst may be overwritten.
-func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
-	// This is the one path that runs per record, so it avoids a call through the interface.
-	segments, ok := l.source.(*segmentSource)
-	if !ok {
-		return l.getUnmapped(dst[:0], offset)
-	}
-	if s, _ := segments.layout.Load().find(offset); s != nil {
-		if seg := s.seg.Load(); seg != nil {
-			if data, ok := seg.mapped(dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
-				return data, l.alive()
-			}
-		}
-	}
-	if data, ok := segments.recent(dst[:0], offset); ok {
-		return data, nil
-	}
-	return l.getUnmapped(dst[:0], offset)
-}
 
 // mapped reads record k from the mapping. If the record is not mapped or fails validation, ok is
 // false, and the caller reads the files.
@@ -139,43 +93,6 @@ func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok b
 	return dst, start == 0 || m.rec.At(int64(start)-1) == '\n'
 }
 
-// getUnmapped reads the record at offset through a Reader.
-func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
-	l.stats.gets.Add(1)
-	r := l.borrow()
-	defer r.recycle()
-	if err := r.loadOne(offset); err != nil {
-		return dst, err
-	}
-	dst = append(dst, r.block.data(0)...)
-	if seg := r.cursor.current(); seg != nil {
-		l.source.files().countMiss(seg)
-	}
-	return dst, nil
-}
-
-// loadOne loads a block of only the record at offset. It retries if the record appears between
-// the failed read and the creation of the error.
-func (r *Reader) loadOne(offset uint64) error {
-	for range maxAttempts {
-		r.next, r.limit, r.single = offset, offset+1, true
-		err := io.EOF
-		if offset != UnknownOffset {
-			err = r.fill()
-		}
-		if err == io.EOF {
-			err = r.log.rangeError(offset)
-		}
-		if e, ok := errors.AsType[*segment.RangeError](err); ok && offset >= e.Next {
-			return cmp.Or(r.log.truncated(), err)
-		}
-		if _, ok := offsetNowExists(err); !ok {
-			return err
-		}
-	}
-	return r.log.errFilesChanging()
-}
-
 // countMiss counts a point read without a mapping, and maps the segment after enough of them.
 func (l *fileSource) countMiss(seg *openSegment) {
 	if !l.mayMap(seg) {
@@ -215,27 +132,51 @@ func (l *fileSource) remap(seg *openSegment) {
 	})
 }
 
-// Locate returns the file that holds the record at offset, its byte position there,
-// and its length without the newline. In a compressed segment, the position counts
-// decompressed bytes.
-func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
-	if err := l.loc.Need("locate", store.Positions); err != nil {
-		return "", 0, 0, err
+// Most of a scan's time goes to the kernel finding and copying pages. Copying from a
+// mapping takes half as long, and concurrent readers do not contend. But faulting in
+// a new mapping costs more than reading, so a file is mapped only after scans have
+// read more bytes than it holds.
+//
+// A page fault blocks a Go processor, whereas a system call releases it. Large
+// files, which may not be in memory, are therefore never scanned through a mapping.
+//
+// Mapped data is validated like any other. The reader falls back to the file if
+// validation fails, the mapping is too short, or the file was truncated.
+
+// scanMapped is the size limit for scanning a records file through a memory mapping.
+const scanMapped = 1 << 30
+
+// readRecords reads from the mapping if possible, and otherwise from the file.
+func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
+	if m := seg.mmap.current.Load(); m != nil && m.read(p, at) {
+		return len(p), nil
 	}
-	if s, ok := l.source.(*segmentSource); ok {
-		if h, _, ok := s.pinRecent(s.layout.Load(), offset); ok {
-			defer h.Release()
-			return s.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
-		}
+	n, err := seg.readAt(p, at)
+	if r.ranging && err == nil {
+		r.files.mapScanned(seg, n-1) // without the byte before the block
 	}
-	r := l.borrow()
-	defer r.recycle()
-	if err := r.loadOne(offset); err != nil {
-		return "", 0, 0, err
+	return n, err
+}
+
+// read fills p from the mapping and reports whether it succeeded.
+func (m *mapping) read(p []byte, at int64) bool {
+	if size := m.rec.Len(); at+int64(len(p)) > size || size > scanMapped {
+		return false
 	}
-	seg, b := r.cursor.current(), &r.block
-	if seg == nil {
-		return l.Locate(offset) // it was appended just now, and is in memory
+	if _, err := m.rec.ReadAt(p, at); err != nil {
+		return false
 	}
-	return seg.Path(), b.positions[0], int(b.positions[1] - b.positions[0] - 1), nil
+	m.reads.count(uint64(at/blockBytes), len(p))
+	return true
+}
+
+// mapScanned counts bytes scanned without a mapping, and maps the segment once it is
+// being scanned again.
+func (l *fileSource) mapScanned(seg *openSegment, bytes int) {
+	if seg.mmap.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
+		return
+	}
+	if size, err := seg.size(); err == nil && size <= scanMapped && seg.mmap.scanned.Load() > size {
+		l.remap(seg)
+	}
 }

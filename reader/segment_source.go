@@ -143,28 +143,3 @@ func (l *segmentSource) unlinked(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }
-
-// danglingLink reports whether the segment is a symbolic link to a missing file, for
-// example in cold storage that is not mounted.
-func (l *fileSource) danglingLink(s *slot) (bool, error) {
-	info, err := l.store.Lstat(s.Pair)
-	if err != nil || info.Mode.Type() != fs.ModeSymlink {
-		return false, ignoreMissing(err)
-	}
-	_, err = l.store.Stat(s.Pair)
-	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
-// Bounds returns the first retained offset and the offset of the next append.
-// Invalid entries at the end of the index are not counted. In a plain file, Bounds
-// counts the lines that the index does not cover; ctx cancels that.
-func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
-	return l.source.bounds(ctx)
-}

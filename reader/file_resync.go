@@ -7,7 +7,53 @@ import (
 	"io"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 )
+
+// widenDamage extends an error about one record to the whole run of unreadable records in
+// the direction of reading.
+func (r *fileCursor) widenDamage(err error, backward bool) error {
+	if e := segment.Undecodable(err); e != nil {
+		return r.lostFrame(*e, backward)
+	}
+	e, ok := errors.AsType[*segment.CorruptError](err)
+	seg, ly := r.lease.seg, r.files.layout.Load()
+	if !ok || !r.bad.set || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
+		return err
+	}
+	s, err := r.files.newResync(r.ctx, seg, ly.limit, r.log.opts.RejectNUL)
+	if err != nil {
+		return err
+	}
+	var run damagedRun
+	if k := r.next - seg.Base; backward {
+		run, err = s.backward(k, ly.start-min(ly.start, seg.Base))
+	} else {
+		run, err = s.forward(k, max(k+1, min(r.indexed, r.limit-seg.Base)))
+	}
+	if err != nil {
+		return err
+	}
+	r.bad.records = run.to - run.from
+	wide := *e
+	wide.Offset, wide.Records = seg.Base+run.from, r.bad.records
+	if !run.located {
+		return &wide
+	}
+	wide.Path, wide.Position, wide.End = seg.Path(), run.start, run.end
+	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
+		wide.End = e.End // unconfirmed, from the index
+	}
+	hole, err := s.contains(run.start, run.start+min(max(run.end-run.start, smallRead), ly.limit), 0)
+	if err != nil {
+		return err
+	}
+	if hole && !seg.bare {
+		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
+	}
+	return &wide
+}
 
 // damagedRun is the records [from, to) of a segment that fail validation, and their
 // byte range.
@@ -36,14 +82,6 @@ type resync struct {
 func (l *fileSource) newResync(ctx context.Context, seg *openSegment, limit int64, noNUL bool) (*resync, error) {
 	size, err := seg.size()
 	return &resync{log: l, ctx: ctx, seg: seg, entries: index.NewCursor(seg.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
-}
-
-// ignoreEOF treats the end of a file, which may have been truncated, as no error.
-func ignoreEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
 
 // rawSpan returns the two unvalidated entries of record k.

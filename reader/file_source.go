@@ -3,6 +3,7 @@ package reader
 import (
 	"container/list"
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -104,4 +105,116 @@ func (l *fileSource) isSmall() (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// probe opens the last segment, so that Open reports a missing or forbidden file.
+// Damage and missing segments are reported by the reads that reach them.
+func (l *fileSource) probe(pairs []segment.Pair) error {
+	ly, err := l.reloadFrom(pairs)
+	for err == nil && ly.last() != nil {
+		s := ly.last()
+		seg, failed := l.acquire(s)
+		if failed == nil {
+			seg.release()
+			return nil
+		}
+		if l.bare || !errors.Is(failed, fs.ErrNotExist) {
+			return failed
+		}
+		if dangling, err := l.danglingLink(s); dangling || err != nil {
+			return err
+		}
+		// The segment was moved, or trimmed since it was listed. The latter is common with
+		// fast appends and short retention.
+		if ly, err = l.reload(); err == nil && ly.last() == s {
+			return failed
+		}
+	}
+	return err
+}
+
+// acquire returns the open segment of s, and opens it if necessary. The caller releases it.
+func (l *fileSource) acquire(s *slot) (*openSegment, error) {
+	if l.ended.Load() {
+		return nil, ErrClosed
+	}
+	if seg := s.retain(); seg != nil {
+		return seg, nil
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if seg := s.retain(); seg != nil {
+		return seg, nil
+	}
+	seg, err := l.openSlot(s)
+	if vfs.Exhausted(err) {
+		openFiles.evictIdle()
+		seg, err = l.openSlot(s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return seg, openFiles.add(l.fileSet, seg)
+}
+
+// acquireFresh is like acquire, but reopens files that were replaced or rewritten.
+func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
+	seg, err := l.acquire(s)
+	if err != nil {
+		return nil, err
+	}
+	fresh, err := l.store.Fresh(seg.Handle)
+	if err == nil && fresh && l.foreign {
+		fresh, err = seg.matchesIndex()
+	}
+	if err == nil && !fresh {
+		err = l.replace(seg)
+	}
+	if err == nil && (fresh || s.seg.Load() == seg) {
+		return seg, nil
+	}
+	seg.release()
+	if err != nil {
+		return nil, err
+	}
+	return l.acquire(s)
+}
+
+// replace reopens the segment of seg. If the file is missing, as it is during an
+// editor's save, seg stays in use.
+func (l *fileSource) replace(seg *openSegment) error {
+	s := seg.slot
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.seg.Load() != seg {
+		return nil // another goroutine already replaced it
+	}
+	now, err := l.openSlot(s)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if now.RecInfo.Same(seg.RecInfo) && now.Idx != nil && seg.Idx != nil && now.IdxInfo.Same(seg.IdxInfo) {
+		l.logger.Info("file was truncated or rewritten; reopening it", "path", s.Records)
+	} else if !now.IsCompressed && !seg.IsCompressed {
+		l.logger.Info("files were replaced; reading the new ones", "path", s.Records)
+	}
+	if err := openFiles.add(l.fileSet, now); err != nil {
+		return err
+	}
+	now.release()
+	return nil
+}
+
+// danglingLink reports whether the segment is a symbolic link to a missing file, for
+// example in cold storage that is not mounted.
+func (l *fileSource) danglingLink(s *slot) (bool, error) {
+	info, err := l.store.Lstat(s.Pair)
+	if err != nil || info.Mode.Type() != fs.ModeSymlink {
+		return false, ignoreMissing(err)
+	}
+	_, err = l.store.Stat(s.Pair)
+	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }

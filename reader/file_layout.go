@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -65,11 +66,6 @@ func (ly *layout) find(offset uint64) (*slot, uint64) {
 	return ly.slots[i], end
 }
 
-// Refresh rereads partition.json and the list of segments. Reads do this
-// automatically when they miss a record, so Refresh is needed only to see a known
-// change at once.
-func (l *Log) Refresh() error { return l.source.refresh() }
-
 func (l *fileSource) refresh() error {
 	_, err := l.reload()
 	return err
@@ -105,23 +101,6 @@ func (l *fileSource) reloadFrom(pairs []segment.Pair) (*layout, error) {
 		l.sweeper.start(l.root)
 	}
 	return ly, nil
-}
-
-// Rolled registers the new active segment of the writer in this process. It does no
-// I/O. The log must come from Attach.
-func (p *privateLog) Rolled(base uint64) {
-	l := p.source.files()
-	l.layoutMu.Lock()
-	defer l.layoutMu.Unlock()
-	ly := *l.layout.Load()
-	if s := ly.last(); s == nil || s.Base < base {
-		// Older layouts share the array, but none reads past its own length.
-		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
-	}
-	ly.missing, ly.synced = nil, segment.Mark{Base: base}
-	l.rolled = base
-	l.layout.Store(&ly)
-	l.sweeper.start(l.root)
 }
 
 // slotsOf returns a slot for each pair, and reuses those of old. gone are the other slots of
@@ -285,36 +264,129 @@ func (l *fileSource) notFoundError(ly *layout, offset uint64) error {
 	return l.rangeError(offset)
 }
 
-// rangeError returns a RangeError with the current bounds, or the error of loading them.
-func (l *Log) rangeError(offset uint64) error {
-	start, next, err := l.Bounds(l.ctx)
-	if err != nil && !isMissingSegment(err) {
-		return err
+// Rolled registers the new active segment of the writer in this process. It does no
+// I/O. The log must come from Attach.
+func (p *privateLog) Rolled(base uint64) {
+	l := p.source.files()
+	l.layoutMu.Lock()
+	defer l.layoutMu.Unlock()
+	ly := *l.layout.Load()
+	if s := ly.last(); s == nil || s.Base < base {
+		// Older layouts share the array, but none reads past its own length.
+		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
 	}
-	return &segment.RangeError{Offset: offset, Start: start, Next: next}
+	ly.missing, ly.synced = nil, segment.Mark{Base: base}
+	l.rolled = base
+	l.layout.Store(&ly)
+	l.sweeper.start(l.root)
 }
 
-// checkPastEnd returns the error for an offset past the end, or the new end if the log has
-// grown to include it.
-func (l *Log) checkPastEnd(offset uint64) (next uint64, err error) {
-	err = l.rangeError(offset)
-	if next, ok := offsetNowExists(err); ok {
-		return next, nil
+// orphanAfter returns the error for the first segment after last whose index lists records
+// but whose records file is missing, or nil. It does no I/O unless the directory listing,
+// files, has an index without records there.
+func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
+	after, _ := segment.FindBase(files, last.Base+1)
+	for _, f := range files[after:] {
+		if n, err := l.store.OrphanRecords(f, 0); err != nil {
+			return nil, err
+		} else if n == 0 {
+			continue
+		}
+		// A roll creates the records file before the first entry, but maybe after the listing.
+		if _, _, err := l.store.StatStored(f.Pair); !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		info, err := l.store.StatIndex(last)
+		if err != nil || f.Base >= last.Base+index.Count(info.Size) { // otherwise its offsets were reused
+			return l.missingSegment(f.Base), ignoreMissing(err)
+		}
 	}
-	return 0, err
+	return nil, nil
 }
 
-// offsetNowExists reports whether err is a range error for an offset that has since
-// appeared, through an append or restored files, and returns the new end.
-func offsetNowExists(err error) (next uint64, ok bool) {
-	e, ok := errors.AsType[*segment.RangeError](err)
-	if !ok || e.Offset < e.Start || e.Offset >= e.Next {
-		return 0, false
+// A deferred roll leaves its empty files if it cannot remove them, and the previous
+// segment then grows past their base offset. Such files are not a segment.
+
+// withoutLeftovers omits the segments of unfinished or failed rolls. Those can only
+// follow the segment that partition.json names.
+func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
+	n := len(pairs)
+	if l.live != nil {
+		active := max(l.live.Base(), l.rolled)
+		for n > 0 && pairs[n-1].Base > active {
+			n--
+		}
+		return pairs[:n], nil
 	}
-	return e.Next, true
+	for n > 0 && known && pairs[n-1].Base > meta.Synced.Base {
+		n--
+	}
+	if !known {
+		n = max(n-1, 0)
+	}
+	kept := pairs[:n:n]
+	for _, pair := range pairs[n:] {
+		if len(kept) > 0 {
+			over, err := l.overlaps(kept[len(kept)-1], pair)
+			if err != nil {
+				return nil, err
+			}
+			if over {
+				continue
+			}
+		}
+		kept = append(kept, pair)
+	}
+	return kept, nil
 }
 
-func isMissingSegment(err error) bool {
-	_, missing := errors.AsType[*segment.SegmentAwayError](err)
-	return missing
+// overlaps reports whether the base of pair lies within the previous segment. A
+// non-empty pair would then be another program's, so the overlapping record must
+// pass validation.
+func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
+	info, err := l.store.Stat(pair)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	empty := info.Size == 0
+	info, err = l.store.StatIndex(before)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	within := before.Base+index.Count(info.Size) > pair.Base
+	if !within || empty {
+		return within, nil
+	}
+	return l.hasRecord(before, pair.Base-before.Base)
+}
+
+// hasRecord reports whether record k of a segment passes validation.
+func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
+	h, err := l.store.Open(pair)
+	if err != nil {
+		return false, ignoreMissing(err)
+	}
+	defer h.Close() // it was only read
+	if h.Idx == nil {
+		return false, nil
+	}
+	s, err := l.newResync(l.ctx, &openSegment{Handle: h, counts: new(segmentCounts)}, l.opts.limit(0), false)
+	if err != nil {
+		return false, err
+	}
+	start, end, err := rawSpan(s.entries, k)
+	if err != nil {
+		return false, ignoreEOF(err)
+	}
+	return s.isRecord(start, end)
+}
+
+// endsWithLeftover reports whether the empty last segment of ly starts inside the previous
+// segment.
+func (l *segmentSource) endsWithLeftover(ly *layout) (bool, error) {
+	last := len(ly.slots) - 1
+	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {
+		return false, nil
+	}
+	return l.overlaps(ly.slots[last-1].Pair, ly.slots[last].Pair)
 }

@@ -2,79 +2,10 @@ package reader
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"io"
 	"math"
 	"sync"
 )
-
-// plainSource reads a plain file that another program writes. An index, if there is one,
-// covers only the beginning of the file. The rest is split at newlines.
-type plainSource struct{ fileSource }
-
-func newPlainSource(base Log, set *fileSet) *Log {
-	l := new(plainSource)
-	return l.init(base, set, l)
-}
-
-func (l *plainSource) view(base Log) *Log { return newPlainSource(base, l.fileSet) }
-
-func (l *plainSource) newReader(pooled bool) *Reader { return &l.newPlainCursor(pooled).Reader }
-
-func (l *plainSource) watermark() (start, next uint64, err error) { return l.bounds(l.ctx) }
-
-func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error) {
-	seg, size, err := l.openFile()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer seg.release()
-	m, err := l.seekLine(ctx, seg, UnknownOffset, size)
-	if err != nil || l.opts.WholeLines {
-		return 0, m.offset, err
-	}
-	unterminated, err := l.complete(seg, m.pos, size)
-	if unterminated {
-		m.offset++
-	}
-	return 0, m.offset, err
-}
-
-// plainFile returns the files of a log that can be read by byte position. That includes a
-// plain file that this process writes, although it has a segmentSource.
-func (l *Log) plainFile() (*fileSource, error) {
-	if files := l.source.files(); files != nil && files.bare {
-		return files, nil
-	}
-	return nil, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.loc)
-}
-
-// openPlain is plainFile followed by openFile.
-func (l *Log) openPlain() (files *fileSource, seg *openSegment, size int64, err error) {
-	if files, err = l.plainFile(); err == nil {
-		seg, size, err = files.openFile()
-	}
-	return files, seg, size, err
-}
-
-// openFile returns the plain file that now has the log's path, and its size. The caller
-// releases it.
-func (l *fileSource) openFile() (*openSegment, int64, error) {
-	if err := l.alive(); err != nil {
-		return nil, 0, err
-	}
-	seg, err := l.acquireFresh(l.layout.Load().last())
-	if err != nil {
-		return nil, 0, err
-	}
-	size, err := seg.size()
-	if err != nil {
-		seg.release()
-		return nil, 0, err
-	}
-	return seg, size, nil
-}
 
 // plainCursor is the cursor of a plainSource, and of every read by byte position.
 type plainCursor struct {
@@ -216,4 +147,101 @@ func (r *plainCursor) loadBack(final bool) error {
 		return r.switchToLinesBack()
 	}
 	return r.loadIndexedBack(r.next, false, final)
+}
+
+// maxCounted is the most bytes of a plain file that are counted to find the offsets of its last
+// records. A larger file is read from its end without offsets, so that its size does not matter.
+const maxCounted = 64 << 20
+
+func (r *plainCursor) seekTail(n uint64) error {
+	r.step = 1 // an attempt that failed may have changed it
+	if err := r.seekBefore(UnknownOffset); err != nil {
+		return err
+	}
+	if r.step == 0 {
+		return r.backLines(n)
+	}
+	r.next -= min(n, r.next)
+	return nil
+}
+
+func (r *plainCursor) startBack(before uint64) error {
+	if err := r.seekBefore(before); err != nil {
+		return err
+	}
+	size, err := r.lease.seg.size()
+	r.end, r.bounded = size, true
+	if err == nil && r.step == 0 && r.line.unterminated {
+		err = r.loadLastLine(r.line.pos)
+	}
+	return err
+}
+
+// seekBefore moves to offset before, or to the end of the file if that is lower. If before is
+// UnknownOffset and more than maxCounted bytes are uncounted, it calls seekFileEnd and gives up
+// offsets.
+func (r *plainCursor) seekBefore(before uint64) error {
+	seg, size, err := r.openFile()
+	if err != nil {
+		return err
+	}
+	if before <= r.indexed {
+		r.next = before
+		return nil
+	}
+	if before == UnknownOffset && size-seg.lines.furthest().pos > maxCounted {
+		r.step, r.next = 0, UnknownOffset
+		return r.seekFileEnd(size)
+	}
+	m, err := r.files.seekLine(r.ctx, seg, before, size)
+	if err != nil || m.offset == before {
+		r.next = before
+		return err
+	}
+	open, err := r.hasUnterminated(seg, m.pos)
+	r.next = m.offset
+	if open {
+		r.next++
+	}
+	return err
+}
+
+// seekFileEnd moves past the last newline before position size. It notes whether an unterminated
+// record follows.
+func (r *plainCursor) seekFileEnd(size int64) error {
+	seg := r.lease.seg
+	last, err := r.files.lineStart(seg, size, 0, 1)
+	if err != nil {
+		return err
+	}
+	open, err := r.hasUnterminated(seg, last)
+	if err != nil {
+		return err
+	}
+	if err := r.seekPosition(last); err != nil {
+		return err
+	}
+	r.line.unterminated = open
+	return nil
+}
+
+// backLines moves the cursor n records back from the end of the file.
+func (r *plainCursor) backLines(n uint64) error {
+	if r.line.unterminated {
+		r.line.unterminated = false
+		if n == 0 { // move past the unterminated last line
+			err := r.loadLines()
+			r.i = r.block.n
+			return err
+		}
+		n--
+	}
+	if n == 0 {
+		return nil
+	}
+	pos, err := r.files.lineStart(r.lease.seg, r.line.pos, 0, n+1)
+	if err != nil {
+		return err
+	}
+	return r.seekPosition(pos)
 }

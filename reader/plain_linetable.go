@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"iter"
 	"sort"
 	"sync"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
 const (
@@ -192,5 +195,71 @@ func (l *fileSource) scan(ctx context.Context, seg *openSegment, pos, end int64,
 		}
 		pos += int64(n)
 	}
+	return nil
+}
+
+// lineStart returns the position after the n-th newline before position end, or floor if there
+// are fewer newlines above floor.
+func (l *fileSource) lineStart(seg *openSegment, end, floor int64, n uint64) (int64, error) {
+	position, _, err := l.countBack(seg, end, floor, n)
+	return position, err
+}
+
+// countBack is like lineStart, but also returns how many of the n newlines it did not find.
+func (l *fileSource) countBack(seg *openSegment, end, floor int64, n uint64) (int64, uint64, error) {
+	buf := scanBuffers.Get().(*[blockBytes]byte)
+	defer scanBuffers.Put(buf)
+	for end > floor && n > 0 {
+		if err := l.alive(); err != nil {
+			return 0, 0, err
+		}
+		at := max(floor, end-blockBytes)
+		p := buf[:end-at]
+		got, err := seg.readAt(p, at)
+		if err != nil {
+			return 0, 0, err
+		}
+		if got < len(p) {
+			return 0, 0, seg.corrupt(UnknownOffset, at, 0, ErrChanged)
+		}
+		lines := uint64(bytes.Count(p, newline))
+		if lines >= n {
+			return at + int64(nthNewline(p, lines-n+1)) + 1, 0, nil
+		}
+		n -= lines
+		end = at
+	}
+	return floor, n, nil
+}
+
+// AssumeLines tells a plain file the offsets and positions of some lines, in ascending
+// order, so that reads need not count the lines before them. It fails with [ErrChanged]
+// if the log does not read the file that info describes.
+func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+	_, seg, _, err := (*Log)(p).openPlain()
+	if err != nil {
+		return err
+	}
+	defer seg.release()
+	if !seg.RecInfo.Same(info) {
+		return ErrChanged
+	}
+	if err := seg.confirm(); err != nil {
+		return err
+	}
+	var last mark
+	for offset, position := range starts {
+		last = mark{offset, position}
+	}
+	before := make([]byte, min(checkBytes, last.pos))
+	if _, err := seg.readAt(before, last.pos-int64(len(before))); err != nil {
+		return err
+	}
+	for offset, position := range starts {
+		if position < last.pos {
+			seg.lines.add(mark{offset, position}, nil)
+		}
+	}
+	seg.lines.add(last, before)
 	return nil
 }

@@ -1,13 +1,82 @@
 package reader
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"iter"
 	"math"
 	"slices"
 )
 
-// This file reads a plain file by byte position, so that any part of a very large file
+// plainSource reads a plain file that another program writes. An index, if there is one,
+// covers only the beginning of the file. The rest is split at newlines.
+type plainSource struct{ fileSource }
+
+func newPlainSource(base Log, set *fileSet) *Log {
+	l := new(plainSource)
+	return l.init(base, set, l)
+}
+
+func (l *plainSource) view(base Log) *Log { return newPlainSource(base, l.fileSet) }
+
+func (l *plainSource) newReader(pooled bool) *Reader { return &l.newPlainCursor(pooled).Reader }
+
+func (l *plainSource) watermark() (start, next uint64, err error) { return l.bounds(l.ctx) }
+
+func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error) {
+	seg, size, err := l.openFile()
+	if err != nil {
+		return 0, 0, err
+	}
+	defer seg.release()
+	m, err := l.seekLine(ctx, seg, UnknownOffset, size)
+	if err != nil || l.opts.WholeLines {
+		return 0, m.offset, err
+	}
+	unterminated, err := l.complete(seg, m.pos, size)
+	if unterminated {
+		m.offset++
+	}
+	return 0, m.offset, err
+}
+
+// plainFile returns the files of a log that can be read by byte position. That includes a
+// plain file that this process writes, although it has a segmentSource.
+func (l *Log) plainFile() (*fileSource, error) {
+	if files := l.source.files(); files != nil && files.bare {
+		return files, nil
+	}
+	return nil, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.loc)
+}
+
+// openPlain is plainFile followed by openFile.
+func (l *Log) openPlain() (files *fileSource, seg *openSegment, size int64, err error) {
+	if files, err = l.plainFile(); err == nil {
+		seg, size, err = files.openFile()
+	}
+	return files, seg, size, err
+}
+
+// openFile returns the plain file that now has the log's path, and its size. The caller
+// releases it.
+func (l *fileSource) openFile() (*openSegment, int64, error) {
+	if err := l.alive(); err != nil {
+		return nil, 0, err
+	}
+	seg, err := l.acquireFresh(l.layout.Load().last())
+	if err != nil {
+		return nil, 0, err
+	}
+	size, err := seg.size()
+	if err != nil {
+		seg.release()
+		return nil, 0, err
+	}
+	return seg, size, nil
+}
+
+// The following methods read a plain file by byte position, so that any part of a very large file
 // can be read without counting the lines before it.
 
 // Stretch is a half-open byte range that starts and ends on line boundaries.

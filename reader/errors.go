@@ -1,0 +1,116 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// maxAttempts bounds the retries of a read whose files keep changing.
+const maxAttempts = 16
+
+// attempts counts the retries of a read. A roll or a trim resets the count, because
+// the reader then either catches up or fails with a range error.
+type attempts struct {
+	n           int
+	start, last uint64 // of the log
+}
+
+// another reports whether another attempt is allowed. ly is the current layout.
+func (t *attempts) another(ly *layout, most int) bool {
+	start, last := ly.start, uint64(0)
+	if s := ly.last(); s != nil {
+		last = s.Base
+	}
+	if t.n > 0 && (start > t.start || last > t.last) {
+		t.n = 0
+	}
+	t.n, t.start, t.last = t.n+1, start, last
+	return t.n <= most
+}
+
+func (l *Log) errFilesChanging() error {
+	return l.loc.Error("read", errors.New("the log's files keep changing during the read; try again"))
+}
+
+// rangeError returns a RangeError with the current bounds, or the error of loading them.
+func (l *Log) rangeError(offset uint64) error {
+	start, next, err := l.Bounds(l.ctx)
+	if err != nil && !isMissingSegment(err) {
+		return err
+	}
+	return &segment.RangeError{Offset: offset, Start: start, Next: next}
+}
+
+// checkPastEnd returns the error for an offset past the end, or the new end if the log has
+// grown to include it.
+func (l *Log) checkPastEnd(offset uint64) (next uint64, err error) {
+	err = l.rangeError(offset)
+	if next, ok := offsetNowExists(err); ok {
+		return next, nil
+	}
+	return 0, err
+}
+
+// offsetNowExists reports whether err is a range error for an offset that has since
+// appeared, through an append or restored files, and returns the new end.
+func offsetNowExists(err error) (next uint64, ok bool) {
+	e, ok := errors.AsType[*segment.RangeError](err)
+	if !ok || e.Offset < e.Start || e.Offset >= e.Next {
+		return 0, false
+	}
+	return e.Next, true
+}
+
+func isMissingSegment(err error) bool {
+	_, missing := errors.AsType[*segment.SegmentAwayError](err)
+	return missing
+}
+
+// isIOError reports whether err is an I/O error rather than a problem with the data.
+func isIOError(err error) bool {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return false
+	}
+	_, system := errors.AsType[*fs.PathError](err)
+	return system
+}
+
+// mayBeStale reports whether err may come from files that were replaced.
+func mayBeStale(err error) bool {
+	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
+}
+
+// ignoreEOF treats the end of a file, which may have been truncated, as no error.
+func ignoreEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// mismatch returns ErrIndexMismatch with a reason.
+func mismatch(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", segment.ErrIndexMismatch, fmt.Sprintf(format, args...))
+}
+
+func tooLarge(path string, offset uint64, start, limit int64) error {
+	if offset == UnknownOffset {
+		return fmt.Errorf("%s: record at position %d: %w: more than %d bytes", path, start, jsonl.ErrTooLarge, limit)
+	}
+	if start < 0 {
+		return fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", path, offset, jsonl.ErrTooLarge, limit)
+	}
+	return fmt.Errorf("%s: record at offset %d, position %d: %w: more than %d bytes", path, offset, start, jsonl.ErrTooLarge, limit)
+}

@@ -1,0 +1,328 @@
+package reader
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// This file decides whether a partition has lost records at its end. Elsewhere the next
+// record or segment reveals a loss, but a truncated log can look like a shorter one. There
+// are two kinds of evidence: index entries without records, and a durable watermark in
+// partition.json that lies past the end of the index.
+
+// ErrTruncated is matched by the error for a partition whose index ends before the data
+// that its writer synced. The number of missing records is unknown, so they cannot be
+// skipped. The error also matches partition.ErrIndexMismatch.
+var ErrTruncated = errors.New("the log is truncated")
+
+// CheckEnd returns a partition.CorruptError if records are lost after the end that
+// [Log.Bounds] returns. Its Offset is that end, and its Records is 0 if their number is
+// unknown. CheckEnd ignores Options.Skip. It returns nil for a plain file, on a cluster,
+// and in the writer's process.
+//
+// Every read that reaches the end of the log makes this check. A caller that limits a read
+// or computes a count with Bounds must make it itself.
+func (l *Log) CheckEnd() error {
+	return l.reportEnd(l.checkEnd())
+}
+
+// checkEnd is CheckEnd without ViewOptions.LostEnd.
+func (l *Log) checkEnd() error {
+	files, ok := l.external()
+	if !ok {
+		return nil
+	}
+	_, listed, err := files.watermark()
+	if err != nil {
+		return err
+	}
+	next, err := files.validEnd(listed)
+	if err != nil {
+		return err
+	}
+	if next < listed {
+		// Read the first lost record, so that the error is the one that a scan gets.
+		r := l.View(l.ctx, ViewOptions{RejectNUL: l.opts.RejectNUL}).borrow()
+		defer r.recycle()
+		r.next, r.limit = next, listed
+		err := r.fill()
+		if e, ok := errors.AsType[*segment.CorruptError](err); ok {
+			e.Records = listed - e.Offset
+		}
+		if _, trimmed := errors.AsType[*segment.RangeError](err); ignoreEOF(err) != nil && !trimmed {
+			return err
+		}
+	}
+	return l.truncated()
+}
+
+// reportEnd passes a loss at the end of the log to ViewOptions.LostEnd, if that is set.
+func (l *Log) reportEnd(err error) error {
+	e, ok := errors.AsType[*segment.CorruptError](err)
+	if !ok || l.lostEnd == nil {
+		return err
+	}
+	return l.lostEnd(damageOf(e))
+}
+
+// truncated returns an error that matches ErrTruncated if the index of the last segment
+// ends before the durable watermark. The caller has just called watermark, so an intact
+// log needs no I/O.
+func (l *Log) truncated() error {
+	files, ok := l.external()
+	if !ok {
+		return nil
+	}
+	s, synced := files.layout.Load().last(), files.synced.Load()
+	if s == nil || synced == nil || synced.Base != s.Base || synced.Position == 0 {
+		return nil
+	}
+	if seg := s.seg.Load(); seg != nil && seg.count.Load() > 0 && seg.indexedTo.Load() >= synced.Position {
+		return nil
+	}
+	// A writer advances the watermark after the index, and a repair lowers it. Read both
+	// again, the watermark first.
+	meta, known, err := files.readMeta()
+	if err != nil || !known || meta.Synced.Base != s.Base {
+		return err
+	}
+	seg, err := files.acquireFresh(s)
+	if err != nil {
+		return ignoreMissing(err) // trimmed, or reported by the read that needs it
+	}
+	defer seg.release()
+	n, err := seg.recount()
+	var end int64
+	if err == nil && n > 0 {
+		if end, err = index.Entry(seg.Idx, n); err != nil && !isIOError(err) {
+			return nil // a garbage entry, which is reported with its record
+		}
+	}
+	if err != nil || end >= meta.Synced.Position {
+		return err
+	}
+	size, err := seg.size()
+	if err != nil {
+		return err
+	}
+	path, cause := seg.Index, "the index is incomplete"
+	if size < meta.Synced.Position {
+		path, cause = seg.Path(), "records are missing"
+	} else if seg.Idx == nil {
+		cause = "the index is missing"
+	}
+	return &segment.CorruptError{Path: path, Offset: s.Base + n, Position: end, End: meta.Synced.Position,
+		Err: fmt.Errorf("%w: %w: %s; the writer synced %d bytes of this segment, but only %d can be read",
+			segment.ErrIndexMismatch, ErrTruncated, cause, meta.Synced.Position, min(end, size))}
+}
+
+// skipEnd is CheckEnd with a damage policy, which may be nil.
+func (l *Log) skipEnd(skip func(Damage) error) error {
+	err := l.CheckEnd()
+	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Records > 0 && skip != nil {
+		return skip(damageOf(e))
+	}
+	return err
+}
+
+func damageOf(e *segment.CorruptError) Damage {
+	return Damage{Offset: e.Offset, Records: e.Records, Position: e.Position, End: e.End, Err: e}
+}
+
+// countValid returns how many of the first n records lie up to the last valid entry. A
+// valid entry is greater than its predecessor and follows a newline in the file.
+func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
+	if n == 0 {
+		return 0, nil
+	}
+	if n == seg.validCount.Load() {
+		// The records may have been truncated since then.
+		if size, err := seg.size(); err != nil || size >= seg.indexedTo.Load() {
+			return n, err
+		}
+	}
+	s, err := l.newResync(l.ctx, seg, 0, false)
+	if err != nil {
+		return 0, err
+	}
+	valid, err := seg.findLast(s.entries, 0, n, func(_, start, end uint64) (bool, error) {
+		if end <= start {
+			return false, nil
+		}
+		ok, err := s.startsLine(end)
+		if segment.Undecodable(err) != nil {
+			return true, nil // the read that reaches the damage reports it
+		}
+		return ok, err
+	})
+	if err == nil && valid == n {
+		seg.validCount.Store(n)
+	}
+	return valid, err
+}
+
+// validEnd lowers next to exclude invalid entries at the end of the index.
+func (l *segmentSource) validEnd(next uint64) (uint64, error) {
+	s := l.layout.Load().last()
+	if s == nil || l.live != nil || next <= s.Base {
+		return next, nil
+	}
+	seg, err := l.acquire(s)
+	if errors.Is(err, fs.ErrNotExist) {
+		return next, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	n, err := l.countValid(seg, min(next-s.Base, seg.count.Load()))
+	return s.Base + n, err
+}
+
+// Ahead returns the number of entries after the last valid entry in the index of a
+// partition's last segment. A crash or disk failure can leave zeros, garbage or
+// entries without records there. Recovery or repair removes them. The result is 0
+// for a plain file and in the writer's process.
+func (l *Log) Ahead() (uint64, error) {
+	files, ok := l.external()
+	if !ok {
+		return 0, nil
+	}
+	s := files.layout.Load().last()
+	if s == nil {
+		return 0, nil
+	}
+	seg, err := files.acquireFresh(s)
+	if err != nil {
+		return 0, ignoreMissing(err)
+	}
+	defer seg.release()
+	if !seg.useIndex {
+		return 0, nil
+	}
+	claimed, err := seg.Published()
+	if err != nil {
+		return 0, err
+	}
+	// Entries that a writer publishes from now on must not count as invalid.
+	n, err := files.validRecords(seg)
+	if err != nil {
+		return 0, err
+	}
+	return claimed - min(claimed, n), nil
+}
+
+// validRecords returns the number of records up to the segment's last valid entry.
+func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
+	n, err := seg.recount()
+	if err != nil {
+		return 0, err
+	}
+	return l.countValid(seg, n)
+}
+
+// BehindLimit is the maximum number of bytes that [Log.Behind] reads.
+const BehindLimit = 64 << 20
+
+// settle is how long lines must remain unindexed to be counted. It is well above the 2
+// ms for which a writer may defer publishing them.
+const settle = 20 * time.Millisecond
+
+// Behind returns the number and total size of the complete lines after the end of
+// the index of a partition's last segment. A crashed writer leaves such lines. They
+// become records when the partition is next opened for writing.
+//
+// If it finds any, Behind waits 20 ms to exclude lines that a running writer is
+// about to publish. If size equals [BehindLimit], there may be more. Both results
+// are 0 for a plain file and in the writer's process.
+func (l *Log) Behind() (lines uint64, size int64, err error) {
+	files, ok := l.external()
+	if !ok {
+		return 0, 0, nil
+	}
+	if _, _, err := files.watermark(); err != nil && !isMissingSegment(err) {
+		return 0, 0, err
+	}
+	s := files.layout.Load().last()
+	if s == nil {
+		return 0, 0, nil
+	}
+	seg, err := files.acquireFresh(s)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer seg.release()
+	fileSize, err := seg.size()
+	if err != nil {
+		return 0, 0, err
+	}
+	end, err := seg.indexEnd()
+	if err != nil || end >= fileSize {
+		return 0, 0, err
+	}
+	time.Sleep(settle)
+	if end, err = seg.indexEnd(); err != nil || end >= fileSize {
+		return 0, 0, err
+	}
+	from, end := end, min(fileSize, end+BehindLimit)
+	err = files.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
+		lines += uint64(bytes.Count(p, newline))
+		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
+			size = at + int64(last) + 1 - from
+		}
+		return true
+	})
+	if end-from == BehindLimit && lines > 0 {
+		size = BehindLimit
+	}
+	return lines, size, err
+}
+
+// Unindexed reports whether a partition's index ends before the data that its writer
+// synced, because the index was removed or truncated. The remaining records are
+// invisible until the partition is opened for writing. The result is false for a
+// plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
+func (l *Log) Unindexed() (bool, error) {
+	files, ok := l.external()
+	if !ok {
+		return false, nil
+	}
+	ly := files.layout.Load()
+	s := ly.last()
+	if s == nil || s.Base != ly.synced.Base {
+		return false, nil
+	}
+	seg, err := files.acquireFresh(s)
+	if err != nil {
+		return false, err
+	}
+	defer seg.release()
+	end, err := seg.indexEnd()
+	return err == nil && end < ly.synced.Position, err
+}
+
+// hasUnindexed reports whether the last segment may have data after the end of its index.
+func (l *Log) hasUnindexed() bool {
+	files, ok := l.external()
+	if !ok {
+		return false
+	}
+	s := files.layout.Load().last()
+	if s == nil {
+		return true
+	}
+	seg, err := files.acquireFresh(s)
+	if err != nil {
+		return true
+	}
+	defer seg.release()
+	size, sizeErr := seg.size()
+	end, err := seg.indexEnd()
+	return sizeErr != nil || err != nil || end < size
+}
