@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // fileSource is the part that the two sources with files have in common. A plain file is a
@@ -39,18 +40,24 @@ type fileSet struct {
 }
 
 // openFileSource chooses the source for the files at place. pairs lists the segments, or is nil.
-func openFileSource(base Log, place segment.Place, pairs []segment.Pair) (*Log, error) {
-	set := &fileSet{store: place.Segments(base.opts.FS), bare: place.Bare, foreign: place.Bare && base.live == nil}
-	if base.live == nil {
+func openFileSource(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
+	var all struct { // one allocation, because a query may open thousands of logs
+		shared   shared
+		set      fileSet
+		segments segmentSource
+		plain    plainSource
+	}
+	set := &all.set
+	set.store, set.bare, set.foreign = place.Segments(opts.FS), place.Bare, place.Bare && live == nil
+	if live == nil {
 		set.metaPath = filepath.Join(place.Path, filename.Partition)
 	}
-	var l *Log
+	var source blockSource = &all.segments
 	if set.foreign {
-		l = newPlainSource(base, set)
-	} else {
-		l = newSegmentSource(base, set)
+		source = &all.plain
 	}
-	set.root = l.source.files()
+	set.root = source.files()
+	l := set.root.init(all.shared.init(loc, place.Path, live, opts), set, source)
 	if err := set.root.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}

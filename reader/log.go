@@ -49,18 +49,18 @@ func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
 	loc := store.Resolve(filled.FS, path)
 	if !loc.Can(store.Segments) {
-		return openBackend(newLog(loc, path, nil, filled))
+		return openBackend(new(shared).init(loc, path, nil, filled))
 	}
 	place, err := segment.Locate(filled.FS, path)
 	if err != nil {
 		return nil, err
 	}
-	return openFileSource(newLog(loc, path, nil, filled), place, nil)
+	return openFileSource(loc, place, nil, nil, filled)
 }
 
-// newLog returns a Log that has no source yet.
-func newLog(loc store.Location, path string, live *segment.Live, opts Options) Log {
-	s := &shared{loc: loc, path: path, live: live, logger: opts.Logger, smallBytes: smallLogBytes}
+// init prepares s, and returns a Log for it that has no source yet.
+func (s *shared) init(loc store.Location, path string, live *segment.Live, opts Options) Log {
+	s.loc, s.path, s.live, s.logger, s.smallBytes = loc, path, live, opts.Logger, smallLogBytes
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return Log{shared: s, opts: opts, ctx: s.life}
 }

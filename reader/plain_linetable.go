@@ -232,7 +232,7 @@ func (l *fileSource) countBack(seg *openSegment, end, floor int64, n uint64) (in
 	return floor, n, nil
 }
 
-// AssumeLines tells a plain file the offsets and positions of some lines, in ascending
+// AssumeLines records the offsets and positions of some lines of a plain file, in ascending
 // order, so that reads need not count the lines before them. It fails with [ErrChanged]
 // if the log does not read the file that info describes.
 func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {

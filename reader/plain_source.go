@@ -13,12 +13,10 @@ import (
 // covers only the beginning of the file. The rest is split at newlines.
 type plainSource struct{ fileSource }
 
-func newPlainSource(base Log, set *fileSet) *Log {
-	l := new(plainSource)
-	return l.init(base, set, l)
+func (l *plainSource) view(base Log) *Log {
+	v := new(plainSource)
+	return v.init(base, l.fileSet, v)
 }
-
-func (l *plainSource) view(base Log) *Log { return newPlainSource(base, l.fileSet) }
 
 func (l *plainSource) newReader(pooled bool) *Reader { return &l.newPlainCursor(pooled).Reader }
 

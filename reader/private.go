@@ -28,7 +28,7 @@ func (o *privateOptions) SetName(name string) { o.name = name }
 // publishes them. pairs lists the segments; if it is nil, Attach reads the directory.
 func (o *privateOptions) Attach(place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
 	opts := (*Options)(o).filled()
-	return openFileSource(newLog(store.Resolve(opts.FS, place.Path), place.Path, live, opts), place, pairs)
+	return openFileSource(store.Resolve(opts.FS, place.Path), place, live, pairs, opts)
 }
 
 // Location returns where the log is stored.

@@ -9,12 +9,10 @@ import (
 // segmentSource reads a log through its indexes: a partition, or any log that this process writes.
 type segmentSource struct{ fileSource }
 
-func newSegmentSource(base Log, set *fileSet) *Log {
-	l := new(segmentSource)
-	return l.init(base, set, l)
+func (l *segmentSource) view(base Log) *Log {
+	v := new(segmentSource)
+	return v.init(base, l.fileSet, v)
 }
-
-func (l *segmentSource) view(base Log) *Log { return newSegmentSource(base, l.fileSet) }
 
 // external returns the source of a partition that this process does not write. Only the end
 // of such a log is inferred from files, which a crash may have left inconsistent.
