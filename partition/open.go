@@ -87,7 +87,7 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Partition{opts: o, loc: store.Resolve(o.FS, path), place: private.Of(log).Place(), log: log, appender: readOnly{}}, nil
+	return &Partition{opts: o, loc: private.Of(log).Location(), place: private.Of(log).Place(), log: log, appender: readOnly{}}, nil
 }
 
 // open finds or creates the log, locks it, recovers it and starts the writer.
@@ -111,7 +111,7 @@ func (p *Partition) open(path string) error {
 	if p.opts.Shared {
 		live, pairs = nil, nil // only the files show what other processes append
 	}
-	if p.log, err = private.Of(p.opts.reader()).Attach(p.place, live, pairs); err != nil {
+	if p.log, err = private.Of(p.opts.reader()).Attach(p.loc, p.place, live, pairs); err != nil {
 		return errors.Join(err, active.Close())
 	}
 	p.pairs = nil

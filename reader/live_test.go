@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // stage is how far the records of a fake writer have come: buffered in memory,
@@ -55,7 +56,7 @@ func newFakeWriter(t testing.TB, d disk, base uint64, n int) *fakeWriter {
 
 func (w *fakeWriter) attach(opts Options) *Log {
 	opts.FS = w.d.fs
-	log, err := private.Of(&opts).Attach(segment.Place{Path: w.d.dir}, w.live, nil)
+	log, err := private.Of(&opts).Attach(store.Local(opts.FS, w.d.dir), segment.Place{Path: w.d.dir}, w.live, nil)
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { log.Close() })
 	return log

@@ -95,6 +95,8 @@ type Options struct {
 	name string // takes precedence over Name
 }
 
+var discard = slog.New(slog.DiscardHandler)
+
 // filled returns a copy of o with its defaults; o may be nil.
 func (o *Options) filled() Options {
 	var f Options
@@ -102,9 +104,7 @@ func (o *Options) filled() Options {
 		f = *o
 	}
 	f.Poll, f.FS = cmp.Or(max(f.Poll, 0), defaultPoll), cmp.Or(f.FS, vfs.OS)
-	if f.Logger == nil {
-		f.Logger = slog.New(slog.DiscardHandler)
-	}
+	f.Logger = cmp.Or(f.Logger, discard)
 	return f
 }
 

@@ -26,9 +26,8 @@ func (o *privateOptions) SetName(name string) { o.name = name }
 
 // Attach opens a log in the process of its writer. Records are visible as soon as live
 // publishes them. pairs lists the segments; if it is nil, Attach reads the directory.
-func (o *privateOptions) Attach(place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
-	opts := (*Options)(o).filled()
-	return openFileSource(store.Resolve(opts.FS, place.Path), place, live, pairs, opts)
+func (o *privateOptions) Attach(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
+	return openFileSource(loc, place, live, pairs, (*Options)(o).filled())
 }
 
 // Location returns where the log is stored.
@@ -76,7 +75,7 @@ func (l *privateLog) RecordLimit() int64 { return l.source.recordLimit() }
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it. Use [Open].
 func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
-	return (*privateOptions)(opts).Attach(place, live, pairs)
+	return (*privateOptions)(opts).Attach(store.Resolve(opts.filled().FS, place.Path), place, live, pairs)
 }
 
 // Place returns the location of the log.
