@@ -71,14 +71,14 @@ type Partition struct {
 	recovery RecoveryReport
 	appender appender
 	closed   atomic.Bool
+	audited  atomic.Bool // the log is an audit log
 
 	// These fields are set only with a fileAppender.
 	live         *segment.Live
 	meta         *metaWriter // also nil for a plain file
 	locks        segment.Locks
 	handoff      *handoff
-	audited      atomic.Bool    // the log is an audit log
-	inAuditTopic atomic.Bool    // it is not, but its topic is
+	inAuditTopic atomic.Bool    // the log is not an audit log, but its topic is
 	signing      *signing       // nil without a signing key
 	pairs        []segment.Pair // the segments that recovery found, until the reader is attached
 
