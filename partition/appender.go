@@ -34,12 +34,9 @@ type run struct {
 
 // fileAppender appends to local files. It ignores the context, because a write or an fsync
 // cannot be interrupted.
-type fileAppender struct {
-	*writer.Writer
-	signing *signing // nil without a signing key
-}
+type fileAppender struct{ *writer.Writer }
 
-func (a *fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _ bool) (head run, _ []run, err error) {
+func (a fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _ bool) (head run, _ []run, err error) {
 	if expect != nil {
 		head.first, err = *expect, a.AppendAt(*expect, data...)
 	} else {
@@ -52,15 +49,6 @@ func (a *fileAppender) append(_ context.Context, expect *uint64, data [][]byte, 
 	}
 	return head, nil, err
 }
-
-func (a *fileAppender) Sync() error {
-	if err := a.Writer.Sync(); err != nil {
-		return err
-	}
-	return a.signing.flush()
-}
-
-func (a *fileAppender) Close() error { return errors.Join(a.Writer.Close(), a.signing.close()) }
 
 // readOnly is the appender of [OpenReader].
 type readOnly struct{}

@@ -120,7 +120,7 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 		if found, err := p.hasCheckpoint(); !found {
 			// The conversion of a topic may have been interrupted before this partition.
 			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered {
-				place, err := offsets.Locate(store.Local(p.opts.FS, p.place.Path))
+				place, err := offsets.Locate(p.loc)
 				if errors.Is(err, syscall.EIO) {
 					return err
 				}
@@ -190,7 +190,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 		return nil
 	}
 	defer func() { s.err, s.needsRecovery = err, err != nil }() // for the next batch of a shared writer
-	place, err := offsets.Locate(store.Local(p.opts.FS, dir))
+	place, err := offsets.Locate(p.loc)
 	if err != nil {
 		return err
 	}

@@ -58,10 +58,7 @@ type SkippedSegment struct {
 // opts may be nil. Compress uses its Progress, Logger and AllowNetwork.
 func Compress(ctx context.Context, path string, opts *Options, how CompressOptions) (report CompressReport, err error) {
 	p := &Partition{opts: opts.withDefaults()}
-	if err := store.Resolve(p.opts.FS, path).Need("open", store.Segments); err != nil {
-		return report, err
-	}
-	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {
+	if err := p.locate(store.Resolve(p.opts.FS, path)); err != nil {
 		return report, err
 	}
 	if p.place.Bare {

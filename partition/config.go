@@ -83,7 +83,7 @@ func (p *Partition) applyConfig() error {
 	if p.place.Bare || p.opts.Override == AllSettings {
 		return nil
 	}
-	c, _, err := ReadConfig(p.place.Path, &p.opts)
+	c, _, err := readConfig(p.loc)
 	if err != nil {
 		return err
 	}

@@ -37,11 +37,15 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // no such file, as for a plain file, both results are zero. An invalid file is a
 // [*ConfigError]. ReadConfig takes no lock. opts may be nil.
 func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
-	o := opts.withDefaults()
-	if !store.Resolve(o.FS, path).Can(store.Retention) {
+	return readConfig(store.Resolve(opts.withDefaults().FS, path))
+}
+
+func readConfig(loc store.Location) (c Config, file string, err error) {
+	if !loc.Can(store.Retention) {
 		return Config{}, "", nil
 	}
-	dir, err := configDir(o.FS, path)
+	fsys, path := loc.FS(), loc.Path()
+	dir, err := configDir(loc)
 	if errors.Is(err, ErrNoSegments) {
 		return Config{}, "", nil
 	}
@@ -52,14 +56,14 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 	if dir != path {
 		// Ignoring this file could drop records that its author meant to keep.
 		own := filepath.Join(path, filename.Config)
-		if _, err := o.FS.Lstat(own); err == nil {
+		if _, err := fsys.Lstat(own); err == nil {
 			return Config{}, "", fmt.Errorf("%s: the partitions of a topic share the settings in %s; move or remove this file", own, file)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return Config{}, "", err
 		}
 	}
 	var values settings.Values
-	data, err := vfs.ReadFile(o.FS, file, maxConfigBytes)
+	data, err := vfs.ReadFile(fsys, file, maxConfigBytes)
 	if err == nil {
 		values, err = settings.Parse(data)
 	} else if !errors.Is(err, vfs.ErrTooLarge) {
@@ -74,8 +78,9 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 	return Config{}, "", &ConfigError{Path: file, Err: err}
 }
 
-// configDir returns the directory of the topic that path is a partition of, or else path.
-func configDir(fsys vfs.FS, path string) (string, error) {
+// configDir returns the directory of the topic that loc is a partition of, or else its own path.
+func configDir(loc store.Location) (string, error) {
+	fsys, path := loc.FS(), loc.Path()
 	// Every writer calls this, and the name of most logs rules out a topic.
 	name := filepath.Base(filepath.Clean(path))
 	if _, numbered := offsets.ParsePartition(name); !numbered && name != "." && name != ".." {
@@ -92,7 +97,7 @@ func configDir(fsys vfs.FS, path string) (string, error) {
 	if !info.Mode.IsDir() {
 		return "", &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
 	}
-	place, err := offsets.Locate(store.Resolve(fsys, path))
+	place, err := offsets.Locate(loc)
 	// A partition remains writable if its topic.json is damaged.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == filename.Topic && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
@@ -134,10 +139,11 @@ func WriteConfig(path string, opts *Options, c Config) error {
 func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
 	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
 	o := &p.opts
-	if err := store.Resolve(o.FS, path).Need("configure", store.Retention); err != nil {
+	p.loc = store.Resolve(o.FS, path)
+	if err := p.loc.Need("configure", store.Retention); err != nil {
 		return err
 	}
-	switch dir, err := configDir(o.FS, path); {
+	switch dir, err := configDir(p.loc); {
 	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
 		if foreign.LinesName(path) {
 			return &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
@@ -181,7 +187,7 @@ func storeConfig(path string, opts *Options, replace bool, change func(*Config) 
 		return err
 	}
 
-	c, _, err := ReadConfig(path, o)
+	c, _, err := readConfig(p.loc)
 	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
 		return err
 	}

@@ -123,7 +123,7 @@ func (p *Partition) open(path string) error {
 	}
 	opts := private.Of(new(p.opts.writer()))
 	opts.SetAllowEmpty(p.opts.mirror.on)
-	p.appender = &fileAppender{opts.NewWriter(active, p.live, p.owner()), p.signing}
+	p.appender = fileAppender{opts.NewWriter(active, p.live, p.owner())}
 	if p.opts.Shared {
 		p.unlockShared()
 	}
@@ -160,6 +160,16 @@ func (p *Partition) recoverAtOpen() (a *segment.Active, next uint64, err error) 
 	}
 	p.recovery = report
 	return a, next, err
+}
+
+// locate finds the files of an existing log, for an operation that does not open it.
+func (p *Partition) locate(loc store.Location) (err error) {
+	if err := loc.Need("open", store.Segments); err != nil {
+		return err
+	}
+	p.loc = loc
+	p.place, err = segment.Locate(loc.FS(), loc.Path())
+	return err
 }
 
 // find locates the log, or creates an empty one.

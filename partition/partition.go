@@ -203,10 +203,8 @@ func (p *Partition) Log() *reader.Log { return p.log }
 // Writer returns the writer that appends to p, or nil if p was opened by
 // [OpenReader] or is on a cluster. Close p, not the writer.
 func (p *Partition) Writer() *writer.Writer {
-	if a, ok := p.appender.(*fileAppender); ok {
-		return a.Writer
-	}
-	return nil
+	files, _ := p.appender.(fileAppender)
+	return files.Writer
 }
 
 // OffsetAt returns the offset of the first record whose timestamp in field is at
@@ -235,7 +233,12 @@ func (p *Partition) Durable() (next uint64) { return p.appender.Durable() }
 
 // Sync makes every record that was acknowledged before the call durable. In an
 // audit log, it also signs them.
-func (p *Partition) Sync() error { return p.appender.Sync() }
+func (p *Partition) Sync() error {
+	if err := p.appender.Sync(); err != nil {
+		return err
+	}
+	return p.signing.flush()
+}
 
 // Close syncs all records, closes the files and releases the lock. Followers end
 // with [fs.ErrClosed], which a second Close also returns.
@@ -253,7 +256,7 @@ func (p *Partition) Close() error {
 	// Wait for a running trim: nothing may change the log after the lock is released.
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
-	err := errors.Join(p.appender.Close(), p.log.Close(), p.locks.Release())
+	err := errors.Join(p.appender.Close(), p.signing.close(), p.log.Close(), p.locks.Release())
 	p.finishSearch() // first, because plain segments are faster to read
 	p.finishCompression()
 	return err

@@ -12,15 +12,11 @@ import (
 
 // Reopen opens an existing partition directory for writing, with the options that Inherit returns.
 func (o *privateOptions) Reopen(dir string) (*Partition, error) {
-	loc := store.Resolve(o.FS, dir)
-	if err := loc.Need("open", store.Segments); err != nil {
+	var p Partition
+	if err := p.locate(store.Resolve(o.FS, dir)); err != nil {
 		return nil, err
 	}
-	place, err := segment.Locate(loc.FS(), dir)
-	if err != nil {
-		return nil, err
-	}
-	if place.Bare {
+	if p.place.Bare {
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSegments)
 	}
 	opts, err := o.Inherit(dir)

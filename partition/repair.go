@@ -75,10 +75,7 @@ type RepairReport struct {
 // index, and moves consumer groups that are past the end of the log back to the end.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	p := &Partition{opts: opts.withDefaults()}
-	if err := store.Resolve(p.opts.FS, path).Need("open", store.Segments); err != nil {
-		return report, err
-	}
-	if p.place, err = segment.Locate(p.opts.FS, path); err != nil {
+	if err := p.locate(store.Resolve(p.opts.FS, path)); err != nil {
 		return report, err
 	}
 	if err := p.refuseSegment(); err != nil {

@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -23,7 +22,7 @@ import (
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport) error {
-	place, err := offsets.Locate(store.Local(p.opts.FS, p.place.Path))
+	place, err := offsets.Locate(p.loc)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
 		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil

@@ -134,7 +134,7 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 		return holds, release, err
 	}
 	// The location is not cached, because the log may have joined a topic.
-	place, err := offsets.Locate(store.Local(p.opts.FS, p.place.Path))
+	place, err := offsets.Locate(p.loc)
 	if err != nil {
 		return nil, release, err
 	}
