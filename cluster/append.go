@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 const (
@@ -54,7 +54,7 @@ type batch struct {
 
 func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int, err error) {
 	ctx := context.Background()
-	free, timeout, err := take(ctx, l.store, l.appends, l.opts.Timeout)
+	free, timeout, err := take(ctx, l.backend, l.appends, l.opts.Timeout)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -77,7 +77,7 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 	}
 	if b.stored < len(records) {
 		if free = (lane{}); b.unknown {
-			err = fmt.Errorf("%w; %w", err, remote.ErrUnknown)
+			err = fmt.Errorf("%w; %w", err, store.ErrUnknown)
 		}
 	} else if err = nil; expect == nil {
 		free = b.lane
@@ -85,7 +85,7 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 	if b.stored == 0 {
 		return 0, 0, err
 	}
-	remote.Raise(&l.seen, b.last)
+	l.saw(b.last)
 	_ = l.conn.Publish(l.subject, nil) // followers also poll
 	return b.last - uint64(b.stored), b.stored, err
 }
@@ -106,7 +106,7 @@ func (b *batch) attempt(ctx context.Context) error {
 			return err // the stream may have been deleted
 		}
 	}
-	if err != remote.ErrConflict {
+	if err != store.ErrConflict {
 		return err
 	}
 	if b.unknown {
@@ -131,9 +131,9 @@ func (b *batch) attempt(ctx context.Context) error {
 		return err
 	}
 	if info.State.LastSeq == b.last {
-		return transient{remote.ErrConflict}
+		return transient{store.ErrConflict}
 	}
-	return remote.ErrConflict
+	return store.ErrConflict
 }
 
 // findStored reads the write that satisfied the condition, or returns errNoMessage if there is

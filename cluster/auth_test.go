@@ -21,7 +21,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -105,7 +105,7 @@ func TestPassword(t *testing.T) {
 	require.Len(t, contents(t, p), 3)
 	_, err = p.Append(record(0))
 	require.ErrorIs(t, err, fs.ErrPermission)
-	require.NotErrorIs(t, err, remote.ErrUnknown)
+	require.NotErrorIs(t, err, store.ErrUnknown)
 	require.NotContains(t, err.Error(), secret)
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -16,9 +16,9 @@ import (
 var (
 	// ErrUnavailable means that no server can be reached, or that an operation did not
 	// finish within Options.Timeout, as when most replicas are down. It is safe to try again.
-	ErrUnavailable = remote.ErrUnavailable
+	ErrUnavailable = store.ErrUnavailable
 	// ErrNeedsFiles means that only a local log supports the operation or option.
-	ErrNeedsFiles = remote.ErrNeedsFiles
+	ErrNeedsFiles = store.ErrNeedsFiles
 )
 
 // Cluster is a connection to a NATS server or cluster. It reconnects by itself. It is safe
@@ -41,22 +41,19 @@ func Connect(address string, opts *Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &store{opts: o, reads: make(chan struct{}, maxReads)}
+	s := &backend{opts: o, reads: make(chan struct{}, maxReads)}
 	for range maxReads {
 		s.reads <- struct{}{}
 	}
 	if err := s.connect(servers); err != nil {
 		return nil, fmt.Errorf("%s: %w", public, err)
 	}
-	prefix, unmount := remote.Mount(public, s)
-	return &Cluster{prefix: prefix, close: sync.OnceFunc(func() {
-		unmount()
-		s.conn.Close()
-	})}, nil
+	m := mount(public, o, s)
+	return &Cluster{prefix: m.prefix, close: sync.OnceFunc(m.release)}, nil
 }
 
 // connect opens s.conn and checks that the server has the features that jlq uses.
-func (s *store) connect(servers string) error {
+func (s *backend) connect(servers string) error {
 	options, err := s.opts.client()
 	if err != nil {
 		return err
@@ -92,6 +89,10 @@ func (s *store) connect(servers string) error {
 // Path returns the URL of the log or topic with a name, such as orders, or of one partition
 // of a topic, such as orders/0. Names follow the rule of [example.com/jlq/topic.CheckName].
 // The URL is valid in this process until c is closed.
+//
+// Clusters with the same address and options share their connection and their URLs. If an
+// open Cluster with other options already has the address, the URL starts with a label that
+// selects c, as in nats://connection-2@HOST/orders. Messages omit the label.
 func (c *Cluster) Path(name string) string {
 	if name == "" {
 		return c.prefix
@@ -109,8 +110,8 @@ func (c *Cluster) OpenReader(name string, opts *partition.Options) (*partition.P
 	return partition.OpenReader(c.Path(name), opts)
 }
 
-// Close closes the connection. Close logs and group members first, because their later
-// calls fail. A second call has no effect.
+// Close closes the connection, unless another Cluster shares it. Close logs and group members
+// first, because their later calls fail. A second call has no effect.
 func (c *Cluster) Close() error {
 	c.close()
 	return nil

@@ -15,13 +15,13 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
-func state(t *testing.T, path string) remote.State {
+func state(t *testing.T, path string) store.State {
 	t.Helper()
-	log, err := remote.Open(path)
+	log, err := store.Resolve(nil, path).OpenLog(t.Context())
 	require.NoError(t, err)
 	s, err := log.State(deadline(t))
 	require.NoError(t, err)

@@ -13,7 +13,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Small files are the entries of the key-value bucket jlq. The client's key-value API is not
@@ -23,7 +24,7 @@ const (
 	bucketSubject = "$KV.jlq."
 )
 
-func (s *store) bucketConfig() jetstream.StreamConfig {
+func (s *backend) bucketConfig() jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name: bucketStream, Subjects: []string{bucketSubject + ">"}, Replicas: s.opts.Replicas, Storage: jetstream.FileStorage,
 		MaxMsgsPerSubject: 1, AllowMsgTTL: true, AllowRollup: true, Discard: jetstream.DiscardNew,
@@ -42,7 +43,7 @@ type entry struct {
 	exists bool // false also for the marker that 'nats kv del' leaves
 }
 
-func (s *store) entry(ctx context.Context, subject string) (entry, error) {
+func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 	m, err := s.get(ctx, bucketStream, query{LastOn: subject})
 	if err == errNoMessage || err == fs.ErrNotExist {
 		return entry{}, nil
@@ -52,7 +53,7 @@ func (s *store) entry(ctx context.Context, subject string) (entry, error) {
 
 // put tries once to store msg in the bucket, if the last message on its subject has the
 // sequence number last. It creates the bucket if necessary.
-func (s *store) put(ctx context.Context, msg *nats.Msg, last uint64) (sequence uint64, err error) {
+func (s *backend) put(ctx context.Context, msg *nats.Msg, last uint64) (sequence uint64, err error) {
 	msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(last, 10))
 	var ack jetstream.PubAck
 	if err = s.request(ctx, msg, &ack); errors.Is(err, nats.ErrNoResponders) {
@@ -63,12 +64,12 @@ func (s *store) put(ctx context.Context, msg *nats.Msg, last uint64) (sequence u
 	return ack.Sequence, err
 }
 
-func (s *store) Read(name string) (remote.File, error) {
+// file returns the current version of a file.
+func (s *backend) file(name string) (e entry, err error) {
 	subject, err := subjectOf(name)
 	if err != nil {
-		return remote.File{}, err
+		return entry{}, err
 	}
-	var e entry
 	err = s.retry(context.Background(), func(ctx context.Context) error {
 		e, err = s.entry(ctx, subject)
 		return err
@@ -76,10 +77,18 @@ func (s *store) Read(name string) (remote.File, error) {
 	if err == nil && !e.exists {
 		err = fs.ErrNotExist
 	}
-	return remote.File{Data: e.Data, Revision: e.Sequence, Time: e.Time}, err
+	return e, err
 }
 
-func (s *store) Update(name string, change func(old []byte) ([]byte, error)) error {
+func (s *backend) Read(name string, limit int64) ([]byte, error) {
+	e, err := s.file(name)
+	if int64(len(e.Data)) > limit {
+		return nil, fmt.Errorf("%w: the limit is %d bytes", vfs.ErrTooLarge, limit)
+	}
+	return e.Data, err
+}
+
+func (s *backend) Update(name string, _ fs.FileMode, change func(old []byte) ([]byte, error)) error {
 	subject, err := subjectOf(name)
 	if err != nil {
 		return err
@@ -99,10 +108,10 @@ func (s *store) Update(name string, change func(old []byte) ([]byte, error)) err
 		case err != nil || e.exists && bytes.Equal(data, e.Data):
 			return err
 		case len(data) > s.maxBytes:
-			return fmt.Errorf("%d bytes are %w", len(data), remote.ErrTooLarge)
+			return fmt.Errorf("%d bytes are %w", len(data), store.ErrTooLarge)
 		}
 		_, err = s.put(ctx, &nats.Msg{Subject: subject, Header: nats.Header{writeHeader: {id}}, Data: data}, e.Sequence)
-		if err == remote.ErrConflict {
+		if err == store.ErrConflict {
 			return transient{err}
 		}
 		return err
@@ -110,7 +119,7 @@ func (s *store) Update(name string, change func(old []byte) ([]byte, error)) err
 }
 
 // listFiles returns the first element of each name below dir.
-func (s *store) listFiles(dir string) (names []string, err error) {
+func (s *backend) listFiles(dir string) (names []string, err error) {
 	prefix, err := subjectOf(dir)
 	if err != nil {
 		return nil, err

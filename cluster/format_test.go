@@ -13,7 +13,7 @@ import (
 // TestFormat pins the names under which a cluster stores data. A later version that changes
 // one of them cannot find that data.
 func TestFormat(t *testing.T) {
-	s := &store{opts: Options{Replicas: 3}}
+	s := &backend{opts: Options{Replicas: 3}}
 	var got strings.Builder
 	for _, name := range []string{"orders", "app.v2/12", "orders/dead/billing.eu/2"} {
 		l, err := s.newLog(name)

@@ -11,14 +11,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
-// lease implements remote.Lease as an entry of the bucket that the server removes after
+// lease implements store.Lock as an entry of the bucket that the server removes after
 // Options.Lease. The holder rewrites it five times in that period. The clocks of clients
 // need not agree with each other or with the servers.
 type lease struct {
-	*store
+	*backend
 	msg      *nats.Msg
 	sequence uint64                    // of the last write that is known to be stored
 	until    atomic.Pointer[time.Time] // nil once the lease is lost or closed
@@ -29,13 +29,13 @@ type lease struct {
 
 var errExpired = errors.New("the lease has expired")
 
-func (s *store) Lease(name string, data []byte) (remote.Lease, error) {
+func (s *backend) Lock(name string, _ store.LockKind, _ fs.FileMode, data []byte) (store.Lock, error) {
 	subject, err := subjectOf(name)
 	if err != nil {
 		return nil, err
 	}
 	header := nats.Header{writeHeader: {rand.Text()}, jetstream.MsgTTLHeader: {s.opts.Lease.String()}}
-	l := &lease{store: s, msg: &nats.Msg{Subject: subject, Header: header, Data: data}, stopped: make(chan struct{})}
+	l := &lease{backend: s, msg: &nats.Msg{Subject: subject, Header: header, Data: data}, stopped: make(chan struct{})}
 	if err := s.retry(context.Background(), l.write); err != nil {
 		return nil, err
 	}
@@ -44,6 +44,9 @@ func (s *store) Lease(name string, data []byte) (remote.Lease, error) {
 	go l.renew(ctx)
 	return l, nil
 }
+
+// Present is always true, because the server removes an expired lease.
+func (*backend) Present(string, bool) (bool, error) { return true, nil }
 
 // write tries once to acquire or renew the lease.
 func (l *lease) write(ctx context.Context) error {
@@ -54,7 +57,7 @@ func (l *lease) write(ctx context.Context) error {
 		l.sequence = sequence
 		l.until.Store(new(sent.Add(l.opts.Lease - l.opts.Lease/10)))
 	}
-	if err != remote.ErrConflict {
+	if err != store.ErrConflict {
 		return err
 	}
 	switch e, err := l.entry(ctx, l.msg.Subject); {
@@ -66,7 +69,7 @@ func (l *lease) write(ctx context.Context) error {
 		return fs.ErrExist
 	default: // a reply was lost, or the name has just become free
 		l.sequence = e.Sequence
-		return transient{remote.ErrConflict}
+		return transient{store.ErrConflict}
 	}
 }
 
@@ -94,6 +97,10 @@ func (l *lease) renew(ctx context.Context) {
 		}
 	}
 }
+
+func (*lease) Expires() bool  { return true }
+func (*lease) Intact() bool   { return true }
+func (*lease) Publish() error { return nil }
 
 func (l *lease) Held() bool {
 	until := l.until.Load()

@@ -12,13 +12,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
-// log implements remote.Log on one stream. The record at offset n has the sequence number n+1.
+// log implements store.Log on one stream. The record at offset n has the sequence number n+1.
 type log struct {
-	*store
+	*backend
 	name, stream string
 	subject      string    // announces appends; the records are on subjects one level below it
 	created      time.Time // identifies the stream
@@ -27,9 +27,16 @@ type log struct {
 	seen atomic.Uint64 // the end of the log is at least this
 }
 
+// saw notes that the end of the log is at least next.
+func (l *log) saw(next uint64) {
+	for old := l.seen.Load(); old < next && !l.seen.CompareAndSwap(old, next); {
+		old = l.seen.Load()
+	}
+}
+
 var errShorter = errors.New("the stream lacks records that it had; its servers may have lost data")
 
-func (l *log) State(ctx context.Context) (remote.State, error) {
+func (l *log) State(ctx context.Context) (store.State, error) {
 	var info *jetstream.StreamInfo
 	seen := l.seen.Load()
 	err := l.retry(ctx, func(ctx context.Context) (err error) {
@@ -45,11 +52,11 @@ func (l *log) State(ctx context.Context) (remote.State, error) {
 		return nil
 	})
 	if err != nil {
-		return remote.State{}, err
+		return store.State{}, err
 	}
 	s := info.State
-	remote.Raise(&l.seen, s.LastSeq)
-	state := remote.State{Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
+	l.saw(s.LastSeq)
+	state := store.State{Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
 	if s.Msgs > 0 {
 		state.Start, state.LastAppend = s.FirstSeq-1, s.LastTime
 	}
@@ -67,7 +74,7 @@ func (l *log) State(ctx context.Context) (remote.State, error) {
 // Read asks the nearest replica, which needs no consumer on the server. A replica holds only
 // committed records, but may lack the latest ones. The leader decides whether one is missing.
 func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records [][]byte, err error) {
-	slot, timeout, err := take(ctx, l.store, l.reads, l.timeout())
+	slot, timeout, err := take(ctx, l.backend, l.reads, l.timeout())
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +95,7 @@ func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records 
 		return err
 	})
 	if err == errNoMessage {
-		return nil, remote.ErrMissing
+		return nil, store.ErrMissing
 	}
 	return records, err
 }

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"iter"
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -40,6 +41,9 @@ func connect(t *testing.T, address string, opts cluster.Options) *cluster.Cluste
 	}
 	if opts.Lease == 0 {
 		opts.Lease = patience
+	}
+	if opts.Logger == nil { // equal options would share a connection
+		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	c, err := cluster.Connect(address, &opts)
 	require.NoError(t, err)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 // Options configures [Connect]. The zero value of each field selects its default. The
@@ -57,6 +57,9 @@ const (
 	DefaultLease   = 15 * time.Second
 )
 
+// silent is one value, so that equal options stay equal.
+var silent = slog.New(slog.DiscardHandler)
+
 func (o *Options) withDefaults() (Options, error) {
 	c := *cmp.Or(o, &Options{})
 	switch {
@@ -69,7 +72,7 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Lease = (cmp.Or(c.Lease, DefaultLease) + time.Second - 1).Truncate(time.Second)
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Logger = cmp.Or(c.Logger, silent)
 	return c, nil
 }
 
@@ -81,7 +84,7 @@ func (o *Options) takeAddress(address string) (public, servers string, err error
 	// The address is not quoted, because a malformed one may hide a secret anywhere.
 	invalid := errors.New("invalid cluster address; use nats://HOST:PORT or nats://HOST:PORT,HOST:PORT, and percent-encode special characters in credentials")
 	scheme, hosts, _ := strings.Cut(address, "://")
-	if !remote.IsURL(scheme + "://") {
+	if !store.IsURL(scheme + "://") {
 		return "", "", invalid
 	}
 	if at := strings.LastIndexByte(hosts, '@'); at >= 0 {

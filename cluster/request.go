@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 // The error codes of JetStream that need their own handling.
@@ -50,7 +50,7 @@ func (e refusal) Error() string {
 }
 
 // request sends msg once and decodes the JSON reply into result.
-func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
+func (s *backend) request(ctx context.Context, msg *nats.Msg, result any) error {
 	reply, err := s.conn.RequestMsgWithContext(ctx, msg)
 	if err != nil {
 		return s.sendError(msg.Subject, err)
@@ -69,7 +69,7 @@ func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 	case e.ErrorCode == codeNoMessage:
 		return errNoMessage
 	case e.ErrorCode == codeWrongSequence, e.ErrorCode == codeWriteInFlight:
-		return remote.ErrConflict
+		return store.ErrConflict
 	case slices.Contains(transientCodes, e.ErrorCode):
 		return transient{e}
 	default:
@@ -78,9 +78,9 @@ func (s *store) request(ctx context.Context, msg *nats.Msg, result any) error {
 }
 
 // sendError classifies the failure of a request on a subject.
-func (s *store) sendError(subject string, err error) error {
+func (s *backend) sendError(subject string, err error) error {
 	if errors.Is(err, nats.ErrMaxPayload) {
-		return remote.ErrTooLarge
+		return store.ErrTooLarge
 	}
 	denied, ok := s.denied.LoadAndDelete(subject)
 	if !ok {
@@ -93,7 +93,7 @@ func (s *store) sendError(subject string, err error) error {
 }
 
 // asyncError saves a refusal of the server, which otherwise looks like a lost reply.
-func (s *store) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
+func (s *backend) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
 	if quoted := strings.Split(err.Error(), `"`); errors.Is(err, nats.ErrPermissionViolation) && len(quoted) > 1 {
 		if strings.HasPrefix(quoted[1], nats.InboxPrefix) {
 			quoted[1] = nats.InboxPrefix // no reply can arrive
@@ -103,7 +103,7 @@ func (s *store) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
 }
 
 // api calls an operation of the JetStream API once.
-func (s *store) api(ctx context.Context, operation string, request, result any) error {
+func (s *backend) api(ctx context.Context, operation string, request, result any) error {
 	data, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -142,14 +142,14 @@ func (m *message) header(name string) string {
 }
 
 // get reads one message from the leader of a stream, which has every acknowledged write.
-func (s *store) get(ctx context.Context, stream string, q query) (message, error) {
+func (s *backend) get(ctx context.Context, stream string, q query) (message, error) {
 	var reply struct{ Message message }
 	err := s.api(ctx, "STREAM.MSG.GET."+stream, q, &reply)
 	return reply.Message, err
 }
 
 // info describes a stream and, if filter is not empty, lists the subjects that match it.
-func (s *store) info(ctx context.Context, stream, filter string) (*jetstream.StreamInfo, error) {
+func (s *backend) info(ctx context.Context, stream, filter string) (*jetstream.StreamInfo, error) {
 	var info jetstream.StreamInfo
 	err := s.api(ctx, "STREAM.INFO."+stream, map[string]string{"subjects_filter": filter}, &info)
 	if err == nil && info.Cluster != nil && info.Cluster.Leader == "" {

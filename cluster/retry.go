@@ -32,7 +32,7 @@ func (errClosed) Error() string        { return "the connection to the cluster i
 func (errClosed) Is(target error) bool { return target == fs.ErrClosed }
 
 // timeout returns the time limit of an operation that starts now.
-func (s *store) timeout() time.Duration {
+func (s *backend) timeout() time.Duration {
 	if at := s.timedOut.Load(); at != nil && time.Since(*at) < afterOutage {
 		return min(s.opts.Timeout, afterOutage)
 	}
@@ -40,7 +40,7 @@ func (s *store) timeout() time.Duration {
 }
 
 // take waits for an element of pool, and returns how much of timeout is left for using it.
-func take[T any](ctx context.Context, s *store, pool chan T, timeout time.Duration) (v T, left time.Duration, err error) {
+func take[T any](ctx context.Context, s *backend, pool chan T, timeout time.Duration) (v T, left time.Duration, err error) {
 	select {
 	case v = <-pool:
 		return v, timeout, nil
@@ -58,12 +58,12 @@ func take[T any](ctx context.Context, s *store, pool chan T, timeout time.Durati
 }
 
 // retry calls try until its error is not transient, or the timeout has passed.
-func (s *store) retry(ctx context.Context, try func(context.Context) error) error {
+func (s *backend) retry(ctx context.Context, try func(context.Context) error) error {
 	return s.retryFor(ctx, s.timeout(), firstAttempt, try)
 }
 
 // retryFor is retry with a timeout, and a limit for the first attempt.
-func (s *store) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
+func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
 	for left, pause := timeout, 2*time.Millisecond; ; pause = min(2*pause, maxPause) {
 		limit = min(limit, left)
 		begun := time.Now()
@@ -93,7 +93,7 @@ func (s *store) retryFor(ctx context.Context, timeout, limit time.Duration, try 
 }
 
 // unavailable explains a timeout whose last attempt failed with err.
-func (s *store) unavailable(err error) error {
+func (s *backend) unavailable(err error) error {
 	reason := "a majority of its servers must be running"
 	switch e, _ := errors.AsType[*jetstream.APIError](err); {
 	case !s.conn.IsConnected():

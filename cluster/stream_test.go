@@ -19,7 +19,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -309,7 +309,7 @@ func TestTopicRefusesLeftoverRecords(t *testing.T) {
 	t.Parallel()
 	path := connect(t, natstest.Start(t, 1).Address(), cluster.Options{}).Path("orders")
 	require.NoError(t, topic.Create(path, 1, nil))
-	leftover, err := remote.OpenOrCreate(path+"/2", 0)
+	leftover, err := store.Resolve(nil, path+"/2").OpenOrCreateLog(t.Context(), 0)
 	require.NoError(t, err)
 	_, _, err = leftover.Append(nil, [][]byte{record(0)})
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/storage/store"
 )
 
 const trialScript = "./trial-cluster.sh"
@@ -80,7 +80,7 @@ func TestTrialCluster(t *testing.T) {
 		offset, err := p.Append([]byte(`{"id":1}`))
 		require.NoError(t, err)
 		require.EqualValues(t, run, offset)
-		log, err := remote.Open(p.Path())
+		log, err := store.Resolve(nil, p.Path()).OpenLog(t.Context())
 		require.NoError(t, err)
 		state, err := log.State(t.Context())
 		require.NoError(t, err)

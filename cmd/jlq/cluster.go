@@ -27,8 +27,8 @@ var commandNeeds = map[string]store.Capability{
 type clusterFlags struct {
 	opts           cluster.Options
 	timeout, lease ageFlag
-	connected      map[string]*cluster.Cluster // by address
-	args           []string                    // the command line, which may contain credentials
+	connected      []*cluster.Cluster
+	args           []string // the command line, which may contain credentials
 }
 
 // add defines the flags. Passwords and tokens have none, because other users can see arguments.
@@ -84,8 +84,8 @@ func (a *app) connect(cmd *cobra.Command, args []string) error {
 // clusterAt returns the connection to an address.
 func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
 	f := &a.cluster
-	if c := f.connected[address]; c != nil {
-		return c, nil
+	if f.opts.Logger == nil { // URLs share a connection if their options are equal
+		f.opts.Logger = a.logger()
 	}
 	o := f.opts
 	for variable, option := range map[string]*string{
@@ -94,7 +94,7 @@ func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
 	} {
 		*option = cmp.Or(*option, os.Getenv(variable))
 	}
-	o.Timeout, o.Lease, o.Logger = time.Duration(f.timeout), time.Duration(f.lease), a.logger()
+	o.Timeout, o.Lease = time.Duration(f.timeout), time.Duration(f.lease)
 	c, err := cluster.Connect(address, &o)
 	if errors.Is(err, os.ErrPermission) {
 		return nil, &usageError{err, "run 'jlq help cluster' to see how to pass credentials"}
@@ -102,10 +102,7 @@ func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.connected == nil {
-		f.connected = map[string]*cluster.Cluster{}
-	}
-	f.connected[address] = c
+	f.connected = append(f.connected, c)
 	return c, nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // OS is the file system of the operating system. On Linux and macOS it is
-// also a [Mapper], and everywhere a [Networker]. It can also inspect URLs; see package remote.
+// also a [Mapper], and everywhere a [Networker]. It refuses URLs with [ErrNeedsFiles].
 var OS FS = urlFS{}
 
 type osFS struct{ own ownership }

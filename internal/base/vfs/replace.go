@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/remote"
 )
 
 // OpenRegular opens a regular file for reading, and describes the file that it opened.
@@ -164,9 +163,6 @@ func removeStaleTemp(fsys FS, name string) error {
 // ReadFile returns the content of a file. If the file has more than limit bytes, the error matches
 // [ErrTooLarge]. The size is checked before reading.
 func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
-	if remote.IsURL(name) {
-		return readURL(name, limit)
-	}
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err

@@ -1,84 +1,90 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
-
-	"example.com/jlq/internal/remote"
+	"path/filepath"
+	"strings"
 )
 
-// urlFS is osFS, except that it looks up a URL in the remote store that serves it. It
-// cannot open or change the files of a store; use [ReadFile] and package remote.
+// ErrNeedsFiles reports an operation that only local files support.
+var ErrNeedsFiles = errors.New("not supported on a cluster; copy the log to local files with 'jlq mirror'")
+
+// SplitURL divides a nats:// or tls:// URL into an address and a name. It also accepts what
+// filepath.Join and filepath.Dir make of a URL, because programs treat URLs as paths.
+func SplitURL(path string) (address, name string, ok bool) {
+	path = strings.TrimPrefix(path, `.\`)
+	if !strings.HasPrefix(path, "nats:") && !strings.HasPrefix(path, "tls:") {
+		return "", "", false
+	}
+	scheme, rest, _ := strings.Cut(filepath.ToSlash(path), ":")
+	if !strings.HasPrefix(rest, "/") {
+		return "", "", false
+	}
+	hosts, name, _ := strings.Cut(strings.TrimLeft(rest, "/"), "/")
+	return scheme + "://" + hosts, strings.Trim(name, "/"), true
+}
+
+// Redact removes the user, password or token from a URL. It returns any other path as it is.
+func Redact(path string) string {
+	if _, _, ok := SplitURL(path); !ok {
+		return path
+	}
+	scheme, rest, _ := strings.Cut(path, ":/")
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
+		return scheme + "://" + rest[at+1:]
+	}
+	return path
+}
+
+// urlFS is osFS, except that it refuses a URL instead of taking it for a relative path.
 type urlFS struct{ osFS }
 
+func refuseURL(op, path string) error {
+	if _, _, ok := SplitURL(path); ok {
+		return &fs.PathError{Op: op, Path: Redact(path), Err: ErrNeedsFiles}
+	}
+	return nil
+}
+
 func (u urlFS) Stat(name string) (Info, error) {
-	if remote.IsURL(name) {
-		return statURL(name)
+	if err := refuseURL("stat", name); err != nil {
+		return Info{}, err
 	}
 	return u.osFS.Stat(name)
 }
 
 func (u urlFS) Lstat(name string) (Info, error) {
-	if remote.IsURL(name) {
-		return statURL(name)
+	if err := refuseURL("stat", name); err != nil {
+		return Info{}, err
 	}
 	return u.osFS.Lstat(name)
 }
 
-// statURL describes a log or topic as a directory. It cannot describe a lease, or the
-// directories of a group.
-func statURL(url string) (Info, error) {
-	store, name, err := remote.Find(url)
-	if err != nil {
-		return Info{}, err
-	}
-	if !remote.IsFile(name) {
-		return Info{Mode: fs.ModeDir | 0o700, Links: 1}, remote.Error("stat", url, store.Exists(name))
-	}
-	f, err := store.Read(name)
-	return Info{Size: int64(len(f.Data)), Mode: 0o600, ModTime: f.Time, Ino: f.Revision, Links: 1}, remote.Error("stat", url, err)
-}
-
-func readURL(url string, limit int64) ([]byte, error) {
-	store, name, err := remote.Find(url)
-	if err != nil {
+func (u urlFS) List(name string) ([]string, error) {
+	if err := refuseURL("list", name); err != nil {
 		return nil, err
 	}
-	f, err := store.Read(name)
-	if int64(len(f.Data)) > limit {
-		return nil, tooLarge(url, limit)
-	}
-	return f.Data, remote.Error("read", url, err)
-}
-
-func (u urlFS) List(dir string) ([]string, error) {
-	if !remote.IsURL(dir) {
-		return u.osFS.List(dir)
-	}
-	store, name, err := remote.Find(dir)
-	if err != nil {
-		return nil, err
-	}
-	names, err := store.List(name)
-	return names, remote.Error("list", dir, err)
+	return u.osFS.List(name)
 }
 
 func (u urlFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
-	if remote.IsURL(name) {
-		return nil, remote.Error("open", name, remote.ErrNeedsFiles)
+	if err := refuseURL("open", name); err != nil {
+		return nil, err
 	}
 	return u.osFS.Open(name, flag, perm)
 }
 
 func (u urlFS) Mkdir(name string, perm fs.FileMode) error {
-	if remote.IsURL(name) {
-		return remote.Error("mkdir", name, remote.ErrNeedsFiles)
+	if err := refuseURL("mkdir", name); err != nil {
+		return err
 	}
 	return u.osFS.Mkdir(name, perm)
 }
 
 func (u urlFS) Lock(name string) (Lock, error) {
-	if remote.IsURL(name) {
-		return nil, remote.Error("lock", name, remote.ErrNeedsFiles)
+	if err := refuseURL("lock", name); err != nil {
+		return nil, err
 	}
 	return u.osFS.Lock(name)
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/remote"
 )
 
 // Location is a name in a backend. It holds no resources, and is safe for concurrent use.
@@ -27,10 +26,21 @@ type Location struct {
 //
 // Only public entry points call Resolve.
 func Resolve(fsys vfs.FS, path string) Location {
-	if address, name, ok := remote.Split(path); ok {
-		return Location{backend: mounted(address), address: address, name: name}
+	address, name, ok := vfs.SplitURL(path)
+	if !ok {
+		return Local(fsys, path)
 	}
-	return Local(fsys, path)
+	b, ok := mounts.Load(address)
+	if !ok {
+		b = unmounted{}
+	}
+	return Location{backend: b.(Backend), address: address, name: name}
+}
+
+// IsURL reports whether path has the form of a URL. It is for parsing arguments.
+func IsURL(path string) bool {
+	_, _, ok := vfs.SplitURL(path)
+	return ok
 }
 
 // Local returns the location of a path that is known to be in fsys, such as the target of
@@ -48,7 +58,7 @@ func (l Location) Path() string {
 }
 
 // String returns the path or URL for messages. It never contains credentials.
-func (l Location) String() string { return remote.Redact(l.Path()) }
+func (l Location) String() string { return vfs.Redact(l.Path()) }
 
 // Name returns the name within the backend. It is "" for the root of a URL.
 func (l Location) Name() string { return l.name }
@@ -121,10 +131,16 @@ func (l Location) Error(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, ErrUnavailable) && remote.IsFile(l.name) {
+	if errors.Is(err, ErrUnavailable) && IsFile(l.name) {
 		l = l.Dir() // the user named the log, which may not have this file
 	}
 	return &fs.PathError{Op: op, Path: l.String(), Err: err}
+}
+
+// IsFile reports whether a name in a URL is that of a small file, such as orders/topic.json.
+func IsFile(name string) bool {
+	slash := strings.LastIndexByte(name, '/')
+	return slash >= 0 && strings.Contains(name[slash:], ".")
 }
 
 // wrap adds the URL to an error of the backend. Local errors already name their path.

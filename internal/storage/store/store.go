@@ -15,11 +15,12 @@
 package store
 
 import (
-	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"time"
 
-	"example.com/jlq/internal/remote"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Backend stores logs and small files. A missing name is an error that matches
@@ -96,35 +97,6 @@ type Lock interface {
 	Close() error
 }
 
-// Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
-type Logs interface {
-	// CreateLog creates an empty log whose first record will have the offset first. It does
-	// nothing if the name is taken.
-	CreateLog(name string, first uint64) error
-	OpenLog(ctx context.Context, name string) (Log, error)
-}
-
-// Log is a sequence of records.
-type Log = remote.Log
-
-// State describes a log.
-type State = remote.State
-
-// MaxBatch is the most records that Log.Append accepts.
-const MaxBatch = remote.MaxBatch
-
-// The errors of a backend.
-var (
-	ErrNeedsFiles   = remote.ErrNeedsFiles
-	ErrNoPositions  = remote.ErrNoPositions
-	ErrUnavailable  = remote.ErrUnavailable
-	ErrUnknown      = remote.ErrUnknown
-	ErrConflict     = remote.ErrConflict
-	ErrTooLarge     = remote.ErrTooLarge
-	ErrMissing      = remote.ErrMissing
-	ErrNotConnected = remote.ErrNotConnected
-)
-
 // Capability is a set of features of a backend.
 type Capability uint
 
@@ -141,4 +113,23 @@ const (
 	// Replication means that the backend keeps copies on other hosts. An append waits for
 	// them, and any number of writers may append.
 	Replication
+)
+
+var (
+	// ErrNeedsFiles reports an operation that only a local log supports.
+	ErrNeedsFiles = vfs.ErrNeedsFiles
+	// ErrNoPositions reports a request for the byte position of a record.
+	ErrNoPositions = fmt.Errorf("byte positions are %w", ErrNeedsFiles)
+	// ErrNotConnected reports a URL that no mounted backend serves.
+	ErrNotConnected = errors.New("not connected to this cluster; call cluster.Connect, and use the result of Cluster.Path")
+	// ErrUnavailable reports that the backend did not respond within its timeout.
+	ErrUnavailable = errors.New("the cluster is unavailable")
+	// ErrUnknown accompanies the error of a write that may have been stored.
+	ErrUnknown = errors.New("the write may have been stored")
+	// ErrConflict reports that the condition of a write was false.
+	ErrConflict = errors.New("another writer was first")
+	// ErrTooLarge reports a file or record that exceeds [Backend.MaxBytes].
+	ErrTooLarge = errors.New("too large for the server's max_payload")
+	// ErrMissing reports that a log does not hold a record below its end.
+	ErrMissing = errors.New("the record was deleted from its stream")
 )

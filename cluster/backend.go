@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/remote"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -35,8 +35,8 @@ const (
 	maxReads = 16
 )
 
-// store implements remote.Store.
-type store struct {
+// backend implements store.Backend and store.Logs on one connection.
+type backend struct {
 	opts     Options
 	conn     *nats.Conn
 	maxBytes int
@@ -46,7 +46,9 @@ type store struct {
 	denied   sync.Map                  // the errors of the subjects for which the server refused permission
 }
 
-func (s *store) MaxBytes() int { return s.maxBytes }
+func (*backend) Capabilities() store.Capability { return store.Replication }
+
+func (s *backend) MaxBytes() int { return s.maxBytes }
 
 // escape validates a name and joins its elements with separator. A dot becomes =, because
 // a stream name or an element of a subject cannot contain one.
@@ -70,7 +72,7 @@ var logName = regexp.MustCompile(`^[^/]+((/dead/[^/]+)?/(0|[1-9][0-9]*))?$`)
 
 // newLog returns the log with a name, which need not exist. A log outside a topic uses the
 // stream of partition 0, so the server keeps a log and a topic from sharing a name.
-func (s *store) newLog(name string) (*log, error) {
+func (s *backend) newLog(name string) (*log, error) {
 	escaped, err := escape(name, "~")
 	if err == nil && !logName.MatchString(name) {
 		err = fs.ErrNotExist
@@ -79,7 +81,7 @@ func (s *store) newLog(name string) (*log, error) {
 		escaped += "~0"
 	}
 	stream := streamPrefix + escaped
-	return &log{store: s, name: name, stream: stream, subject: strings.ReplaceAll(stream, "~", ".")}, err
+	return &log{backend: s, name: name, stream: stream, subject: strings.ReplaceAll(stream, "~", ".")}, err
 }
 
 func (l *log) config(first uint64) jetstream.StreamConfig {
@@ -95,7 +97,7 @@ func (l *log) config(first uint64) jetstream.StreamConfig {
 	return config
 }
 
-func (s *store) Create(name string, first uint64) error {
+func (s *backend) CreateLog(name string, first uint64) error {
 	l, err := s.newLog(name)
 	if err != nil {
 		return err
@@ -113,20 +115,20 @@ func (s *store) Create(name string, first uint64) error {
 }
 
 // createStream tries once to create a stream, unless it exists.
-func (s *store) createStream(ctx context.Context, config jetstream.StreamConfig) error {
+func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfig) error {
 	if err := s.api(ctx, "STREAM.CREATE."+config.Name, config, &struct{}{}); err != fs.ErrExist {
 		return err
 	}
 	return nil
 }
 
-func (s *store) Open(name string) (remote.Log, error) {
+func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	l, err := s.newLog(name)
 	if err != nil {
 		return nil, err
 	}
 	var info *jetstream.StreamInfo
-	err = s.retry(context.Background(), func(ctx context.Context) error {
+	err = s.retry(ctx, func(ctx context.Context) error {
 		info, err = s.info(ctx, l.stream, "")
 		return err
 	})
@@ -150,17 +152,24 @@ func (s *store) Open(name string) (remote.Log, error) {
 	return l, nil
 }
 
-func (s *store) Exists(name string) error {
-	if name == "" {
-		return nil
+// Stat describes a log or topic as a directory. It cannot describe a lease, or the
+// directories of a group.
+func (s *backend) Stat(name string) (store.Info, error) {
+	if store.IsFile(name) {
+		e, err := s.file(name)
+		return store.Info{Size: int64(len(e.Data)), ModTime: e.Time, Version: e.Sequence}, err
 	}
-	if _, err := s.Open(name); !errors.Is(err, partition.ErrTopic) {
-		return err
+	if name != "" {
+		if _, err := s.OpenLog(context.Background(), name); err != nil && !errors.Is(err, partition.ErrTopic) {
+			return store.Info{}, err
+		}
 	}
-	return nil
+	return store.Info{Dir: true}, nil
 }
 
-func (s *store) List(dir string) (names []string, err error) {
+// List returns the logs and topics if dir is "". Otherwise it returns the files in dir, and
+// the directories that contain files.
+func (s *backend) List(dir string) (names []string, err error) {
 	if dir == "" {
 		names, err = s.listLogs()
 	} else {
@@ -171,7 +180,7 @@ func (s *store) List(dir string) (names []string, err error) {
 }
 
 // listLogs returns the names that have a partition 0.
-func (s *store) listLogs() (names []string, err error) {
+func (s *backend) listLogs() (names []string, err error) {
 	for {
 		var page struct {
 			Total   int

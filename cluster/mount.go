@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/storage/store"
+)
+
+// mounted is a connection that serves URLs.
+type mounted struct {
+	address string
+	opts    Options
+	backend *backend
+	prefix  string // address, or address with a label
+	unmount func()
+	users   int // the open Clusters
+}
+
+var mounts struct {
+	sync.Mutex
+	all []*mounted
+}
+
+// mount returns the connection that serves address with opts, and takes ownership of s. A path is
+// all that identifies a connection, so only connections with equal options can have equal paths.
+func mount(address string, opts Options, s *backend) *mounted {
+	mounts.Lock()
+	defer mounts.Unlock()
+	for _, m := range mounts.all {
+		if m.address == address && m.opts == opts && !m.backend.conn.IsClosed() {
+			s.conn.Close()
+			m.users++
+			return m
+		}
+	}
+	m := &mounted{address: address, opts: opts, backend: s, prefix: address, users: 1}
+	for n := 2; ; n++ {
+		var ok bool
+		if m.unmount, ok = store.Mount(m.prefix, s); ok {
+			mounts.all = append(mounts.all, m)
+			return m
+		}
+		m.prefix = strings.Replace(address, "://", fmt.Sprintf("://connection-%d@", n), 1)
+	}
+}
+
+// release closes the connection after its last user.
+func (m *mounted) release() {
+	mounts.Lock()
+	defer mounts.Unlock()
+	if m.users--; m.users == 0 {
+		mounts.all = slices.DeleteFunc(mounts.all, func(other *mounted) bool { return other == m })
+		m.unmount()
+		m.backend.conn.Close()
+	}
+}

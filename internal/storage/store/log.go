@@ -1,0 +1,46 @@
+package store
+
+import (
+	"context"
+	"time"
+)
+
+// Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
+type Logs interface {
+	// CreateLog creates an empty log whose first record will have the offset first. It does
+	// nothing if the name is taken.
+	CreateLog(name string, first uint64) error
+	OpenLog(ctx context.Context, name string) (Log, error)
+}
+
+// MaxBatch is the most records that [Log.Append] accepts.
+const MaxBatch = 1000
+
+// Log is a sequence of records. It holds no resources and needs no Close.
+type Log interface {
+	// State returns the state after every append that was acknowledged before the call.
+	State(ctx context.Context) (State, error)
+	// Read returns consecutive records from offset from, which must be below the end of
+	// the log. It reads at least one record, and stops before offset to or after about
+	// maxBytes. If the record at from was trimmed or deleted, the error matches ErrMissing.
+	Read(ctx context.Context, from, to uint64, maxBytes int) ([][]byte, error)
+	// Append stores 1 to MaxBatch records at consecutive offsets and at most once. It returns
+	// the first offset and the number of leading records that are stored, also with an error.
+	// Unless the error matches ErrUnknown, the others are not stored. The error matches
+	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
+	// appended after some of the records.
+	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
+	// Watch calls changed after most appends, on any goroutine, until stop is called.
+	Watch(changed func()) (stop func(), err error)
+}
+
+// State describes a log.
+type State struct {
+	Start, Next uint64    // the log holds the offsets [Start, Next)
+	Bytes       int64     // what one replica stores, including the overhead of each record
+	LastAppend  time.Time // zero if the log is empty
+	Stream      string    // the server's name for the log
+	Leader      string    // the server that accepts appends; "" for a single server
+	Replicas    int       // the configured number of copies
+	Current     int       // the copies that are online and up to date
+}
