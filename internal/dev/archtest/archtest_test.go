@@ -38,7 +38,7 @@ var layers = [][]string{
 	{"internal/storage"},
 	{"index"},
 	{"internal/record"},
-	{"internal/base", "internal/remote"},
+	{"internal/base"},
 }
 
 // within reports whether pkg is folder or lies beneath it.
@@ -103,7 +103,14 @@ func (s source) imports() []string {
 	return out
 }
 
-// sources parses every Go file of this module, but for nested ones.
+// parse returns text as a file of the package pkg.
+func parse(t *testing.T, pkg, text string) source {
+	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.ParseComments)
+	require.NoError(t, err)
+	return source{pkg: pkg, file: file}
+}
+
+// sources parses every Go file of this module, except those of nested modules.
 func sources(t *testing.T) []source {
 	root := testplan.Path("")
 	var out []source

@@ -2,10 +2,9 @@ package archtest
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
 	"go/types"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,12 +12,38 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// internalOnly marks an exported name that other modules cannot use.
-const internalOnly = "not for use outside this module"
+// ownNames lists the exported names that releases had for the use of jlq's own packages.
+// They must stay, and the list must not grow: use package private instead.
+var ownNames = []string{
+	"audit.VerifyOptions.FS", "group.Options.FS", "index.Options.FS",
+	"partition.InitAudit", "partition.OpenMirror", "partition.Options.Check", "partition.Options.FS",
+	"partition.Partition.AppendRuns", "partition.Partition.CopyCheckpoint",
+	"reader.Attach", "reader.Log.AssumeLines", "reader.Log.Files", "reader.Log.Place", "reader.Log.RecordLimit",
+	"reader.Log.ReleaseStale", "reader.Log.Remote", "reader.Log.Rolled", "reader.Options.FS", "reader.Options.Name",
+	"topic.ReadMeta", "topic.RequireAudit",
+	"writer.New", "writer.Options.AllowEmpty", "writer.Owner", "writer.Taken",
+}
+
+// ownUse matches a comment that reserves an exported name for this module.
+var ownUse = regexp.MustCompile(`(?i)jlq's own (packages|tests)|outside (of )?this module|internal use`)
+
+// TestOwnNames checks that exactly the names in ownNames are reserved, and that they are deprecated.
+func TestOwnNames(t *testing.T) {
+	var reserved []string
+	for _, s := range sources(t) {
+		for _, e := range s.exports() {
+			if s.public() && ownUse.MatchString(oneLine(e.doc)) {
+				reserved = append(reserved, s.fullName(e))
+				require.Contains(t, "\n\n"+e.doc, "\n\nDeprecated: ", s.fullName(e))
+			}
+		}
+	}
+	require.ElementsMatch(t, ownNames, reserved, "use package private instead of exporting a name for jlq's own packages")
+}
 
 // TestInternalTypesInDocs: go doc shows nothing of an internal package. An alias
 // of an internal type must therefore list its fields and methods in its comment,
-// and any other exported name that mentions one must be marked.
+// and no other exported name may mention one, except those in ownNames.
 func TestInternalTypesInDocs(t *testing.T) {
 	for _, problem := range hiddenAPI(sources(t)) {
 		t.Error(problem)
@@ -26,17 +51,12 @@ func TestInternalTypesInDocs(t *testing.T) {
 }
 
 func TestHiddenAPI(t *testing.T) {
-	parse := func(pkg, text string) source {
-		file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.ParseComments)
-		require.NoError(t, err)
-		return source{pkg: pkg, file: file}
-	}
 	problems := hiddenAPI([]source{
-		parse("internal/in", `package in
+		parse(t, "internal/in", `package in
 			type T struct{ A, B, c int }
 			func (*T) Len() int
 			func (*T) Error() string`),
-		parse("p", `package p
+		parse(t, "p", `package p
 			import "example.com/jlq/internal/in"
 			// Shown has:
 			//	A int // the first
@@ -50,16 +70,16 @@ func TestHiddenAPI(t *testing.T) {
 			type S struct { F []*in.T; g in.T }
 			func (S) M(in.T)
 			func (s) M(in.T)
-			var V in.T
-			// New is not for use outside
-			// this module.
+			var V in.T`),
+		parse(t, "writer", `package writer
+			import "example.com/jlq/internal/in"
 			func New() in.T`),
 	})
-	unmarked := " mentions an internal type; its comment must say that it is " + internalOnly
+	const leaks = " mentions an internal type; use package private"
 	require.Equal(t, []string{
 		"p.Stale: its comment must list A int",
 		"p.Stale: its comment must list Len() int",
-		"p.S.F" + unmarked, "p.S.M" + unmarked, "p.V" + unmarked,
+		"p.S.F" + leaks, "p.S.M" + leaks, "p.V" + leaks,
 	}, problems)
 }
 
@@ -116,6 +136,17 @@ func (s source) exports() (all []export) {
 	return all
 }
 
+// public reports whether other modules are meant to import the file's package.
+func (s source) public() bool {
+	return !strings.Contains(s.pkg, "internal/") && !within(s.pkg, "bench") && s.file.Name.Name != "main"
+}
+
+func (s source) fullName(e export) string {
+	return s.pkg + "." + strings.TrimPrefix(e.owner+"."+e.name, ".")
+}
+
+func oneLine(text string) string { return " " + strings.Join(strings.Fields(text), " ") + " " }
+
 // typeName returns the T of *pkg.T[P].
 func typeName(typ ast.Expr) string {
 	name, _, _ := strings.Cut(types.ExprString(typ), "[")
@@ -144,7 +175,6 @@ func (s source) internalType(typ ast.Expr) string {
 
 // hiddenAPI returns the violations of the rule of TestInternalTypesInDocs.
 func hiddenAPI(all []source) (problems []string) {
-	oneLine := func(text string) string { return " " + strings.Join(strings.Fields(text), " ") + " " }
 	members, docs := map[string][]export{}, map[string]string{} // by package and type
 	for _, s := range all {
 		for _, e := range s.exports() {
@@ -156,17 +186,14 @@ func hiddenAPI(all []source) (problems []string) {
 		}
 	}
 	for _, s := range all {
-		if top, _, _ := strings.Cut(s.pkg, "/"); strings.Contains(s.pkg, "internal/") || top == "bench" || s.file.Name.Name == "main" {
-			continue
-		}
 		for _, e := range s.exports() {
-			doc := oneLine(e.doc + docs[s.pkg+"."+e.owner])
-			if e.typ == nil || strings.Contains(doc, internalOnly) {
+			name, doc := s.fullName(e), oneLine(e.doc+docs[s.pkg+"."+e.owner])
+			if !s.public() || e.typ == nil || slices.Contains(ownNames, name) || slices.Contains(ownNames, s.pkg+"."+e.owner) {
 				continue
 			}
-			name, target := s.pkg+"."+strings.TrimPrefix(e.owner+"."+e.name, "."), s.internalType(e.typ)
+			target := s.internalType(e.typ)
 			if target != "" && !e.alias {
-				problems = append(problems, name+" mentions an internal type; its comment must say that it is "+internalOnly)
+				problems = append(problems, name+" mentions an internal type; use package private")
 				continue
 			}
 			for _, m := range members[target] {
