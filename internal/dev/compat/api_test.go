@@ -49,7 +49,10 @@ func compareAPI(t *testing.T, oldTree, newTree, newAPI string) (found []differen
 		}
 	}
 	for line := range strings.Lines(report) {
-		change := strings.TrimPrefix(strings.TrimSpace(line), "- ")
+		change, isChange := strings.CutPrefix(strings.TrimSpace(line), "- ")
+		if !isChange {
+			continue // apidiff's warning about a second change to a name that it also lists
+		}
 		if m := internalChange.FindStringSubmatch(change); m == nil || slices.Contains(aliased, path.Base(m[1])+"."+m[2]) {
 			found = append(found, difference{"api: " + change, "incompatible change to the Go API"})
 		}
