@@ -321,7 +321,7 @@ func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64)
 	if length <= r.files.recordLimit() {
 		return nil
 	}
-	ly, err := r.files.reload()
+	ly, err := r.files.reload(nil)
 	if err != nil || length <= ly.limit {
 		return err
 	}

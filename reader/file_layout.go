@@ -67,15 +67,13 @@ func (ly *layout) find(offset uint64) (*slot, uint64) {
 }
 
 func (l *fileSource) refresh() error {
-	_, err := l.reload()
+	_, err := l.reload(nil)
 	return err
 }
 
-// reload reads and publishes a new layout.
-func (l *fileSource) reload() (*layout, error) { return l.reloadFrom(nil) }
-
-// reloadFrom is like reload, but uses the listing pairs unless that is nil.
-func (l *fileSource) reloadFrom(pairs []segment.Pair) (*layout, error) {
+// reload reads and publishes a new layout. pairs lists the segments; if it is nil, reload
+// reads the directory.
+func (l *fileSource) reload(pairs []segment.Pair) (*layout, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	ly, pairs, err := l.readLayout(pairs)
@@ -130,9 +128,13 @@ func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, 
 	if l.bare {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
 	}
-	seen, err := l.statMeta()
-	if err != nil {
-		return nil, nil, err
+	var seen *vfs.Info // identifies the partition.json that is about to be read
+	if l.metaPath != "" {
+		if info, err := l.opts.FS.Stat(l.metaPath); err == nil {
+			seen = &info
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, nil, err
+		}
 	}
 	meta, known, err := l.readMeta()
 	if err != nil {
@@ -180,19 +182,6 @@ func (l *fileSource) metaChanged(ly *layout) bool {
 	return err == nil && known && (now.Start != ly.start || now.Synced.Base != ly.synced.Base)
 }
 
-// statMeta identifies the partition.json that is about to be read. It returns nil if there is
-// none, and in the writer's process, which does not poll the file.
-func (l *fileSource) statMeta() (*vfs.Info, error) {
-	if l.metaPath == "" {
-		return nil, nil
-	}
-	info, err := l.opts.FS.Stat(l.metaPath)
-	if err != nil {
-		return nil, ignoreMissing(err)
-	}
-	return &info, nil
-}
-
 // readMeta reads partition.json. A damaged file is ignored, so that the records can
 // still be rescued.
 func (l *fileSource) readMeta() (meta segment.Meta, known bool, err error) {
@@ -235,7 +224,7 @@ func (l *fileSource) find(offset uint64) (*slot, uint64, error) {
 		}
 		start := ly.start
 		var err error
-		if ly, err = l.reload(); err != nil {
+		if ly, err = l.reload(nil); err != nil {
 			return nil, 0, err
 		}
 		if s, end := ly.find(offset); s != nil {

@@ -117,7 +117,7 @@ func (l *fileSource) isSmall() (bool, error) {
 // probe opens the last segment, so that Open reports a missing or forbidden file.
 // Damage and missing segments are reported by the reads that reach them.
 func (l *fileSource) probe(pairs []segment.Pair) error {
-	ly, err := l.reloadFrom(pairs)
+	ly, err := l.reload(pairs)
 	for err == nil && ly.last() != nil {
 		s := ly.last()
 		seg, failed := l.acquire(s)
@@ -133,7 +133,7 @@ func (l *fileSource) probe(pairs []segment.Pair) error {
 		}
 		// The segment was moved, or trimmed since it was listed. The latter is common with
 		// fast appends and short retention.
-		if ly, err = l.reload(); err == nil && ly.last() == s {
+		if ly, err = l.reload(nil); err == nil && ly.last() == s {
 			return failed
 		}
 	}

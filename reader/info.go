@@ -40,7 +40,7 @@ type SegmentInfo struct {
 func (l *Log) Info() Info { return l.source.info() }
 
 func (l *fileSource) info() Info {
-	ly, err := l.reload()
+	ly, err := l.reload(nil)
 	if err != nil {
 		ly = l.layout.Load()
 	}
@@ -56,7 +56,12 @@ func (l *fileSource) info() Info {
 	}
 	if s := ly.last(); s != nil {
 		l.inspect(s, &info)
-		info.BOM = l.hasBOM(ly.slots[0])
+		if seg, err := l.acquire(ly.slots[0]); err == nil {
+			defer seg.release()
+			head := make([]byte, len(bom))
+			n, err := seg.readAt(head, 0)
+			info.BOM = err == nil && bytes.Equal(head[:n], bom)
+		}
 	}
 	return info
 }
@@ -106,17 +111,6 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 		last.Count, err = l.validRecords(seg)
 		info.note(err)
 	}
-}
-
-func (l *fileSource) hasBOM(s *slot) bool {
-	seg, err := l.acquire(s)
-	if err != nil {
-		return false
-	}
-	defer seg.release()
-	head := make([]byte, len(bom))
-	n, err := seg.readAt(head, 0)
-	return err == nil && bytes.Equal(head[:n], bom)
 }
 
 // Path returns the path with which the log was opened.

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"context"
+	"io/fs"
 	"log/slog"
 	"sync/atomic"
 
@@ -37,9 +38,10 @@ type shared struct {
 	smallBytes int64                              // smallLogBytes, except in tests
 
 	// life is canceled by Close, which wakes followers and stops long scans.
-	life  context.Context
-	end   context.CancelCauseFunc
-	ended atomic.Bool // life was canceled; checked by every read
+	life   context.Context
+	end    context.CancelCauseFunc
+	ended  atomic.Bool  // life was canceled; checked by every read
+	closed fs.PathError // its cause
 }
 
 // Open opens the partition directory or JSON-lines file at path for reading. It
@@ -61,6 +63,7 @@ func Open(path string, opts *Options) (*Log, error) {
 // init prepares s, and returns a Log for it that has no source yet.
 func (s *shared) init(loc store.Location, path string, live *segment.Live, opts Options) Log {
 	s.loc, s.path, s.live, s.logger, s.smallBytes = loc, path, live, opts.Logger, smallLogBytes
+	s.closed = fs.PathError{Op: "read", Path: loc.String(), Err: ErrClosed}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return Log{shared: s, opts: opts, ctx: s.life}
 }
@@ -71,7 +74,7 @@ func (l *Log) Close() error {
 	if l.isView {
 		return nil
 	}
-	l.end(l.loc.Error("read", ErrClosed))
+	l.end(&l.closed)
 	if l.ended.Swap(true) {
 		return ErrClosed
 	}

@@ -41,8 +41,15 @@ func (r *plainCursor) switchToLines() error {
 	if err != nil {
 		return err
 	}
-	if m.offset < r.next {
-		return r.beyondLines(seg, m)
+	if m.offset < r.next { // the file has too few lines
+		unterminated, err := r.hasUnterminated(seg, m.pos)
+		if unterminated {
+			m.offset++
+		}
+		if err != nil || r.clamp || r.next == m.offset {
+			return err
+		}
+		return &segment.RangeError{Offset: r.next, Next: m.offset}
 	}
 	if m.pos == r.line.pos && len(r.line.overlap) > 0 {
 		r.byLine = true // the overlap is known already
@@ -70,22 +77,6 @@ func (r *plainCursor) seekPosition(pos int64) error {
 	}
 	r.byLine, r.line = true, lineState{pos: pos, overlap: overlap}
 	return nil
-}
-
-// beyondLines handles a file that has fewer than r.next lines. m is its last line start.
-func (r *plainCursor) beyondLines(seg *openSegment, m mark) error {
-	open, err := r.hasUnterminated(seg, m.pos)
-	if err != nil {
-		return err
-	}
-	next := m.offset
-	if open {
-		next++
-	}
-	if r.clamp || r.next == next {
-		return nil
-	}
-	return &segment.RangeError{Offset: r.next, Next: next}
 }
 
 // hasUnterminated reports whether the bytes from pos to the end of the read are a record without
@@ -124,7 +115,13 @@ func (r *plainCursor) loadLines() error {
 		r.block.positions, r.block.n = r.positions, len(r.positions)-1
 		switch {
 		case r.block.n > 0:
-			return r.acceptLines()
+			if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
+				return err
+			}
+			if r.advanceLines(false); r.step == 1 {
+				r.lease.seg.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.overlap)
+			}
+			return nil
 		case int64(len(body)) > limit:
 			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
 			r.bad.end = 0 // the line may continue after the bytes that were read
@@ -211,18 +208,6 @@ func appendLineEnds(positions []int64, p []byte, at int64, most int) []int64 {
 		positions = append(positions, at+int64(done))
 	}
 	return positions
-}
-
-// acceptLines moves r.line past the block, and adds its end to the line table.
-func (r *plainCursor) acceptLines() error {
-	if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
-		return err
-	}
-	r.advanceLines(false)
-	if r.step == 1 {
-		r.lease.seg.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.overlap)
-	}
-	return nil
 }
 
 // advanceLines moves r.line to the end of the block, and saves the overlap.
@@ -331,20 +316,14 @@ func (r *plainCursor) loadLinesBack() error {
 			return nil
 		}
 		if want > limit {
-			return r.tooLongBack(floor)
+			// Find the start of the oversized line without buffering it.
+			start, err := r.files.lineStart(seg, r.line.pos-1, floor, 1)
+			if err != nil {
+				return err
+			}
+			return r.checkLimit(seg.Records, r.next-r.step, start, r.line.pos-1-start)
 		}
 	}
-}
-
-// tooLongBack returns the error for the oversized line that ends before r.line.pos. It finds the
-// start of the line without buffering it.
-func (r *plainCursor) tooLongBack(floor int64) error {
-	seg, end := r.lease.seg, r.line.pos-1
-	start, err := r.files.lineStart(seg, end, floor, 1)
-	if err != nil {
-		return err
-	}
-	return r.checkLimit(seg.Records, r.next-r.step, start, end-start)
 }
 
 // findLinesBack makes the last lines that start at or after position from the block.

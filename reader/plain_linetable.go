@@ -54,19 +54,12 @@ func (t *lineTable) add(m mark, before []byte) {
 	}
 	t.last = m
 	t.check = append(t.check[:0], before[max(0, len(before)-checkBytes):]...)
-	if m.pos-t.newest().pos >= t.stride {
+	if n := len(t.marks); m.pos-t.first.pos >= t.stride && (n == 0 || m.pos-t.marks[n-1].pos >= t.stride) {
 		t.marks = append(t.marks, m)
 	}
 	if len(t.marks) > maxMarks {
 		t.thin()
 	}
-}
-
-func (t *lineTable) newest() mark {
-	if len(t.marks) == 0 {
-		return t.first
-	}
-	return t.marks[len(t.marks)-1]
 }
 
 // thin drops every other mark.

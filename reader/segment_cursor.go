@@ -51,7 +51,10 @@ func (r *segmentCursor) forward() error {
 		if r.lease.seg == nil {
 			continue
 		}
-		err := r.load(final)
+		n, live, err := r.visible(r.next - r.lease.seg.Base)
+		if err == nil && n > 0 {
+			err = r.loadIndexed(n, live, final)
+		}
 		if err == nil && r.block.n > 0 {
 			r.makeRoom()
 			return nil
@@ -91,15 +94,6 @@ func (r *segmentCursor) ready() error {
 	return nil
 }
 
-// load reads a block, or leaves r.block.n at 0 if the segment has nothing at r.next.
-func (r *segmentCursor) load(final bool) error {
-	n, live, err := r.visible(r.next - r.lease.seg.Base)
-	if err != nil || n == 0 {
-		return err
-	}
-	return r.loadIndexed(n, live, final)
-}
-
 // visible returns a lower bound of the number of records in the segment from record k. live
 // reports that their positions are not yet in the index, but in the writer of this process.
 func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
@@ -133,13 +127,22 @@ func (r *segmentCursor) backward() error {
 			r.makeRoom()
 			return err
 		}
-		if err := r.readyBack(); err != nil {
-			return err
+		if err := r.log.alive(); err != nil || r.next <= r.files.layout.Load().start {
+			return cmp.Or(err, io.EOF)
+		}
+		if seg := r.lease.seg; seg == nil || r.next == seg.Base {
+			r.releaseSegment()
+			if err := r.enterAt(r.next - 1); err != nil {
+				return err
+			}
 		}
 		if r.lease.seg == nil {
 			continue
 		}
-		err := r.loadBack(final)
+		n, live, err := r.visibleBack(r.lease.seg, r.next-r.lease.seg.Base)
+		if err == nil {
+			err = r.loadIndexedBack(n, live, final)
+		}
 		if err == nil && r.block.n > 0 {
 			r.makeRoom()
 			return nil
@@ -154,32 +157,6 @@ func (r *segmentCursor) backward() error {
 		}
 	}
 	return r.log.errFilesChanging()
-}
-
-// readyBack opens the segment of the previous record, or returns io.EOF.
-func (r *segmentCursor) readyBack() error {
-	if err := r.log.alive(); err != nil {
-		return err
-	}
-	if r.next <= r.files.layout.Load().start {
-		return io.EOF
-	}
-	if seg := r.lease.seg; seg != nil && r.next == seg.Base {
-		r.releaseSegment()
-	}
-	if r.lease.seg != nil {
-		return nil
-	}
-	return r.enterAt(r.next - 1)
-}
-
-// loadBack reads the block that ends before r.next.
-func (r *segmentCursor) loadBack(final bool) error {
-	n, live, err := r.visibleBack(r.lease.seg, r.next-r.lease.seg.Base)
-	if err != nil {
-		return err
-	}
-	return r.loadIndexedBack(n, live, final)
 }
 
 // visibleBack is like visible for the records before record k of seg.
@@ -227,7 +204,7 @@ func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) || r.files.bare {
 		return err
 	}
-	if _, err := r.files.reload(); err != nil {
+	if _, err := r.files.reload(nil); err != nil {
 		return err
 	}
 	now, end := r.files.layout.Load().find(offset)
@@ -257,7 +234,7 @@ func (r *segmentCursor) markMissing(base, offset, end uint64) {
 // replaced.
 func (r *segmentCursor) reopen(offset uint64) error {
 	r.dropCaches()
-	if _, err := r.files.reload(); err != nil {
+	if _, err := r.files.reload(nil); err != nil {
 		return err
 	}
 	seg := r.lease.seg

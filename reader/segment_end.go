@@ -23,7 +23,14 @@ func (r *segmentCursor) atSegmentEnd() error {
 	case r.next == r.segEnd:
 		return r.leaveSealed(seg)
 	case r.log.live != nil && r.log.live.Base() == seg.Base:
-		return r.atLiveEnd()
+		switch next := r.log.live.Next(); {
+		case r.next == next:
+			return io.EOF
+		case r.next > next:
+			_, err := r.log.checkPastEnd(r.next)
+			return err
+		}
+		return nil
 	case r.segEnd != math.MaxUint64 || r.bounded:
 		return r.gap(seg)
 	}
@@ -77,7 +84,7 @@ func (r *segmentCursor) gap(seg *openSegment) error {
 // releaseIfMoved refreshes the layout. It leaves seg if offset now belongs to another
 // segment, or if the end of this segment has changed.
 func (r *segmentCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
-	ly, err := r.files.reload()
+	ly, err := r.files.reload(nil)
 	if err != nil {
 		return false, err
 	}
@@ -125,19 +132,6 @@ func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
 		return r.indexError(seg, offset, mismatch("the index is truncated: it has %d of %d records; the next segment starts at offset %d", n, r.segEnd-seg.Base, r.segEnd))
 	}
 	return r.indexError(seg, offset, mismatch("the index is truncated"))
-}
-
-// atLiveEnd distinguishes the end of the log from an offset past it.
-func (r *segmentCursor) atLiveEnd() error {
-	next := r.log.live.Next()
-	switch {
-	case r.next == next:
-		return io.EOF
-	case r.next > next:
-		_, err := r.log.checkPastEnd(r.next)
-		return err
-	}
-	return nil
 }
 
 // atEnd checks whether another process has published more records or segments.

@@ -44,7 +44,7 @@ func (l *segmentSource) watermark() (start, next uint64, err error) {
 		if err := l.alive(); err != nil {
 			return 0, 0, err
 		}
-		if _, err := l.reload(); err != nil {
+		if _, err := l.reload(nil); err != nil {
 			return 0, 0, err
 		}
 	}
