@@ -17,14 +17,15 @@ import (
 // Close: its resources are released when the log is closed or the Reader is garbage
 // collected.
 type Reader struct {
-	log    *Log
-	cursor blockCursor // embeds this Reader
-	pool   *sync.Pool  // receives cursor after use
+	log *Log
 	buffers
 	block block
 	i     int    // the line of block that Next returns next
 	next  uint64 // its offset
 	step  uint64 // 1, or 0 if offsets are unknown
+
+	cursor blockCursor // embeds this Reader
+	pool   *sync.Pool  // receives cursor after use
 
 	limit   uint64 // the offset at which the read ends
 	to      uint64 // the limit that the caller asked for
