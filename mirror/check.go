@@ -204,7 +204,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	for {
 		l.signed, signedErr = l.to.checkpoint()
 		l.start, l.next, err = dest.Bounds(ctx)
-		if cmp.Or(signedErr, err) != nil || l.next >= g.next && g.covered(l.signed) || time.Now().After(c.deadline) || !sleep(ctx, retry) {
+		if cmp.Or(signedErr, err) != nil || l.next >= g.next && g.covered(l.signed) || time.Now().After(c.deadline) || sleep(ctx, retry) != nil {
 			break
 		}
 	}

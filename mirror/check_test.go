@@ -199,7 +199,7 @@ func TestCheckBesideWriterAndMirror(t *testing.T) {
 			done := make(chan error)
 			go func() {
 				var err error
-				for n := uint64(1); err == nil && sleep(ctx, time.Millisecond); n++ {
+				for n := uint64(1); err == nil && sleep(ctx, time.Millisecond) == nil; n++ {
 					err = p.AppendAt(n, fmt.Appendf(nil, `{"n":%d}`, n))
 				}
 				done <- err

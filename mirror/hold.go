@@ -89,7 +89,7 @@ func (j *job) hold() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for sleep(ctx, poll) {
+		for sleep(ctx, poll) == nil {
 			update(false)
 		}
 	})

@@ -43,8 +43,11 @@ func (l *link) run(ctx context.Context) error {
 			l.started.Store(true)
 			err = l.catchUp(ctx)
 		}
-		if err == nil && !l.Follow {
-			err = l.awaitSignature(ctx)
+		// catchUp leaves the records that are not signed yet.
+		for end := l.end; err == nil && !l.Follow && l.next < min(end, l.end); {
+			if err = sleep(ctx, retry); err == nil {
+				err = l.catchUp(ctx)
+			}
 		}
 		if err == nil {
 			var lines uint64
@@ -86,8 +89,8 @@ func (l *link) follow(ctx context.Context) error {
 func (l *link) reopenReplaced(ctx context.Context) error {
 	identity, err := l.from.identity()
 	for began := time.Now(); errors.Is(err, fs.ErrNotExist) && time.Since(began) < l.patience; {
-		if !sleep(ctx, retry) {
-			return context.Cause(ctx)
+		if err := sleep(ctx, retry); err != nil {
+			return err
 		}
 		identity, err = l.from.identity()
 	}

@@ -227,23 +227,15 @@ func ignore(err, target error) error {
 	return err
 }
 
-// forget removes a deleted partition from the totals.
-func (j *job) forget(number int) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.result.Behind -= j.at[number].end - j.at[number].next
-	delete(j.at, number)
-}
-
 // poll is how often a follower looks for changes that add no record.
 const poll = time.Second
 
-// sleep waits for d, and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
+// sleep waits for d, or returns the cause if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
-		return false
+		return context.Cause(ctx)
 	case <-time.After(d):
-		return true
+		return nil
 	}
 }

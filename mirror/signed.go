@@ -179,16 +179,3 @@ func (l *link) abandoned(advanced bool) bool {
 	}
 	return false
 }
-
-// awaitSignature copies the records that the last catchUp left because they were unsigned.
-func (l *link) awaitSignature(ctx context.Context) error {
-	for end := l.end; l.next < min(end, l.end); {
-		if !sleep(ctx, retry) {
-			return context.Cause(ctx)
-		}
-		if err := l.catchUp(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -30,7 +30,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 			var watching sync.WaitGroup
 			if j.Follow {
 				watching.Go(func() {
-					for sleep(pass, poll) && unchanged() {
+					for sleep(pass, poll) == nil && unchanged() {
 					}
 					cancel()
 				})
@@ -130,9 +130,12 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 			return err
 		}
 	}
+	j.mu.Lock()
 	for _, i := range m.Deleted {
-		j.forget(i)
+		j.result.Behind -= j.at[i].end - j.at[i].next
+		delete(j.at, i)
 	}
+	j.mu.Unlock()
 	if reflect.DeepEqual(&old, m) {
 		return j.to.storeTopic(nil)
 	}

@@ -119,7 +119,10 @@ func (t *Topic) shortest() uint64 {
 // record. If no field has the exact name, dots select nested fields. FieldKey
 // returns nil and false if the field is missing or null.
 func FieldKey(record []byte, field string) (key []byte, ok bool) {
-	raw, ok := fieldAt(record, field)
+	raw, ok := jsonl.Field(record, field)
+	if !ok && strings.Contains(field, ".") {
+		raw, ok = jsonl.Field(record, strings.Split(field, ".")...)
+	}
 	if !ok || bytes.Equal(raw, []byte("null")) {
 		return nil, false
 	}
@@ -131,13 +134,4 @@ func FieldKey(record []byte, field string) (key []byte, ok bool) {
 		return nil, false
 	}
 	return append([]byte{}, text...), true
-}
-
-// fieldAt finds a field as [partition.Partition.OffsetAt] does.
-func fieldAt(record []byte, field string) (raw []byte, ok bool) {
-	raw, ok = jsonl.Field(record, field)
-	if !ok && strings.Contains(field, ".") {
-		raw, ok = jsonl.Field(record, strings.Split(field, ".")...)
-	}
-	return raw, ok
 }

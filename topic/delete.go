@@ -57,11 +57,13 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if err := d.seize(locks); err != nil {
 		return plan, err
 	}
-	release, err := d.holdOffsets()
-	if err != nil {
-		return plan, err
+	if len(d.numbers) > 0 {
+		_, release, holdErr := offsets.Holds(d.place, d.numbers[0])
+		if holdErr != nil && !unusable(holdErr) { // the plan reports unusable offsets
+			return plan, holdErr
+		}
+		defer func() { err = errors.Join(err, release()) }()
 	}
-	defer func() { err = errors.Join(err, release()) }()
 	if plan, err = d.plan(); err != nil {
 		return plan, err
 	}
@@ -79,7 +81,15 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	}
 	// From here on the partitions are gone, whatever becomes of their files.
 	plan.Done = true
-	return plan, d.remove()
+	for _, i := range d.numbers {
+		if err := removeTree(o.fs(), PartitionPath(dir, i)); err != nil {
+			return plan, err
+		}
+	}
+	if err := o.fs().SyncDir(dir); err != nil || !plan.Whole {
+		return plan, err
+	}
+	return plan, removeRest(o.fs(), dir) // including what earlier deletions left
 }
 
 // delete makes partition i one that was.
@@ -120,34 +130,4 @@ func seizeOne(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) err
 		return nil
 	}
 	return err
-}
-
-// holdOffsets keeps groups from changing what they have consumed until release
-// is called. Where it is not known what they have, the plan says so.
-func (d *deletion) holdOffsets() (release func() error, err error) {
-	if len(d.numbers) == 0 {
-		return func() error { return nil }, nil
-	}
-	_, release, err = offsets.Holds(d.place, d.numbers[0])
-	if errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat) {
-		err = nil
-	}
-	return release, err
-}
-
-// remove removes the files.
-func (d *deletion) remove() error {
-	for _, i := range d.numbers {
-		if err := removeTree(d.o.fs(), PartitionPath(d.dir, i)); err != nil {
-			return err
-		}
-	}
-	if err := d.o.fs().SyncDir(d.dir); err != nil {
-		return err
-	}
-	if d.what.Partitions != nil {
-		return nil
-	}
-	// What earlier deletions left goes with the topic.
-	return removeRest(d.o.fs(), d.dir)
 }

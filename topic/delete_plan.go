@@ -132,7 +132,7 @@ func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, er
 func (d *deletion) plan() (plan DeletePlan, err error) {
 	plan = DeletePlan{Topic: d.meta.Name, Whole: d.what.Partitions == nil, Partitions: []DeletedPart{}}
 	groups, _, unreadable := offsets.Read(d.place)
-	if unreadable != nil && !errors.Is(unreadable, offsets.ErrDamaged) && !errors.Is(unreadable, offsets.ErrNewerFormat) {
+	if unreadable != nil && !unusable(unreadable) {
 		return plan, unreadable
 	}
 	for _, i := range d.numbers {
@@ -173,11 +173,11 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 		against("is not hidden from consumers")
 	}
 	lines, err := d.measure(&part)
-	if err != nil {
-		if !fileTrouble(err) {
-			return part, err
-		}
+	if errors.As(err, new(*partition.CorruptError)) || errors.As(err, new(*partition.SegmentAwayError)) ||
+		errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNewerFormat) {
 		against("cannot be read: %v", err)
+	} else if err != nil {
+		return part, err
 	}
 	if lines > 0 {
 		against("has %s after the end of its index that no consumer has read", segment.Plural(lines, "line"))
@@ -193,12 +193,9 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 	return part, nil
 }
 
-// fileTrouble reports whether an error is about the files of the partition:
-// damage, or that they are away.
-func fileTrouble(err error) bool {
-	_, corrupt := errors.AsType[*partition.CorruptError](err)
-	_, away := errors.AsType[*partition.SegmentAwayError](err)
-	return corrupt || away || errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNewerFormat)
+// unusable reports whether err is about the content of the offsets file.
+func unusable(err error) bool {
+	return errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat)
 }
 
 // measure finds what a partition holds, and how many whole lines lie behind

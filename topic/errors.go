@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -15,6 +16,8 @@ var (
 	ErrExists = errors.New("topic already exists")
 	// ErrNewerFormat reports a topic.json in a format that requires a newer jlq.
 	ErrNewerFormat = segment.ErrNewerFormat
+	// ErrName reports an invalid topic name.
+	ErrName = offsets.ErrName
 	// ErrNoPartition reports that every partition is deleted or hidden from producers.
 	ErrNoPartition = errors.New("all partitions are deleted or hidden from producers; unhide or add one")
 )

@@ -35,9 +35,9 @@ func ParseID(text string) (ID, error) {
 	key, digits, _ := strings.Cut(text, "@")
 	id, err := ParseKey(key)
 	if err == nil {
-		id.Offset, err = parseOffset(digits)
+		id.Offset, err = strconv.ParseUint(digits, 10, 64)
 	}
-	if err != nil {
+	if err != nil || strconv.FormatUint(id.Offset, 10) != digits {
 		return ID{}, fmt.Errorf("invalid record ID %q; expected a form such as orders-0@42", text)
 	}
 	return id, nil
@@ -56,11 +56,7 @@ func ParseKey(key string) (ID, error) {
 	return ID{Topic: name, Partition: partition}, nil
 }
 
-// parseOffset reads digits, the canonical ones only.
-func parseOffset(digits string) (uint64, error) {
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err == nil && strconv.FormatUint(n, 10) != digits {
-		err = fmt.Errorf("%q has a sign or leading zeros", digits)
-	}
-	return n, err
-}
+// CheckName returns an error matching [ErrName] unless name matches
+// [a-z0-9][a-z0-9._-]{0,62}. A valid name cannot be mistaken for a path, a hidden
+// file or a flag.
+func CheckName(name string) error { return offsets.CheckName(name) }

@@ -52,15 +52,15 @@ func (t *Topic) Refresh() error {
 		return nil // it was neither replaced nor edited
 	}
 	info, m, err := t.read()
-	if err != nil {
-		return t.vanished(v, err)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) {
+		c := newView(v.meta)
+		c.gone = &GoneError{Path: t.dir.String(), Err: err}
+		t.now.Store(c)
+		return errors.Join(c.gone, closeAll(v.parts))
+	} else if err != nil {
+		return err // the previous view stays in use
 	}
 	t.info = info
-	return t.become(v, m)
-}
-
-// become goes over to another topic.json.
-func (t *Topic) become(v *view, m Meta) error {
 	c := newView(m)
 	var over []*partition.Partition
 	for i, p := range v.parts {
@@ -80,16 +80,4 @@ func (t *Topic) become(v *view, m Meta) error {
 // a writer that has it would keep from being done.
 func (t *Topic) unseen(m *Meta, i int) bool {
 	return slices.Contains(m.Hidden.Producers, i) && slices.Contains(m.Hidden.Consumers, i)
-}
-
-// vanished ends the use of a topic that was deleted. Any other error leaves
-// things as they are.
-func (t *Topic) vanished(v *view, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrNotTopic) {
-		return err
-	}
-	c := newView(v.meta)
-	c.gone = &GoneError{Path: t.dir.String(), Err: err}
-	t.now.Store(c)
-	return errors.Join(c.gone, closeAll(v.parts))
 }

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // sweep removes what a deletion that was cut short left of deleted partitions:
@@ -74,10 +75,7 @@ func removeTree(fsys vfs.FS, path string) error {
 
 // strangersIn are the files in a partition's directory that no partition has.
 func strangersIn(fsys vfs.FS, path string) (strange []string, err error) {
-	names, err := fsys.List(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	names, err := listIfExists(store.Local(fsys, path))
 	for _, name := range names {
 		if !filename.Classify(name).InPartition() {
 			strange = append(strange, filepath.Join(path, name))

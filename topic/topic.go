@@ -88,16 +88,19 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 	targets := t.now.Load().targets
 	t.writers = newWriters(t.opts.Partition.Shared, len(targets), files)
 	if t.most > 0 {
-		t.turn.Store(rand.Uint64()) // to know which is the shortest takes opening all
-		t.watch.Go(t.lookOut)
-		return t, nil
-	}
-	for k, i := range targets {
-		if _, err := t.writer(i); err != nil {
-			return nil, errors.Join(t.tooMany(k, err), t.Close())
+		t.turn.Store(rand.Uint64()) // finding the shortest partition would open all of them
+	} else {
+		for k, i := range targets {
+			_, err := t.writer(i)
+			if vfs.Exhausted(err) {
+				err = &CrowdedError{Path: t.dir.String(), Partitions: len(targets), Opened: k, Files: vfs.OpenLimit(), Err: err}
+			}
+			if err != nil {
+				return nil, errors.Join(err, t.Close())
+			}
 		}
+		t.turn.Store(t.shortest())
 	}
-	t.turn.Store(t.shortest())
 	t.watch.Go(t.lookOut)
 	return t, nil
 }
@@ -192,8 +195,13 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 		opts.Skip = func(d partition.Damage) error { return skip(i, d) }
 	}
 	p, err := do(t.dir.Join(strconv.Itoa(i)).Path(), &opts)
-	if err != nil {
-		return nil, t.lost(i, err)
+	if errors.Is(err, fs.ErrNotExist) {
+		if m, readErr := readMeta(t.dir); readErr == nil && !m.Has(i) {
+			return nil, m.need(t.dir, i) // it was just deleted
+		}
+		return nil, fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)
+	} else if err != nil {
+		return nil, err
 	}
 	// The partition can be an audit log even if topic.json does not say so.
 	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
@@ -207,17 +215,6 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 		t.makeWay(i)
 	}
 	return p, err
-}
-
-// lost says of a partition that is not there that it should be.
-func (t *Topic) lost(i int, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if m, read := readMeta(t.dir); read == nil && !m.Has(i) {
-		return m.need(t.dir, i) // it was deleted a moment ago
-	}
-	return fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)
 }
 
 // Sync blocks until every record acknowledged before the call is durable.

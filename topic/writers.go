@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
 
@@ -107,13 +106,4 @@ func (t *Topic) closingErr() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return errors.Join(slices.Collect(maps.Values(t.writers.failed))...)
-}
-
-// tooMany says of a topic that cannot be opened for want of handles what would
-// help.
-func (t *Topic) tooMany(i int, err error) error {
-	if !vfs.Exhausted(err) {
-		return err
-	}
-	return &CrowdedError{Path: t.dir.String(), Partitions: len(t.now.Load().targets), Opened: i, Files: vfs.OpenLimit(), Err: err}
 }

@@ -16,8 +16,6 @@ const maxFileBytes = 64 << 20
 // maxAttempts bounds the count of attempts in the file.
 const maxAttempts = 1 << 30
 
-var errMissing = errors.New("is missing")
-
 // decode reads the bytes of an offsets.json; a newer format matches
 // [ErrNewerFormat], anything else that is wrong is damage.
 func decode(data []byte) (File, error) {
@@ -32,16 +30,24 @@ func decode(data []byte) (File, error) {
 	if n, err := strconv.Atoi(version.Format.String()); err == nil && n > Format {
 		return File{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, n, Format)
 	}
-	d := decoder{json.NewDecoder(bytes.NewReader(data))}
-	d.UseNumber()
-	f, err := d.file()
-	if err != nil {
+	var f File
+	if err := decodeAll(data, f.decode); err != nil {
 		return File{}, err
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return File{}, errors.New("more than one JSON value")
-	}
 	return f, nil
+}
+
+// decodeAll calls read for the JSON value in data, and checks that nothing follows it.
+func decodeAll(data []byte, read func(decoder) error) error {
+	d := decoder{json.NewDecoder(bytes.NewReader(data))}
+	d.UseNumber()
+	if err := read(d); err != nil {
+		return err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("more than one JSON value")
+	}
+	return nil
 }
 
 // encode is the inverse of decode.
@@ -69,8 +75,7 @@ func encode(f *File) ([]byte, error) {
 // and takes it in any case.
 type decoder struct{ *json.Decoder }
 
-func (d decoder) file() (File, error) {
-	f := File{}
+func (f *File) decode(d decoder) error {
 	err := d.object(func(name string) (err error) {
 		switch name {
 		case "format":
@@ -82,16 +87,15 @@ func (d decoder) file() (File, error) {
 		}
 		return err
 	})
-	if err != nil {
-		return f, err
+	switch {
+	case err != nil:
+		return err
+	case f.Format == 0:
+		return errors.New("format is missing")
+	case f.Groups == nil:
+		return errors.New("groups is missing")
 	}
-	if f.Format == 0 {
-		return f, fmt.Errorf("format %w", errMissing)
-	}
-	if f.Groups == nil {
-		return f, fmt.Errorf("groups %w", errMissing)
-	}
-	return f, nil
+	return nil
 }
 
 func (d decoder) groups() (map[string]map[string]Entry, error) {
@@ -144,7 +148,7 @@ func (d decoder) entry() (e Entry, err error) {
 	})
 	if err == nil && !placed {
 		// Without it the group would begin from the start.
-		err = fmt.Errorf("next %w", errMissing)
+		err = errors.New("next is missing")
 	}
 	return e, err
 }
@@ -185,10 +189,7 @@ func (d decoder) delim(want json.Delim) error {
 }
 
 // skip passes over the value of a field that is not known.
-func (d decoder) skip() error {
-	var ignored json.RawMessage
-	return d.Decode(&ignored)
-}
+func (d decoder) skip() error { return d.Decode(new(json.RawMessage)) }
 
 // value reads one token of a type.
 func value[T any](d decoder) (v T, err error) {

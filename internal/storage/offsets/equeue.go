@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"math"
@@ -38,24 +37,18 @@ func (f Flat) Next() uint64 { return uint64(f.Consumed + 1) }
 //
 // The result is sorted.
 func DecodeFlat(data []byte) ([]Flat, error) {
-	d := decoder{json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))}
-	d.UseNumber()
 	var all []Flat
-	err := d.object(func(group string) error {
-		return d.object(func(key string) error {
-			found, err := d.flat(key)
-			for i := range found {
-				found[i].Group = group
-			}
-			all = append(all, found...)
-			return err
+	err := decodeAll(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), func(d decoder) error {
+		return d.object(func(group string) error {
+			return d.object(func(key string) error {
+				found, err := d.flat(group, key)
+				all = append(all, found...)
+				return err
+			})
 		})
 	})
 	if err != nil {
 		return nil, err
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("more than one JSON value")
 	}
 	slices.SortFunc(all, func(a, b Flat) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -64,7 +57,7 @@ func DecodeFlat(data []byte) ([]Flat, error) {
 }
 
 // flat decodes the value of key: one offset, or an object of offsets by partition.
-func (d decoder) flat(key string) (found []Flat, err error) {
+func (d decoder) flat(group, key string) (found []Flat, err error) {
 	t, err := d.Token()
 	if err != nil {
 		return nil, err
@@ -74,7 +67,7 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 		if i <= 0 {
 			return nil, errors.New("key does not have the form TOPIC-NUMBER")
 		}
-		one, err := flatOf(key[:i], key[i+1:], n)
+		one, err := flatOf(group, key[:i], key[i+1:], n)
 		return []Flat{one}, err
 	}
 	if t != json.Delim('{') {
@@ -85,14 +78,14 @@ func (d decoder) flat(key string) (found []Flat, err error) {
 		if err != nil {
 			return err
 		}
-		one, err := flatOf(key, number, n)
+		one, err := flatOf(group, key, number, n)
 		found = append(found, one)
 		return err
 	})
 	return found, err
 }
 
-func flatOf(topic, number string, n json.Number) (Flat, error) {
+func flatOf(group, topic, number string, n json.Number) (Flat, error) {
 	partition, ok := ParsePartition(number)
 	if !ok {
 		return Flat{}, fmt.Errorf("%w for a partition: %.80q", ErrName, number)
@@ -101,7 +94,7 @@ func flatOf(topic, number string, n json.Number) (Flat, error) {
 	if err != nil || consumed < -1 || consumed == math.MaxInt64 {
 		return Flat{}, fmt.Errorf("%.80s is not a valid offset", n)
 	}
-	return Flat{Topic: topic, Partition: partition, Consumed: consumed}, nil
+	return Flat{Group: group, Topic: topic, Partition: partition, Consumed: consumed}, nil
 }
 
 // EncodeFlat is the inverse of [DecodeFlat] and writes the first form. It uses
@@ -121,47 +114,17 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// LocalName converts an imported group or topic name to lower case and validates
-// it.
-func LocalName(name string) (string, error) {
-	local := strings.ToLower(name)
-	return local, CheckName(local)
-}
-
-// Import registers the groups in all on the log at p, ignoring their topic
+// Import registers the groups in all on the log at p, in lower case. It ignores their topic
 // names. check returns the [Entry.Check] of the record before next, or an error
 // if the log is too short.
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].
 func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
-	entries, err := importable(p, all, check)
-	if err != nil {
-		return nil, err
-	}
-	return Update(p, perm, func(f *File) error {
-		for _, group := range slices.Sorted(maps.Keys(entries)) {
-			f.Register(group)
-			for _, key := range slices.Sorted(maps.Keys(entries[group])) {
-				e := entries[group][key]
-				switch old, there := f.Lookup(group, key); {
-				case !there:
-					f.Set(group, key, e)
-				case old.Next != e.Next:
-					return fmt.Errorf("group %s %w: its offset is %d in %s, but the imported offset is %d", group, ErrRegistered, old.Next, key, e.Next)
-				}
-			}
-		}
-		return nil
-	})
-}
-
-// importable converts imported offsets to entries, by local group name and partition
-// key.
-func importable(p Place, all []Flat, check func(partition int, next uint64) (string, error)) (map[string]map[string]Entry, error) {
 	entries, was := map[string]map[string]Entry{}, map[string]string{}
 	for _, one := range all {
-		group, err := LocalName(one.Group)
+		group := strings.ToLower(one.Group)
+		err := CheckName(group)
 		if err != nil {
 			return nil, fmt.Errorf("group: %w", err)
 		}
@@ -182,5 +145,18 @@ func importable(p Place, all []Flat, check func(partition int, next uint64) (str
 		}
 		entries[group][key] = e
 	}
-	return entries, nil
+	return Update(p, perm, func(f *File) error {
+		for _, group := range slices.Sorted(maps.Keys(entries)) {
+			for _, key := range slices.Sorted(maps.Keys(entries[group])) {
+				e := entries[group][key]
+				switch old, there := f.Lookup(group, key); {
+				case !there:
+					f.Set(group, key, e)
+				case old.Next != e.Next:
+					return fmt.Errorf("group %s %w: its offset is %d in %s, but the imported offset is %d", group, ErrRegistered, old.Next, key, e.Next)
+				}
+			}
+		}
+		return nil
+	})
 }

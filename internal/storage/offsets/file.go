@@ -1,6 +1,8 @@
 package offsets
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"math"
 )
@@ -30,6 +32,16 @@ type Entry struct {
 
 	Progress Progress  `json:"progress,omitzero"`
 	File     PlainFile `json:"file,omitzero"`
+}
+
+// CheckDigits is the length of [Entry.Check].
+const CheckDigits = 16
+
+// Check returns the [Entry.Check] of a record. It detects a log that was
+// rewritten below the committed offset.
+func Check(record []byte) string {
+	sum := sha256.Sum256(record)
+	return hex.EncodeToString(sum[:CheckDigits/2])
 }
 
 // Commit advances e to next for the claim with generation gen. check belongs to

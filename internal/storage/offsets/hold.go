@@ -23,7 +23,14 @@ type Hold struct {
 // [store.Segments].
 func Holds(p Place, partition int) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
-	if none, err := noGroups(p); none || err != nil {
+	for _, path := range []string{p.File, p.Prev(), p.Groups.Path()} {
+		if _, err = p.Dir.FS().Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, release, nil
+	} else if err != nil {
 		return nil, release, err
 	}
 	lock, err := takeLock(p.inherit(), p, 0)
@@ -71,18 +78,4 @@ func (f *File) Holds(key string) (holds []Hold) {
 		holds = append(holds, Hold{Group: group, Next: e.Next})
 	}
 	return holds
-}
-
-// noGroups reports whether no group was ever registered.
-func noGroups(p Place) (bool, error) {
-	for _, path := range []string{p.File, p.Prev(), p.Groups.Path()} {
-		_, err := p.Dir.FS().Lstat(path)
-		if err == nil {
-			return false, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return false, err
-		}
-	}
-	return true, nil
 }

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,43 +14,36 @@ import (
 // lockWait bounds the waiting for the lock, which is held for milliseconds.
 const lockWait = 10 * time.Second
 
-// takeLock takes the lock of the file, waiting for it.
+// takeLock locks the offsets file, and waits for up to lockWait.
 func takeLock(fsys vfs.FS, p Place, perm fs.FileMode) (vfs.Lock, error) {
-	pause := time.Millisecond
-	for end := time.Now().Add(lockWait); ; {
+	end := time.Now().Add(lockWait)
+	for pause := time.Millisecond; ; pause = min(2*pause, 16*time.Millisecond) {
 		l, err := tryLock(fsys, p.Lock, perm)
-		if err == nil && l != nil {
-			return l, nil
-		}
-		if err != nil && !errors.Is(err, vfs.ErrLocked) {
-			return nil, err
+		if !errors.Is(err, vfs.ErrLocked) {
+			return l, err
 		}
 		if time.Now().After(end) {
-			return nil, fmt.Errorf("waited %v: %w; this lock is normally held for milliseconds, so that process is suspended or hung; resume or terminate it", lockWait, lockedOr(err, p.Lock))
+			return nil, fmt.Errorf("waited %v: %w; this lock is normally held for milliseconds, so that process is suspended or hung; resume or terminate it", lockWait, err)
 		}
 		time.Sleep(pause)
-		pause = min(2*pause, 16*time.Millisecond)
 	}
 }
 
-func lockedOr(err error, path string) error {
-	if err == nil {
-		return &vfs.LockedError{Path: path}
-	}
-	return err
-}
-
-// tryLock returns no lock and no error where somebody removed the file while
-// it was being locked: then another process may lock a new one.
+// tryLock locks path, and creates it if necessary. A file that is removed meanwhile counts
+// as locked, because another process may lock its replacement.
 func tryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
 	l, err := fsys.Lock(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := makeLock(fsys, path, perm); err != nil {
+		// The name is not synced, because a power loss ends every lock.
+		var f vfs.File
+		if f, err = fsys.Open(path, os.O_RDWR|os.O_CREATE, perm); err != nil {
 			return nil, err
 		}
-		l, err = fsys.Lock(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+		if l, err = fsys.Lock(path); errors.Is(err, fs.ErrNotExist) {
+			err = &vfs.LockedError{Path: path}
 		}
 	}
 	if err != nil {
@@ -62,15 +56,5 @@ func tryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	return nil, errors.Join(err, l.Close())
-}
-
-// makeLock makes the file; its name need not survive a power loss, which ends
-// every lock.
-func makeLock(fsys vfs.FS, path string, perm fs.FileMode) error {
-	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, perm)
-	if err != nil {
-		return err
-	}
-	return f.Close()
+	return nil, cmp.Or(errors.Join(err, l.Close()), error(&vfs.LockedError{Path: path}))
 }

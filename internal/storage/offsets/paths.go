@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -91,12 +92,18 @@ func Locate(log store.Location) (Place, error) {
 	}
 	fsys, path := log.FS(), log.Path()
 	info, err := fsys.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) && rotatedAway(fsys, path) {
-		return bareAt(fsys, path), nil
-	} else if err != nil {
-		return Place{}, err
+	if errors.Is(err, fs.ErrNotExist) {
+		// A plain file with groups may have been rotated, and not yet created again.
+		place := bareAt(fsys, path)
+		if _, err := fsys.Stat(place.File); err == nil {
+			if set, err := rotation.Siblings(fsys, path); err == nil && len(set) > 0 {
+				return place, nil
+			}
+		}
 	}
 	switch {
+	case err != nil:
+		return Place{}, err
 	case info.Mode.IsRegular():
 		return locateBare(fsys, path)
 	case !info.Mode.IsDir():
@@ -119,16 +126,6 @@ func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, er
 		return place, err
 	}
 	return dirAt(dir, topicMeta{}, 0), nil
-}
-
-// rotatedAway reports whether a missing path is a plain file with groups that was rotated
-// and not yet created again.
-func rotatedAway(fsys vfs.FS, path string) bool {
-	if _, err := fsys.Stat(bareAt(fsys, path).File); err != nil {
-		return false
-	}
-	set, err := rotation.Siblings(fsys, path)
-	return err == nil && len(set) > 0
 }
 
 // locateBare is Locate for a plain file. It fails if there is a separate offsets file
@@ -240,26 +237,14 @@ func readTopic(dir store.Location) (topic topicMeta, ok bool, err error) {
 	if err != nil {
 		return topicMeta{}, false, err
 	}
-	if topic, err = parseTopic(data); err != nil {
-		return topicMeta{}, false, file.Error("open", err)
-	}
-	return topic, true, nil
-}
-
-// parseTopic checks the format of a topic.json and parses it.
-func parseTopic(data []byte) (topicMeta, error) {
+	// A newer version may have changed the type of any other field.
 	var version struct {
 		Format int `json:"format"`
 	}
-	if err := json.Unmarshal(data, &version); err != nil {
-		return topicMeta{}, err
+	if err = json.Unmarshal(data, &version); err == nil && version.Format > topicFormat {
+		err = fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
+	} else if err == nil {
+		err = cmp.Or(json.Unmarshal(data, &topic), CheckName(topic.Name))
 	}
-	if version.Format > topicFormat {
-		return topicMeta{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
-	}
-	var topic topicMeta
-	if err := json.Unmarshal(data, &topic); err != nil {
-		return topicMeta{}, err
-	}
-	return topic, CheckName(topic.Name)
+	return topic, err == nil, file.Error("open", err)
 }

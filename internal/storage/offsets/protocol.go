@@ -51,9 +51,7 @@ func (compareAndSwap) settle(Place) error { return nil }
 func (compareAndSwap) read(p Place) (File, *Fallback, error) {
 	file := p.Dir.Join(filename.Offsets)
 	data, err := file.Read(maxFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return emptyFile(), nil, nil
-	} else if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return File{}, nil, err
 	}
 	f, err := decodeOnlyVersion(data)

@@ -64,9 +64,16 @@ func look(fsys vfs.FS, p Place) (state, error) {
 	case badPrev == nil:
 		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}}, nil
 	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
-		return state{file: emptyFile()}, neverWas(fsys, p)
+		// Groups are registered before they have a directory, so that directory proves a loss.
+		if _, err := fsys.Lstat(p.Groups.Path()); errors.Is(err, fs.ErrNotExist) {
+			return state{file: emptyFile()}, nil
+		} else if err != nil {
+			return state{}, err
+		}
 	}
-	return state{}, damaged(p, bad, badPrev)
+	return state{}, &fs.PathError{Op: "open", Path: p.File, Err: fmt.Errorf(
+		"%w: %w; %s: %w; restore one of them, or remove both and %s to delete all groups",
+		ErrDamaged, bad, p.Prev(), badPrev, p.Groups)}
 }
 
 var errNoFile = errors.New("the file is missing")
@@ -90,24 +97,4 @@ func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error)
 		return f, nil, nil, &fs.PathError{Op: "open", Path: path, Err: bad}
 	}
 	return f, data, bad, nil
-}
-
-// neverWas makes sure that the file is not there because it never was. Groups
-// are registered before they have a directory.
-func neverWas(fsys vfs.FS, p Place) error {
-	_, err := fsys.Lstat(p.Groups.Path())
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	}
-	return damaged(p, errNoFile, errNoFile)
-}
-
-// damaged says what is wrong with both versions, and what a person can do.
-func damaged(p Place, bad, badPrev error) error {
-	return &fs.PathError{Op: "open", Path: p.File, Err: fmt.Errorf(
-		"%w: %w; %s: %w; restore one of them, or remove both and %s to delete all groups",
-		ErrDamaged, bad, p.Prev(), badPrev, p.Groups)}
 }

@@ -58,28 +58,47 @@ func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil
 	}
-	bad, err := freeName(fsys, p.File+filename.BadExt)
-	if err != nil {
-		return err
-	}
-	if err := fsys.Rename(p.File, bad); err != nil {
-		return err
-	}
-	f.Bad = bad
-	return nil
-}
-
-func freeName(fsys vfs.FS, path string) (string, error) {
-	name := path
+	base := p.File + filename.BadExt
+	name := base
 	for n := 1; n <= maxBad; n++ {
 		_, err := fsys.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return name, nil
+			if err = fsys.Rename(p.File, name); err == nil {
+				f.Bad = name
+			}
+			return err
 		}
 		if err != nil {
-			return "", err
+			return err
 		}
-		name = filename.Numbered(path, n)
+		name = fmt.Sprintf("%s-%d", base, n)
 	}
-	return "", &fs.PathError{Op: "rename", Path: path, Err: fs.ErrExist}
+	return &fs.PathError{Op: "rename", Path: base, Err: fs.ErrExist}
+}
+
+func (lockAndRename) settle(p Place) (err error) {
+	fsys := p.inherit()
+	lock, err := takeLock(fsys, p, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	s, err := load(fsys, p)
+	if err != nil || s.data == nil {
+		return err
+	}
+	now, err := fsys.Lstat(p.File)
+	if err != nil {
+		return err
+	}
+	// An equal copy can stay. A hard link would be damaged together with the current version.
+	prev, err := fsys.Lstat(p.Prev())
+	if err == nil && !prev.Same(now) && prev.Size == int64(len(s.data)) {
+		if old, err := vfs.ReadFile(fsys, p.Prev(), maxFileBytes); err != nil || bytes.Equal(old, s.data) {
+			return err
+		}
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return vfs.ReplaceFile(fsys, p.Prev(), s.data, 0)
 }
