@@ -297,7 +297,7 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 		return err
 	}
 	differ := "not the same as in " + l.from.String()
-	for a, b := range l.inStep(ctx, dest, first, next) {
+	for a, b := range l.scanBoth(ctx, dest, first, next) {
 		if err := cmp.Or(inspect(l.source, a), inspect(dest, b)); err != nil {
 			return err
 		}

@@ -156,9 +156,9 @@ func (l *link) compareLast(ctx context.Context) error {
 	return err
 }
 
-// inStep scans the records [from, end) of the source and of dest, and yields chunks that
+// scanBoth scans the records [from, end) of the source and of dest, and yields chunks that
 // have the same range.
-func (l *link) inStep(ctx context.Context, dest *openLog, from, end uint64) iter.Seq2[chunk, chunk] {
+func (l *link) scanBoth(ctx context.Context, dest *openLog, from, end uint64) iter.Seq2[chunk, chunk] {
 	return func(yield func(source, dest chunk) bool) {
 		pull, stop := iter.Pull(l.scan(ctx, dest, from, end))
 		defer stop()

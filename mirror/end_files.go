@@ -70,7 +70,7 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 
 // openWriter opens the log for records of at least size bytes.
 func (f *files) openWriter(l *link, start uint64, size int) error {
-	// A plain file cannot tell a torn record from a whole one, so a copy could not resume.
+	// In a plain file a torn record looks like a whole one, so a copy could not resume.
 	if info, err := f.Stat(); err == nil && !info.Dir || err != nil && foreign.LinesName(f.Path()) {
 		return fmt.Errorf("%s: %w: the destination cannot be a plain file; specify a directory, without an extension such as .jsonl", l.to, fs.ErrInvalid)
 	}

@@ -165,7 +165,7 @@ func (l *link) catchUp(ctx context.Context) error {
 	if c != nil {
 		err = l.copySigned(ctx, c, history)
 	}
-	if err == nil && (l.signed == nil || l.abandoned(l.next > before)) {
+	if err == nil && (l.signed == nil || l.giveUpOnSignature(l.next > before)) {
 		err = l.batches(ctx, l.source, l.next, end, l.store)
 	}
 	if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {

@@ -27,6 +27,9 @@ const (
 
 	// retry is how often that work is checked.
 	retry = 50 * time.Millisecond
+
+	// poll is how often a follower checks for changes that add no record.
+	poll = time.Second
 )
 
 // Options configure [Copy] and [Check]. A nil *Options selects the defaults.
@@ -226,9 +229,6 @@ func ignore(err, target error) error {
 	}
 	return err
 }
-
-// poll is how often a follower looks for changes that add no record.
-const poll = time.Second
 
 // sleep waits for d, or returns the cause if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) error {

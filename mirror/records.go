@@ -74,7 +74,7 @@ func (l *link) readBatches(ctx context.Context, log *openLog, from, end uint64, 
 		hasNUL := bytes.IndexByte(c.lines, 0) >= 0
 		for line := range bytes.Lines(c.lines) {
 			record := bytes.TrimSuffix(line, newline)
-			// Recovery takes NUL bytes for a torn write, so no partition can hold them.
+			// Recovery treats NUL bytes as a torn write, so no partition can hold them.
 			if hasNUL && bytes.IndexByte(record, 0) >= 0 {
 				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}

@@ -134,7 +134,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 		s.buf, c.next = append(s.buf, block.Data...), c.next+uint64(block.Count)
 	}
 	if c.err == nil && c.next < end && int64(len(s.buf)) <= sum.Len() {
-		c.err = s.vanished()
+		c.err = s.omitted()
 	}
 	if c.err == nil && c.next < pair.Base+sum.Next && int64(len(s.buf)) < sum.Len() {
 		c.err = s.appendUnpublished(pair, sum)
@@ -182,7 +182,7 @@ func (s *scanner) unchecked(end uint64) bool {
 			break
 		}
 		if failure == nil {
-			failure = s.vanished()
+			failure = s.omitted()
 		}
 		resume := end
 		if e, ok := errors.AsType[*segment.CorruptError](failure); ok && e.Offset < end && e.Offset+e.Records > s.next && e.Records > 0 {
@@ -197,8 +197,8 @@ func (s *scanner) unchecked(end uint64) bool {
 	return true
 }
 
-// vanished returns the reason why the reader omitted records from s.next on.
-func (s *scanner) vanished() error {
+// omitted returns the reason why the reader omitted records from s.next on.
+func (s *scanner) omitted() error {
 	if !s.log.plain {
 		start, next, err := s.log.Bounds(s.ctx)
 		if err != nil {

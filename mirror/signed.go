@@ -145,7 +145,7 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 	if err != nil {
 		return err
 	}
-	for a, b := range l.inStep(ctx, dest, max(first, start), min(l.next, c.Next())) {
+	for a, b := range l.scanBoth(ctx, dest, max(first, start), min(l.next, c.Next())) {
 		if err := cmp.Or(l.source.damaged(a.err), b.err); err != nil {
 			return err
 		}
@@ -162,10 +162,10 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 	return auditError(l.from, "the signed root does not match %s, so no record was copied from offset %d on", what, l.next)
 }
 
-// abandoned reports whether the unsigned records at the end of the source should be copied.
+// giveUpOnSignature reports whether to copy the unsigned records at the end of the source.
 // A running writer signs them within a second, and they are then checked first. Those of a
 // crashed writer may have been acknowledged, so a backup must not lack them.
-func (l *link) abandoned(advanced bool) bool {
+func (l *link) giveUpOnSignature(advanced bool) bool {
 	switch {
 	case l.next >= l.end:
 		l.waiting = time.Time{}

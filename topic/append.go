@@ -20,23 +20,23 @@ import (
 // round-robin, starting at the partition with the lowest next offset.
 func (t *Topic) Append(key, record []byte) (ID, error) {
 	for {
-		v := t.now.Load()
-		if err := t.takes(v); err != nil {
+		v := t.current.Load()
+		if err := t.checkAppendable(v); err != nil {
 			return ID{}, err
 		}
-		i := t.place(v, key)
+		i := t.route(v, key)
 		offset, err := t.appendTo(i, record)
 		if err == nil {
 			return ID{v.meta.Name, i, offset}, nil
 		}
-		if again, err := t.failed(v, i, err); !again {
+		if retry, err := t.afterFailure(v, i, err); !retry {
 			return ID{}, err
 		}
 	}
 }
 
 func (t *Topic) appendTo(i int, record []byte) (offset uint64, err error) {
-	defer t.using(i)()
+	defer t.acquire(i)()
 	p, err := t.writer(i)
 	if err != nil {
 		return 0, err
@@ -54,8 +54,8 @@ func (t *Topic) AppendValue(key []byte, v any) (ID, error) {
 	return t.Append(key, data)
 }
 
-// takes returns nil where there is a partition to append to.
-func (t *Topic) takes(v *view) error {
+// checkAppendable returns an error unless v has a partition that accepts appends.
+func (t *Topic) checkAppendable(v *view) error {
 	switch {
 	case v.gone != nil:
 		return v.gone
@@ -69,21 +69,20 @@ func (t *Topic) takes(v *view) error {
 	return nil
 }
 
-// place chooses the partition for a key.
-func (t *Topic) place(v *view, key []byte) int {
+// route chooses the partition for a key.
+func (t *Topic) route(v *view, key []byte) int {
 	if key != nil {
-		return place(key, v.meta.Partitions, v.visible, v.targets)
+		return routeKey(key, v.meta.Partitions, v.visible, v.targets)
 	}
-	turn := t.turn.Add(1) - 1
-	return v.targets[turn%uint64(len(v.targets))]
+	n := t.roundRobin.Add(1) - 1
+	return v.targets[n%uint64(len(v.targets))]
 }
 
-// failed decides what an error of partition i comes to. A partition that was
-// closed stored nothing: where that is because topic.json has changed, the
-// record is placed again.
-func (t *Topic) failed(v *view, i int, err error) (again bool, _ error) {
-	_ = t.Refresh() // what it finds, the next look at the view finds too
-	now := t.now.Load()
+// afterFailure interprets an error of partition i. A closed partition stored nothing, so
+// the append can be retried if a change of topic.json closed it.
+func (t *Topic) afterFailure(v *view, i int, err error) (retry bool, _ error) {
+	_ = t.Refresh() // the view that it stores has the outcome
+	now := t.current.Load()
 	if now.gone != nil {
 		return false, now.gone
 	}
@@ -100,18 +99,18 @@ func (t *Topic) failed(v *view, i int, err error) (again bool, _ error) {
 	return false, err
 }
 
-// shortest says whose turn it is first: that of the partition with the lowest
-// next offset, so that processes which append one record each do not fill one
-// partition only.
+// shortest returns the index in targets of the partition with the lowest next offset.
+// Round-robin starts there, so that processes that append one record each do not all use
+// the same partition.
 func (t *Topic) shortest() uint64 {
-	turn, least := 0, uint64(math.MaxUint64)
-	v := t.now.Load()
+	index, least := 0, uint64(math.MaxUint64)
+	v := t.current.Load()
 	for k, i := range v.targets {
 		if _, next := v.parts[i].Bounds(); next < least {
-			turn, least = k, next
+			index, least = k, next
 		}
 	}
-	return uint64(turn)
+	return uint64(index)
 }
 
 // FieldKey returns the partitioning key for a field of record: the decoded text of

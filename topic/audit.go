@@ -58,9 +58,9 @@ func (opts *privateOptions) RequireAudit(loc store.Location) error {
 	return err
 }
 
-// checkSigner makes sure that partitions created with o are like the existing ones:
-// all ordinary, or all signed by the same key. It does not rely on m.Audit alone,
-// because older versions drop that key when they rewrite topic.json.
+// checkSigner checks that partitions created with o would match the existing ones: all
+// ordinary, or all signed by the same key. It does not rely on m.Audit alone, because
+// older versions drop that key when they rewrite topic.json.
 func checkSigner(dir string, m *Meta, o *Options) error {
 	key := o.Partition.SigningKey
 	if m.Audit && key == nil {

@@ -51,20 +51,20 @@ func (e *BatchError) Unwrap() error { return e.Err }
 // the batch for that record's partition is rejected.
 func (t *Topic) AppendBatch(records []Keyed) ([]ID, error) {
 	b := &batch{t: t, records: records, ids: make([]ID, len(records))}
-	left := make([]int, len(records)) // the records that are to be stored
-	for i := range left {
-		left[i] = i
+	pending := make([]int, len(records)) // indexes into records
+	for i := range pending {
+		pending[i] = i
 	}
-	for len(left) > 0 {
+	for len(pending) > 0 {
 		var err error
-		if left, err = b.round(left); err != nil {
+		if pending, err = b.round(pending); err != nil {
 			return nil, &BatchError{b.ids, b.unknown, err}
 		}
 	}
 	return b.ids, nil
 }
 
-// batch is one AppendBatch.
+// batch is one call of AppendBatch.
 type batch struct {
 	t       *Topic
 	records []Keyed
@@ -73,52 +73,52 @@ type batch struct {
 	unknown bool
 }
 
-// share is what one partition gets.
-type share struct {
+// subBatch is the records of a batch that go to one partition.
+type subBatch struct {
 	partition int
 	records   []int
-	again     bool // it has gone: they are placed again
+	retry     bool // the partition was hidden or deleted, and stored nothing
 	unknown   bool
 	err       error
 }
 
-// round stores records and returns those that have to be placed again.
-func (b *batch) round(records []int) (left []int, err error) {
-	v := b.t.now.Load()
-	if err := b.t.takes(v); err != nil {
+// round stores the records with the given indexes, and returns those to retry.
+func (b *batch) round(records []int) (pending []int, err error) {
+	v := b.t.current.Load()
+	if err := b.t.checkAppendable(v); err != nil {
 		return nil, err
 	}
-	shares := b.divide(v, records)
-	if len(shares) == 1 {
-		b.store(v, shares[0])
-		return b.outcome(shares)
+	subs := b.split(v, records)
+	if len(subs) == 1 {
+		b.store(v, subs[0])
+		return b.outcome(subs)
 	}
 	if err := b.check(); err != nil {
 		return nil, err
 	}
 	var wg sync.WaitGroup
-	for _, s := range shares {
+	for _, s := range subs {
 		wg.Go(func() { b.store(v, s) })
 	}
 	wg.Wait()
-	return b.outcome(shares)
+	return b.outcome(subs)
 }
 
-func (b *batch) outcome(shares []*share) (left []int, err error) {
+func (b *batch) outcome(subs []*subBatch) (pending []int, err error) {
 	var errs []error
-	for _, s := range shares {
-		if s.again {
-			left = append(left, s.records...)
+	for _, s := range subs {
+		if s.retry {
+			pending = append(pending, s.records...)
 		}
 		b.unknown = b.unknown || s.unknown
 		errs = append(errs, s.err)
 	}
-	slices.Sort(left)
-	return left, errors.Join(errs...)
+	slices.Sort(pending)
+	return pending, errors.Join(errs...)
 }
 
-// check finds what would be refused before anything is stored in several
-// partitions, which check for themselves only.
+// check validates all records before any is stored, because each partition validates only
+// its own.
 func (b *batch) check() error {
 	opts := &b.t.opts.Partition
 	if b.checked || opts.Compact {
@@ -134,28 +134,28 @@ func (b *batch) check() error {
 	return nil
 }
 
-// divide places the records.
-func (b *batch) divide(v *view, records []int) (shares []*share) {
-	byPartition := map[int]*share{}
+// split groups the records by partition.
+func (b *batch) split(v *view, records []int) (subs []*subBatch) {
+	byPartition := map[int]*subBatch{}
 	for _, r := range records {
-		i := b.t.place(v, b.records[r].Key)
+		i := b.t.route(v, b.records[r].Key)
 		s := byPartition[i]
 		if s == nil {
-			s = &share{partition: i}
-			byPartition[i], shares = s, append(shares, s)
+			s = &subBatch{partition: i}
+			byPartition[i], subs = s, append(subs, s)
 		}
 		s.records = append(s.records, r)
 	}
-	return shares
+	return subs
 }
 
-// store stores a share and notes the IDs of what is stored.
-func (b *batch) store(v *view, s *share) {
+// store appends s, and sets the IDs of the records that were stored.
+func (b *batch) store(v *view, s *subBatch) {
 	data := make([][]byte, len(s.records))
 	for k, r := range s.records {
 		data[k] = b.records[r].Data
 	}
-	defer b.t.using(s.partition)()
+	defer b.t.acquire(s.partition)()
 	p, err := b.t.writer(s.partition)
 	stored := 0
 	if err == nil {
@@ -173,11 +173,11 @@ func (b *batch) store(v *view, s *share) {
 		err = &partition.RecordError{Index: s.records[refused.Index], Err: refused.Err}
 	}
 	if err != nil {
-		s.again, s.err = b.t.failed(v, s.partition, err)
+		s.retry, s.err = b.t.afterFailure(v, s.partition, err)
 		switch {
-		case s.again && (stored > 0 || s.unknown):
-			s.again, s.err = false, err // some may be stored, and would be twice
-		case s.again:
+		case s.retry && (stored > 0 || s.unknown):
+			s.retry, s.err = false, err // a retry could store duplicates
+		case s.retry:
 			s.err = nil
 		}
 	}

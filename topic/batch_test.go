@@ -13,7 +13,7 @@ func TestBatchOutlivesADeletion(t *testing.T) {
 	require.NoError(t, Create(dir, 2, nil))
 	topic, err := Open(dir, nil)
 	require.NoError(t, err)
-	before := topic.now.Load()
+	before := topic.current.Load()
 	for _, who := range []Audience{Producers, Consumers} {
 		_, err = Hide(dir, 1, who, nil)
 		require.NoError(t, err)
@@ -24,9 +24,9 @@ func TestBatchOutlivesADeletion(t *testing.T) {
 	require.NoError(t, topic.Refresh())
 
 	b := &batch{t: topic, records: []Keyed{{Data: []byte(`1`)}}, ids: make([]ID, 1)}
-	s := &share{partition: 1, records: []int{0}}
+	s := &subBatch{partition: 1, records: []int{0}}
 	b.store(before, s)
-	left, err := b.outcome([]*share{s})
+	left, err := b.outcome([]*subBatch{s})
 	require.NoError(t, err)
 	require.Equal(t, []int{0}, left)
 	left, err = b.round(left)

@@ -54,7 +54,7 @@ func (d directory) addPartitions(m *Meta, n int) error {
 	for i := from; i < m.Partitions; i++ {
 		// Files under the name of a new partition may belong to someone else.
 		path := PartitionPath(d.Path(), i)
-		if ok, err := blank(d.FS(), path); err == nil && !ok {
+		if ok, err := isBlank(d.FS(), path); err == nil && !ok {
 			return &fs.PathError{Op: "add partition", Path: path, Err: ErrNotEmpty}
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -120,8 +120,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 	return nil
 }
 
-// refuseUsed returns nil where dir holds nothing but what a Create that was
-// cut short left.
+// refuseUsed returns an error unless d holds only what an interrupted Create leaves.
 func (d directory) refuseUsed() error {
 	_, err := readMeta(d.Location)
 	switch {
@@ -135,7 +134,7 @@ func (d directory) refuseUsed() error {
 		return err
 	}
 	for _, name := range names {
-		ok, err := leftOver(d.FS(), d.Path(), name)
+		ok, err := isLeftover(d.FS(), d.Path(), name)
 		if err != nil {
 			return err
 		}
@@ -146,21 +145,21 @@ func (d directory) refuseUsed() error {
 	return nil
 }
 
-// leftOver reports whether a name is one that Create or AddPartitions makes
-// before topic.json, or that Delete removes after it.
-func leftOver(fsys vfs.FS, dir, name string) (bool, error) {
+// isLeftover reports whether Create or AddPartitions creates name before topic.json, or
+// Delete removes it afterwards.
+func isLeftover(fsys vfs.FS, dir, name string) (bool, error) {
 	if filename.Classify(name).BeforeTopic() {
 		return true, nil
 	}
 	if _, ok := offsets.ParsePartition(name); !ok {
 		return false, nil
 	}
-	return blank(fsys, filepath.Join(dir, name))
+	return isBlank(fsys, filepath.Join(dir, name))
 }
 
-// blank reports whether path is the directory of a partition that never held
-// anything, as far as it was made.
-func blank(fsys vfs.FS, path string) (bool, error) {
+// isBlank reports whether path is a partition directory, possibly incomplete, that never
+// held a record.
+func isBlank(fsys vfs.FS, path string) (bool, error) {
 	info, err := fsys.Lstat(path)
 	if err != nil || !info.Mode.IsDir() {
 		return false, err
@@ -181,8 +180,7 @@ func blank(fsys vfs.FS, path string) (bool, error) {
 	return true, nil
 }
 
-// removeUnfinished removes a directory that Create made, unless topic.json has come to
-// be there: then it is a topic.
+// removeUnfinished removes the directory of a failed Create, unless it has a topic.json.
 func removeUnfinished(fsys vfs.FS, dir string) error {
 	if _, err := fsys.Lstat(filepath.Join(dir, filename.Topic)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -192,7 +190,7 @@ func removeUnfinished(fsys vfs.FS, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		if ok, err := leftOver(fsys, dir, name); err != nil || !ok {
+		if ok, err := isLeftover(fsys, dir, name); err != nil || !ok {
 			return err
 		}
 		if err := removeTree(fsys, filepath.Join(dir, name)); err != nil {
@@ -209,7 +207,7 @@ func refuseNetwork(dir string, o *Options) error {
 	}
 	kind, err := n.Network(vfs.Parent(dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // whoever makes the topic there says so in better words
+		return nil // Mkdir reports this more clearly
 	}
 	if err == nil && kind != "" {
 		err = &fs.PathError{Op: "create", Path: dir, Err: fmt.Errorf("%w (%s)", partition.ErrNetwork, kind)}

@@ -13,9 +13,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// giveUpWait is how long a deletion waits for members and producers to give up
-// a partition that was hidden from them: they look every second.
-const giveUpWait = 3 * time.Second
+// releaseWait is how long a deletion waits for members and producers to release a hidden
+// partition. They reload topic.json every second.
+const releaseWait = 3 * time.Second
 
 // Delete deletes partitions or a whole topic. Each partition must be hidden from
 // producers and consumers, and fully consumed by every registered group. Otherwise
@@ -54,7 +54,7 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 		return plan, err
 	}
 	// The locks of the writers, the claims and the offsets keep the plan valid to the end.
-	if err := d.seize(locks); err != nil {
+	if err := d.lockUsers(locks); err != nil {
 		return plan, err
 	}
 	if len(d.numbers) > 0 {
@@ -79,7 +79,7 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 			return plan, err
 		}
 	}
-	// From here on the partitions are gone, whatever becomes of their files.
+	// The partitions are now deleted, even if their files cannot be removed.
 	plan.Done = true
 	for _, i := range d.numbers {
 		if err := removeTree(o.fs(), PartitionPath(dir, i)); err != nil {
@@ -89,10 +89,10 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if err := o.fs().SyncDir(dir); err != nil || !plan.Whole {
 		return plan, err
 	}
-	return plan, removeRest(o.fs(), dir) // including what earlier deletions left
+	return plan, removeTopicFiles(o.fs(), dir) // including what earlier deletions left
 }
 
-// delete makes partition i one that was.
+// delete marks partition i as deleted.
 func (m *Meta) delete(i int) {
 	drop := func(list []int) []int {
 		return slices.DeleteFunc(list, func(n int) bool { return n == i })
@@ -102,20 +102,19 @@ func (m *Meta) delete(i int) {
 	slices.Sort(m.Deleted)
 }
 
-// seize takes the locks of all who could have the partitions: their writers,
-// and the members of groups that have claimed them.
-func (d *deletion) seize(locks *segment.Locks) error {
-	fsys, end := d.o.fs(), time.Now().Add(giveUpWait)
+// lockUsers takes the writer's lock and every group's claim on each partition.
+func (d *deletion) lockUsers(locks *segment.Locks) error {
+	fsys, end := d.o.fs(), time.Now().Add(releaseWait)
 	groups, err := listIfExists(d.place.Groups)
 	if err != nil {
 		return err
 	}
 	for _, i := range d.numbers {
-		if err := seizeOne(locks, fsys, PartitionPath(d.dir, i), end); err != nil {
+		if err := lockIfExists(locks, fsys, PartitionPath(d.dir, i), end); err != nil {
 			return fmt.Errorf("partition %d is being written: %w", i, err)
 		}
 		for _, group := range groups {
-			if err := seizeOne(locks, fsys, d.place.ClaimDir(group, i).Path(), end); err != nil {
+			if err := lockIfExists(locks, fsys, d.place.ClaimDir(group, i).Path(), end); err != nil {
 				return fmt.Errorf("partition %d is being consumed by group %s: %w", i, group, err)
 			}
 		}
@@ -123,9 +122,8 @@ func (d *deletion) seize(locks *segment.Locks) error {
 	return nil
 }
 
-// seizeOne locks a directory, unless there is none.
-func seizeOne(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) error {
-	err := takeWithin(locks, fsys, path, end)
+func lockIfExists(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) error {
+	err := lockBefore(locks, fsys, path, end)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -142,27 +142,26 @@ func (d *deletion) plan() (plan DeletePlan, err error) {
 		}
 		plan.Partitions = append(plan.Partitions, part)
 		if plan.Whole {
-			continue // strangers has looked there
+			continue // unknownInTopic covers the partitions
 		}
-		strange, err := strangersIn(d.o.fs(), PartitionPath(d.dir, i))
+		unknown, err := unknownInPartition(d.o.fs(), PartitionPath(d.dir, i))
 		if err != nil {
 			return plan, err
 		}
-		plan.Unknown = append(plan.Unknown, strange...)
+		plan.Unknown = append(plan.Unknown, unknown...)
 	}
 	if !plan.Whole {
 		return plan, nil
 	}
-	if plan.Unknown, err = strangers(d.o.fs(), d.dir, &d.meta); err != nil {
+	if plan.Unknown, err = unknownInTopic(d.o.fs(), d.dir, &d.meta); err != nil {
 		return plan, err
 	}
 	plan.Dead, err = d.dead()
 	return plan, err
 }
 
-// part looks at one partition. What cannot be found out speaks against its
-// deletion; only what the system refuses is an error. unreadable is the error
-// from reading groups.
+// part plans the deletion of partition i. Damaged or missing files are objections, and
+// other failures are errors. unreadable is the error from reading groups.
 func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedPart, error) {
 	part := DeletedPart{Partition: i}
 	against := func(format string, args ...any) { part.Against = append(part.Against, fmt.Sprintf(format, args...)) }
@@ -198,8 +197,8 @@ func unusable(err error) bool {
 	return errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat)
 }
 
-// measure finds what a partition holds, and how many whole lines lie behind
-// its index.
+// measure sets the bounds and size of part. It returns the number of complete lines after
+// the end of the index.
 func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 	path := PartitionPath(d.dir, part.Partition)
 	names, err := d.o.fs().List(path)
@@ -227,7 +226,7 @@ func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 	return lines, err
 }
 
-// dead finds the dead letters that go with the topic.
+// dead counts the dead letters of the topic.
 func (d *deletion) dead() (found []DeletedDead, err error) {
 	groups, err := listIfExists(d.place.Dead)
 	for _, group := range groups {
@@ -260,7 +259,7 @@ func listIfExists(dir store.Location) ([]string, error) {
 	return names, err
 }
 
-// count is how many records a partition holds.
+// count returns the number of records in a partition.
 func (d *deletion) count(path string) (uint64, error) {
 	p, err := partition.OpenReader(path, &d.o.Partition)
 	if err != nil {

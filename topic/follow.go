@@ -142,7 +142,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, 
 					o.Dropped(i, e)
 					next[i] = e.Start
 					err = reconcile()
-				} else if v := t.now.Load(); v.gone == nil && !slices.Contains(v.meta.Consumed(), i) {
+				} else if v := t.current.Load(); v.gone == nil && !slices.Contains(v.meta.Consumed(), i) {
 					err = nil // the partition was hidden or deleted, but the topic remains
 				}
 			}

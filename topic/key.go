@@ -6,25 +6,23 @@ import "hash/fnv"
 // result is (h ^ h>>32) % n, where h is the 64-bit FNV-1a hash of key. This
 // formula is part of the on-disk format and will not change.
 func PartitionOf(key []byte, n int) int {
-	return int(mixed(key) % uint64(n))
+	return int(foldedHash(key) % uint64(n))
 }
 
-// mixed folds the upper half of the hash into the lower one. The low bits of
-// FNV-1a alone, which are all that a power of two leaves, are badly skewed.
-func mixed(key []byte) uint64 {
+// foldedHash folds the upper half of the hash into the lower one. A power of two as the
+// modulus keeps only the low bits, which are badly skewed in FNV-1a.
+func foldedHash(key []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(key) // it never fails
 	sum := h.Sum64()
 	return sum ^ sum>>32
 }
 
-// place returns the partition that a key goes to: its own where producers see
-// that one, else one of those they see. That one is chosen by what PartitionOf
-// leaves of the hash, so that the keys of a hidden partition are spread over
-// all others, and no key of a visible partition ever moves. visible is not
-// empty.
-func place(key []byte, n int, visible []bool, targets []int) int {
-	m := mixed(key)
+// routeKey returns the key's own partition if that is visible to producers. Otherwise the
+// quotient of the hash selects one of targets, which must not be empty. The keys of a hidden
+// partition are thus spread over all others, and no other key moves.
+func routeKey(key []byte, n int, visible []bool, targets []int) int {
+	m := foldedHash(key)
 	own := int(m % uint64(n))
 	if visible[own] {
 		return own

@@ -57,7 +57,7 @@ func TestPlaceHidden(t *testing.T) {
 	moved := map[int]map[int]int{}
 	for i := range 40_000 {
 		key := fmt.Appendf(nil, "user-%d", i)
-		own, got := PartitionOf(key, 8), place(key, 8, v.visible, v.targets)
+		own, got := PartitionOf(key, 8), routeKey(key, 8, v.visible, v.targets)
 		if v.visible[own] {
 			require.Equal(t, own, got)
 			continue

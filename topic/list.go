@@ -31,7 +31,7 @@ func List(root string, opts *Options) ([]Listed, error) {
 			return nil, err
 		}
 		if err != nil || !info.Dir {
-			continue // a dangling link, a file: no topic
+			continue // a dangling link or a file
 		}
 		t := Listed{Dir: dir.Path()}
 		t.Meta, t.Err = readMeta(dir)

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// lockWait is how long a change waits for another one: each takes moments.
+	// lockWait is how long a change waits for another one, which is normally brief.
 	lockWait = 10 * time.Second
 	lockPoll = 5 * time.Millisecond
 )
 
-// lockTopic takes the lock under which topic.json changes. Its file is made
-// where it is missing and removed with the topic only, so that all lock the
-// same one. The locks are never nil.
+// lockTopic takes the lock that guards topic.json, and creates its file if necessary. Only
+// the deletion of the topic removes that file, so all processes lock the same one. The
+// locks are never nil.
 func lockTopic(fsys vfs.FS, dir string, perm fs.FileMode) (*segment.Locks, error) {
 	locks := &segment.Locks{}
 	path := filepath.Join(dir, filename.TopicLock)
@@ -31,11 +31,11 @@ func lockTopic(fsys vfs.FS, dir string, perm fs.FileMode) (*segment.Locks, error
 	if err != nil {
 		return locks, err
 	}
-	return locks, takeWithin(locks, fsys, path, time.Now().Add(lockWait))
+	return locks, lockBefore(locks, fsys, path, time.Now().Add(lockWait))
 }
 
-// takeWithin takes one more lock and waits for it until end.
-func takeWithin(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) error {
+// lockBefore adds the lock of path to locks, and waits for it until end.
+func lockBefore(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) error {
 	for {
 		err := locks.Take(fsys, path)
 		if !errors.Is(err, vfs.ErrLocked) || !time.Now().Before(end) {
@@ -62,7 +62,7 @@ func (d directory) lock() (*segment.Locks, error) {
 		err = fsys.SyncDir(dir)
 	}
 	if err == nil {
-		err = sweep(fsys, dir, &m)
+		err = removeDeleted(fsys, dir, &m)
 	}
 	if err != nil {
 		return nil, errors.Join(err, locks.Release())

@@ -85,7 +85,7 @@ func (m *Meta) without(hidden []int) []int {
 	return out
 }
 
-// need returns nil where partition i is there.
+// need returns a [*PartitionError] unless partition i exists.
 func (m *Meta) need(dir store.Location, i int) error {
 	if m.Has(i) {
 		return nil
@@ -93,7 +93,7 @@ func (m *Meta) need(dir store.Location, i int) error {
 	return &PartitionError{Path: dir.String(), Partition: i, Count: m.Partitions, Deleted: i >= 0 && i < m.Partitions}
 }
 
-// clone shares nothing with m.
+// clone returns a deep copy.
 func (m *Meta) clone() Meta {
 	c := *m
 	c.Hidden.Producers = slices.Clone(m.Hidden.Producers)
@@ -170,8 +170,7 @@ func parseMeta(data []byte) (Meta, error) {
 	return m, m.check()
 }
 
-// check holds what topic.json says against what it can say: a name that is
-// none, or a number beyond the partitions, would become part of a path.
+// check validates m. An invalid name or partition number would become part of a path.
 func (m *Meta) check() error {
 	if err := CheckName(m.Name); err != nil {
 		return err

@@ -37,7 +37,7 @@ type privateOptions Options
 
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 
-// withDefaults returns a copy in which what may be nil is not.
+// withDefaults returns a copy with the defaults filled in. o may be nil.
 func (o *Options) withDefaults() Options {
 	var c Options
 	if o != nil {
@@ -49,9 +49,8 @@ func (o *Options) withDefaults() Options {
 	if c.Reload <= 0 {
 		c.Reload = time.Second
 	}
-	// Only what topic.json names is a partition, and its directory was made
-	// with it: one that is not there was deleted or lost, and must not begin
-	// again at offset 0.
+	// A partition is created before topic.json lists it. A missing one was therefore deleted
+	// or lost, and must not restart at offset 0.
 	c.Partition.NoCreate = true
 	return c
 }

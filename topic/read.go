@@ -255,14 +255,14 @@ func (t *Topic) spans(ctx context.Context, asked map[int]Span) (map[int]Span, er
 // deleted or hidden during the read.
 func (t *Topic) explain(i int, err error) error {
 	refreshed := t.Refresh()
-	v := t.now.Load()
+	v := t.current.Load()
 	if v.gone != nil {
 		return v.gone
 	}
 	switch {
 	case refreshed == nil && !v.meta.Has(i):
 		return v.meta.need(t.dir, i)
-	case errors.Is(err, fs.ErrClosed) && v.meta.Has(i) && t.unseen(&v.meta, i):
+	case errors.Is(err, fs.ErrClosed) && v.meta.Has(i) && v.meta.hiddenFromAll(i):
 		return fmt.Errorf("%s: partition %d was closed because it is hidden from producers and consumers: %w", t.dir, i, err)
 	}
 	return err

@@ -13,9 +13,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// lookOut looks for changes of topic.json until the topic is closed. A
-// producer that appends nothing must give up, too, what is to be deleted.
-func (t *Topic) lookOut() {
+// watchMeta reloads topic.json until the topic is closed. Even an idle producer must
+// release a partition that is about to be deleted.
+func (t *Topic) watchMeta() {
 	tick := time.NewTicker(t.opts.Reload)
 	defer tick.Stop()
 	for failing := false; ; {
@@ -37,14 +37,14 @@ func (t *Topic) lookOut() {
 // exists, Refresh and all later operations return a [*GoneError]. A topic opened
 // by [Open] refreshes itself periodically.
 func (t *Topic) Refresh() error {
-	// Outside the lock, so that callers do not wait in turn for a cluster.
+	// This runs outside the lock, so that callers do not queue for an unavailable backend.
 	info, err := t.dir.Join(filename.Topic).Stat()
 	if errors.Is(err, store.ErrUnavailable) {
 		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	v := t.now.Load()
+	v := t.current.Load()
 	if v.gone != nil {
 		return v.gone
 	}
@@ -55,29 +55,29 @@ func (t *Topic) Refresh() error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) {
 		c := newView(v.meta)
 		c.gone = &GoneError{Path: t.dir.String(), Err: err}
-		t.now.Store(c)
+		t.current.Store(c)
 		return errors.Join(c.gone, closeAll(v.parts))
 	} else if err != nil {
 		return err // the previous view stays in use
 	}
 	t.info = info
 	c := newView(m)
-	var over []*partition.Partition
+	var closing []*partition.Partition
 	for i, p := range v.parts {
 		switch {
 		case p == nil:
-		case !m.Has(i) || v.writes[i] && t.unseen(&m, i):
-			over = append(over, p)
+		case !m.Has(i) || v.writes[i] && m.hiddenFromAll(i):
+			closing = append(closing, p)
 		default:
 			c.parts[i], c.writes[i] = p, v.writes[i]
 		}
 	}
-	t.now.Store(c)
-	return closeAll(over)
+	t.current.Store(c)
+	return closeAll(closing)
 }
 
-// unseen reports whether nobody sees partition i: then it may be deleted, which
-// a writer that has it would keep from being done.
-func (t *Topic) unseen(m *Meta, i int) bool {
+// hiddenFromAll reports whether partition i is hidden from producers and consumers. It can
+// then be deleted, which an open writer would block.
+func (m *Meta) hiddenFromAll(i int) bool {
 	return slices.Contains(m.Hidden.Producers, i) && slices.Contains(m.Hidden.Consumers, i)
 }

@@ -13,10 +13,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// sweep removes what a deletion that was cut short left of deleted partitions:
-// topic.json says that they are gone. One that somebody has locked, or where
-// somebody put other files, is left to the next time.
-func sweep(fsys vfs.FS, dir string, m *Meta) error {
+// removeDeleted removes the files that an interrupted deletion left. It skips a partition
+// that is locked or has unknown files; the next change tries again.
+func removeDeleted(fsys vfs.FS, dir string, m *Meta) error {
 	for _, i := range m.Deleted {
 		path := PartitionPath(dir, i)
 		_, err := fsys.Lstat(path)
@@ -26,28 +25,28 @@ func sweep(fsys vfs.FS, dir string, m *Meta) error {
 		if err != nil {
 			return err
 		}
-		if err := sweepOne(fsys, path); err != nil && !errors.Is(err, vfs.ErrLocked) {
+		if err := removeIfUnused(fsys, path); err != nil && !errors.Is(err, vfs.ErrLocked) {
 			return err
 		}
 	}
 	return nil
 }
 
-func sweepOne(fsys vfs.FS, path string) error {
+func removeIfUnused(fsys vfs.FS, path string) error {
 	var locks segment.Locks
 	err := locks.Take(fsys, path)
 	if err != nil {
 		return err
 	}
-	strange, err := strangersIn(fsys, path)
-	if err == nil && len(strange) == 0 {
+	unknown, err := unknownInPartition(fsys, path)
+	if err == nil && len(unknown) == 0 {
 		err = removeTree(fsys, path)
 	}
 	return errors.Join(err, locks.Release())
 }
 
-// removeTree removes a file, or a directory with all that is in it, and what
-// is not there already. It goes through no symbolic link.
+// removeTree removes path recursively, without following symbolic links. It ignores
+// missing files.
 func removeTree(fsys vfs.FS, path string) error {
 	info, err := fsys.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -73,41 +72,41 @@ func removeTree(fsys vfs.FS, path string) error {
 	return nil
 }
 
-// strangersIn are the files in a partition's directory that no partition has.
-func strangersIn(fsys vfs.FS, path string) (strange []string, err error) {
+// unknownInPartition returns the files in a partition's directory that jlq did not create.
+func unknownInPartition(fsys vfs.FS, path string) (unknown []string, err error) {
 	names, err := listIfExists(store.Local(fsys, path))
 	for _, name := range names {
 		if !filename.Classify(name).InPartition() {
-			strange = append(strange, filepath.Join(path, name))
+			unknown = append(unknown, filepath.Join(path, name))
 		}
 	}
-	return strange, err
+	return unknown, err
 }
 
-// strangers are the files in a topic's directory that no topic has.
-func strangers(fsys vfs.FS, dir string, m *Meta) (strange []string, err error) {
+// unknownInTopic is like unknownInPartition, for a topic and all its partitions.
+func unknownInTopic(fsys vfs.FS, dir string, m *Meta) (unknown []string, err error) {
 	names, err := fsys.List(dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
 		if n, ok := offsets.ParsePartition(name); ok && n < m.Partitions {
-			more, err := strangersIn(fsys, filepath.Join(dir, name))
+			more, err := unknownInPartition(fsys, filepath.Join(dir, name))
 			if err != nil {
 				return nil, err
 			}
-			strange = append(strange, more...)
+			unknown = append(unknown, more...)
 		} else if !filename.Classify(name).InTopic() {
-			strange = append(strange, filepath.Join(dir, name))
+			unknown = append(unknown, filepath.Join(dir, name))
 		}
 	}
-	return strange, nil
+	return unknown, nil
 }
 
-// removeRest removes what is left of a topic whose partitions are gone, its
-// locks last: until topic.json is gone, the topic can be deleted again, and
-// what is left then is what Create begins with.
-func removeRest(fsys vfs.FS, dir string) error {
+// removeTopicFiles removes a topic whose partitions are already removed. topic.json and then
+// the locks go last. Until topic.json is removed, Delete can be repeated. After that, Create
+// can reuse what remains.
+func removeTopicFiles(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if err != nil {
 		return err

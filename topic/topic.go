@@ -24,25 +24,25 @@ type Topic struct {
 	opts   Options
 	writes bool
 
-	now  atomic.Pointer[view]
-	turn atomic.Uint64 // whose turn it is among those that records without a key go to
+	current    atomic.Pointer[view]
+	roundRobin atomic.Uint64 // selects the target of the next record without a key
 
-	mu    sync.Mutex // opening, closing and reading topic.json
-	info  store.Info // of the topic.json that was read
-	ended bool
+	mu     sync.Mutex // serializes opening, closing and reloading
+	info   store.Info // identifies the loaded version of topic.json
+	closed bool
 	writers
 	stop  chan struct{}
-	watch sync.WaitGroup // the goroutine that looks for changes
+	watch sync.WaitGroup // the goroutine that runs watchMeta
 }
 
-// view is what the topic is, as far as this process knows. It does not change.
+// view is an immutable snapshot of the topic's metadata and open partitions.
 type view struct {
 	meta    Meta
-	visible []bool // to producers, by number
-	targets []int  // those that are
+	visible []bool // by partition: whether it is visible to producers
+	targets []int  // the partitions that are visible to producers
 	parts   []*partition.Partition
 	writes  []bool // which of parts are open for appending
-	gone    error  // why the topic cannot be used any more
+	gone    error  // why the topic is no longer usable
 }
 
 func newView(m Meta) *view {
@@ -54,7 +54,7 @@ func newView(m Meta) *view {
 	return v
 }
 
-// with is v with one partition that was opened since.
+// with returns a copy of v in which partition i is p.
 func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 	c := newView(v.meta)
 	copy(c.parts, v.parts)
@@ -82,13 +82,13 @@ func Open(dir string, opts *Options) (*Topic, error) {
 // openWriters turns a new reader into a producer. files is the open-file limit, or 0.
 func (t *Topic) openWriters(files int) (*Topic, error) {
 	t.writes = true
-	if err := t.takes(t.now.Load()); errors.Is(err, partition.ErrNoKey) {
+	if err := t.checkAppendable(t.current.Load()); errors.Is(err, partition.ErrNoKey) {
 		return nil, err
 	}
-	targets := t.now.Load().targets
+	targets := t.current.Load().targets
 	t.writers = newWriters(t.opts.Partition.Shared, len(targets), files)
-	if t.most > 0 {
-		t.turn.Store(rand.Uint64()) // finding the shortest partition would open all of them
+	if t.maxOpen > 0 {
+		t.roundRobin.Store(rand.Uint64()) // finding the shortest partition would open all of them
 	} else {
 		for k, i := range targets {
 			_, err := t.writer(i)
@@ -99,9 +99,9 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 				return nil, errors.Join(err, t.Close())
 			}
 		}
-		t.turn.Store(t.shortest())
+		t.roundRobin.Store(t.shortest())
 	}
-	t.watch.Go(t.lookOut)
+	t.watch.Go(t.watchMeta)
 	return t, nil
 }
 
@@ -115,12 +115,12 @@ func OpenReader(dir string, opts *Options) (*Topic, error) {
 		return nil, err
 	}
 	t.info = info
-	t.now.Store(newView(m))
+	t.current.Store(newView(m))
 	return t, nil
 }
 
-// read reads topic.json, and which file that was. It is asked before, so that a
-// change between the two is read again the next time.
+// read returns the version and the content of topic.json. It gets the version first, so
+// that the next Refresh detects a change between the two steps.
 func (t *Topic) read() (store.Info, Meta, error) {
 	info, err := t.dir.Join(filename.Topic).Stat()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -134,7 +134,7 @@ func (t *Topic) read() (store.Info, Meta, error) {
 func (t *Topic) Path() string { return t.dir.Path() }
 
 // Meta returns a copy of the most recently loaded metadata; see [Topic.Refresh].
-func (t *Topic) Meta() Meta { return t.now.Load().meta.clone() }
+func (t *Topic) Meta() Meta { return t.current.Load().meta.clone() }
 
 // Partition returns partition i. It is writable if the topic was opened by [Open]
 // and the partition is visible to producers.
@@ -143,7 +143,7 @@ func (t *Topic) Meta() Meta { return t.now.Load().meta.clone() }
 // [Topic.Refresh] if it was deleted or hidden, or to stay within the open-file
 // limit.
 func (t *Topic) Partition(i int) (*partition.Partition, error) {
-	v := t.now.Load()
+	v := t.current.Load()
 	if err := t.usable(v, i); err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func (t *Topic) Partition(i int) (*partition.Partition, error) {
 	return t.open(i, t.writes && v.visible[i])
 }
 
-// usable returns nil where v has partition i, else the error that says why not.
+// usable returns an error unless the topic is usable and has partition i.
 func (t *Topic) usable(v *view, i int) error {
 	if v.gone != nil {
 		return v.gone
@@ -161,9 +161,9 @@ func (t *Topic) usable(v *view, i int) error {
 	return v.meta.need(t.dir, i)
 }
 
-// writer is partition i, open for appending.
+// writer returns partition i, open for appending.
 func (t *Topic) writer(i int) (*partition.Partition, error) {
-	v := t.now.Load()
+	v := t.current.Load()
 	if err := t.usable(v, i); err != nil {
 		return nil, err
 	}
@@ -173,13 +173,12 @@ func (t *Topic) writer(i int) (*partition.Partition, error) {
 	return t.open(i, true)
 }
 
-// open opens a partition, unless another goroutine has done so by now. One
-// that was open for reading, when it was hidden from producers, stays open
-// for those who have it.
+// open opens partition i, unless another goroutine has done so. A writer replaces a reader
+// that was opened while the partition was hidden from producers.
 func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	v := t.now.Load()
+	v := t.current.Load()
 	if err := t.usable(v, i); err != nil {
 		return nil, err
 	}
@@ -210,17 +209,17 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 	if old := v.parts[i]; old != nil {
 		err = old.Close() // it was only read
 	}
-	t.now.Store(v.with(i, p, writes))
+	t.current.Store(v.with(i, p, writes))
 	if writes {
-		t.makeWay(i)
+		t.evict(i)
 	}
 	return p, err
 }
 
 // Sync blocks until every record acknowledged before the call is durable.
 func (t *Topic) Sync() error {
-	errs := []error{t.closingErr()}
-	v := t.now.Load()
+	errs := []error{t.evictionErr()}
+	v := t.current.Load()
 	for i, p := range v.parts {
 		if p != nil && v.writes[i] {
 			errs = append(errs, p.Sync())
@@ -233,22 +232,22 @@ func (t *Topic) Sync() error {
 // returns an error matching [fs.ErrClosed].
 func (t *Topic) Close() error {
 	t.mu.Lock()
-	if t.ended {
+	if t.closed {
 		t.mu.Unlock()
 		return errClosed
 	}
-	t.ended = true
-	v := t.now.Load()
+	t.closed = true
+	v := t.current.Load()
 	c := newView(v.meta)
 	c.gone = errClosed
-	t.now.Store(c)
+	t.current.Store(c)
 	t.mu.Unlock()
 	close(t.stop)
 	t.watch.Wait()
-	return errors.Join(t.closingErr(), closeAll(v.parts))
+	return errors.Join(t.evictionErr(), closeAll(v.parts))
 }
 
-// closeAll closes partitions at the same time: each syncs.
+// closeAll closes the partitions concurrently, because each one syncs.
 func closeAll(parts []*partition.Partition) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup

@@ -9,39 +9,34 @@ import (
 	"example.com/jlq/partition"
 )
 
-// filesOfWriter is how many files a partition that is open for appending takes,
-// with as much again for everything else.
-const filesOfWriter = 16
+// filesPerWriter is twice the open files of a writer, which leaves as many for other uses.
+const filesPerWriter = 16
 
-// writers are the partitions of a Shared topic that are open for appending, where
-// it has so many that a process could not have all of them open: of those that
-// nobody appends to, the longest open one makes way for the next. It has no lock
-// between its batches that others could take meanwhile, so closing it changes
-// nothing but what the next batch costs.
+// writers limits the open writers of a shared topic whose partitions exceed the open-file
+// limit. The idle writer that was opened first is closed to make room. A shared writer holds
+// no lock between batches, so closing it only makes its next batch slower.
 type writers struct {
-	most   int           // 0: all are open
-	slots  chan struct{} // at most half of them are written to at once
-	order  []int         // in which they were opened; Topic.mu guards it
-	failed map[int]error // of those that were closed and not opened again; the same
+	maxOpen int           // 0 means no limit
+	slots   chan struct{} // limits concurrent appends to half of maxOpen
+	order   []int         // the open writers, oldest first; guarded by Topic.mu
+	failed  map[int]error // the errors of evicted writers; guarded by Topic.mu
 
-	busyMu sync.Mutex  // behind Topic.mu
-	busy   map[int]int // how many append to a partition, or are about to
+	busyMu sync.Mutex  // locked after Topic.mu
+	busy   map[int]int // the appends in flight, by partition
 }
 
-// newWriters bounds the writers of so many partitions by how many files the
-// system allows; 0 is no bound.
+// newWriters derives the limit from files, the open-file limit. 0 means no limit.
 func newWriters(shared bool, partitions, files int) writers {
-	most := max(files/filesOfWriter, 2)
-	if !shared || files == 0 || partitions <= most {
+	maxOpen := max(files/filesPerWriter, 2)
+	if !shared || files == 0 || partitions <= maxOpen {
 		return writers{}
 	}
-	return writers{most: most, slots: make(chan struct{}, most/2), failed: map[int]error{}, busy: map[int]int{}}
+	return writers{maxOpen: maxOpen, slots: make(chan struct{}, maxOpen/2), failed: map[int]error{}, busy: map[int]int{}}
 }
 
-// using keeps partition i open for who appends to it, once there is a place among
-// those that are written to; done gives it back.
-func (w *writers) using(i int) (done func()) {
-	if w.most == 0 {
+// acquire waits for a slot, and keeps partition i from being evicted until done is called.
+func (w *writers) acquire(i int) (done func()) {
+	if w.maxOpen == 0 {
 		return func() {}
 	}
 	w.slots <- struct{}{}
@@ -60,19 +55,18 @@ func (w *writers) count(i, change int) {
 	}
 }
 
-// makeWay is called with partition i open for appending, and closes another where
-// that is one too many. What its Close says, which may be that records are not on
-// the disk, is an error of Sync and Close until it is opened again, which brings
-// them there. t.mu is held.
-func (t *Topic) makeWay(i int) {
+// evict records that partition i was opened, and closes writers that exceed the limit. An
+// error of Close can mean that records are not durable. Sync and Close report it until the
+// partition is reopened, which syncs them. The caller holds t.mu.
+func (t *Topic) evict(i int) {
 	w := &t.writers
-	if w.most == 0 {
+	if w.maxOpen == 0 {
 		return
 	}
 	delete(w.failed, i)
 	w.order = append(slices.DeleteFunc(w.order, func(other int) bool { return other == i }), i)
-	for len(w.order) > w.most {
-		old, p := t.takeOldest()
+	for len(w.order) > w.maxOpen {
+		old, p := t.removeOldest()
 		if p == nil {
 			continue
 		}
@@ -82,27 +76,27 @@ func (t *Topic) makeWay(i int) {
 	}
 }
 
-// takeOldest takes the longest open writer that nobody uses out of the topic; nil
-// where it was deleted, or hidden, meanwhile. Not all are in use: there are fewer
-// slots. t.mu is held.
-func (t *Topic) takeOldest() (old int, p *partition.Partition) {
+// removeOldest removes the oldest idle writer from the view. p is nil if the partition was
+// already deleted or hidden. There are fewer slots than writers, so one is always idle. The
+// caller holds t.mu.
+func (t *Topic) removeOldest() (old int, p *partition.Partition) {
 	w := &t.writers
-	// Who counts himself from here on finds that it is not there.
+	// An append that starts after this point finds no writer and reopens it.
 	w.busyMu.Lock()
 	defer w.busyMu.Unlock()
 	k := slices.IndexFunc(w.order, func(i int) bool { return w.busy[i] == 0 })
 	old = w.order[k]
 	w.order = slices.Delete(w.order, k, k+1)
-	v := t.now.Load()
+	v := t.current.Load()
 	if p = v.parts[old]; p == nil || !v.writes[old] {
 		return old, nil
 	}
-	t.now.Store(v.with(old, nil, false))
+	t.current.Store(v.with(old, nil, false))
 	return old, p
 }
 
-// closingErr is what closing writers said that are not open again.
-func (t *Topic) closingErr() error {
+// evictionErr returns the errors of evicted writers that were not reopened.
+func (t *Topic) evictionErr() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return errors.Join(slices.Collect(maps.Values(t.writers.failed))...)

@@ -23,9 +23,9 @@ func TestFewWriters(t *testing.T) {
 	mem, opts := newTopic(t, partitions)
 	counted := vfstest.NewFault(mem, nil)
 	opts.Partition.FS, opts.Partition.Shared = counted, true
-	top, err := openWithLimit("orders", opts, 4*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 4*filesPerWriter)
 	require.NoError(t, err)
-	require.Equal(t, 4, top.most)
+	require.Equal(t, 4, top.maxOpen)
 
 	var all sync.WaitGroup
 	for g := range 3 {
@@ -64,7 +64,7 @@ func TestFewWriters(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, string(batch[i].Data), string(data))
 	}
-	open, most := 0, 0
+	open, maxOpen := 0, 0
 	for _, op := range counted.Ops() {
 		switch op.Kind {
 		case vfstest.OpOpen:
@@ -72,9 +72,9 @@ func TestFewWriters(t *testing.T) {
 		case vfstest.OpClose:
 			open--
 		}
-		most = max(most, open)
+		maxOpen = max(maxOpen, open)
 	}
-	require.Less(t, most, 6*filesOfWriter)
+	require.Less(t, maxOpen, 6*filesPerWriter)
 }
 
 // TestCloseOfWriterIsTold: what goes wrong while a partition makes way is an error
@@ -89,7 +89,7 @@ func TestCloseOfWriterIsTold(t *testing.T) {
 		return nil
 	})
 	opts.Partition.Shared, opts.Partition.Sync = true, partition.SyncOS
-	top, err := openWithLimit("orders", opts, 2*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 2*filesPerWriter)
 	require.NoError(t, err)
 	append1 := func(i int) error {
 		_, err := top.appendTo(i, rec(i))
@@ -112,10 +112,10 @@ func TestCloseOfWriterIsTold(t *testing.T) {
 func TestWriterInUseStays(t *testing.T) {
 	_, opts := newTopic(t, 8)
 	opts.Partition.Shared = true
-	top, err := openWithLimit("orders", opts, 4*filesOfWriter)
+	top, err := openWithLimit("orders", opts, 4*filesPerWriter)
 	require.NoError(t, err)
 	defer top.Close()
-	done := top.using(0)
+	done := top.acquire(0)
 	p, err := top.writer(0)
 	require.NoError(t, err)
 	for i := 1; i < 8; i++ {

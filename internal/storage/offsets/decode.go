@@ -10,14 +10,13 @@ import (
 	"strings"
 )
 
-// maxFileBytes bounds what is read of the file, and written to it.
+// maxFileBytes limits the size of the file, for reading and writing.
 const maxFileBytes = 64 << 20
 
-// maxAttempts bounds the count of attempts in the file.
+// maxAttempts limits [Entry.Attempts].
 const maxAttempts = 1 << 30
 
-// decode reads the bytes of an offsets.json; a newer format matches
-// [ErrNewerFormat], anything else that is wrong is damage.
+// decode parses an offsets file. Any error but [ErrNewerFormat] means damage.
 func decode(data []byte) (File, error) {
 	// A newer version may have changed the type of any other field, so the
 	// format is read on its own first.
@@ -61,7 +60,7 @@ func encode(f *File) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// What this version could not read again must not reach the disk.
+	// Never store a file that this version cannot read.
 	if _, err := decode(data); err != nil {
 		return nil, err
 	}
@@ -71,8 +70,8 @@ func encode(f *File) ([]byte, error) {
 	return data, nil
 }
 
-// decoder reads token by token, because encoding/json lets a name come twice
-// and takes it in any case.
+// decoder reads token by token, because encoding/json accepts duplicate keys and ignores
+// their case.
 type decoder struct{ *json.Decoder }
 
 func (f *File) decode(d decoder) error {
@@ -123,11 +122,11 @@ func (d decoder) entries() (map[string]Entry, error) {
 }
 
 func (d decoder) entry() (e Entry, err error) {
-	placed := false
+	hasNext := false
 	err = d.object(func(name string) (err error) {
 		switch name {
 		case "next":
-			placed = true
+			hasNext = true
 			e.Next, err = number[uint64](d, 0, MaxNext)
 		case "check":
 			e.Check, err = d.check()
@@ -146,14 +145,14 @@ func (d decoder) entry() (e Entry, err error) {
 		}
 		return err
 	})
-	if err == nil && !placed {
-		// Without it the group would begin from the start.
+	if err == nil && !hasNext {
+		// A default of 0 would restart the group.
 		err = errors.New("next is missing")
 	}
 	return e, err
 }
 
-// object reads an object whose values field reads; no name comes twice.
+// object reads an object, and calls field to read each value. It rejects duplicate keys.
 func (d decoder) object(field func(name string) error) error {
 	if err := d.delim('{'); err != nil {
 		return err
@@ -188,10 +187,10 @@ func (d decoder) delim(want json.Delim) error {
 	return err
 }
 
-// skip passes over the value of a field that is not known.
+// skip discards the value of an unknown field.
 func (d decoder) skip() error { return d.Decode(new(json.RawMessage)) }
 
-// value reads one token of a type.
+// value reads one token of type T.
 func value[T any](d decoder) (v T, err error) {
 	t, err := d.Token()
 	if err != nil {
@@ -204,7 +203,7 @@ func value[T any](d decoder) (v T, err error) {
 	return v, err
 }
 
-// number reads a number from low to high, digits only.
+// number reads a decimal integer from low to high, without a sign or an exponent.
 func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	text, err := value[json.Number](d)
 	if err != nil {
@@ -217,7 +216,7 @@ func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	return T(n), nil
 }
 
-// check reads the digits of a record's sum.
+// check reads a result of [Check], or an empty string.
 func (d decoder) check() (string, error) {
 	text, err := value[string](d)
 	if err == nil && text != "" && (len(text) != CheckDigits || strings.Trim(text, "0123456789abcdef") != "") {

@@ -31,6 +31,9 @@
 //
 // # Updates
 //
+// A backend without segments replaces the file by compare-and-swap, and has no lock or
+// previous version. The rest of this comment is about local files.
+//
 // [Update] waits a bounded time for offsets.json.lock, which is created on first
 // use and never removed. It replaces the file atomically and keeps the previous
 // version as offsets.json.prev. The first version is written under both names,

@@ -67,7 +67,7 @@ func (d decoder) flat(group, key string) (found []Flat, err error) {
 		if i <= 0 {
 			return nil, errors.New("key does not have the form TOPIC-NUMBER")
 		}
-		one, err := flatOf(group, key[:i], key[i+1:], n)
+		one, err := parseFlat(group, key[:i], key[i+1:], n)
 		return []Flat{one}, err
 	}
 	if t != json.Delim('{') {
@@ -78,14 +78,14 @@ func (d decoder) flat(group, key string) (found []Flat, err error) {
 		if err != nil {
 			return err
 		}
-		one, err := flatOf(group, key, number, n)
+		one, err := parseFlat(group, key, number, n)
 		found = append(found, one)
 		return err
 	})
 	return found, err
 }
 
-func flatOf(group, topic, number string, n json.Number) (Flat, error) {
+func parseFlat(group, topic, number string, n json.Number) (Flat, error) {
 	partition, ok := ParsePartition(number)
 	if !ok {
 		return Flat{}, fmt.Errorf("%w for a partition: %.80q", ErrName, number)
@@ -114,24 +114,24 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Import registers the groups in all on the log at p, in lower case. It ignores their topic
-// names. check returns the [Entry.Check] of the record before next, or an error
-// if the log is too short.
+// Import registers the groups in all on the log at p. It converts their names to lower
+// case, and ignores their topics. check returns the [Entry.Check] of the record before
+// next, or an error if the log is too short.
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].
 func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
-	entries, was := map[string]map[string]Entry{}, map[string]string{}
+	entries, original := map[string]map[string]Entry{}, map[string]string{}
 	for _, one := range all {
 		group := strings.ToLower(one.Group)
 		err := CheckName(group)
 		if err != nil {
 			return nil, fmt.Errorf("group: %w", err)
 		}
-		if old, known := was[group]; known && old != one.Group {
+		if old, known := original[group]; known && old != one.Group {
 			return nil, fmt.Errorf("groups %q and %q would both be imported as %s", old, one.Group, group)
 		}
-		was[group] = one.Group
+		original[group] = one.Group
 		if entries[group] == nil {
 			entries[group] = map[string]Entry{}
 		}
@@ -149,8 +149,8 @@ func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, nex
 		for _, group := range slices.Sorted(maps.Keys(entries)) {
 			for _, key := range slices.Sorted(maps.Keys(entries[group])) {
 				e := entries[group][key]
-				switch old, there := f.Lookup(group, key); {
-				case !there:
+				switch old, found := f.Lookup(group, key); {
+				case !found:
 					f.Set(group, key, e)
 				case old.Next != e.Next:
 					return fmt.Errorf("group %s %w: its offset is %d in %s, but the imported offset is %d", group, ErrRegistered, old.Next, key, e.Next)

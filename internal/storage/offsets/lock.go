@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// lockWait bounds the waiting for the lock, which is held for milliseconds.
+// lockWait limits the wait for the lock, which is normally held for milliseconds.
 const lockWait = 10 * time.Second
 
 // takeLock locks the offsets file, and waits for up to lockWait.

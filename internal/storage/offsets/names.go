@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// maxName is how many bytes the name of a group or a topic has at most.
+// maxName limits the length of a group or topic name, in bytes.
 const maxName = 63
 
 // CheckName validates a group or topic name. Names match

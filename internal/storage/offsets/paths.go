@@ -49,7 +49,7 @@ func (p Place) Key(partition int) string {
 // Prev returns the path of the previous version of the offsets file.
 func (p Place) Prev() string { return p.File + filename.PrevExt }
 
-// Model is the file of the log whose owner, group and mode the files of its
+// Model returns the file of the log whose owner, group and mode the files of its
 // consumer groups inherit. The directory is no substitute: it is often readable
 // by users who must not read the records that dead letters contain.
 func (p Place) Model() string {
@@ -68,12 +68,12 @@ func (p Place) inherit() vfs.FS { return vfs.Like(p.Dir.FS(), p.File, p.Model(),
 // MembersDir returns the directory of a group's membership files.
 func (p Place) MembersDir(group string) store.Location { return p.Groups.Join(group, filename.Members) }
 
-// ClaimDir is the directory whose lock is the claim on a partition.
+// ClaimDir returns the directory whose lock is the claim on a partition.
 func (p Place) ClaimDir(group string, partition int) store.Location {
 	return p.Groups.Join(group, strconv.Itoa(partition))
 }
 
-// DeadDir is the partition directory of a group's dead letters.
+// DeadDir returns the partition directory of a group's dead letters.
 func (p Place) DeadDir(group string, partition int) store.Location {
 	return p.Dead.Join(group, strconv.Itoa(partition))
 }
@@ -132,7 +132,7 @@ func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, er
 // next to a symbolic link, left by a user or an older version. Either file could be
 // current, and ignoring one could silently restart a group.
 func locateBare(fsys vfs.FS, path string) (Place, error) {
-	target, err := followed(fsys, path)
+	target, err := followLink(fsys, path)
 	if err != nil {
 		return Place{}, err
 	}
@@ -188,16 +188,16 @@ func partitionByAnyName(dir store.Location) (Place, bool, error) {
 			return place, ok, err
 		}
 	}
-	target, err := followed(fsys, full)
+	target, err := followLink(fsys, full)
 	if err != nil || target == full {
 		return Place{}, false, err
 	}
 	return partitionOf(store.Local(fsys, target))
 }
 
-// followed returns the target of path if it is a symbolic link, and path otherwise.
+// followLink returns the target of path if it is a symbolic link, and path otherwise.
 // Links in earlier elements need no resolving, because they reach the same directory.
-func followed(fsys vfs.FS, path string) (string, error) {
+func followLink(fsys vfs.FS, path string) (string, error) {
 	info, err := fsys.Lstat(path)
 	if err != nil || info.Mode&fs.ModeSymlink == 0 {
 		return path, err

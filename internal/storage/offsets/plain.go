@@ -11,7 +11,7 @@ import (
 // [Entry.Check] identifies the file.
 type PlainFile struct {
 	rotation.Mark
-	Rotations uint64   `json:"rotations,omitempty"` // files that the group has left
+	Rotations uint64   `json:"rotations,omitempty"` // the number of files that the group has finished
 	Left      LeftFile `json:"left,omitzero"`
 }
 

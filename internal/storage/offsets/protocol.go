@@ -28,8 +28,8 @@ func Read(p Place) (File, *Fallback, error) { return p.protocol.read(p) }
 //
 // After any other error the file holds the old version, with one exception. If
 // the directory sync failed, it holds the new version, which a power loss may
-// revert. On a cluster, change may be called again, even on its own result, and after an
-// error the file may hold either version.
+// revert. With compare-and-swap, change may be called again, even on its own result, and
+// after an error the file may hold either version.
 func Update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	return p.protocol.update(p, perm, change)
 }

@@ -31,25 +31,24 @@ func (lockAndRename) read(p Place) (File, *Fallback, error) {
 	return s.file, s.fallback, err
 }
 
-// state is what was found on the disk.
+// state is the usable version of the offsets file.
 type state struct {
 	file     File
 	fallback *Fallback
-	data     []byte // bytes of offsets.json, where these count
+	data     []byte // the bytes of offsets.json; nil unless it is usable
 }
 
-// load returns what counts. What seems lost is looked for again: it may have
-// been made for the first time, and what is beside it after that, since the
-// file was looked for.
+// load returns the usable version. If the file seems lost, load reads again: another process
+// may have created the file and its neighbors between the first reads.
 func load(fsys vfs.FS, p Place) (state, error) {
-	s, err := look(fsys, p)
+	s, err := loadOnce(fsys, p)
 	if s.fallback != nil && errors.Is(s.fallback.Err, errNoFile) || errors.Is(err, errNoFile) {
-		return look(fsys, p)
+		return loadOnce(fsys, p)
 	}
 	return s, err
 }
 
-func look(fsys vfs.FS, p Place) (state, error) {
+func loadOnce(fsys vfs.FS, p Place) (state, error) {
 	f, data, bad, err := readVersion(fsys, p.File)
 	if err != nil {
 		return state{}, err
@@ -78,8 +77,8 @@ func look(fsys vfs.FS, p Place) (state, error) {
 
 var errNoFile = errors.New("the file is missing")
 
-// readVersion reads one version. bad says why it cannot be used; err that it
-// is not known, because it could not be read or a newer jlq wrote it.
+// readVersion reads one version. bad reports that it is missing or damaged. err reports that
+// its state is unknown, because it is unreadable or has a newer format.
 func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error) {
 	data, err = vfs.ReadFile(fsys, path, maxFileBytes)
 	switch {

@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// maxBad bounds the search for a free name for a file that is set aside.
+// maxBad limits the search for a free name for a quarantined file.
 const maxBad = 10_000
 
 func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
@@ -30,8 +30,7 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	return s.fallback, save(fsys, p, &s, perm)
 }
 
-// save puts the new version in place; what was there before and is no good
-// is set aside first.
+// save stores the new version, after it has quarantined an unusable one.
 func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	data, err := encode(&s.file)
 	if err != nil {
@@ -42,18 +41,17 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 		if err := quarantine(fsys, p, s.fallback); err != nil {
 			return err
 		}
-		// .prev is the only good version until this is done, and stays.
+		// .prev is the only usable version until this returns, so it is not replaced.
 		return vfs.ReplaceFile(fsys, p.File, data, perm)
 	case bytes.Equal(data, s.data):
-		// Whoever wrote it may have been killed, or have failed, before that
-		// was on the disk.
+		// Its writer may have been killed, or have failed, before the sync.
 		return fsys.SyncDir(p.Dir.Path())
 	}
 	return vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 }
 
-// quarantine moves the file that could not be used to a free name. Until the
-// new version has its name, the next one finds it missing and .prev in place.
+// quarantine moves the unusable file to a free name. After a crash before the new version is
+// stored, the file is missing, so readers still fall back to the previous version.
 func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil
