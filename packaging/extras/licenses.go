@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,9 +24,9 @@ var (
 
 // linkedPackage is the part of the output of "go list -json" that locates licenses.
 type linkedPackage struct {
-	Dir, Root  string
+	Dir        string
 	EmbedFiles []string
-	Module     *module // nil in the standard library
+	Module     module
 }
 
 type module struct {
@@ -43,9 +44,14 @@ func linkedPackages() (all []linkedPackage, err error) {
 	if targets == nil {
 		return nil, errors.New(".goreleaser.yaml lists no targets")
 	}
+	goroot, err := output(nil, "go", "env", "GOROOT")
+	if err != nil {
+		return nil, err
+	}
+	std := module{Path: "Go", Version: "runtime and standard library", Dir: strings.TrimSpace(string(goroot))}
 	for _, target := range targets {
 		env := []string{"CGO_ENABLED=0", "GOOS=" + target[1], "GOARCH=" + target[2]}
-		list, err := output(env, "go", "list", "-deps", "-json=Dir,Root,EmbedFiles,Module", "./cmd/jlq")
+		list, err := output(env, "go", "list", "-deps", "-json=Dir,EmbedFiles,Module", "./cmd/jlq")
 		if err != nil {
 			return nil, err
 		}
@@ -54,6 +60,7 @@ func linkedPackages() (all []linkedPackage, err error) {
 			if err := d.Decode(&p); err != nil {
 				return nil, fmt.Errorf("go list: %w", err)
 			}
+			p.Module = cmp.Or(p.Module, std) // the standard library has no module
 			all = append(all, p)
 		}
 	}
@@ -67,10 +74,7 @@ func licenses(packages []linkedPackage) ([]byte, error) {
 	// code or above it, or in a directory "licenses".
 	dirs := map[module][]string{}
 	for _, p := range packages {
-		m := module{Path: "Go", Version: "runtime and standard library", Dir: p.Root}
-		if p.Module != nil {
-			m = *p.Module
-		}
+		m := p.Module
 		dirs[m] = append(dirs[m], m.Dir, filepath.Join(m.Dir, "licenses"))
 		for _, file := range append(p.EmbedFiles, "package.go") {
 			for dir := filepath.Dir(filepath.Join(p.Dir, file)); len(dir) > len(m.Dir); dir = filepath.Dir(dir) {

@@ -22,7 +22,7 @@ func tree(t *testing.T, files ...string) string {
 
 func TestLicensesCoverOnlyLinkedCode(t *testing.T) {
 	dir := tree(t, "LICENSE.txt", "NOTICE", "license.go", "licenses/LICENSE-copied", "a/COPYING", "a/b/b.go", "unused/LICENSE")
-	p := linkedPackage{Dir: filepath.Join(dir, "a", "b"), Module: &module{Path: "example.com/m", Version: "v1.0.0", Dir: dir}}
+	p := linkedPackage{Dir: filepath.Join(dir, "a", "b"), Module: module{Path: "example.com/m", Version: "v1.0.0", Dir: dir}}
 	text, err := licenses([]linkedPackage{p, p})
 	require.NoError(t, err)
 	require.Equal(t, []string{"text of LICENSE.txt", "text of NOTICE", "text of a/COPYING", "text of licenses/LICENSE-copied"},
@@ -32,11 +32,8 @@ func TestLicensesCoverOnlyLinkedCode(t *testing.T) {
 
 func TestModuleWithoutLicenseFails(t *testing.T) {
 	dir := tree(t, "NOTICE", "a/LICENSE")
-	_, err := licenses([]linkedPackage{{Dir: filepath.Join(dir, "a"), Module: &module{Path: "example.com/m", Dir: dir}}})
+	_, err := licenses([]linkedPackage{{Dir: filepath.Join(dir, "a"), Module: module{Path: "example.com/m", Dir: dir}}})
 	require.ErrorContains(t, err, "example.com/m has no license file")
-
-	_, err = licenses([]linkedPackage{{Dir: filepath.Join(dir, "a"), Root: dir}})
-	require.ErrorContains(t, err, "Go has no license file")
 }
 
 func TestLicensesOfRelease(t *testing.T) {
@@ -51,7 +48,7 @@ func TestLicensesOfRelease(t *testing.T) {
 		`github.com/inconshreveable/mousetrap v\S+: LICENSE`, // linked only on Windows
 		`\S+: server/internal/console/static/vendor/LICENSE`,
 	} {
-		require.True(t, regexp.MustCompile(`(?m)^`+title+`$`).Match(text), "missing: %s", title)
+		require.Len(t, regexp.MustCompile(`(?m)^`+title+`$`).FindAll(text, -1), 1, title)
 	}
 	require.NotContains(t, string(text), "github.com/stretchr/testify", "only tests link it")
 }
