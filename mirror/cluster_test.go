@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
@@ -119,7 +118,7 @@ func TestCluster(t *testing.T) {
 		require.NoError(t, err)
 		for _, to := range []string{c.Path("interrupted"), c.Path("headless")} {
 			require.EqualValues(t, 5, mustCopy(t, from, to).Records)
-			_, err = vfs.OS.Stat(to)
+			_, err = store.Resolve(nil, to).Stat()
 			require.NoError(t, err)
 		}
 	})
@@ -143,7 +142,7 @@ func TestCluster(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			r, _ := Copy(ctx, from, to, &Options{Progress: func(Result) { cancel() }})
 			require.Equal(t, want, r.Records)
-			if _, err := merkle.ReadCheckpoint(vfs.OS, to); r.Behind > 0 {
+			if _, err := merkle.CheckpointAt(store.Resolve(nil, to)); r.Behind > 0 {
 				require.ErrorIs(t, err, merkle.ErrNotAudit)
 			}
 			// A copy of the unfinished copy gets the trimmed hashes later.

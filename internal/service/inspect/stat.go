@@ -120,7 +120,7 @@ type Audit struct {
 
 // readAudit returns nil for an ordinary partition.
 func readAudit(dir store.Location) (*Audit, error) {
-	switch c, err := merkle.ReadCheckpoint(dir.FS(), dir.Path()); {
+	switch c, err := merkle.CheckpointAt(dir); {
 	case err == nil:
 		return &Audit{c.Origin, c.First, c.Next(), c.Time}, nil
 	case errors.Is(err, merkle.ErrNotAudit):
