@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -128,6 +129,7 @@ func (p *proxy) once(text string, v verdict, meanwhile func()) (happened func() 
 const recordAck = `{"stream":"jlq~orders~0",`
 
 func TestLostMessages(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		batch   int // selects the size: 1 record for batch 0, and 20 for batch 1
@@ -169,6 +171,7 @@ func TestLostMessages(t *testing.T) {
 
 // AppendAt must not mistake an equal batch of a rival for its own.
 func TestLostAppendAtLosesToRival(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -209,6 +212,7 @@ func TestRivalBetweenPartsOfABatch(t *testing.T) {
 }
 
 func TestLostReplyToReader(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -334,6 +338,7 @@ func testLeaseEndsDuringRead(t *testing.T, busy bool) {
 }
 
 func TestUnknownOutcome(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)

@@ -19,6 +19,7 @@ import (
 
 // TestCrash stops a first copy and an update before each change to the files.
 func TestCrash(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("repeats the copy for every file operation")
 	}

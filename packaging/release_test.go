@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 const root = ".."
@@ -62,6 +64,7 @@ func TestEveryArtifactShipsLicenses(t *testing.T) {
 
 // TestExtras checks that every generated file of the release is written.
 func TestExtras(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("builds the program")
 	}
@@ -143,6 +146,7 @@ func TestFormula(t *testing.T) {
 
 // TestFormulaCommands runs the formula's test block without Homebrew.
 func TestFormulaCommands(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() || runtime.GOOS == "windows" {
 		t.Skip("builds the program and needs sh")
 	}

@@ -257,6 +257,7 @@ func (c *byteCount) Reset()                 { *c = 0 }
 
 // Every form of result agrees with the model, whichever access path is planned.
 func TestModel(t *testing.T) {
+	testplan.Slow(t)
 	defer func(size, seeks int) { lastBuffer, maxSeeks = size, seeks }(lastBuffer, maxSeeks)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {

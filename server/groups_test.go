@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 )
 
@@ -194,6 +195,7 @@ func TestIdleServerLeavesTheGroup(t *testing.T) {
 }
 
 func TestChangePartitions(t *testing.T) {
+	testplan.Slow(t)
 	f := start(t)
 	f.post("orders/records", "1\n2") // opens the writers
 	require.Contains(t, f.post("orders/partitions?count=2", ""), `"partitions":4`)

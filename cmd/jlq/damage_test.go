@@ -280,6 +280,7 @@ func readAllDamaged(t *testing.T, reads []string, dir, intact string) map[string
 // TestDamage runs every kind of read against every kind of damage. Each read must give the
 // result of the undamaged log, or report the damage.
 func TestDamage(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	for _, shape := range []struct {
 		name                 string

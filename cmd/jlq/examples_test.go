@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // exampleWorld makes what the examples talk about, in one of four shapes: orders
@@ -56,6 +57,7 @@ var exampleTools = map[string]string{
 // TestExamples runs each example of each command: it does something, or says that
 // what it looks for is not there; one that follows is ended.
 func TestExamples(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("processes: nothing for the race detector")

@@ -25,6 +25,9 @@ var update = flag.Bool("update", false, "rewrite the output of console examples 
 var generated = []string{"docs/commands.md", "bench/RESULTS.md"}
 
 func TestExamples(t *testing.T) {
+	if !*update {
+		testplan.Slow(t)
+	}
 	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
 		t.Skip("the examples need bash on Unix")
 	}
