@@ -47,18 +47,24 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	return timesearch.New(t.ctx, timesearch.Range(*cmp.Or(r, &TimeRange{})), c)
 }
 
-func (t *timeLog) Open(from, to uint64, short bool) (timesearch.Cursor, error) {
+func (t *timeLog) Open(from, to uint64, short bool) (_ timesearch.Cursor, err error) {
+	var r *Reader
 	if t.file != nil {
-		r := t.files.newPlainCursor(true)
-		r.short = short
-		return (*timeCursor)(&r.Reader), r.boundAt(Stretch{int64(from), int64(to)}, false)
+		c := t.files.newPlainCursor(true)
+		r, c.short = &c.Reader, short
+		err = c.boundAt(Stretch{int64(from), int64(to)}, false)
+	} else if _, plain := t.log.source.(*plainSource); plain {
+		r = t.log.borrowRange(from, true)
+		err = r.bound(to)
+	} else {
+		// The search knows the high watermark. Loading it again costs more than a probe.
+		r = t.log.borrowRange(from, true)
+		r.to, r.limit, r.bounded = to, to, true
 	}
-	r := t.log.borrowRange(from, true)
-	if _, plain := t.log.source.(*plainSource); plain {
-		return (*timeCursor)(r), r.bound(to)
+	if err != nil {
+		r.recycle()
+		return nil, err
 	}
-	// The search knows the high watermark. Loading it again costs more than a probe.
-	r.to, r.limit, r.bounded = to, to, true
 	return (*timeCursor)(r), nil
 }
 

@@ -43,8 +43,8 @@ type Span struct{ From, To uint64 }
 
 // Log is the log that a [Search] reads.
 type Log interface {
-	// Open returns a cursor over the keys [from, to), which the caller closes even after an
-	// error. The error may be io.EOF. short says that few records will be read.
+	// Open returns a cursor over the keys [from, to), which are not empty. The caller closes
+	// it. short says that few records will be read.
 	Open(from, to uint64, short bool) (Cursor, error)
 	// Tolerates reports whether the caller's damage policy skips the records that caused err.
 	Tolerates(err error) bool
@@ -129,6 +129,9 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 		return nil
 	}
 	c, err := s.Log.Open(from, to, !s.Scan)
+	if err != nil {
+		return err
+	}
 	defer c.Close()
 	for err == nil {
 		offset, positions, data, failed := c.Next()
