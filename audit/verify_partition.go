@@ -122,23 +122,17 @@ func (v *verifier) attempt(ctx context.Context) error {
 	from := max(start, v.Signed.To)
 	v.Unsigned = Range{from, max(from, scan.end)}
 	if v.Err() != nil {
+		// Remove the advice to repair: a repair cannot restore signed records, and it would
+		// overwrite evidence.
 		for i, p := range scan.problems {
-			scan.problems[i].Reason = withoutRepair(p.Reason)
+			before, _, found := strings.Cut(p.Reason, "'jlq repair ")
+			if end := strings.LastIndex(before, "; "); found && end >= 0 {
+				scan.problems[i].Reason = before[:end]
+			}
 		}
 	}
 	v.Problems = append(v.Problems, scan.problems...)
 	return scan.err
-}
-
-// withoutRepair removes the advice to repair from a finding of the ordinary checks.
-// A repair cannot restore signed records, and it would overwrite evidence.
-func withoutRepair(reason string) string {
-	if before, _, found := strings.Cut(reason, "'jlq repair "); found {
-		if i := strings.LastIndex(before, "; "); i >= 0 {
-			return before[:i]
-		}
-	}
-	return reason
 }
 
 // authenticate reads the checkpoint and its history, and sets v.Key if the signature

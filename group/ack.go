@@ -42,28 +42,11 @@ func (s *stream) nack(m *Message, err error) {
 	if _, redriven := m.redriven(); !redriven {
 		s.retry.nacks[m.Offset]++
 	}
-	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(m.Attempts-s.attemptsBefore(m))), m.Attempts+1)
+	// The attempts from before a redrive do not count towards the backoff.
+	attempts := m.Attempts - max(0, m.limit()-s.opts.MaxAttempts)
+	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(attempts)), m.Attempts+1)
 	s.mu.Unlock()
 	notify(s.m.wake)
-}
-
-// requeue schedules m for immediate redelivery with the same attempt count.
-func (s *stream) requeue(m *Message) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if m.resolve() && m.session == s.session {
-		s.scheduleRetry(m, time.Now(), m.Attempts)
-		notify(s.m.wake)
-	}
-}
-
-// attemptsBefore returns the attempts that m had before it was redriven. They do
-// not count towards the backoff.
-func (s *stream) attemptsBefore(m *Message) int {
-	if m.limit() > s.opts.MaxAttempts {
-		return m.limit() - s.opts.MaxAttempts
-	}
-	return 0
 }
 
 func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax} }
@@ -83,16 +66,6 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 	return retry
 }
 
-// deadLetter dead-letters m without further attempts.
-func (s *stream) deadLetter(m *Message, reason error) {
-	s.mu.Lock()
-	ok := m.resolve() && m.session == s.session
-	s.mu.Unlock()
-	if ok {
-		s.writeDead(m, reason)
-	}
-}
-
 // writeDead writes the dead letter of m, and finishes m once the dead letter is
 // durable. After a crash between the write and the next commit, the record is
 // delivered again and may produce a second dead letter.
@@ -105,7 +78,11 @@ func (s *stream) writeDead(m *Message, reason error) {
 			s.clearCurrent(m)
 			s.finish(m)
 		} else {
-			s.writeDeadLater(m, reason, err)
+			// The record stays in flight and is not delivered again. Only the write is retried.
+			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
+			s.errs.deadStreak.add(err)
+			retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
+			retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
 		}
 	}
 	s.mu.Unlock()
@@ -122,15 +99,6 @@ type crashCountError int
 
 func (n crashCountError) Error() string {
 	return fmt.Sprintf("consumer crashed %d times while processing the record", int(n))
-}
-
-// writeDeadLater reports that a dead letter could not be written and schedules
-// another try. The record stays in flight and is not delivered again.
-func (s *stream) writeDeadLater(m *Message, reason, err error) {
-	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
-	s.errs.deadStreak.add(err)
-	retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
-	retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
 }
 
 // keep copies the data of m so that it outlives the read buffer.

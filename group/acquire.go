@@ -38,7 +38,10 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 		if len(locked) == count || ctx.Err() != nil {
 			return locked, numbers[i:]
 		}
-		if m.inBackoff(n) {
+		m.mu.Lock()
+		inBackoff := time.Now().Before(m.failed[n].until)
+		m.mu.Unlock()
+		if inBackoff {
 			continue
 		}
 		c := m.g.newClaim(n)
@@ -95,11 +98,4 @@ func (m *Member) fail(number int, err error) {
 	if !repeated {
 		m.report(&PartitionError{Partition: number, Err: err})
 	}
-}
-
-// inBackoff reports whether it is too early to retry a failed claim.
-func (m *Member) inBackoff(number int) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return time.Now().Before(m.failed[number].until)
 }

@@ -164,26 +164,23 @@ func (g *Group) Unregister(ctx context.Context) error {
 			delete(f.Groups, g.name)
 			return nil
 		})
-		if err == nil {
-			g.removeLockDirs(claims)
+		if err != nil {
+			return err
 		}
-		return err
+		// Remove the empty lock directories. A member that joins concurrently has its file in one
+		// of them or recreates it. Errors are ignored because the directories hold no state, and a
+		// backend with leases has none.
+		remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
+		for _, c := range claims {
+			if c.lock.Intact() { // otherwise the directory belongs to another holder
+				remove(g.holderFile(c.number))
+				remove(g.holderFile(c.number).Dir())
+			}
+		}
+		remove(g.membersDir())
+		remove(g.membersDir().Dir())
+		return nil
 	})
-}
-
-// removeLockDirs removes the empty lock directories of a deleted group. A member that joins
-// concurrently has its file in one of them or recreates it. Errors are ignored because
-// the directories hold no state, and a backend with leases has none.
-func (g *Group) removeLockDirs(claims []*claim) {
-	remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
-	for _, c := range claims {
-		if c.lock.Intact() { // otherwise the directory belongs to another holder
-			remove(g.holderFile(c.number))
-			remove(g.holderFile(c.number).Dir())
-		}
-	}
-	remove(g.membersDir())
-	remove(g.membersDir().Dir())
 }
 
 // entryNumbers returns the partitions for which the group has entries, including hidden and
@@ -243,12 +240,20 @@ func (g *Group) withClaims(ctx context.Context, numbers []int, do func([]*claim)
 // acquireWaiting waits up to adminWait for a claim, and then returns a [*HeldError].
 func (g *Group) acquireWaiting(ctx context.Context, c *claim) error {
 	for end := time.Now().Add(adminWait); ; {
-		err := c.acquire("")
-		if !errors.Is(err, fs.ErrExist) {
-			return err
+		busy := c.acquire("")
+		if !errors.Is(busy, fs.ErrExist) {
+			return busy
 		}
 		if time.Now().After(end) {
-			return g.heldBy(c.number, err)
+			members, err := g.Members()
+			if err != nil {
+				return err
+			}
+			held := &HeldError{Group: g.name, Partition: c.number, Holder: g.holder(c.number, members)}
+			if e, ok := errors.AsType[*vfs.LockedError](busy); ok && held.Holder.PID == 0 {
+				held.Holder.PID = e.PID
+			}
+			return held
 		}
 		select {
 		case <-ctx.Done():
@@ -256,19 +261,6 @@ func (g *Group) acquireWaiting(ctx context.Context, c *claim) error {
 		case <-time.After(adminWait / 20):
 		}
 	}
-}
-
-// heldBy returns a [*HeldError] that identifies the holder of a partition if possible.
-func (g *Group) heldBy(number int, busy error) error {
-	members, err := g.Members()
-	if err != nil {
-		return err
-	}
-	held := &HeldError{Group: g.name, Partition: number, Holder: g.holder(number, members)}
-	if e, ok := errors.AsType[*vfs.LockedError](busy); ok && held.Holder.PID == 0 {
-		held.Holder.PID = e.PID
-	}
-	return held
 }
 
 // selectPartitions validates and sorts partitions. If there are none, it returns all

@@ -96,28 +96,28 @@ func (m *Member) reportOnce(task int, err error) {
 	}
 	repeated := text == m.lastError[task]
 	m.lastError[task] = text
-	switch {
+	switch save, ok := errors.AsType[*SaveError](err); {
 	case err == nil || repeated:
-	case offsetsLocked(err):
+	case ok && errors.Is(save.Err, vfs.ErrLocked):
+		// Another process, such as a suspended one, keeps the lock. That is not fatal: at worst,
+		// uncommitted records are delivered again.
 		m.g.opts.Logger.Warn("the offsets file is locked; consumption continues and the commit will be retried", "group", m.g.name, "error", err)
 	default:
 		m.report(err)
 	}
 }
 
-// offsetsLocked reports whether err only means that another process, such as a suspended
-// one, keeps the offsets file locked. That is not fatal: at worst, uncommitted records are
-// delivered again.
-func offsetsLocked(err error) bool {
-	save, ok := errors.AsType[*SaveError](err)
-	return ok && errors.Is(save.Err, vfs.ErrLocked)
-}
-
 // balance releases and claims partitions to match the member's share.
 func (m *Member) balance(ctx context.Context) error {
-	numbers, err := m.refreshPartitions(ctx)
+	numbers, err := m.g.src.partitions()
 	if err != nil {
 		return err
+	}
+	if !slices.Equal(numbers, m.registered) {
+		if err := m.g.register(ctx, numbers); err != nil {
+			return err
+		}
+		m.registered = numbers
 	}
 	if n, pinned := m.g.src.pinned(); pinned && len(numbers) == 0 {
 		// A hidden partition may come back, but a deleted one cannot.
@@ -149,19 +149,6 @@ func (m *Member) balance(ctx context.Context) error {
 	return err
 }
 
-// refreshPartitions returns the visible partitions, and registers those that are new.
-func (m *Member) refreshPartitions(ctx context.Context) ([]int, error) {
-	numbers, err := m.g.src.partitions()
-	if err != nil || slices.Equal(numbers, m.registered) {
-		return numbers, err
-	}
-	if err := m.g.register(ctx, numbers); err != nil {
-		return nil, err
-	}
-	m.registered = numbers
-	return numbers, nil
-}
-
 // liveMembers returns the live members, including this one. If the group's lock directory
 // was removed, the member announces itself again, and releases the partitions that others
 // could now claim.
@@ -176,7 +163,11 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.Info().ID }) {
 		return members, nil
 	}
-	if err := m.checkRegistered(); err != nil {
+	f, err := m.g.readOffsets()
+	if err == nil && f.Groups[m.g.name] == nil {
+		err = m.g.errNotRegistered()
+	}
+	if err != nil {
 		return nil, errors.Join(err, m.releasePartitions(m.orphans()))
 	}
 	old := m.presence
@@ -184,15 +175,6 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 		return nil, err
 	}
 	return append(members, m.Info()), errors.Join(old.Close(), m.releasePartitions(m.orphans()))
-}
-
-// checkRegistered returns an error if the group is no longer registered.
-func (m *Member) checkRegistered() error {
-	f, err := m.g.readOffsets()
-	if err == nil && f.Groups[m.g.name] == nil {
-		err = m.g.errNotRegistered()
-	}
-	return err
 }
 
 // releaseExpired releases the partitions whose lease has run out. Their last commit succeeds

@@ -99,7 +99,28 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 			out[i].lost, out[i].err = c.resume(ctx, e)
 		}
 	}
-	g.takeGenerations(out)
+
+	// Durably increment each generation. After that, commits of the previous holder are rejected.
+	good := func(b claimResult) bool { return b.err == nil }
+	if !slices.ContainsFunc(out, good) {
+		return out
+	}
+	err = g.updateOffsets(func(f *offsets.File) error {
+		for i := range out {
+			if b := &out[i]; b.err == nil {
+				b.err = b.takeGeneration(f)
+			}
+		}
+		if !slices.ContainsFunc(out, good) {
+			return ErrNotRegistered // each claim has its own error; leave the file unchanged
+		}
+		return nil
+	})
+	for i := range out {
+		if b := &out[i]; b.err == nil {
+			b.err = err
+		}
+	}
 	return out
 }
 
@@ -149,31 +170,6 @@ func (c *claim) validateOffset(e offsets.Entry, start, next uint64) (*LostError,
 		err = truncated
 	}
 	return nil, err
-}
-
-// takeGenerations durably increments the generation of each claim. After that, commits of
-// the previous holder are rejected.
-func (g *Group) takeGenerations(all []claimResult) {
-	good := func(b claimResult) bool { return b.err == nil }
-	if !slices.ContainsFunc(all, good) {
-		return
-	}
-	err := g.updateOffsets(func(f *offsets.File) error {
-		for i := range all {
-			if b := &all[i]; b.err == nil {
-				b.err = b.takeGeneration(f)
-			}
-		}
-		if !slices.ContainsFunc(all, good) {
-			return ErrNotRegistered // each claim has its own error; leave the file unchanged
-		}
-		return nil
-	})
-	for i := range all {
-		if b := &all[i]; b.err == nil {
-			b.err = err
-		}
-	}
 }
 
 func (c *claim) takeGeneration(f *offsets.File) error {

@@ -9,14 +9,10 @@ import (
 // Each claim keeps a lock file open. A member limits its claims so that file
 // descriptors remain for reads and commits.
 
-// claimsFor returns the claim limit for a limit on open files. Zero means no
-// limit.
-func claimsFor(files int) int { return files / 2 }
-
 // claimable returns how many of count partitions the member may still claim. It
 // reports a shortfall once, as an error of the first partition left out.
 func (m *Member) claimable(numbers []int, count int) int {
-	most, held := claimsFor(m.g.files), len(m.Partitions())
+	most, held := m.g.files/2, len(m.Partitions()) // 0 means no limit
 	if count == 0 || most == 0 || held+count <= most {
 		return count
 	}

@@ -38,37 +38,8 @@ func (m *Member) commit(streams []*stream) error {
 		return nil
 	}
 	m.commitMu.Lock()
-	all, err := m.planCommit(streams)
-	if len(all) > 0 {
-		flushErr := m.runBeforeCommit(all)
-		err = errors.Join(err, flushErr, m.writeCommit(all))
-	}
-	m.commitMu.Unlock()
-	for _, v := range all {
-		if v.lost != nil {
-			err = errors.Join(err, m.abandon(v.s, v.lost))
-		}
-	}
-	return err
-}
-
-// runBeforeCommit lets the consumer flush its output. If that fails, no offset advances. The
-// Held mark is still cleared, because no consumer crashed.
-func (m *Member) runBeforeCommit(all []commitEntry) error {
-	if m.g.opts.BeforeCommit == nil {
-		return nil
-	}
-	err := m.g.opts.BeforeCommit()
-	if err != nil {
-		for i := range all {
-			all[i].revert()
-		}
-	}
-	return err
-}
-
-// planCommit returns the entries that have changed.
-func (m *Member) planCommit(streams []*stream) (all []commitEntry, err error) {
+	var all []commitEntry // the entries that have changed
+	var err error
 	for _, s := range streams {
 		v, ok, failed := planEntry(s)
 		if failed != nil {
@@ -78,7 +49,26 @@ func (m *Member) planCommit(streams []*stream) (all []commitEntry, err error) {
 			all = append(all, v)
 		}
 	}
-	return all, err
+	if len(all) > 0 {
+		var flushErr error
+		if flush := m.g.opts.BeforeCommit; flush != nil {
+			flushErr = flush()
+		}
+		if flushErr != nil {
+			// No offset advances. The Held mark is still cleared, because no consumer crashed.
+			for i := range all {
+				all[i].revert()
+			}
+		}
+		err = errors.Join(err, flushErr, m.writeCommit(all))
+	}
+	m.commitMu.Unlock()
+	for _, v := range all {
+		if v.lost != nil {
+			err = errors.Join(err, m.abandon(v.s, v.lost))
+		}
+	}
+	return err
 }
 
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
@@ -96,7 +86,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	if err != nil || !v.advances() {
 		v.revert()
 	}
-	if logReplaced(err) {
+	if errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten) {
 		// In-flight messages belong to the replaced log. Discard them without counting a crash.
 		s.abort()
 		v.marked, v.lost, err = false, err, nil

@@ -11,8 +11,7 @@ import (
 
 // checksums returns the checks of the records before next and before end, for a commit. If
 // the log was truncated or rewritten since the last commit, it returns an error that
-// [logReplaced] recognizes: a check taken from the new log would mark its records as
-// consumed.
+// ends the claim: a check taken from the new log would mark its records as consumed.
 func (s *stream) checksums(next, end uint64) (check, endCheck string, err error) {
 	c := s.claim
 	if err := c.unchanged(c.committed, c.check); err != nil {
@@ -63,11 +62,6 @@ func (c *claim) checkAt(next uint64) (string, error) {
 
 func (c *claim) truncated(committed, next uint64) error {
 	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
-}
-
-// logReplaced reports whether err means that the log no longer has the consumed records.
-func logReplaced(err error) bool {
-	return errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten)
 }
 
 // checkBefore returns the check of the record before next, or "" if that record was trimmed

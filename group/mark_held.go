@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"slices"
 
 	"example.com/jlq/internal/storage/offsets"
 )
@@ -36,29 +37,26 @@ func (m *Member) markHeld(c *claim) error {
 		return nil
 	}
 	if !c.marked && !m.g.opts.NoCommit {
-		if err := m.markTogether(c); err != nil {
+		// Also write the marks that would be needed next. A fenced claim among those is skipped,
+		// and reports the error on its own next delivery.
+		others := m.aboutToDeliver(c)
+		err := m.g.updateOffsets(func(f *offsets.File) error {
+			if err := c.mark(f); err != nil {
+				return err
+			}
+			others = slices.DeleteFunc(others, func(o *claim) bool { return o.mark(f) != nil })
+			return nil
+		})
+		if err != nil {
 			return err
+		}
+		c.marked = true
+		for _, o := range others {
+			o.marked = true
+			o.held.Store(true)
 		}
 	}
 	c.held.Store(true)
-	return nil
-}
-
-// markTogether writes the mark of c, and those that would be needed next.
-func (m *Member) markTogether(c *claim) error {
-	others := m.aboutToDeliver(c)
-	err := m.g.updateOffsets(func(f *offsets.File) (err error) {
-		others, err = c.markAll(f, others)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	c.marked = true
-	for _, o := range others {
-		o.marked = true
-		o.held.Store(true)
-	}
 	return nil
 }
 
@@ -71,20 +69,6 @@ func (c *claim) mark(f *offsets.File) error {
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil
-}
-
-// markAll marks c and others as held. It skips a fenced claim among others; that
-// claim reports the error on its own next delivery.
-func (c *claim) markAll(f *offsets.File, others []*claim) (marked []*claim, err error) {
-	if err := c.mark(f); err != nil {
-		return nil, err
-	}
-	for _, o := range others {
-		if o.mark(f) == nil {
-			marked = append(marked, o)
-		}
-	}
-	return marked, nil
 }
 
 // aboutToDeliver returns the claims other than c that are about to deliver a record. It

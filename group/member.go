@@ -105,26 +105,16 @@ func (m *Member) join(ctx context.Context) error {
 	if err := m.announce(); err != nil {
 		return err
 	}
-	if err := m.checkNoWait(numbers); err != nil {
-		return err
+	if m.g.opts.NoWait && len(numbers) > 0 {
+		members, err := m.roster.live()
+		if err != nil {
+			return err
+		}
+		if s := shareOf(m.Info().ID, numbers, members); len(s.Own)+s.Any == 0 {
+			return &HeldError{Group: m.g.name, Partition: numbers[0], Holder: m.g.holder(numbers[0], members)}
+		}
 	}
 	return m.balance(ctx)
-}
-
-// checkNoWait implements Options.NoWait. It fails if no partition is left for this member.
-func (m *Member) checkNoWait(numbers []int) error {
-	if !m.g.opts.NoWait || len(numbers) == 0 {
-		return nil
-	}
-	members, err := m.roster.live()
-	if err != nil {
-		return err
-	}
-	s := shareOf(m.Info().ID, numbers, members)
-	if len(s.Own)+s.Any > 0 {
-		return nil
-	}
-	return &HeldError{Group: m.g.name, Partition: numbers[0], Holder: m.g.holder(numbers[0], members)}
 }
 
 // releaseAll releases the remaining partitions without a commit, and ends the membership.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/reader"
 )
@@ -68,12 +69,28 @@ func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() 
 // Dead dead-letters the record without further attempts. The dead letter is
 // durable when Dead returns. If the write fails, [Member.Messages] yields the
 // error and the write is retried.
-func (m *Message) Dead(reason error) { m.stream.deadLetter(m, reason) }
+func (m *Message) Dead(reason error) {
+	s := m.stream
+	s.mu.Lock()
+	ok := m.resolve() && m.session == s.session
+	s.mu.Unlock()
+	if ok {
+		s.writeDead(m, reason)
+	}
+}
 
 // Release returns the record unprocessed, for example during shutdown. Unlike Nack,
 // it counts no attempt and makes the record available again immediately.
 // [Member.Close] does not wait for a released message.
-func (m *Message) Release() { m.stream.requeue(m) }
+func (m *Message) Release() {
+	s := m.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.resolve() && m.session == s.session {
+		s.scheduleRetry(m, time.Now(), m.Attempts)
+		notify(s.m.wake)
+	}
+}
 
 // Keep copies Data and makes the message valid indefinitely, so that another
 // goroutine can use it. It must be called by the goroutine that received the

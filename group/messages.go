@@ -207,14 +207,18 @@ func (p *loop) attach(s *stream) error {
 			until += max(lost.Records, 1) // read into the loss, so that it is reported
 		}
 	}
-	s.beginLoop(until, p.serial)
+	s.mu.Lock()
+	s.until, s.serial, s.loopEnded = until, p.serial, false
+	s.mu.Unlock()
 	p.seen[s] = true
 	return nil
 }
 
 func (p *loop) close() {
 	for s := range p.seen {
-		s.endLoop()
+		s.mu.Lock()
+		s.until, s.serial, s.loopEnded = noEnd, false, true
+		s.mu.Unlock()
 	}
 	if err := p.waiter.Close(); err != nil {
 		p.m.g.opts.Logger.Debug("cannot close the file watcher", "error", err)

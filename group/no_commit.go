@@ -19,14 +19,11 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 	for _, n := range numbers {
 		if unread != nil {
 			m.fail(n, unread)
-			continue
-		}
-		c, lost, err := m.g.openUnclaimed(ctx, file, n)
-		if err != nil {
+		} else if c, lost, err := m.g.openUnclaimed(ctx, file, n); err != nil {
 			m.fail(n, err)
-			continue
+		} else {
+			m.deliverFrom(c, lost)
 		}
-		m.deliverFrom(c, lost)
 	}
 	return nil
 }

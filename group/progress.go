@@ -42,15 +42,6 @@ func (s *stream) finished() ranges {
 	return all
 }
 
-// skipAcked moves the stream past records that an earlier holder finished.
-func (s *stream) skipAcked() {
-	if to := s.cursor.acked.skip(s.w.next, 0); to > s.w.next {
-		s.w.pass(to)
-		s.cursor.seek(to)
-	}
-	s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.w.next):]
-}
-
 // restore adopts stored progress if the log, which ends at next, still holds the
 // records that it describes. Otherwise new records at the same offsets would be
 // skipped.

@@ -51,9 +51,17 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 		return s.fastNext()
 	}
 	s.retireCurrent()
-	if err := s.checkDeliverable(); err != nil {
+	switch {
+	case len(s.errs.unreported) > 0:
+		err := s.errs.unreported[0]
+		s.errs.unreported = s.errs.unreported[1:]
 		return nil, nil, err
+	case s.blocked():
+		return nil, nil, errBlocked
+	case time.Now().Before(s.errs.resume):
+		return nil, nil, errRetryLater
 	}
+	s.errs.resume = time.Time{} // a time in the past would make the loop spin; see due
 	if m, work = s.nextRedelivery(); m != nil || work != nil {
 		return m, work, nil
 	}
@@ -99,22 +107,6 @@ func (s *stream) reuse(m *Message) {
 	}
 }
 
-// checkDeliverable returns the reason why nothing may be delivered now, or nil.
-func (s *stream) checkDeliverable() error {
-	switch {
-	case len(s.errs.unreported) > 0:
-		err := s.errs.unreported[0]
-		s.errs.unreported = s.errs.unreported[1:]
-		return err
-	case s.blocked():
-		return errBlocked
-	case time.Now().Before(s.errs.resume):
-		return errRetryLater
-	}
-	s.errs.resume = time.Time{} // a time in the past would make the loop spin; see due
-	return nil
-}
-
 // blocked reports whether delivery waits for an event, such as an ack or Resume.
 func (s *stream) blocked() bool {
 	return s.stopped || s.paused || s.serial && s.unacked > 0 || s.claim.expired()
@@ -156,7 +148,12 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 func (s *stream) nextRecord() (*Message, deferred, error) {
 	for range skipBatch {
 		if len(s.cursor.acked) > 0 {
-			s.skipAcked()
+			// Move past the records that an earlier holder finished.
+			if to := s.cursor.acked.skip(s.w.next, 0); to > s.w.next {
+				s.w.pass(to)
+				s.cursor.seek(to)
+			}
+			s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.w.next):]
 		}
 		if s.w.next >= s.until {
 			if s.claim.file == nil {

@@ -123,7 +123,12 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	m, err := s.loadLetter(number, now)
 	s.mu.Lock()
 	if err != nil {
-		s.redriveFailed(number, err)
+		s.redrive.seen = store.Info{}        // so that the next poll reloads the requests
+		if s.redrive.failed != err.Error() { // each distinct error is reported once
+			s.redrive.failed = err.Error()
+			err = fmt.Errorf("dead letter %d of group %s: %w", number, s.m.g.name, err)
+			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: err})
+		}
 	}
 	if m == nil || s.session != now || s.stopped {
 		s.mu.Unlock()
@@ -134,18 +139,6 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	s.redrive.inFlight++
 	s.mu.Unlock()
 	return s.prepare(m, nil)
-}
-
-// redriveFailed reports each distinct error once and makes the next poll reload the
-// requests.
-func (s *stream) redriveFailed(number uint64, err error) {
-	s.redrive.seen = store.Info{}
-	if s.redrive.failed == err.Error() {
-		return
-	}
-	s.redrive.failed = err.Error()
-	err = fmt.Errorf("dead letter %d of group %s: %w", number, s.m.g.name, err)
-	s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: err})
 }
 
 // loadLetter returns the message for a dead letter, or nil if it has no attempts

@@ -8,21 +8,6 @@ import (
 // noEnd is the end offset of an iteration that follows the log.
 const noEnd = math.MaxUint64
 
-// beginLoop prepares the stream for an iteration that stops before offset until. If serial
-// is set, it delivers one message at a time.
-func (s *stream) beginLoop(until uint64, serial bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.until, s.serial, s.loopEnded = until, serial, false
-}
-
-// endLoop ends an iteration's use of the stream.
-func (s *stream) endLoop() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.until, s.serial, s.loopEnded = noEnd, false, true
-}
-
 // due returns the time of the stream's next retry, or before if that is earlier. A
 // blocked stream is never due; otherwise the loop would spin.
 func (s *stream) due(before time.Time) time.Time {

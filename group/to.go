@@ -90,18 +90,13 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 		}
 		return to.offset, nil
 	case toBy:
-		return addClamped(committed, to.by, start, next), nil
+		from := min(max(committed, start), next)
+		if to.by < 0 {
+			return from - min(uint64(-to.by), from-start), nil // also correct for MinInt64, whose negation wraps
+		}
+		return from + min(uint64(to.by), next-from), nil
 	case toLast:
 		return next - min(to.offset, next-start), nil
 	}
 	return start, nil
-}
-
-// addClamped returns from + by, clamped to [start, next].
-func addClamped(from uint64, by int64, start, next uint64) uint64 {
-	from = min(max(from, start), next)
-	if by < 0 {
-		return from - min(uint64(-by), from-start) // also correct for MinInt64, whose negation wraps
-	}
-	return from + min(uint64(by), next-from)
 }

@@ -39,7 +39,12 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(q.ctx, func() { cancel(closedError(q.p.Path())) })()
-	defer q.allowHandoff(cancel)()
+	// Let preempt interrupt the wait, which holds the lock.
+	q.interrupt.Store(&cancel)
+	defer q.interrupt.Store(nil)
+	if q.contenders.Load() > 0 {
+		cancel(errHandoff)
+	}
 	return q.nextItem(func() (*group.Message, error) { return q.puller.Next(ctx) })
 }
 
@@ -122,8 +127,15 @@ func (q *Queue[T]) closePuller() {
 func (q *Queue[T]) nextItem(next func() (*group.Message, error)) (*Item[T], error) {
 	for {
 		msg, err := next()
-		if err != nil {
-			return nil, q.translate(err)
+		switch {
+		case errors.Is(err, group.ErrNone) && !q.consuming():
+			return nil, ErrElsewhere
+		case errors.Is(err, group.ErrNone):
+			return nil, ErrEmpty
+		case err != nil && q.closed.Load() && !errors.Is(err, fs.ErrClosed):
+			return nil, closedError(q.p.Path())
+		case err != nil:
+			return nil, err
 		}
 		if item := q.decode(msg); item != nil {
 			return item, nil
@@ -142,17 +154,4 @@ func (q *Queue[T]) decode(msg *group.Message) *Item[T] {
 	q.dropper.wake()
 	q.inFlight.Add(1)
 	return &Item[T]{Value: v, Offset: msg.Offset, Attempts: msg.Attempts, msg: msg, inFlight: &q.inFlight}
-}
-
-// translate translates a group error to a queue error.
-func (q *Queue[T]) translate(err error) error {
-	switch {
-	case errors.Is(err, group.ErrNone) && !q.consuming():
-		return ErrElsewhere
-	case errors.Is(err, group.ErrNone):
-		return ErrEmpty
-	case q.closed.Load() && !errors.Is(err, fs.ErrClosed):
-		return closedError(q.p.Path())
-	}
-	return err
 }

@@ -44,13 +44,3 @@ func (q *Queue[T]) preempt() error {
 	}
 	return q.acquire(q.ctx)
 }
-
-// allowHandoff lets preempt interrupt the caller, which holds the lock, until
-// the returned function is called.
-func (q *Queue[T]) allowHandoff(end context.CancelCauseFunc) func() {
-	q.interrupt.Store(&end)
-	if q.contenders.Load() > 0 {
-		end(errHandoff)
-	}
-	return func() { q.interrupt.Store(nil) }
-}

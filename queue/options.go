@@ -57,9 +57,7 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	if out.Codec == nil {
 		out.Codec = JSON[T]()
 	}
-	if out.Group == "" {
-		out.Group = DefaultGroup
-	}
+	out.Group = cmp.Or(out.Group, DefaultGroup)
 	if out.ConsumeOnly && out.DropConsumed {
 		return out, fmt.Errorf("%w: DropConsumed cannot be combined with ConsumeOnly; set it in the process that enqueues", fs.ErrInvalid)
 	}

@@ -67,7 +67,8 @@ func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.records.New = func() any { return new([]byte) }
 	if o.DropConsumed {
-		q.dropper = newDropper(p)
+		q.dropper = &dropper{p: p, due: make(chan struct{}, 1), quit: make(chan struct{})}
+		q.dropper.running.Go(q.dropper.run)
 	}
 	return q, nil
 }

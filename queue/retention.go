@@ -20,12 +20,6 @@ type dropper struct {
 	running sync.WaitGroup
 }
 
-func newDropper(p *partition.Partition) *dropper {
-	d := &dropper{p: p, due: make(chan struct{}, 1), quit: make(chan struct{})}
-	d.running.Go(d.run)
-	return d
-}
-
 // wake signals that a value was consumed.
 func (d *dropper) wake() {
 	if d == nil || len(d.due) > 0 {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 )
@@ -26,7 +27,12 @@ type call struct {
 
 // serve applies the checks of a route, runs its handler and reports its error.
 func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
-	c := &call{ResponseWriter: w, params: newParams(req.URL.RawQuery), server: s, req: req, ctx: req.Context(), control: http.NewResponseController(w)}
+	c := &call{ResponseWriter: w, server: s, req: req, ctx: req.Context(), control: http.NewResponseController(w)}
+	if values, err := url.ParseQuery(req.URL.RawQuery); err != nil {
+		c.invalid = failure(http.StatusBadRequest, "invalid query string: %v; percent-encode each value", err)
+	} else {
+		c.values = values
+	}
 	defer func() {
 		for _, cleanup := range slices.Backward(c.cleanups) {
 			cleanup()
@@ -40,7 +46,12 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 	}
 	defer c.setDeadline(c.control.SetWriteDeadline, true)
 
-	err := s.begin()
+	s.admit.RLock()
+	err := context.Cause(s.life) // a closing server admits no request
+	if err == nil {
+		s.requests.Add(1)
+	}
+	s.admit.RUnlock()
 	if err == nil {
 		c.onReturn(s.requests.Done)
 		err = s.authorize(req, r.needs)

@@ -29,14 +29,6 @@ type params struct {
 	invalid  *apiError
 }
 
-func newParams(rawQuery string) params {
-	values, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return params{invalid: failure(http.StatusBadRequest, "invalid query string: %v; percent-encode each value", err)}
-	}
-	return params{values: values}
-}
-
 // param calls parse with the value of a parameter, if the request has it.
 func (p *params) param(name string, parse func(text string) error) {
 	p.accepted = append(p.accepted, name)

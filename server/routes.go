@@ -63,14 +63,6 @@ func (s *Server) routes() []route {
 	}
 }
 
-func (s *Server) newMux() *http.ServeMux {
-	mux := http.NewServeMux()
-	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
-		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
-	}
-	return mux
-}
-
 // noRoute replaces the plain-text 404 and 405 of the mux.
 func (s *Server) noRoute(c *call) error {
 	var allowed []string

@@ -143,7 +143,10 @@ func New(path string, opts *Options) (*Server, error) {
 	s.bodyBytes.init(max(8*int64(o.MaxBodyBytes), 256<<20), "appends are using their %d bytes of memory")
 	s.commandBytes.init(64<<20, "acks and other commands are using their %d bytes of memory")
 	s.alerts = alert.NewManager(rules, o.Logger)
-	s.mux = s.newMux()
+	s.mux = http.NewServeMux()
+	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
+		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
+	}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.close = sync.OnceValue(s.shutDown)
 	s.background.Go(s.monitor)
@@ -159,17 +162,6 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 	s.mux.ServeHTTP(w, r)
-}
-
-// begin registers a request, unless the server is closing. The caller calls s.requests.Done.
-func (s *Server) begin() error {
-	s.admit.RLock()
-	defer s.admit.RUnlock()
-	err := context.Cause(s.life)
-	if err == nil {
-		s.requests.Add(1)
-	}
-	return err
 }
 
 // Close drains the server. It answers new requests with 503, ends live tails and waiting

@@ -1,10 +1,6 @@
 package integrity
 
-import (
-	"fmt"
-
-	"example.com/jlq/internal/storage/segment"
-)
+import "example.com/jlq/internal/storage/segment"
 
 // nextWriter is the subject of advice about what crash recovery will do.
 const nextWriter = "the next writer to open the log "
@@ -39,16 +35,6 @@ func (c *classifier) indexAdvice(recovery string) string {
 	return c.repairAdvice()
 }
 
-func (c *classifier) unindexedAdvice() string {
-	switch {
-	case c.recovery.refuses:
-		return c.repairAdvice()
-	case c.recovery.cuts:
-		return c.indexAdvice(fmt.Sprintf("indexes %d of them", c.recovery.keeps))
-	}
-	return c.indexAdvice("updates the index")
-}
-
 // lineAdvice returns the advice for the invalid line at start. Most get none, because
 // there can be millions of them.
 func (c *classifier) lineAdvice(start int64) string {
@@ -61,17 +47,6 @@ func (c *classifier) lineAdvice(start int64) string {
 		r.refuses = true
 	}
 	return ""
-}
-
-// tailAdvice returns the advice for bytes after the last newline of a partition's segment.
-func (c *classifier) tailAdvice() string {
-	switch a := &c.align; {
-	case a.remaining() > 0 && a.entry(a.next) != 0:
-		return "an indexed record is truncated; " + c.repairAdvice()
-	case c.recoverable(c.pos):
-		return "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
-	}
-	return "the record is truncated; " + c.repairAdvice()
 }
 
 // recoverable reports whether the bytes from start on were never guaranteed to survive

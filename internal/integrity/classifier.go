@@ -100,20 +100,8 @@ func (c *classifier) run() error {
 		}
 		defer c.sums.Close() // it was only read
 	}
-	if c.startIndex(); c.err != nil {
-		return c.err
-	}
-	if err := c.scanLines(); err != nil {
-		return err
-	}
-	c.explain(c.align.finish())
-	c.compareChecksums(math.MaxInt64)
-	c.compareEnds()
-	return c.err
-}
 
-// startIndex checks the size of the index and its first entry.
-func (c *classifier) startIndex() {
+	// Check the size of the index and its first entry.
 	size, reason := c.h.IdxInfo.Size, ""
 	c.align = aligner{newCursor: c.newCursor, entry: c.newCursor(), count: uint64(size / index.EntrySize), size: c.size}
 	switch {
@@ -132,6 +120,16 @@ func (c *classifier) startIndex() {
 	}
 	m, _ := c.align.line(0, 0, 0)
 	c.explain(m)
+	if c.err != nil {
+		return c.err
+	}
+	if err := c.scanLines(); err != nil {
+		return err
+	}
+	c.explain(c.align.finish())
+	c.compareChecksums(math.MaxInt64)
+	c.compareEnds()
+	return c.err
 }
 
 // takeBatch classifies the next lines.
@@ -181,9 +179,13 @@ func (c *classifier) takeTail(l *flaggedLine) {
 		return // a writer was in the middle of a batch
 	}
 	advice := ""
-	switch {
+	switch a := &c.align; {
+	case !c.Place.Bare && a.remaining() > 0 && a.entry(a.next) != 0:
+		advice = "an indexed record is truncated; " + c.repairAdvice()
+	case !c.Place.Bare && c.recoverable(c.pos):
+		advice = "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
 	case !c.Place.Bare:
-		advice = c.tailAdvice()
+		advice = "the record is truncated; " + c.repairAdvice()
 	case l.complete:
 		l.Note, advice = true, "it is complete and counts as a record"
 	case l.Kind == kindTail:

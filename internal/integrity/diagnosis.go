@@ -152,8 +152,20 @@ func (c *classifier) equalBefore(entry uint64, lines, bytes int64) uint64 {
 // that are missing.
 func (c *classifier) compareEnds() {
 	a := &c.align
-	if c.unindexed.Records > 0 && c.writerCaughtUp() {
-		c.unindexed.Records = 0
+	if c.unindexed.Records > 0 {
+		// Give a running writer time to index the lines that it has written.
+		grace := c.Grace
+		if c.active && c.syncsAlways() {
+			grace *= syncGrace
+		}
+		caughtUp := c.await(grace, func() bool {
+			n, err := c.h.Published()
+			c.fail(err)
+			return err != nil || n >= c.indexed+c.unindexed.Records
+		})
+		if caughtUp {
+			c.unindexed.Records = 0
+		}
 	}
 	surplus := a.remaining()
 	m := mismatch{point: point{line: c.lines + 1, entry: a.next}, lines: int64(c.unindexed.Records - surplus)}
@@ -201,21 +213,14 @@ func (c *classifier) compareEnds() {
 	}
 	if c.unindexed.Records > 0 {
 		c.unindexed.Reason = "the index lacks " + segment.Plural(c.unindexed.Records, "line") + " at its end"
-		c.report(finding{Problem: c.unindexed, index: true, advice: c.unindexedAdvice()})
+		advice := c.indexAdvice("updates the index")
+		if c.recovery.refuses {
+			advice = c.repairAdvice()
+		} else if c.recovery.cuts {
+			advice = c.indexAdvice(fmt.Sprintf("indexes %d of them", c.recovery.keeps))
+		}
+		c.report(finding{Problem: c.unindexed, index: true, advice: advice})
 	}
-}
-
-// writerCaughtUp gives a running writer time to index the lines that it has written.
-func (c *classifier) writerCaughtUp() bool {
-	grace := c.Grace
-	if c.active && c.syncsAlways() {
-		grace *= syncGrace
-	}
-	return c.await(grace, func() bool {
-		n, err := c.h.Published()
-		c.fail(err)
-		return err != nil || n >= c.indexed+c.unindexed.Records
-	})
 }
 
 // indexedFrom returns the number of records in the index from offset on.

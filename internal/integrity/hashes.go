@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -231,16 +230,4 @@ func (l *Log) checkpointPath() string { return filepath.Join(l.Place.Path, filen
 // aheadPath returns the path at which a rewind keeps the checkpoint c.
 func (l *Log) aheadPath(c *merkle.Checkpoint) string {
 	return fmt.Sprintf("%s%s%d", l.checkpointPath(), filename.AheadInfix, c.Next())
-}
-
-// isAudited reports whether the log has a checkpoint, or partition.json requires one.
-func (ly *layout) isAudited() (bool, error) {
-	if ly.Place.Bare || ly.meta != nil && ly.meta.Audit {
-		return !ly.Place.Bare, nil
-	}
-	_, err := ly.FS.Lstat(ly.checkpointPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
 }

@@ -69,8 +69,13 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	if r.layout, err = l.readLayout(); err != nil {
 		return report, err
 	}
-	if r.audited, err = r.isAudited(); err != nil {
-		return report, err
+	// A log is audited if partition.json requires a checkpoint, or if it has one.
+	if r.audited = !l.Place.Bare; r.audited && (r.meta == nil || !r.meta.Audit) {
+		if _, err := l.FS.Lstat(r.checkpointPath()); errors.Is(err, fs.ErrNotExist) {
+			r.audited = false
+		} else if err != nil {
+			return report, err
+		}
 	}
 	if opts.Rewind && !r.audited {
 		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)

@@ -45,7 +45,14 @@ func (r *repairer) report(done bool) Report {
 			continue
 		}
 		if p.actions(add); !p.awaitsRoot || r.audit.left == "" {
-			p.checksumActions(add)
+			for _, b := range p.changed {
+				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
+					Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
+			}
+			if p.unchecksummed > 0 {
+				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
+					Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum"})
+			}
 		}
 		if p.renumber != "" {
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
@@ -59,7 +66,15 @@ func (r *repairer) report(done bool) Report {
 	} else if r.meta != nil {
 		if m, reason := r.newMeta(); reason != "" {
 			if last := r.plans[len(r.plans)-1]; r.endLost && r.meta.Synced.Base >= last.Base+last.records {
-				add(r.lostSegments())
+				// The records between the last segment and the durable watermark are lost. The count is a
+				// lower bound, and omits the records that the last segment's plan reports.
+				synced, end := r.meta.Synced, last.Base+last.records
+				lost := synced.Base - min(synced.Base, end+last.lostTail)
+				if synced.Position > 0 {
+					lost++
+				}
+				add(Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end,
+					Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEnd, synced.Base)})
 			}
 			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
 				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
@@ -78,19 +93,6 @@ func (r *repairer) report(done bool) Report {
 		report.Left = append(report.Left, r.audit.left)
 	}
 	return report
-}
-
-// lostSegments describes the records between the last segment and the durable watermark.
-// Its count is a lower bound, and omits the records that the last segment's plan reports.
-func (r *repairer) lostSegments() Action {
-	last, synced := r.plans[len(r.plans)-1], r.meta.Synced
-	end := last.Base + last.records
-	lost := synced.Base - min(synced.Base, end+last.lostTail)
-	if synced.Position > 0 {
-		lost++
-	}
-	return Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end,
-		Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEnd, synced.Base)}
 }
 
 func (p *plan) actions(add func(Action)) {
@@ -114,16 +116,5 @@ func (p *plan) actions(add func(Action)) {
 	}
 	if p.indexReason != "" {
 		add(Action{Action: "index", Path: p.Index, Offset: p.Base, Records: p.records, Reason: p.indexReason})
-	}
-}
-
-func (p *plan) checksumActions(add func(Action)) {
-	for _, b := range p.changed {
-		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
-			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
-	}
-	if p.unchecksummed > 0 {
-		add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
-			Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum"})
 	}
 }

@@ -19,7 +19,22 @@ type slot struct {
 // slots divides a damaged range into lines. It stops early if p.err is set.
 func (p *planner) slots(d damage) iter.Seq[slot] {
 	if d.evidence == byNewlines {
-		return p.slotsByNewlines(d)
+		// Keep the current lines, but split those too long for a record.
+		return func(yield func(slot) bool) {
+			longest := int64(p.limit) + 1
+			lines := segment.NewScanner(p.rec, d.start, d.end, 0)
+			l, err := lines.Next()
+			for ; err == nil; l, err = lines.Next() {
+				for at := l.Start; at < l.End; at += longest {
+					if !yield(slot{start: at, end: min(at+longest, l.End), continued: at > l.Start}) {
+						return
+					}
+				}
+			}
+			if err != io.EOF {
+				p.fail(err)
+			}
+		}
 	}
 	return func(yield func(slot) bool) {
 		s, size := slot{end: d.start}, uint64(d.filledEnd()-d.start)
@@ -33,25 +48,6 @@ func (p *planner) slots(d damage) iter.Seq[slot] {
 			if p.err != nil || !yield(s) {
 				return
 			}
-		}
-	}
-}
-
-// slotsByNewlines keeps the current lines, but splits those too long for a record.
-func (p *planner) slotsByNewlines(d damage) iter.Seq[slot] {
-	return func(yield func(slot) bool) {
-		longest := int64(p.limit) + 1
-		lines := segment.NewScanner(p.rec, d.start, d.end, 0)
-		l, err := lines.Next()
-		for ; err == nil; l, err = lines.Next() {
-			for at := l.Start; at < l.End; at += longest {
-				if !yield(slot{start: at, end: min(at+longest, l.End), continued: at > l.Start}) {
-					return
-				}
-			}
-		}
-		if err != io.EOF {
-			p.fail(err)
 		}
 	}
 }

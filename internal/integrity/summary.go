@@ -55,7 +55,14 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 	ly := &layout{Log: &Log{Set: private.Of(log).Place().Segments(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
-		s.readMeta(ly)
+		meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
+		if s.MetaErr = err; ok {
+			s.Meta, ly.meta = &meta, &meta
+			if ly.files, err = ly.List(); err == nil {
+				s.Outside, err = segment.FindOutside(ly.FS, &meta, ly.files)
+			}
+		}
+		s.add(err)
 	} else if s.Index == IndexForeign {
 		// Readers ignore this index, so neither a mismatch nor a read error is a problem.
 		if f, err := ly.diagnose(ctx, 0); err == nil && f.index {
@@ -154,17 +161,6 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 		return "missing"
 	}
 	return state
-}
-
-func (s *Summary) readMeta(ly *layout) {
-	meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
-	if s.MetaErr = err; ok {
-		s.Meta, ly.meta = &meta, &meta
-		if ly.files, err = ly.List(); err == nil {
-			s.Outside, err = segment.FindOutside(ly.FS, &meta, ly.files)
-		}
-	}
-	s.add(err)
 }
 
 func (s *Summary) add(err error) {

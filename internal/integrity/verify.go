@@ -181,7 +181,21 @@ func (v *verifier) segments() error {
 			v.report(v.missing(pair.Base, 0, "it disappeared during verification"))
 			v.byLines, v.byIndex = next, next
 		default:
-			v.checkBase(pair, i == 0)
+			// A segment must start where the previous one ends.
+			want, alternative := v.byLines, "; the previous one may be truncated instead"
+			if i == 0 {
+				if want, alternative = pair.Base, ""; v.meta != nil {
+					want = min(want, v.meta.Start)
+				}
+			}
+			switch {
+			case pair.Base == want, pair.Base == v.byIndex:
+			case pair.Base < want:
+				v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base,
+					Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice", pair.Base, want)})
+			case !slices.Contains(v.orphans, orphan{want, pair.Base - want}):
+				v.report(v.missing(want, pair.Base-want, fmt.Sprintf("the next segment starts at offset %d%s", pair.Base, alternative)))
+			}
 			if p, _, err := v.compareCopies(v.ctx, h); err != nil {
 				return errors.Join(err, h.Close())
 			} else if p != nil {
@@ -207,24 +221,6 @@ func (v *verifier) segments() error {
 	}
 	v.flushGap()
 	return nil
-}
-
-// checkBase reports a segment that does not start where the previous one ends.
-func (v *verifier) checkBase(pair segment.Pair, first bool) {
-	want, alternative := v.byLines, "; the previous one may be truncated instead"
-	if first {
-		if want, alternative = pair.Base, ""; v.meta != nil {
-			want = min(want, v.meta.Start)
-		}
-	}
-	switch {
-	case pair.Base == want, pair.Base == v.byIndex:
-	case pair.Base < want:
-		v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base,
-			Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice", pair.Base, want)})
-	case !slices.Contains(v.orphans, orphan{want, pair.Base - want}):
-		v.report(v.missing(want, pair.Base-want, fmt.Sprintf("the next segment starts at offset %d%s", pair.Base, alternative)))
-	}
 }
 
 // segment verifies and closes one segment.
@@ -276,7 +272,10 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 		return nil
 	}
 	v.totals.Unchecksummed += c.sums.Uncovered(c.size)
-	for _, b := range c.changedRanges(damaged.overlap) {
+	reported := func(b checksum.Block) bool {
+		return slices.ContainsFunc(damaged, func(r byteRange) bool { return r.start < b.End && b.Start < r.end })
+	}
+	for _, b := range c.changedRanges(reported) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
 			Reason: ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
 	}
@@ -317,8 +316,4 @@ func (rs *byteRanges) add(start, end int64) {
 	} else {
 		*rs = append(*rs, byteRange{start, end})
 	}
-}
-
-func (rs *byteRanges) overlap(b checksum.Block) bool {
-	return slices.ContainsFunc(*rs, func(r byteRange) bool { return r.start < b.End && b.Start < r.end })
 }

@@ -21,12 +21,6 @@ const (
 	maxBuckets = maxBlockBytes / minRatio / bucketBytes
 )
 
-// sizeFilter chooses the filter of b for n distinct words.
-func (b *Block) sizeFilter(n int) {
-	b.buckets = max(1, min((n*bitsPerWord+bucketBits-1)/bucketBits, int(min(b.End-b.Position, maxBlockBytes))/minRatio/bucketBytes))
-	b.probes = min(max(b.buckets*bucketBits*7/10/max(n, 1), 1), maxProbes) // the optimum is ln 2 times the bits per word
-}
-
 func (b *Block) bucketOf(h words.Hash) int { return int(uint64(h>>32) * uint64(b.buckets) >> 32) }
 
 // nextBit advances the sequence of bits that starts at the hash of a word.

@@ -124,6 +124,8 @@ func (c *chunk) index(s *scratch, timeField string) {
 		}
 		c.To++
 	}
-	c.sizeFilter(s.set.n)
+	n := s.set.n // the number of distinct words determines the size of the filter
+	c.buckets = max(1, min((n*bitsPerWord+bucketBits-1)/bucketBits, int(min(c.End-c.Position, maxBlockBytes))/minRatio/bucketBytes))
+	c.probes = min(max(c.buckets*bucketBits*7/10/max(n, 1), 1), maxProbes) // the optimum is ln 2 times the bits per word
 	c.filter = c.appendFilter(c.filter[:0], &s.set)
 }

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"syscall"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -204,11 +206,25 @@ func (d *Destination) openTarget() (_ target, err error) {
 			return nil, err
 		}
 	}
-	if !d.opts.Topic {
-		return openLog(d.loc, &opts)
+	if d.opts.Topic {
+		t, err := topic.Open(d.loc.Path(), &topic.Options{Partition: opts})
+		return &topicTarget{t, d.opts.Resident}, err
 	}
-	t, err := topic.Open(d.loc.Path(), &topic.Options{Partition: opts})
-	return &topicTarget{t, d.opts.Resident}, err
+	// An audit log without its key fails here, because opening would record the modes of opts in
+	// partition.json. Open reports any other lasting error.
+	if opts.SigningKey == nil && d.loc.Can(store.Signing) {
+		if err := merkle.CheckSigner(d.loc.FS(), d.loc.Path(), nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
+			return nil, err
+		}
+	}
+	p, err := partition.Open(d.loc.Path(), &opts)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
+		return nil, errors.Join(errors.Unwrap(err), p.Close())
+	}
+	return &logTarget{Partition: p}, nil
 }
 
 // KeyFor returns key if the log or topic at loc is an audit log, and otherwise nil.

@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
@@ -116,7 +117,14 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	counted := &countingReader{r: r}
-	in, blanks := a.newDecoder(counted, size >= 0), blankLines{validate: opts.Validate}
+	kind := a.Input
+	// These modes define a result for every line, which a guess must not change.
+	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || opts.Validate == partition.Frame) {
+		kind = frame.Lines
+	}
+	in := &decoder{r: frame.NewReader(compress.NewReader(counted), frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText})}
+	in.format.Store(new(frame.Format))
+	blanks := blankLines{validate: opts.Validate}
 	if a.WrapText {
 		blanks.validate = partition.Strict
 	}

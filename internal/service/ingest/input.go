@@ -2,10 +2,8 @@ package ingest
 
 import (
 	"bytes"
-	"io"
 	"sync/atomic"
 
-	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -15,17 +13,6 @@ import (
 type decoder struct {
 	r      *frame.Reader
 	format atomic.Pointer[frame.Format]
-}
-
-func (a *Appender) newDecoder(r io.Reader, stored bool) *decoder {
-	kind := a.Input
-	// These modes define a result for every line, which a guess must not change.
-	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || a.To.opts.Log.Validate == partition.Frame) {
-		kind = frame.Lines
-	}
-	d := &decoder{r: frame.NewReader(compress.NewReader(r), frame.Options{Kind: kind, Stored: stored, Text: a.WrapText})}
-	d.format.Store(new(frame.Format))
-	return d
 }
 
 func (d *decoder) Read(p []byte) (int, error) {

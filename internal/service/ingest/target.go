@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -29,24 +26,6 @@ type target interface {
 type logTarget struct {
 	*partition.Partition
 	id topic.ID // the fields that the IDs of all its records share
-}
-
-// openLog is like [partition.Open], but fails at once for an audit log without its key.
-func openLog(loc store.Location, opts *partition.Options) (target, error) {
-	// Opening would record the modes of opts in partition.json. It reports any lasting error.
-	if opts.SigningKey == nil && loc.Can(store.Signing) {
-		if err := merkle.CheckSigner(loc.FS(), loc.Path(), nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
-			return nil, err
-		}
-	}
-	p, err := partition.Open(loc.Path(), opts)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := p.AppendBatch(nil); errors.Is(err, partition.ErrNoKey) {
-		return nil, errors.Join(errors.Unwrap(err), p.Close())
-	}
-	return &logTarget{Partition: p}, nil
 }
 
 func (l *logTarget) route(Routing) (target, error) { return l, nil }

@@ -159,16 +159,11 @@ func (f *fieldReport) distinctText() string {
 	case !f.About:
 		return ui.Int(f.Distinct)
 	}
-	return "~" + ui.Int(min(rough(f.Distinct), f.Values))
-}
-
-// rough rounds n to two significant digits.
-func rough(n uint64) uint64 {
-	unit := uint64(1)
-	for n/unit >= 100 {
+	unit := uint64(1) // an estimate is rounded to two significant digits
+	for f.Distinct/unit >= 100 {
 		unit *= 10
 	}
-	return (n + unit/2) / unit * unit
+	return "~" + ui.Int(min((f.Distinct+unit/2)/unit*unit, f.Values))
 }
 
 const (

@@ -136,16 +136,6 @@ func (p *Printer) Fork() query.Formatter {
 	}
 }
 
-// unmet returns the requested fields that no printed record had. The workers must have stopped.
-func (p *Printer) unmet() []string {
-	fields := p.Layout.Unmet()
-	for _, fork := range p.forks {
-		theirs := fork.Unmet()
-		fields = slices.DeleteFunc(fields, func(field string) bool { return !slices.Contains(theirs, field) })
-	}
-	return fields
-}
-
 // PrintJQ runs a jq program on one record that did not come from a query, and prints
 // the results. A nil runner prints the record itself. The error comes from the runner or
 // from Print.
@@ -199,7 +189,7 @@ func (p *Printer) Finish() error {
 }
 
 // ReportMissingFields warns of requested fields that no printed record had, and
-// suggests similar ones.
+// suggests similar ones. The workers must have stopped.
 func (p *Printer) ReportMissingFields() {
 	if p.fields == nil {
 		return
@@ -210,8 +200,13 @@ func (p *Printer) ReportMissingFields() {
 			names = append(names, name)
 		}
 	}
+	unmet := p.Layout.Unmet()
+	for _, fork := range p.forks {
+		theirs := fork.Unmet()
+		unmet = slices.DeleteFunc(unmet, func(field string) bool { return !slices.Contains(theirs, field) })
+	}
 	const maxFields = 5
-	for i, field := range p.unmet() {
+	for i, field := range unmet {
 		if i == maxFields {
 			p.Console.Report("%s: more of the requested fields are missing", p.Path)
 			return

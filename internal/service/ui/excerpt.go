@@ -38,9 +38,19 @@ func Locate(raw []byte, pos int) Spot {
 // Excerpt returns two indented lines: the escaped text around the spot, and a caret
 // under it.
 func (s Spot) Excerpt() string {
-	from, cut := s.window()
+	// The excerpt starts at the start of the line, or so that the spot is near the middle.
+	const before = excerptColumns / 2
+	from := s.at
+	for width := 0; from > 0; {
+		_, size := utf8.DecodeLastRune(s.text[:from])
+		width += utf8.RuneCount(recordfmt.AppendVisible(nil, s.text[from-size:from]))
+		if width > before {
+			break
+		}
+		from -= size
+	}
 	line, caret := make([]byte, 0, excerptColumns), -1
-	if cut {
+	if from > 0 {
 		line = append(line, "..."...)
 	}
 	width := len(line)
@@ -63,20 +73,4 @@ func (s Spot) Excerpt() string {
 		caret = width
 	}
 	return "    " + string(line) + "\n    " + strings.Repeat(" ", caret) + "^"
-}
-
-// window returns where the excerpt starts: at the start of the line, or so that the
-// spot is near the middle.
-func (s Spot) window() (from int, cut bool) {
-	const before = excerptColumns / 2
-	from = s.at
-	for width := 0; from > 0; {
-		_, size := utf8.DecodeLastRune(s.text[:from])
-		width += utf8.RuneCount(recordfmt.AppendVisible(nil, s.text[from-size:from]))
-		if width > before {
-			break
-		}
-		from -= size
-	}
-	return from, from > 0
 }

@@ -33,28 +33,12 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		attrs = append(attrs, attr)
 		return true
 	})
-	text := sentence(r.Message, attrs)
 	if h.least >= slog.LevelWarn {
 		if _, again := h.console.warned.LoadOrStore(r.Message, true); again {
 			return nil
 		}
 	}
-	h.console.Report("%s", text)
-	return nil
-}
-
-// WithAttrs implements [slog.Handler].
-func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	next := *h
-	next.attrs = append(slices.Clip(next.attrs), attrs...)
-	return &next
-}
-
-// WithGroup implements [slog.Handler]; the names are clear without groups.
-func (h *logHandler) WithGroup(string) slog.Handler { return h }
-
-// sentence formats a log record as "path: message (details): reason".
-func sentence(message string, attrs []slog.Attr) string {
+	// The format is "path: message (details): reason".
 	where, why, details := "", "", []string(nil)
 	for _, attr := range attrs {
 		switch attr.Key {
@@ -67,7 +51,18 @@ func sentence(message string, attrs []slog.Attr) string {
 		}
 	}
 	if details != nil {
-		message += " (" + strings.Join(details, ", ") + ")"
+		r.Message += " (" + strings.Join(details, ", ") + ")"
 	}
-	return where + message + why
+	h.console.Report("%s", where+r.Message+why)
+	return nil
 }
+
+// WithAttrs implements [slog.Handler].
+func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	next := *h
+	next.attrs = append(slices.Clip(next.attrs), attrs...)
+	return &next
+}
+
+// WithGroup implements [slog.Handler]; the names are clear without groups.
+func (h *logHandler) WithGroup(string) slog.Handler { return h }
