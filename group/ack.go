@@ -27,28 +27,6 @@ func (s *stream) clearCurrent(m *Message) {
 	}
 }
 
-// nack schedules a retry of m, or dead-letters it after its last attempt.
-func (s *stream) nack(m *Message, err error) {
-	s.mu.Lock()
-	if !m.resolve() || m.session != s.session {
-		s.mu.Unlock()
-		return
-	}
-	if m.Last() {
-		s.mu.Unlock()
-		s.writeDead(m, err)
-		return
-	}
-	if _, redriven := m.redriven(); !redriven {
-		s.retry.nacks[m.Offset]++
-	}
-	// The attempts from before a redrive do not count towards the backoff.
-	attempts := m.Attempts - max(0, m.limit()-s.opts.MaxAttempts)
-	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(attempts)), m.Attempts+1)
-	s.mu.Unlock()
-	notify(s.m.wake)
-}
-
 func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax} }
 
 // scheduleRetry schedules the record of m for redelivery as a new message. The record
@@ -99,14 +77,4 @@ type crashCountError int
 
 func (n crashCountError) Error() string {
 	return fmt.Sprintf("consumer crashed %d times while processing the record", int(n))
-}
-
-// keep copies the data of m so that it outlives the read buffer.
-func (s *stream) keep(m *Message) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	m.detach()
-	if m.state.CompareAndSwap(current, kept) {
-		s.clearCurrent(m)
-	}
 }

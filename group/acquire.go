@@ -26,7 +26,11 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 				continue
 			}
 			got++
-			m.add(b.claim, b.lost)
+			if err := b.lock.Publish(); err != nil {
+				m.report(&PartitionError{Partition: b.number, Err: err})
+			}
+			m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", b.number, "next", b.next, "attempts", b.attempts)
+			m.deliverFrom(b.claim, b.lost)
 		}
 	}
 	return got
@@ -57,15 +61,6 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 		}
 	}
 	return locked, nil
-}
-
-// add starts delivery from a claimed partition.
-func (m *Member) add(c *claim, lost *LostError) {
-	if err := c.lock.Publish(); err != nil {
-		m.report(&PartitionError{Partition: c.number, Err: err})
-	}
-	m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", c.number, "next", c.next, "attempts", c.attempts)
-	m.deliverFrom(c, lost)
 }
 
 // deliverFrom starts the stream of a claim.

@@ -53,7 +53,19 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 			return nil, err
 		}
 	}
-	err = g.administer(ctx, partitions, func(claims []*claim) error {
+	numbers, err := g.selectPartitions(partitions)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := g.readRegistered(); err != nil { // before the claims create directories for it
+		return nil, err
+	}
+	err = g.withClaims(ctx, numbers, func(claims []*claim) error {
+		for _, c := range claims {
+			if err := c.openLog(); err != nil {
+				return err
+			}
+		}
 		if moved, err = g.plan(ctx, to, claims, false); err != nil {
 			return err
 		}
@@ -145,12 +157,9 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 // it. It fails with a [*HeldError] while the group has members. The group's dead
 // letters are kept. Its lock directories are removed unless they are in use.
 func (g *Group) Unregister(ctx context.Context) error {
-	file, err := g.readOffsets()
+	file, err := g.readRegistered()
 	if err != nil {
 		return err
-	}
-	if file.Groups[g.name] == nil {
-		return g.errNotRegistered()
 	}
 	members, err := g.Members()
 	if err != nil {
@@ -198,29 +207,6 @@ func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 
 func (g *Group) errNotRegistered() error {
 	return fmt.Errorf("%s: %w: %s", g.src.loc, ErrNotRegistered, g.name)
-}
-
-// administer claims the partitions, opens their logs and calls do.
-func (g *Group) administer(ctx context.Context, partitions []int, do func([]*claim) error) error {
-	numbers, err := g.selectPartitions(partitions)
-	if err != nil {
-		return err
-	}
-	file, err := g.readOffsets()
-	if err != nil {
-		return err
-	}
-	if file.Groups[g.name] == nil {
-		return g.errNotRegistered() // before the claims create directories for it
-	}
-	return g.withClaims(ctx, numbers, func(claims []*claim) error {
-		for _, c := range claims {
-			if err := c.openLog(); err != nil {
-				return err
-			}
-		}
-		return do(claims)
-	})
 }
 
 // withClaims calls do while it holds the locks of the partitions.
@@ -275,13 +261,10 @@ func (g *Group) selectPartitions(partitions []int) ([]int, error) {
 			return nil, &topic.PartitionError{Path: g.src.loc.String(), Partition: n, Count: len(numbers)}
 		}
 	}
-	partitions = slices.Clone(partitions)
-	slices.Sort(partitions)
-	return slices.Compact(partitions), nil
+	return slices.Compact(slices.Sorted(slices.Values(partitions))), nil
 }
 
-func closeAll(claims []*claim) error {
-	var err error
+func closeAll(claims []*claim) (err error) {
 	for _, c := range claims {
 		err = errors.Join(err, c.close())
 	}

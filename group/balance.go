@@ -129,7 +129,18 @@ func (m *Member) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.releaseExpired()
+	// The last commit after a lease has run out succeeds unless another member has the partition.
+	for _, s := range *m.list.Load() {
+		if !s.claim.expired() {
+			continue
+		}
+		m.g.opts.Logger.Warn("the lease of a partition expired; records since the last commit may be delivered again",
+			"path", s.claim.path, "group", m.g.name)
+		s.abort() // waiting for the messages in flight would only prolong their duplication
+		if err := m.releasePartitions([]int{s.claim.number}); err != nil {
+			m.report(err)
+		}
+	}
 	s := shareOf(m.Info().ID, numbers, members)
 	surplus := s.surplus(m.Partitions())
 	for _, n := range surplus {
@@ -163,11 +174,7 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.Info().ID }) {
 		return members, nil
 	}
-	f, err := m.g.readOffsets()
-	if err == nil && f.Groups[m.g.name] == nil {
-		err = m.g.errNotRegistered()
-	}
-	if err != nil {
+	if _, err := m.g.readRegistered(); err != nil {
 		return nil, errors.Join(err, m.releasePartitions(m.orphans()))
 	}
 	old := m.presence
@@ -175,22 +182,6 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 		return nil, err
 	}
 	return append(members, m.Info()), errors.Join(old.Close(), m.releasePartitions(m.orphans()))
-}
-
-// releaseExpired releases the partitions whose lease has run out. Their last commit succeeds
-// unless another member has claimed them.
-func (m *Member) releaseExpired() {
-	for _, s := range *m.list.Load() {
-		if !s.claim.expired() {
-			continue
-		}
-		m.g.opts.Logger.Warn("the lease of a partition expired; records since the last commit may be delivered again",
-			"path", s.claim.path, "group", m.g.name)
-		s.abort() // waiting for the messages in flight would only prolong their duplication
-		if err := m.releasePartitions([]int{s.claim.number}); err != nil {
-			m.report(err)
-		}
-	}
 }
 
 // orphans returns the partitions whose locks no longer exclude other members.

@@ -71,22 +71,20 @@ type InFlight struct {
 // handler is stuck, Done is the offset of its record.
 func (m *Member) InFlight() []InFlight {
 	var out []InFlight
-	m.each(nil, func(s *stream) { out = append(out, s.inFlight(time.Now())) })
+	m.each(nil, func(s *stream) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.finishAcked()
+		f := InFlight{
+			Partition: s.claim.number, Next: s.w.next, Done: s.w.frontier(),
+			Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retry.queue),
+		}
+		if s.w.open > 0 {
+			f.Since = s.stuckSince(f.Done, time.Now())
+		}
+		out = append(out, f)
+	})
 	return out
-}
-
-func (s *stream) inFlight(now time.Time) InFlight {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.finishAcked()
-	f := InFlight{
-		Partition: s.claim.number, Next: s.w.next, Done: s.w.frontier(),
-		Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retry.queue),
-	}
-	if s.w.open > 0 {
-		f.Since = s.stuckSince(f.Done, now)
-	}
-	return f
 }
 
 // stuckSince returns when done was first observed at this value. Reading the clock for

@@ -135,7 +135,7 @@ var ErrNoRecord = errors.New("the dead letter has no record because the log was 
 func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.mark(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
 		if l.Lost > 0 {
-			return fmt.Errorf("%s: %w", l.name(), ErrNoRecord)
+			return fmt.Errorf("%s@%d: %w", l.Partition, l.Offset, ErrNoRecord)
 		}
 		return nil
 	})
@@ -147,8 +147,6 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.mark(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
 }
-
-func (l *DeadLetter) name() string { return fmt.Sprintf("%s@%d", l.Partition, l.Offset) }
 
 // mark applies do to the selected dead letters that refuse accepts, one
 // partition at a time.

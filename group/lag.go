@@ -60,12 +60,9 @@ func (l PartitionLag) Age(now time.Time) time.Duration {
 // claims no partition and writes nothing. PartitionLag.Member is nil if the
 // caller lacks permission to read the group's lock files.
 func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
-	file, err := g.readOffsets()
+	file, err := g.readRegistered()
 	if err != nil {
 		return nil, err
-	}
-	if file.Groups[g.name] == nil {
-		return nil, g.errNotRegistered()
 	}
 	lags, err := g.src.lags(ctx, file, []*Group{g})
 	return lags[g.name], err

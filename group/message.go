@@ -60,7 +60,27 @@ func (m *Message) Ack() {
 // Nack reports that processing failed with err. The record is delivered again
 // after the retry delay, while later records continue. After Options.MaxAttempts
 // it becomes a dead letter, which is durable when Nack returns.
-func (m *Message) Nack(err error) { m.stream.nack(m, err) }
+func (m *Message) Nack(err error) {
+	s := m.stream
+	s.mu.Lock()
+	if !m.resolve() || m.session != s.session {
+		s.mu.Unlock()
+		return
+	}
+	if m.Last() {
+		s.mu.Unlock()
+		s.writeDead(m, err)
+		return
+	}
+	if _, redriven := m.redriven(); !redriven {
+		s.retry.nacks[m.Offset]++
+	}
+	// The attempts from before a redrive do not count towards the backoff.
+	attempts := m.Attempts - max(0, m.limit()-s.opts.MaxAttempts)
+	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(attempts)), m.Attempts+1)
+	s.mu.Unlock()
+	notify(s.m.wake)
+}
 
 // Last reports whether this is the last attempt: a Nack makes the record a
 // dead letter.
@@ -95,7 +115,15 @@ func (m *Message) Release() {
 // Keep copies Data and makes the message valid indefinitely, so that another
 // goroutine can use it. It must be called by the goroutine that received the
 // message.
-func (m *Message) Keep() { m.stream.keep(m) }
+func (m *Message) Keep() {
+	s := m.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m.detach()
+	if m.state.CompareAndSwap(current, kept) {
+		s.clearCurrent(m)
+	}
+}
 
 // Partition returns the number of the record's partition.
 func (m *Message) Partition() int { return m.stream.claim.number }

@@ -19,10 +19,8 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 	for _, n := range numbers {
 		if unread != nil {
 			m.fail(n, unread)
-		} else if c, lost, err := m.g.openUnclaimed(ctx, file, n); err != nil {
-			m.fail(n, err)
 		} else {
-			m.deliverFrom(c, lost)
+			m.deliverUnclaimed(ctx, file, n)
 		}
 	}
 	return nil
@@ -34,11 +32,7 @@ func (m *Member) reopenNoCommit() {
 	m.commitMu.Lock()
 	file.Set(m.g.name, m.g.src.key(0), m.unsaved)
 	m.commitMu.Unlock()
-	if c, lost, err := m.g.openUnclaimed(m.ctx, file, 0); err != nil {
-		m.fail(0, err)
-	} else {
-		m.deliverFrom(c, lost)
-	}
+	m.deliverUnclaimed(m.ctx, file, 0)
 }
 
 // dropDeleted stops reading the partitions that were deleted from the topic. A member that
@@ -65,25 +59,26 @@ func (m *Member) dropDeleted() error {
 	return m.releasePartitions(deleted)
 }
 
-// openUnclaimed opens a partition without locking it. An unregistered group begins at
-// Options.Start.
-func (g *Group) openUnclaimed(ctx context.Context, file offsets.File, number int) (c *claim, lost *LostError, err error) {
-	c = g.newClaim(number)
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, c.close())
-		}
-	}()
+// deliverUnclaimed starts delivery from a partition without locking it. An unregistered group
+// begins at Options.Start.
+func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number int) {
+	g, c := m.g, m.g.newClaim(number)
+	var lost *LostError
+	var err error
 	e, ok := file.Lookup(g.name, c.key)
 	if !ok {
 		to := g.opts.Start
 		if file.Groups[g.name] != nil {
 			to = ToStart()
 		}
-		if e, err = g.startEntry(ctx, number, to); err != nil {
-			return c, nil, err
-		}
+		e, err = g.startEntry(ctx, number, to)
 	}
-	lost, err = c.resume(ctx, e)
-	return c, lost, err
+	if err == nil {
+		lost, err = c.resume(ctx, e)
+	}
+	if err != nil {
+		m.fail(number, errors.Join(err, c.close()))
+		return
+	}
+	m.deliverFrom(c, lost)
 }

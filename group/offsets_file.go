@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"io/fs"
 
 	"example.com/jlq/internal/storage/offsets"
 )
@@ -11,6 +10,15 @@ import (
 func (g *Group) readOffsets() (offsets.File, error) {
 	f, fallback, err := offsets.Read(g.src.place)
 	g.logFallback(fallback)
+	return f, err
+}
+
+// readRegistered is like readOffsets, but fails if the group is not in the file.
+func (g *Group) readRegistered() (offsets.File, error) {
+	f, err := g.readOffsets()
+	if err == nil && f.Groups[g.name] == nil {
+		err = g.errNotRegistered()
+	}
 	return f, err
 }
 
@@ -35,11 +43,8 @@ func (g *Group) syncBackup() error {
 		return nil
 	}
 	err := offsets.Settle(g.src.place)
-	switch {
-	case err == nil, errors.Is(err, offsets.ErrDamaged):
+	if ifExists(err) == nil || errors.Is(err, offsets.ErrDamaged) { // the topic may have been deleted
 		return nil
-	case errors.Is(err, fs.ErrNotExist):
-		return nil // the topic was deleted
 	}
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }

@@ -251,8 +251,8 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
 }
 
-// prepare marks the partition as held and decodes a message that is already in flight. It
-// runs without the lock.
+// prepare marks the partition as held, decodes a message that is already in flight and makes it
+// the current one. It runs without the lock.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if !s.claim.held.Load() {
 		// From here on a crash counts as an attempt.
@@ -266,12 +266,8 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 			return nil, err
 		}
 	}
-	return s.decode(m, rejected), nil
-}
-
-// decode sets Message.Value and makes m the current message. A record that is rejected or
-// does not decode becomes a dead letter at once, because a retry would not help.
-func (s *stream) decode(m *Message, rejected error) *Message {
+	// A record that is rejected or does not decode becomes a dead letter at once, because a retry
+	// would not help.
 	if rejected == nil && s.opts.Decode != nil && m.Value == nil {
 		if m.Value, rejected = s.opts.Decode(m.Data); rejected != nil {
 			rejected = fmt.Errorf("cannot decode the record: %w", rejected)
@@ -280,12 +276,12 @@ func (s *stream) decode(m *Message, rejected error) *Message {
 	if rejected != nil {
 		m.state.Store(resolved)
 		s.writeDead(m, rejected)
-		return nil
+		return nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cur = m
-	return m
+	return m, nil
 }
 
 // readFailed handles an error of the reader: the end of the log, trimmed records, damage, or

@@ -3,7 +3,6 @@ package group
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -27,15 +26,6 @@ type redrive struct {
 
 // idle reports whether no dead letter is waiting for delivery.
 func (r *redrive) idle() bool { return len(r.wanted) == 0 }
-
-// finish records that a redriven dead letter was processed.
-func (r *redrive) finish(letter uint64) {
-	r.inFlight--
-	r.done = append(r.done, letter)
-}
-
-// discard discards the deliveries in flight. Their requests remain in redrive.json.
-func (r *redrive) discard() { r.inFlight, r.wanted, r.seen = 0, nil, store.Info{} }
 
 // redrivePoll is the polling interval for redrive requests.
 const redrivePoll = time.Second
@@ -91,11 +81,8 @@ func (s *stream) saveRedrive() error {
 // loadRedrive reads the redrive requests if redrive.json has changed.
 func (s *stream) loadRedrive() error {
 	info, err := s.dead.redriveFile().Stat()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return ifExists(err)
 	}
 	s.mu.Lock()
 	same := info.Version == s.redrive.seen.Version && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)

@@ -40,7 +40,7 @@ func (b backoff) delay(attempt int) time.Duration {
 	return d/2 + rand.N(d-d/2)
 }
 
-// retries holds the messages that wait for their next attempt, earliest first.
+// retries is a heap of the messages that wait for their next attempt, by time and then by offset.
 type retries []retry
 
 type retry struct {
@@ -48,14 +48,14 @@ type retry struct {
 	msg *Message
 }
 
-func (r *retries) add(due time.Time, msg *Message) { heap.Push((*retryHeap)(r), retry{due, msg}) }
+func (r *retries) add(due time.Time, msg *Message) { heap.Push(r, retry{due, msg}) }
 
 // take removes and returns a message that is due, or nil.
 func (r *retries) take(now time.Time) *Message {
 	if len(*r) == 0 || (*r)[0].due.After(now) {
 		return nil
 	}
-	return heap.Pop((*retryHeap)(r)).(retry).msg
+	return heap.Pop(r).(retry).msg
 }
 
 // due returns the earliest retry time, or zero if there is none.
@@ -66,28 +66,25 @@ func (r *retries) due() time.Time {
 	return (*r)[0].due
 }
 
-// retryHeap implements [heap.Interface], ordered by time and then by offset.
-type retryHeap retries
+func (r retries) Len() int { return len(r) }
 
-func (h retryHeap) Len() int { return len(h) }
-
-func (h retryHeap) Less(i, j int) bool {
-	if h[i].due.Equal(h[j].due) {
-		return h[i].msg.Offset < h[j].msg.Offset
+func (r retries) Less(i, j int) bool {
+	if r[i].due.Equal(r[j].due) {
+		return r[i].msg.Offset < r[j].msg.Offset
 	}
-	return h[i].due.Before(h[j].due)
+	return r[i].due.Before(r[j].due)
 }
 
-func (h retryHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (r retries) Swap(i, j int) { r[i], r[j] = r[j], r[i] }
 
 // Push implements heap.Interface.
-func (h *retryHeap) Push(x any) { *h = append(*h, x.(retry)) }
+func (r *retries) Push(x any) { *r = append(*r, x.(retry)) }
 
 // Pop implements heap.Interface.
-func (h *retryHeap) Pop() any {
-	last := len(*h) - 1
-	x := (*h)[last]
-	(*h)[last] = retry{}
-	*h = (*h)[:last]
+func (r *retries) Pop() any {
+	last := len(*r) - 1
+	x := (*r)[last]
+	(*r)[last] = retry{}
+	*r = (*r)[:last]
 	return x
 }

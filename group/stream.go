@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"example.com/jlq/internal/storage/store"
 )
 
 // stream delivers the records of one claimed partition: new records, retries that are
@@ -89,7 +91,8 @@ func (s *stream) finish(m *Message) {
 	}
 	s.unacked--
 	if letter, ok := m.redriven(); ok {
-		s.redrive.finish(letter)
+		s.redrive.inFlight--
+		s.redrive.done = append(s.redrive.done, letter)
 	} else {
 		s.w.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
@@ -129,8 +132,8 @@ func (s *stream) seek(offset uint64) {
 // next pull, because its Data may be in use until then.
 func (s *stream) invalidate(why error) {
 	s.cursor.buffered, s.retry.queue, s.unacked = false, nil, 0
-	s.redrive.discard()
-	s.cursor.acked = s.finished() // for the last commit
+	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // the requests remain in redrive.json
+	s.cursor.acked = s.finished()                                               // for the last commit
 	s.w = newWindow(s.w.frontier())
 	s.session.cancel(why)
 	s.session = newSession(s)

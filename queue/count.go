@@ -14,12 +14,23 @@ import (
 // The count is exact if this Queue is the consumer. Otherwise it reflects the
 // last commit, which is about one second old at most, and includes values in
 // flight.
-func (q *Queue[T]) Len() (int, error) {
+func (q *Queue[T]) Len() (n int, err error) {
 	if err := q.preempt(); err != nil {
 		return 0, err
 	}
 	defer q.release()
-	n, err := q.waiting()
+	if q.consuming() {
+		waiting, failed := q.member.Waiting(q.ctx)
+		n, err = int(waiting), failed
+	} else if lags, failed := q.group.Lag(q.ctx); errors.Is(failed, group.ErrNotRegistered) {
+		start, next := q.p.Bounds() // nobody has consumed anything yet
+		n = int(next - start)
+	} else {
+		for _, lag := range lags {
+			n += int(lag.Lag)
+		}
+		err = failed
+	}
 	if q.peekedItem() != nil {
 		n++
 	}
@@ -29,24 +40,6 @@ func (q *Queue[T]) Len() (int, error) {
 // InFlight returns the number of items dequeued from this Queue that have not
 // been acked, nacked or dead-lettered.
 func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
-
-// waiting is like Len, but excludes a value that Peek has fetched.
-func (q *Queue[T]) waiting() (int, error) {
-	if q.consuming() {
-		n, err := q.member.Waiting(q.ctx)
-		return int(n), err
-	}
-	lags, err := q.group.Lag(q.ctx)
-	if errors.Is(err, group.ErrNotRegistered) {
-		start, next := q.p.Bounds() // nobody has consumed anything yet
-		return int(next - start), nil
-	}
-	n := 0
-	for _, lag := range lags {
-		n += int(lag.Lag)
-	}
-	return n, err
-}
 
 // consuming reports whether this Queue is the consumer.
 func (q *Queue[T]) consuming() bool { return q.member != nil && len(q.member.Partitions()) > 0 }

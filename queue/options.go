@@ -51,9 +51,7 @@ type Options[T any] struct {
 
 // withDefaults validates o and returns a copy with defaults applied.
 func (o *Options[T]) withDefaults() (out Options[T], err error) {
-	if o != nil {
-		out = *o
-	}
+	out = *cmp.Or(o, &Options[T]{})
 	if out.Codec == nil {
 		out.Codec = JSON[T]()
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,7 +38,9 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 		for _, cleanup := range slices.Backward(c.cleanups) {
 			cleanup()
 		}
-		s.counters.countRequest(r.pattern, c.status)
+		s.counters.mu.Lock()
+		defer s.counters.mu.Unlock()
+		s.counters.requests[requestKind{r.pattern, cmp.Or(c.status, http.StatusOK)}]++
 	}()
 	// These deadlines also cover what net/http does after the handler: it discards the rest of
 	// the body, and flushes the response.
@@ -127,9 +130,7 @@ func (c *call) WriteHeader(status int) {
 // Write implements [http.ResponseWriter]. No deadline remains afterward, because HTTP/2
 // would reset an idle stream when it passes.
 func (c *call) Write(p []byte) (written int, err error) {
-	if c.status == 0 {
-		c.status = http.StatusOK
-	}
+	c.status = cmp.Or(c.status, http.StatusOK)
 	for piece := range slices.Chunk(p, 1<<20) {
 		if c.lost != nil {
 			break

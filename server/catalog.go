@@ -142,9 +142,18 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	}
 
 	l = &openLog{name: name, kind: kind, loc: c.dir.Join(name), users: 2} // the catalog and the caller
-	if err := c.open(l, info); err != nil {
+	if l.pin, err = c.space.pin(l, info); err != nil {
 		return nil, err
 	}
+	if l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger}); err != nil {
+		return nil, errors.Join(err, l.pin.Close())
+	}
+	l.destination = c.destination(name, kind)
+	if l.source.Streamed() {
+		err := refuse(errNotLines, "%s is compressed or is not one JSON value per line; convert it with 'jlq append NEW FILE'", l.loc)
+		return nil, errors.Join(err, l.close())
+	}
+	l.dropped, l.drop = context.WithCancel(context.Background())
 	c.mu.Lock()
 	_, taken := c.logs[name]
 	if !taken {
@@ -158,22 +167,6 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 		return nil, err
 	}
 	return c.acquire(name)
-}
-
-func (c *catalog) open(l *openLog, info fs.FileInfo) (err error) {
-	if l.pin, err = c.space.pin(l, info); err != nil {
-		return err
-	}
-	if l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger}); err != nil {
-		return errors.Join(err, l.pin.Close())
-	}
-	l.destination = c.destination(l.name, l.kind)
-	if l.source.Streamed() {
-		err := refuse(errNotLines, "%s is compressed or is not one JSON value per line; convert it with 'jlq append NEW FILE'", l.loc)
-		return errors.Join(err, l.close())
-	}
-	l.dropped, l.drop = context.WithCancel(context.Background())
-	return nil
 }
 
 // destination uses shared writers, so that the server does not lock out the commands of jlq.
@@ -274,12 +267,4 @@ func (c *catalog) names() ([]string, error) {
 	c.mu.Unlock()
 	slices.Sort(names)
 	return slices.Compact(names), err
-}
-
-// close closes all logs. No request may be active.
-func (c *catalog) close() (err error) {
-	for _, l := range c.logs {
-		err = errors.Join(err, l.close())
-	}
-	return err
 }

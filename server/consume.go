@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"example.com/jlq/group"
@@ -136,7 +137,11 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 		} else if message.Attempts > 1 {
 			limit = 1
 		}
-		receipt := m.lease(message, time.Now().Add(leaseFor))
+		m.mu.Lock()
+		m.issued++
+		receipt := m.prefix + strconv.FormatUint(m.issued, 10)
+		m.leases[receipt] = lease{message, time.Now().Add(leaseFor)}
+		m.mu.Unlock()
 		d := delivery{Receipt: receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
 		if data := orEmpty(message.Data); jsonl.CheckStrict(data, len(data)) == nil {
 			d.Record = data

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"strconv"
 	"sync"
 	"time"
 
@@ -171,24 +170,6 @@ func (con *consumer) leave() error {
 	m.mu.Unlock()
 	m.puller.Close()
 	return m.member.Close()
-}
-
-// close leaves all groups. No request or background goroutine may be active.
-func (all *consumers) close() (err error) {
-	for _, con := range all.byKey {
-		err = errors.Join(err, con.leave())
-	}
-	return err
-}
-
-// lease returns the receipt for a message.
-func (m *membership) lease(message *group.Message, until time.Time) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.issued++
-	receipt := m.prefix + strconv.FormatUint(m.issued, 10)
-	m.leases[receipt] = lease{message, until}
-	return receipt
 }
 
 // take ends a lease and returns its message, or nil if there is no such lease.

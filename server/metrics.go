@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,15 +24,6 @@ type counters struct {
 type requestKind struct {
 	route  string
 	status int
-}
-
-func (c *counters) countRequest(route string, status int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.requests == nil {
-		c.requests = map[requestKind]uint64{}
-	}
-	c.requests[requestKind{route, cmp.Or(status, http.StatusOK)}]++
 }
 
 // exposition builds the text format of Prometheus. Its client library would add about 2 ms

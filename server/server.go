@@ -142,6 +142,7 @@ func New(path string, opts *Options) (*Server, error) {
 	s.waiting.init(int64(cmp.Or(o.MaxWaiting, 1000)), "%d live tails and fetches are open")
 	s.bodyBytes.init(max(8*int64(o.MaxBodyBytes), 256<<20), "appends are using their %d bytes of memory")
 	s.commandBytes.init(64<<20, "acks and other commands are using their %d bytes of memory")
+	s.counters.requests = map[requestKind]uint64{}
 	s.alerts = alert.NewManager(rules, o.Logger)
 	s.mux = http.NewServeMux()
 	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
@@ -178,7 +179,13 @@ func (s *Server) shutDown() error {
 	s.admit.Unlock()
 	s.requests.Wait()
 	s.background.Wait()
-	err := errors.Join(s.consumers.close(), s.catalog.close())
+	var err error
+	for _, con := range s.consumers.byKey { // no other goroutine remains, so this needs no locks
+		err = errors.Join(err, con.leave())
+	}
+	for _, l := range s.catalog.logs {
+		err = errors.Join(err, l.close())
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if alertErr := s.alerts.Close(ctx); alertErr != nil {

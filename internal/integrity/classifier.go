@@ -164,36 +164,33 @@ func (c *classifier) takeBatch(b *batch) {
 		}
 	}
 	for i := range flagged {
-		if l := &flagged[i]; l.Kind == kindBOM {
+		l := &flagged[i]
+		if l.Kind == kindBOM {
 			c.reportLine(1, l.Problem, "")
-		} else {
-			c.takeTail(l)
+			continue
 		}
-	}
-}
-
-// takeTail classifies the bytes after the last newline.
-func (c *classifier) takeTail(l *flaggedLine) {
-	c.explain(c.align.finish())
-	if c.await(c.Grace, c.resized) {
-		return // a writer was in the middle of a batch
-	}
-	advice := ""
-	switch a := &c.align; {
-	case !c.Place.Bare && a.remaining() > 0 && a.entry(a.next) != 0:
-		advice = "an indexed record is truncated; " + c.repairAdvice()
-	case !c.Place.Bare && c.recoverable(c.pos):
-		advice = "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
-	case !c.Place.Bare:
-		advice = "the record is truncated; " + c.repairAdvice()
-	case l.complete:
-		l.Note, advice = true, "it is complete and counts as a record"
-	case l.Kind == kindTail:
-		l.Reason += " and is incomplete"
-	}
-	c.reportLine(c.lines+1, l.Problem, advice)
-	if c.onLine != nil && c.err == nil {
-		c.onLine(c.pos, c.size, l)
+		// These are the bytes after the last newline.
+		c.explain(c.align.finish())
+		if c.await(c.Grace, c.resized) {
+			continue // a writer was in the middle of a batch
+		}
+		advice := ""
+		switch a := &c.align; {
+		case !c.Place.Bare && a.remaining() > 0 && a.entry(a.next) != 0:
+			advice = "an indexed record is truncated; " + c.repairAdvice()
+		case !c.Place.Bare && c.recoverable(c.pos):
+			advice = "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
+		case !c.Place.Bare:
+			advice = "the record is truncated; " + c.repairAdvice()
+		case l.complete:
+			l.Note, advice = true, "it is complete and counts as a record"
+		case l.Kind == kindTail:
+			l.Reason += " and is incomplete"
+		}
+		c.reportLine(c.lines+1, l.Problem, advice)
+		if c.onLine != nil && c.err == nil {
+			c.onLine(c.pos, c.size, l)
+		}
 	}
 }
 

@@ -28,19 +28,6 @@ func tableError(h *segment.Handle) *segment.CorruptError {
 	return segment.Undecodable(err)
 }
 
-// checkTable returns an error if the seek table of a segment cannot be used.
-func (ly *layout) checkTable(base uint64) error {
-	h, err := ly.Open(ly.Pair(base))
-	if err != nil {
-		return err
-	}
-	defer h.Close() // it was only read
-	if e := tableError(h); e != nil {
-		return e
-	}
-	return nil
-}
-
 // badCompressed returns the path at which a damaged compressed file is kept. It must not
 // match *.jsonl*, the pattern with which users read a log.
 func badCompressed(p segment.Pair) string {

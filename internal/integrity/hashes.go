@@ -85,7 +85,10 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	} else if !errors.Is(err, merkle.ErrRoot) && !errors.Is(err, errRewound) {
 		return a, err
 	}
-	if !applied && slices.ContainsFunc(r.plans, (*plan).restoresRecords) {
+	restoresNewline := func(p *plan) bool {
+		return p.newline || slices.ContainsFunc(p.damages, func(d damage) bool { return d.kept > 0 })
+	}
+	if !applied && slices.ContainsFunc(r.plans, restoresNewline) {
 		r.Warn("the stored hashes will be checked once the records are repaired")
 		return auditPlan{}, nil
 	}

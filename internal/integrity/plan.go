@@ -82,11 +82,6 @@ type plan struct {
 
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
 
-// restoresRecords reports whether the plan gives a record its newline back.
-func (p *plan) restoresRecords() bool {
-	return p.newline || slices.ContainsFunc(p.damages, func(d damage) bool { return d.kept > 0 })
-}
-
 func (p *plan) needed() bool {
 	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil
 }

@@ -88,7 +88,14 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 			n = min(index.Count(seg.IndexBytes), row.Offsets)
 		}
 		if seg.Compressed {
-			s.add(ly.checkTable(seg.Base))
+			// Report a seek table that cannot be used.
+			h, err := ly.Open(ly.Pair(seg.Base))
+			if s.add(err); err == nil {
+				if e := tableError(h); e != nil {
+					s.add(e)
+				}
+				h.Close() // it was only read
+			}
 		}
 		var end int64
 		var err error

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
@@ -14,18 +13,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
-
-// openSidecar opens or creates the sidecar for writing, with the owner and mode of the records.
-func (r *recordsFile) openSidecar() (vfs.File, error) {
-	fsys, path := r.store.FS, r.Search()
-	if _, _, err := r.store.StatStored(r.Pair); err != nil {
-		return nil, err
-	}
-	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
-	}
-	return vfs.Like(fsys, r.Records, r.Compressed()).Open(path, os.O_RDWR|os.O_CREATE, 0)
-}
 
 // lock waits for the lock of the open sidecar and describes the file. It returns errSidecarRemoved
 // if the previous holder removed the file.

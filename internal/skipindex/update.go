@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"runtime"
 	"strings"
 
@@ -138,7 +139,15 @@ func (u *updater) update(r *recordsFile) (err error) {
 			err = closeErr
 		}
 	}
-	file, err := r.openSidecar()
+	// A new sidecar gets the owner and mode of the records.
+	fsys, path := r.store.FS, r.Search()
+	if _, _, err := r.store.StatStored(r.Pair); err != nil {
+		return err
+	}
+	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
+		return &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+	}
+	file, err := vfs.Like(fsys, r.Records, r.Compressed()).Open(path, os.O_RDWR|os.O_CREATE, 0)
 	if err != nil {
 		return err
 	}

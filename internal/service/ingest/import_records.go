@@ -68,8 +68,27 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 	if err := src.checkIndex(ctx); err != nil {
 		return nil, err
 	}
-	if err := src.checkRecords(ctx); err != nil {
+
+	var total, invalid uint64
+	var first error
+	tail, err := src.scan(ctx, "check", func(items []item) error {
+		for i := range items {
+			if err := opts.Log.Validate.Check(items[i].data, opts.Log.MaxRecordBytes); err != nil {
+				if invalid++; first == nil {
+					first = fmt.Errorf("%s: record %d: %w", from, total, err)
+				}
+			}
+			total++
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
 		return nil, err
+	case first != nil:
+		return nil, fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, segment.Plural(total, "record"))
+	case tail > 0:
+		notice(&opts.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", from, segment.Plural(uint64(tail), "byte"))
 	}
 
 	d := NewDestination(to, Options{Log: opts.Log})
@@ -137,31 +156,6 @@ func (s *source) checkIndex(ctx context.Context) error {
 	}
 	if report.Behind > 0 {
 		notice(&s.Log, "%s ends at offset %d; also importing %s after it", name, report.Records, segment.Plural(report.Behind, "complete line"))
-	}
-	return nil
-}
-
-func (s *source) checkRecords(ctx context.Context) error {
-	var total, invalid uint64
-	var first error
-	tail, err := s.scan(ctx, "check", func(items []item) error {
-		for i := range items {
-			if err := s.Log.Validate.Check(items[i].data, s.Log.MaxRecordBytes); err != nil {
-				if invalid++; first == nil {
-					first = fmt.Errorf("%s: record %d: %w", s.path, total, err)
-				}
-			}
-			total++
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return err
-	case first != nil:
-		return fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, segment.Plural(total, "record"))
-	case tail > 0:
-		notice(&s.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", s.path, segment.Plural(uint64(tail), "byte"))
 	}
 	return nil
 }

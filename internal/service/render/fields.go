@@ -181,7 +181,18 @@ const (
 // largest of each kind.
 func (f *fieldReport) valuesText() string {
 	if n := len(f.Common); n == 1 || n > 1 && (n <= shownValues && f.Common[0].Count > 1 || f.Time == nil && f.Number == nil) {
-		return commonText(f.Common)
+		text := "" // as many values, with their counts, as fit in a row
+		for i, v := range f.Common {
+			one := truncate(string(v.Value), shownLetters) + " ×" + ui.Int(v.Count)
+			if i == shownValues || i > 0 && len(text)+len(one) > shownRow {
+				return text + ", …"
+			}
+			if i > 0 {
+				text += ", "
+			}
+			text += one
+		}
+		return text
 	}
 	var texts []string
 	if f.Length != nil {
@@ -197,21 +208,6 @@ func (f *fieldReport) valuesText() string {
 		texts = append(texts, between(f.field.First.Quoted(), f.field.Final.Quoted()))
 	}
 	return strings.Join(texts, ", ")
-}
-
-// commonText lists as many values, with their counts, as fit in a row.
-func commonText(values []valueReport) (text string) {
-	for i, v := range values {
-		one := truncate(string(v.Value), shownLetters) + " ×" + ui.Int(v.Count)
-		if i == shownValues || i > 0 && len(text)+len(one) > shownRow {
-			return text + ", …"
-		}
-		if i > 0 {
-			text += ", "
-		}
-		text += one
-	}
-	return text
 }
 
 func between(least, most string) string {
