@@ -155,14 +155,6 @@ func (in *input) warn(err error) {
 	in.run.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: err})
 }
 
-// reportChanged warns of the first records of an input that do not match their checksum.
-func (in *input) reportChanged(s reader.Span) {
-	if s.To > 0 && !in.changed {
-		in.changed = true
-		in.warn(fmt.Errorf("%s: checksum mismatch in offsets %d to %d: a record changed after it was written, so the result may be wrong; run 'jlq verify %[1]s'", in.path, s.From, s.To-1))
-	}
-}
-
 func (r *run) warn(path, text string) {
 	r.notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, text)})
 }

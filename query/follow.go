@@ -12,12 +12,6 @@ import (
 	"example.com/jlq/topic"
 )
 
-// followLog follows a single log.
-func (r *run) followLog(emit func(*row) error) error {
-	in := r.inputs[0]
-	return r.follow(in.arrivals(in.live))(emit)
-}
-
 // arrival is a new record of one member of the source.
 type arrival struct {
 	topic.Record

@@ -110,30 +110,27 @@ func (r *run) hasResult(runner *jq.Runner, rec *Record) (found bool, err error) 
 	return false, r.jqError(rec, err)
 }
 
-// project replaces rows by the results of the program.
+// project replaces rows by the results of the program, and applies First if that counts results.
 func (r *run) project(rows stream) stream {
-	// Batching would delay live records, run past a limit and reorder messages.
-	if r.Follow || slices.ContainsFunc(r.inputs, (*input).pipe) || r.first != unlimited || r.JQ.program.Speaks() {
-		return func(emit func(*row) error) error { return r.projectEach(rows, emit) }
-	}
-	return func(emit func(*row) error) error { return r.projectBatches(rows, emit) }
-}
-
-// projectEach runs the program on one row at a time, and applies First if that counts results.
-func (r *run) projectEach(rows stream, deliver func(*row) error) error {
-	var b jqBatch
-	left := r.first
-	return ignoreDone(rows(func(row *row) error {
-		before := r.stats.Results + r.stats.Failed
-		b.start(r.ctx, r, append(b.records[:0], row.Record))
-		err := b.drain(r, deliver)
-		if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
-			if left--; left == 0 {
-				return errDone
-			}
+	return func(deliver func(*row) error) error {
+		// Batching would delay live records, run past a limit and reorder messages.
+		if !r.Follow && !slices.ContainsFunc(r.inputs, (*input).pipe) && r.first == unlimited && !r.JQ.program.Speaks() {
+			return r.projectBatches(rows, deliver)
 		}
-		return err
-	}))
+		var b jqBatch
+		left := r.first
+		return ignoreDone(rows(func(row *row) error {
+			before := r.stats.Results + r.stats.Failed
+			b.start(r.ctx, r, append(b.records[:0], row.Record))
+			err := b.drain(r, deliver)
+			if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
+				if left--; left == 0 {
+					return errDone
+				}
+			}
+			return err
+		}))
+	}
 }
 
 // projectBatches runs the program on all workers.

@@ -72,7 +72,9 @@ const minStride = 16
 func (r *run) chooseAccess(bulk bool) accessPath {
 	switch {
 	case r.Follow && r.seekable():
-		return accessPath{"follow the log", needFollower, r.screen(r.followLog), 0}
+		in := r.inputs[0]
+		live := func(emit func(*row) error) error { return r.follow(in.arrivals(in.live))(emit) }
+		return accessPath{"follow the log", needFollower, r.screen(live), 0}
 	case r.Follow && r.source.topic != nil:
 		return accessPath{"follow all partitions", needEnd, r.followTopic, doesContext}
 	case r.Follow:
@@ -119,17 +121,6 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 		}
 	}
 	return stages
-}
-
-// rows returns the results of the plan.
-func (p *plan) rows() stream {
-	rows := p.access.rows
-	for _, s := range p.stages {
-		if s.apply != nil {
-			rows = s.apply(rows)
-		}
-	}
-	return rows
 }
 
 // maxReadAhead is the most partitions that a merge scans in parallel. Each one holds

@@ -132,7 +132,13 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		return r.stats, err
 	}
 
-	err = r.rows()(func(row *row) error {
+	rows := r.access.rows
+	for _, s := range r.stages {
+		if s.apply != nil {
+			rows = s.apply(rows)
+		}
+	}
+	err = rows(func(row *row) error {
 		if n := max(row.count, 1); r.JQ == nil { // jq also counts the matches that have no result
 			if r.stats.Results += n; !row.Context {
 				r.stats.Matched += n
@@ -245,7 +251,11 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		defer stop()
 		cursors[i].next = next
 	}
-	quotas := r.quotas()
+	var quotas []quota // of each member; nil without FirstOfEach
+	if r.Take.each {
+		each := quota{matches: r.Take.n, after: cmp.Or(r.Context, &Context{}).After}
+		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
+	}
 	advance := func(i int, at *time.Time) error {
 		if quotas != nil && quotas[inputs[i].member].spent() {
 			return io.EOF

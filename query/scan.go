@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"sync"
 	"time"
@@ -61,7 +62,10 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 			if f := in.run.Filter; f != nil && f.watch != nil {
 				f.watch.Observe(&t.notes)
 			}
-			in.reportChanged(t.changed)
+			if s := t.changed; s.To > 0 && !in.changed {
+				in.changed = true
+				in.warn(fmt.Errorf("%s: checksum mismatch in offsets %d to %d: a record changed after it was written, so the result may be wrong; run 'jlq verify %[1]s'", in.path, s.From, s.To-1))
+			}
 			out.partial = t.partial
 			start := 0
 			for i := range t.entries {

@@ -3,7 +3,6 @@ package query
 import (
 	"bytes"
 	"fmt"
-	"iter"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -87,20 +86,17 @@ func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 	return parts
 }
 
-// stored yields the blocks of a log as chunks without positions.
-func (in *input) stored(yield func(chunk, error) bool) {
-	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
-		if !yield(chunk{Lines: lines}, err) {
-			return
-		}
-	}
-}
-
 // selectedParts yields the selected parts of each chunk of a sequential input.
 func (in *input) selectedParts(yield func([]chunk, error) bool) {
-	chunks, w := iter.Seq2[chunk, error](in.stored), in.window
-	if in.source.streamed {
-		chunks = in.decoded
+	chunks, w := in.decoded, in.window
+	if !in.source.streamed {
+		chunks = func(yield func(chunk, error) bool) { // these have no positions
+			for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+				if !yield(chunk{Lines: lines}, err) {
+					return
+				}
+			}
+		}
 	}
 	var parts []chunk
 	for c, err := range chunks {

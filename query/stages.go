@@ -1,9 +1,6 @@
 package query
 
-import (
-	"bytes"
-	"slices"
-)
+import "bytes"
 
 // selected reduces rows to the matches and their context.
 func (r *run) selected(rows stream) stream { return r.addContext(r.screen(rows)) }
@@ -73,18 +70,6 @@ func limit(rows stream, n uint64) stream {
 type quota struct {
 	matches uint64
 	after   uint64 // records that can be context after the last match
-}
-
-// quotas returns a quota for each member, or nil without FirstOfEach.
-func (r *run) quotas() []quota {
-	if !r.Take.each {
-		return nil
-	}
-	each := quota{matches: r.Take.n}
-	if r.Context != nil {
-		each.after = r.Context.After
-	}
-	return slices.Repeat([]quota{each}, len(r.source.sources()))
 }
 
 func (q *quota) spent() bool { return *q == quota{} }
