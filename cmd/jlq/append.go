@@ -144,9 +144,7 @@ func (a *app) appendCmd() *cobra.Command {
   app | jlq append --segment-bytes 64M --segment-age 24h orders
   app | jlq append --key customer topic`,
 		Args: wantArgs(1, -1, "a LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd.Context(), args[0], args[1:])
-		},
+		RunE: c.run,
 	}
 	f := cmd.Flags()
 	f.Var(&c.sync, "sync", "durability of acknowledged records (see 'jlq help append')")
@@ -167,7 +165,8 @@ func (a *app) appendCmd() *cobra.Command {
 	return cmd
 }
 
-func (c *appendCommand) run(ctx context.Context, path string, files []string) error {
+func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
+	path, files := args[0], args[1:]
 	if c.loc = store.Resolve(nil, path); len(files) == 0 {
 		files = []string{"-"}
 	}
@@ -191,7 +190,7 @@ func (c *appendCommand) run(ctx context.Context, path string, files []string) er
 	}
 	rejects, err := c.openOutputs()
 	for i := 0; i < len(files) && err == nil; i++ {
-		err = c.appendFile(ctx, files[i], pipes[i])
+		err = c.appendFile(cmd.Context(), files[i], pipes[i])
 	}
 	for _, closeErr := range []error{c.To.Close(), closeRejects(rejects)} {
 		// A failure to make data durable outranks the error that ended the input.

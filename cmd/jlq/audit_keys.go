@@ -15,19 +15,12 @@ import (
 type signingKeyFlag string
 
 func (f *signingKeyFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "signing-key", "sign the log with the secret key in `FILE` (see 'jlq help audit')")
-}
-
-func (f *signingKeyFlag) String() string { return string(*f) }
-func (f *signingKeyFlag) Type() string   { return "string" }
-
-// Set rejects an empty path, or an unset shell variable would create an unsigned log.
-func (f *signingKeyFlag) Set(path string) error {
-	if path == "" {
-		return errors.New("the path is empty")
-	}
-	*f = signingKeyFlag(path)
-	return nil
+	cmd.Flags().Var(parsed("string", func(path string) error {
+		if *f = signingKeyFlag(path); path == "" { // an unset shell variable would create an unsigned log
+			return errors.New("the path is empty")
+		}
+		return nil
+	}), "signing-key", "sign the log with the secret key in `FILE` (see 'jlq help audit')")
 }
 
 // load returns nil if the flag is not set.

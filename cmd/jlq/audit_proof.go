@@ -111,12 +111,7 @@ The exit code is 4 if the record, the proof or the key does not match.`,
 			if err != nil {
 				return err
 			}
-			f, err := os.Open(args[0])
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			proof, err := io.ReadAll(io.LimitReader(f, maxProofBytes))
+			proof, err := readAtMost(args[0], maxProofBytes)
 			if err != nil {
 				return err
 			}
@@ -141,7 +136,7 @@ The exit code is 4 if the record, the proof or the key does not match.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&keyFiles, "public-key", nil, "trust the public key in `FILE`; can be repeated")
-	a.shutdown.drain.add(cmd)
+	a.shutdown.addDrain(cmd)
 	return cmd
 }
 

@@ -93,7 +93,22 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.print()
+
+	t := ui.NewTable("lrrrrrrr")
+	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
+	if c.bench.Results[0].BaselineSeconds > 0 {
+		heading = append(heading, "read(2)", "ratio")
+	}
+	t.Add(heading...)
+	for _, r := range c.bench.Results {
+		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
+			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
+		if r.BaselineSeconds > 0 {
+			row = append(row, ui.Bytes(int64(float64(r.Bytes)/r.BaselineSeconds))+"/s", fmt.Sprintf("%.2f", r.Ratio))
+		}
+		t.Add(row...)
+	}
+	return printRows(c.out, c.json, c.bench.Results, t)
 }
 
 // benchLog measures reads of the records that path holds when it is opened.
@@ -144,30 +159,4 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 		}
 	}
 	return nil
-}
-
-func (c *benchCommand) print() error {
-	if c.json {
-		for _, r := range c.bench.Results {
-			if err := c.out.WriteJSON(r); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	t := ui.NewTable("lrrrrrrr")
-	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
-	if c.bench.Results[0].BaselineSeconds > 0 {
-		heading = append(heading, "read(2)", "ratio")
-	}
-	t.Add(heading...)
-	for _, r := range c.bench.Results {
-		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
-			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
-		if r.BaselineSeconds > 0 {
-			row = append(row, ui.Bytes(int64(float64(r.Bytes)/r.BaselineSeconds))+"/s", fmt.Sprintf("%.2f", r.Ratio))
-		}
-		t.Add(row...)
-	}
-	return c.out.WriteText(t.Text(""))
 }

@@ -4,10 +4,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"example.com/jlq/cmd/jlq/internal/complete"
-	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 const completionLong = `completion prints a script that makes a shell complete commands, flags, log names, offsets,
@@ -50,16 +48,3 @@ func (a *app) completionCmd() *cobra.Command {
 
 // completeTime limits the work for one key press. Tests raise it.
 var completeTime = 300 * time.Millisecond
-
-// enableCompletion prepares all commands for a completion request from a shell.
-func enableCompletion(root *cobra.Command) {
-	root.InitDefaultHelpCmd()
-	for _, cmd := range help.Commands(root) {
-		complete.Register(cmd, completeTime, func(value pflag.Value) []string {
-			if enum, ok := value.(interface{ offered() []string }); ok {
-				return enum.offered()
-			}
-			return nil
-		})
-	}
-}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"unicode"
@@ -75,24 +74,22 @@ func (a *app) configCmd() *cobra.Command {
 	}
 	c.settings.add(cmd, partition.AllSettings)
 	f := cmd.Flags()
-	f.Var(parsed("NAMES", c.parseUnset), "unset", "remove the settings with these flag `NAMES`, such as max-age,compress")
+	f.Var(parsed("NAMES", func(text string) error {
+		names := settingNames()
+		for name := range strings.SplitSeq(text, ",") {
+			i := slices.Index(names, strings.ReplaceAll(name, "_", "-"))
+			if i < 0 {
+				return fmt.Errorf("want %s%s", strings.Join(names, ", "), human.DidYouMean(human.Nearest(name, names)))
+			}
+			c.unset |= settingUsage[i].Setting
+		}
+		return nil
+	}), "unset", "remove the settings with these flag `NAMES`, such as max-age,compress")
 	f.BoolVar(&c.reset, "reset", false, "remove all stored settings first, even if jlq-config.json is invalid")
 	f.BoolVar(&c.json, "json", false, "print one JSON object, in bytes and nanoseconds; 0 means not set")
 	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of the files if the log is new (default 0600)")
 	f.BoolVar(&c.network, "allow-network", false, networkUsage)
 	return cmd
-}
-
-func (c *configCommand) parseUnset(text string) error {
-	names := settingNames()
-	for name := range strings.SplitSeq(text, ",") {
-		i := slices.Index(names, strings.ReplaceAll(name, "_", "-"))
-		if i < 0 {
-			return fmt.Errorf("want %s%s", strings.Join(names, ", "), human.DidYouMean(human.Nearest(name, names)))
-		}
-		c.unset |= settingUsage[i].Setting
-	}
-	return nil
 }
 
 // show prints the stored settings and returns them.
@@ -194,9 +191,4 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 		c.hint("run 'jlq trim " + human.ShellQuote(path) + "' to list the segments")
 	}
 	return err
-}
-
-// configHint explains how to recover from an invalid jlq-config.json.
-func configHint(e *partition.ConfigError) string {
-	return "the log can still be read; correct the file, or run 'jlq config --reset " + human.ShellQuote(filepath.Dir(e.Path)) + "' to remove all settings"
 }

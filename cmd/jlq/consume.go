@@ -136,8 +136,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the end of the log, even with -f")
 	f.BoolVar(&c.opts.NoWait, "no-wait", false, "exit with code 6 if other consumers hold all partitions")
 	f.BoolVar(&c.opts.NoCommit, "no-commit", false, "neither commit nor claim partitions, so the next run gets the same records; works on read-only logs")
-	f.Var((*ageFlag)(&c.opts.CommitEvery), "commit-every", "interval between commits (default 1s); consume also commits on exit")
-	f.Lookup("commit-every").DefValue = ""
+	f.VarPF((*ageFlag)(&c.opts.CommitEvery), "commit-every", "", "interval between commits (default 1s); consume also commits on exit").DefValue = ""
 	c.read.add(cmd)
 	c.where.add(cmd)
 	f.StringArrayVar(&c.opts.Tags, "tag", nil, "consume only records whose --tag-field is `VALUE`; repeat for several values")
@@ -145,8 +144,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.StringVar(&c.exec, "exec", "", "run `CMD` for each record instead of printing it; exit code 0 acknowledges the record")
 	f.IntVar(&c.parallel, "parallel", 1, "with --exec, run up to `N` commands at once, in any order")
 	f.IntVar(&c.opts.MaxAttempts, "max-attempts", 5, "dead-letter a record after `N` attempts; -1 means no limit")
-	f.Var((*ageFlag)(&c.opts.RetryDelay), "retry-delay", "with --exec, delay before the first retry; doubles with each attempt (default 200ms)")
-	f.Lookup("retry-delay").DefValue = ""
+	f.VarPF((*ageFlag)(&c.opts.RetryDelay), "retry-delay", "", "with --exec, delay before the first retry; doubles with each attempt (default 200ms)").DefValue = ""
 	return cmd
 }
 
@@ -218,7 +216,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 			return badUsage(cmd, "-o: %w", err)
 		}
 	}
-	if c.where.given() {
+	if c.where.Given() {
 		if _, err := c.where.compile(cmd); err != nil {
 			return err
 		}

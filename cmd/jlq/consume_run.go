@@ -38,7 +38,7 @@ func (c *consumeCommand) run(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.out.Follow(cancel)
-	if c.where.given() && !c.follow {
+	if c.where.Given() && !c.follow {
 		c.events = render.NewEvents(c.ui, c.path, func() int64 { return -1 }, true)
 		defer c.events.Finish()
 	}

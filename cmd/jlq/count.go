@@ -3,11 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -80,8 +82,7 @@ count. For a topic it prints a record ID for each partition, including hidden on
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per group")
 	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset of the next append")
 	order := newChoice("time", "partition")
-	cmd.Flags().Var(&order, "order", "accepted as for cat; the order does not affect a count")
-	cmd.Flags().Lookup("order").DefValue = ""
+	cmd.Flags().VarPF(&order, "order", "", "accepted as for cat; the order does not affect a count").DefValue = ""
 	return cmd
 }
 
@@ -97,9 +98,9 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		return usagef("count: --next takes one LOG")
 	case c.next && (g != nil || c.json):
 		return usagef("count: --next cannot be combined with --by, --every, --stats or --json")
-	case c.next && (c.ranged() || c.where.given()):
+	case c.next && (c.ranged() || c.where.Given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until, --where or --level")
-	case g == nil && !c.where.given() && cmd.Flags().Changed("on-bad"):
+	case g == nil && !c.where.Given() && cmd.Flags().Changed("on-bad"):
 		return usagef("count: --on-bad requires --where, --level, --by, --every or --stats")
 	}
 	q, err := c.query(cmd)
@@ -112,7 +113,19 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 			return c.printNext(cmd.Context(), s)
 		}
 		if g != nil {
-			return c.printGroups(cmd.Context(), s, q, g)
+			counts, err := s.CountBy(cmd.Context(), q, g)
+			switch {
+			case errors.Is(err, query.ErrTooManyGroups):
+				return &usageError{fmt.Errorf("%s: %w", s.path, err), "use fewer --by fields or a longer --every, or select fewer records with --where or --since; " +
+					"to count on disk instead, run: jlq cat --fields FIELDS LOG | sort | uniq -c"}
+			case counts == nil:
+				return err
+			case c.json:
+				return cmp.Or(render.CountsJSON(c.out, counts), err)
+			case c.out.Terminal:
+				return cmp.Or(render.CountsTable(c.out, counts, g, ui.Columns(c.out.Raw)), err)
+			}
+			return cmp.Or(render.CountsTSV(c.out, counts), err)
 		}
 		n, err := s.Count(cmd.Context(), q)
 		if err != nil && err != query.ErrSkipped {

@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -12,8 +10,6 @@ import (
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/service/render"
-	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 
@@ -74,20 +70,4 @@ func (c *countCommand) grouping(cmd *cobra.Command) (*query.Grouping, error) {
 		return nil, nil
 	}
 	return &g, nil
-}
-
-func (c *countCommand) printGroups(ctx context.Context, s *source, q *query.Query, g *query.Grouping) error {
-	counts, err := s.CountBy(ctx, q, g)
-	switch {
-	case errors.Is(err, query.ErrTooManyGroups):
-		return &usageError{fmt.Errorf("%s: %w", s.path, err), "use fewer --by fields or a longer --every, or select fewer records with --where or --since; " +
-			"to count on disk instead, run: jlq cat --fields FIELDS LOG | sort | uniq -c"}
-	case counts == nil:
-		return err
-	case c.json:
-		return cmp.Or(render.CountsJSON(c.out, counts), err)
-	case c.out.Terminal:
-		return cmp.Or(render.CountsTable(c.out, counts, g, ui.Columns(c.out.Raw)), err)
-	}
-	return cmp.Or(render.CountsTSV(c.out, counts), err)
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -143,7 +145,7 @@ func (a *app) complain(err error) {
 	if usage, ok := errors.AsType[*usageError](err); ok {
 		a.hint(usage.hint)
 	} else if invalid, ok := errors.AsType[*partition.ConfigError](err); ok {
-		a.hint(configHint(invalid))
+		a.hint("the log can still be read; correct the file, or run 'jlq config --reset " + human.ShellQuote(filepath.Dir(invalid.Path)) + "' to remove all settings")
 	} else if other, ok := errors.AsType[*foreign.Error](err); ok {
 		a.hint(conversionHint(other))
 	} else {

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
 )
@@ -21,36 +18,13 @@ func (f *sizeFlag) Type() string   { return "BYTES" }
 func (f *sizeFlag) String() string { return human.Size(int64(*f)) }
 
 func (f *sizeFlag) Set(text string) error {
-	n, err := parseSize(text, maxSize)
+	n, err := human.ParseSize(text, 1, maxSize)
 	*f = sizeFlag(n)
 	return err
 }
 
 // maxSize limits the sizes of things that are held in memory.
 const maxSize = 1 << 30
-
-// diskSizeFlag is a number of bytes on disk; 0 if the flag is not given.
-type diskSizeFlag int64
-
-func (f *diskSizeFlag) Type() string { return "BYTES" }
-
-func (f *diskSizeFlag) String() string {
-	if *f == 0 {
-		return ""
-	}
-	return human.Size(int64(*f))
-}
-
-func (f *diskSizeFlag) Set(text string) error {
-	n, err := parseSize(text, maxDiskSize)
-	*f = diskSizeFlag(n)
-	return err
-}
-
-const maxDiskSize = 1 << 60
-
-// parseSize parses a size of 1 to most bytes.
-func parseSize(text string, most int64) (int64, error) { return human.ParseSize(text, 1, most) }
 
 // choice is an enumerated flag whose first value is the default.
 type choice struct {
@@ -121,43 +95,6 @@ func (c *countFlag) Set(text string) error {
 	return nil
 }
 
-// pagerFlag is --pager.
-type pagerFlag string
-
-func (f *pagerFlag) add(cmd *cobra.Command) {
-	*f = "auto"
-	cmd.Flags().Var(f, "pager", "pager for long output on a terminal: auto ($PAGER or less), never, or a command")
-}
-
-func (f *pagerFlag) String() string    { return string(*f) }
-func (f *pagerFlag) Type() string      { return "auto|never|CMD" }
-func (f *pagerFlag) offered() []string { return []string{"auto", "never", "less"} }
-
-func (f *pagerFlag) Set(text string) error {
-	if text == "" {
-		return errors.New("want auto, never or a command")
-	}
-	*f = pagerFlag(text)
-	return nil
-}
-
-// fieldsFlag is --fields, which may be given several times.
-type fieldsFlag string
-
-func (f *fieldsFlag) String() string { return string(*f) }
-func (f *fieldsFlag) Type() string   { return "FIELDS" }
-
-func (f *fieldsFlag) Set(text string) error {
-	if *f != "" && text == "" {
-		return errors.New("want a field")
-	}
-	if *f != "" {
-		text = string(*f) + "," + text
-	}
-	*f = fieldsFlag(text)
-	return nil
-}
-
 // parseMode parses --mode. An empty text yields 0, which selects the default.
 func parseMode(command, text string) (fs.FileMode, error) {
 	if text == "" {
@@ -170,16 +107,19 @@ func parseMode(command, text string) (fs.FileMode, error) {
 	return fs.FileMode(mode), nil
 }
 
-// parsedFlag is a flag without a default whose value is stored by a function.
+// parsedFlag is a flag whose value is stored by a function.
 type parsedFlag struct {
-	typ, text string
-	set       func(string) error
+	typ    string
+	text   string   // the default, and then the last argument
+	offers []string // for completion
+	set    func(string) error
 }
 
 func parsed(typ string, set func(string) error) *parsedFlag { return &parsedFlag{typ: typ, set: set} }
 
-func (f *parsedFlag) String() string { return f.text }
-func (f *parsedFlag) Type() string   { return f.typ }
+func (f *parsedFlag) String() string    { return f.text }
+func (f *parsedFlag) Type() string      { return f.typ }
+func (f *parsedFlag) offered() []string { return f.offers }
 
 func (f *parsedFlag) Set(text string) error {
 	f.text = text

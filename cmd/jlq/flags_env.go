@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -26,17 +25,6 @@ var commandLineOnly = []string{
 
 // execVariables are passed to the command of --exec and set no flag.
 var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTEMPTS", "JLQ_STATE", "JLQ_LAG", "JLQ_AGE", "JLQ_RUN"}
-
-// withEnvironment makes cmd call fromEnvironment before it validates its arguments.
-func (a *app) withEnvironment(cmd *cobra.Command) {
-	check := cmd.Args
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if err := a.fromEnvironment(cmd, os.Getenv); err != nil || check == nil {
-			return err
-		}
-		return check(cmd, args)
-	}
-}
 
 // fromEnvironment sets the flags that are not on the command line from their variables.
 func (a *app) fromEnvironment(cmd *cobra.Command, getenv func(string) string) (err error) {

@@ -19,18 +19,21 @@ import (
 type jqFlags struct {
 	text   string
 	raw    bool
-	memory diskSizeFlag
+	memory int64
 }
 
 func (f *jqFlags) add(cmd *cobra.Command) {
-	f.memory = jq.DefaultMemory
 	cmd.Flags().Var(parsed("PROGRAM", func(text string) error {
 		if f.text = text; text == "" {
 			return errors.New("expected a program; . is the whole record")
 		}
 		return nil
 	}), "jq", "transform each record with a jq PROGRAM, such as '{ts, msg}' (see 'jlq help jq')")
-	cmd.Flags().Var(&f.memory, "jq-memory", "with --jq, the memory that the program may use for one record")
+	f.memory = jq.DefaultMemory
+	cmd.Flags().Var(&parsedFlag{typ: "BYTES", text: human.Size(f.memory), set: func(text string) (err error) {
+		f.memory, err = human.ParseSize(text, 1, 1<<60)
+		return err
+	}}, "jq-memory", "with --jq, the memory that the program may use for one record")
 	cmd.Flags().BoolVar(&f.raw, "raw-output", false, "with --jq, print string results without quotes and escapes")
 }
 
@@ -56,7 +59,7 @@ func (a *app) jqRunner(cmd *cobra.Command, path string, f *jqFlags, out *formatF
 	if err := f.check(cmd, out); err != nil || f.text == "" {
 		return nil, err
 	}
-	p, err := jq.Compile(f.text, int64(f.memory))
+	p, err := jq.Compile(f.text, f.memory)
 	if err != nil {
 		return nil, jqCompileError(err)
 	}

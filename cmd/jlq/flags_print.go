@@ -22,7 +22,7 @@ type printFlags struct {
 	order  choice
 	format formatFlags
 	jq     jqFlags
-	pager  pagerFlag
+	pager  string
 	limit  countFlag
 
 	// Only some of the commands register these.
@@ -35,11 +35,20 @@ func (f *printFlags) add(cmd *cobra.Command, rangeUsage, numberUsage string) {
 	f.selectFlags.add(cmd, rangeUsage)
 	f.format.add(cmd)
 	f.jq.add(cmd)
-	f.pager.add(cmd)
+	addPager(cmd, &f.pager)
 	f.order = newChoice("time", "partition")
-	cmd.Flags().Var(&f.order, "order", orderUsage)
-	cmd.Flags().Lookup("order").DefValue = ""
+	cmd.Flags().VarPF(&f.order, "order", "", orderUsage).DefValue = ""
 	cmd.Flags().VarP(&f.limit, "number", "n", numberUsage)
+}
+
+func addPager(cmd *cobra.Command, pager *string) {
+	*pager = "auto"
+	cmd.Flags().Var(&parsedFlag{typ: "auto|never|CMD", text: *pager, offers: []string{"auto", "never", "less"}, set: func(text string) error {
+		if *pager = text; text == "" {
+			return errors.New("want auto, never or a command")
+		}
+		return nil
+	}}, "pager", "pager for long output on a terminal: auto ($PAGER or less), never, or a command")
 }
 
 func (f *printFlags) addStep(cmd *cobra.Command) {
@@ -85,8 +94,7 @@ func (c *contextFlags) size() *query.Context {
 
 // formatFlags choose the output format of records.
 type formatFlags struct {
-	format                 formatFlag
-	fields                 fieldsFlag
+	format, fields         string
 	ids, offsets, rawCells bool
 	color                  choice
 }
@@ -94,18 +102,39 @@ type formatFlags struct {
 func (f *formatFlags) add(cmd *cobra.Command) {
 	f.color = newChoice("auto", "always", "never")
 	flags := cmd.Flags()
-	flags.VarP(&f.format, "format", "F", "the output format: raw, json, pretty, log, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
-	flags.Var(&f.fields, "fields", "print only these `FIELDS`, such as ts,user.id; they are also the columns of csv and tsv (repeatable)")
+	flags.VarP(&parsedFlag{typ: "FORMAT", offers: recordfmt.Names, set: f.setFormat}, "format", "F", "the output format: raw, json, pretty, log, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
+	flags.Var(parsed("FIELDS", func(text string) error {
+		if f.fields != "" && text == "" {
+			return errors.New("want a field")
+		}
+		if f.fields != "" {
+			f.fields += ","
+		}
+		f.fields += text
+		return nil
+	}), "fields", "print only these `FIELDS`, such as ts,user.id; they are also the columns of csv and tsv (repeatable)")
 	flags.BoolVar(&f.rawCells, "raw-cells", false, "with csv and tsv, keep strings exact, even those that a spreadsheet would run as formulas")
 	flags.BoolVar(&f.offsets, "offsets", false, "print the offset before each record")
 	flags.BoolVar(&f.ids, "ids", false, "print the record ID, such as orders-0@42, before each record")
 	flags.Var(&f.color, "color", "when to use color; auto means on a terminal, unless NO_COLOR is set; --color alone means auto")
 }
 
+func (f *formatFlags) setFormat(text string) error {
+	if f.format = text; text == "" {
+		return errors.New("expected a format")
+	}
+	_, err := recordfmt.New(recordfmt.Options{Format: text})
+	if e, ok := errors.AsType[*recordfmt.SpotError](err); ok {
+		return errors.New(e.String() + "\n" + recordfmt.Tokens)
+	} else if err != nil {
+		return errors.New(err.Error() + human.DidYouMean(human.Nearest(text, recordfmt.Names)))
+	}
+	return nil
+}
+
 // needsJSON reports whether the format parses records.
 func (f *formatFlags) needsJSON() bool {
-	name := string(f.format)
-	return f.fields != "" || strings.Contains(name, "%{") || name != "raw" && slices.Contains(recordfmt.Names, name)
+	return f.fields != "" || strings.Contains(f.format, "%{") || f.format != "raw" && slices.Contains(recordfmt.Names, f.format)
 }
 
 // newPrinter returns a printer for the log at path. The flags complete opts.
@@ -119,7 +148,7 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 		opts.Prefix = recordfmt.OffsetPrefix
 	}
 	p = &render.Printer{Console: a.ui, Path: path}
-	opts.Format, opts.Fields, opts.RawCells = string(f.format), string(f.fields), f.rawCells
+	opts.Format, opts.Fields, opts.RawCells = f.format, f.fields, f.rawCells
 	opts.Extra = func(text string) { a.report("%s: %s", p.Path, text) }
 	opts.Human = opts.Human && a.out.Terminal
 	opts.Visible = a.out.Terminal || f.color.value == "always"
@@ -139,24 +168,4 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 func (a *app) useColor(when string) bool {
 	disabled := os.Getenv("NO_COLOR") != "" || os.Getenv("CLICOLOR") == "0" || os.Getenv("TERM") == "dumb" || runtime.GOOS == "windows"
 	return when == "always" || when != "never" && a.out.Terminal && !disabled
-}
-
-// formatFlag is -F.
-type formatFlag string
-
-func (f *formatFlag) String() string    { return string(*f) }
-func (f *formatFlag) Type() string      { return "FORMAT" }
-func (f *formatFlag) offered() []string { return recordfmt.Names }
-
-func (f *formatFlag) Set(text string) error {
-	if *f = formatFlag(text); text == "" {
-		return errors.New("expected a format")
-	}
-	_, err := recordfmt.New(recordfmt.Options{Format: text})
-	if e, ok := errors.AsType[*recordfmt.SpotError](err); ok {
-		return errors.New(e.String() + "\n" + recordfmt.Tokens)
-	} else if err != nil {
-		return errors.New(err.Error() + human.DidYouMean(human.Nearest(text, recordfmt.Names)))
-	}
-	return nil
 }

@@ -32,7 +32,7 @@ func rewriteArgs(root *cobra.Command, args []string) []string {
 			if !hasValue && (i+1 == len(args) || !slices.Contains(values, args[i+1])) {
 				out[i] += "=auto"
 			}
-		case negative(arg) && i > 0:
+		case i > 0 && len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9': // a negative number
 			switch out[i] = guard + arg; cmd.Name() {
 			case "head", "tail":
 				out[i] = "-n" + arg[1:]
@@ -51,10 +51,6 @@ func unguard(args []string) {
 	for i := range args {
 		args[i] = strings.TrimPrefix(args[i], guard)
 	}
-}
-
-func negative(arg string) bool {
-	return len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9'
 }
 
 // takesValue reports whether arg is a flag whose value is the next argument.

@@ -34,8 +34,7 @@ func (f *readFlags) addInput(cmd *cobra.Command) {
 }
 
 func (f *readFlags) add(cmd *cobra.Command) {
-	cmd.Flags().Var(&f.max, "max-record", "the maximum size of a record to read (default 16M, or the writer's limit if that is larger)")
-	cmd.Flags().Lookup("max-record").DefValue = ""
+	cmd.Flags().VarPF(&f.max, "max-record", "", "the maximum size of a record to read (default 16M, or the writer's limit if that is larger)").DefValue = ""
 }
 
 func (f *readFlags) options() *query.Options {
@@ -76,8 +75,7 @@ func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
 	f.onBad = newChoice("fail", "skip")
 	flags := cmd.Flags()
-	flags.Var(&f.onBad, "on-bad", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but skip and report invalid JSON)")
-	flags.Lookup("on-bad").DefValue = ""
+	flags.VarPF(&f.onBad, "on-bad", "", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but skip and report invalid JSON)").DefValue = ""
 	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
 	flags.Var(&f.until, "until", "select records before TIME")
 	flags.BoolVar(&f.explain, "explain", false, "print the plan, and the blocks that the search index skips, on stderr")
@@ -101,7 +99,7 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	} else if cmd.Flags().Changed("on-bad") {
 		q.OnBad = query.Fail
 	}
-	if f.where.given() {
+	if f.where.Given() {
 		q.Filter, err = f.where.compile(cmd)
 	}
 	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/human"
@@ -14,26 +15,26 @@ func TestParseSize(t *testing.T) {
 		"1": 1, "4096": 4096, "64K": 64 << 10, "64k": 64 << 10, "64KiB": 64 << 10, "64KB": 64 << 10, "7B": 7,
 		"16M": 16 << 20, "1G": 1 << 30, "1073741824": 1 << 30,
 	} {
-		got, err := parseSize(text, maxSize)
-		require.NoError(t, err, text)
-		require.Equal(t, want, got, text)
+		var got sizeFlag
+		require.NoError(t, got.Set(text), text)
+		require.EqualValues(t, want, got, text)
 	}
 	for _, text := range []string{"", "0", "-1", "x", "1T", "2G", "1.5M", "M", "1KK", "99999999999999999999", "4096K4"} {
-		_, err := parseSize(text, maxSize)
-		require.ErrorContains(t, err, text, text)
+		require.ErrorContains(t, new(sizeFlag).Set(text), text, text)
 	}
 }
 
-// TestDiskSizeFlag: what lies on disk may be larger than what is held in memory.
-func TestDiskSizeFlag(t *testing.T) {
-	var f diskSizeFlag
-	require.Empty(t, f.String())
-	for text, want := range map[string]diskSizeFlag{"64M": 64 << 20, "10G": 10 << 30, "2T": 2 << 40, "2TiB": 2 << 40} {
+// TestJQMemoryFlag: --jq-memory accepts more than the limit of other sizes.
+func TestJQMemoryFlag(t *testing.T) {
+	var flags jqFlags
+	cmd := new(cobra.Command)
+	flags.add(cmd)
+	f := cmd.Flag("jq-memory").Value
+	require.Equal(t, "256M", f.String())
+	for text, want := range map[string]int64{"64M": 64 << 20, "10G": 10 << 30, "2T": 2 << 40, "2TiB": 2 << 40, "2048G": 2 << 40} {
 		require.NoError(t, f.Set(text))
-		require.Equal(t, want, f)
+		require.Equal(t, want, flags.memory)
 	}
-	require.NoError(t, f.Set("2048G"))
-	require.Equal(t, "2T", f.String())
 	require.ErrorContains(t, f.Set("9999999T"), "want 1 to 1048576T bytes")
 	require.Error(t, f.Set("0"))
 }

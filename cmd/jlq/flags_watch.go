@@ -42,10 +42,8 @@ func (f *watchFlags) repeat(ctx context.Context, out *ui.Output, immediate bool,
 	if f.interval == 0 {
 		return update(ctx)
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := liveOutput(ctx, out, true)
 	defer cancel(nil)
-	out.Follow(cancel)
-	out.OnHangup(cancel)
 	ticks := time.NewTicker(f.interval)
 	defer ticks.Stop()
 	for n := 0; f.count == 0 || n < f.count; n++ {

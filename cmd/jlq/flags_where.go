@@ -14,8 +14,6 @@ import (
 // whereFlag holds --where and --level, which compile to one filter.
 type whereFlag struct{ grammar.Where }
 
-func (f whereFlag) given() bool { return f.Given() }
-
 func (f *whereFlag) add(cmd *cobra.Command) {
 	f.addLevel(cmd)
 	cmd.Flags().Var(parsed("EXPR", func(text string) error {

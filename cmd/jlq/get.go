@@ -36,7 +36,7 @@ type getCommand struct {
 	readFlags
 	format    formatFlags
 	context   contextFlags
-	pager     pagerFlag
+	pager     string
 	jq        jqFlags
 	noNewline bool
 	showPlan  bool
@@ -70,7 +70,7 @@ func (a *app) getCmd() *cobra.Command {
 	c.format.add(cmd)
 	c.jq.add(cmd)
 	c.context.add(cmd, "record")
-	c.pager.add(cmd)
+	addPager(cmd, &c.pager)
 	addTimeFlags(cmd)
 	cmd.Flags().BoolVar(&c.noNewline, "no-newline", false, "do not print a newline after each record")
 	cmd.Flags().BoolVar(&c.showPlan, "explain", false, "print the plan of each request on stderr")
@@ -91,7 +91,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location}); err != nil {
 		return err
 	}
-	c.out.Paginate(string(c.pager))
+	c.out.Paginate(c.pager)
 	requests := make(chan getRequest, max(len(args), 1024))
 	fromStdin := len(args) == 1 && args[0] == stdinArg
 	if fromStdin && path == stdinArg {

@@ -67,8 +67,10 @@ func (a *app) grepCmd() *cobra.Command {
 }
 
 func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
-	if err := rejectGrepFlags(cmd); err != nil {
-		return err
+	for _, f := range otherGrepFlags {
+		if f.hint != "" && cmd.Flags().Changed(f.long) {
+			return &usageError{fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), f.hint}
+		}
 	}
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
 	positional := !given && len(logs) > 0
@@ -151,7 +153,7 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			}
 			return err
 		}
-		ctx, cancel := c.liveOutput(ctx, c.lineBuffered || s.hasPipe())
+		ctx, cancel := liveOutput(ctx, c.out, c.lineBuffered || s.hasPipe())
 		defer cancel(nil)
 		if lineNumbers {
 			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare })

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -95,15 +94,6 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 		}
 		return flagError(cmd, err)
 	})
-}
-
-func rejectGrepFlags(cmd *cobra.Command) error {
-	for _, f := range otherGrepFlags {
-		if f.hint != "" && cmd.Flags().Changed(f.long) {
-			return &usageError{fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), f.hint}
-		}
-	}
-	return nil
 }
 
 // suppress applies -s to the error from searching a log. Damage is still reported.

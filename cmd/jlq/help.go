@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -35,11 +34,6 @@ commands. For a summary of a command with its examples and flags, use -h after t
 			return unknownCommand(about, rest)
 		},
 	}
-}
-
-// showHelp implements -h, which is brief, and --help.
-func (a *app) showHelp(cmd *cobra.Command, args []string) {
-	_ = a.page(help.Text(cmd, a.helpWidth(), slices.Contains(args, "-h"))) // closing stdout returns the error
 }
 
 func (a *app) helpWidth() int {

@@ -70,9 +70,7 @@ func (a *app) importCmd() *cobra.Command {
   jlq import --wrap queue.records orders
   jlq import consume-offsets.json orders`,
 		Args: wantArgs(2, 2, "FROM and a LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd.Context(), args[0], args[1])
-		},
+		RunE: c.run,
 	}
 	f := cmd.Flags()
 	f.Var(&c.validate, "validate", validateUsage)
@@ -85,7 +83,8 @@ func (a *app) importCmd() *cobra.Command {
 	return cmd
 }
 
-func (c *importCommand) run(ctx context.Context, from, to string) error {
+func (c *importCommand) run(cmd *cobra.Command, args []string) error {
+	ctx, from, to := cmd.Context(), args[0], args[1]
 	if filepath.Ext(from) == filename.LegacyRecordsExt {
 		return c.importRecords(ctx, from, to)
 	}
@@ -142,11 +141,11 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
 	case errors.Is(err, ingest.ErrNotUTF8):
 		return &usageError{err: err, hint: "use --validate frame instead of --wrap to store the record unchanged"}
-	case errors.As(err, new(*partition.CorruptError)), errors.As(err, new(*partition.SegmentAwayError)), auditHint(to, err) != "":
+	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), auditHint(to, err) != "":
 		return damaged(to, err)
 	case errors.Is(err, partition.ErrTooLarge):
 		return &usageError{err: err, hint: "use --max-record to raise the size limit"}
-	case errors.As(err, new(*partition.SyntaxError)):
+	case hasType[*partition.SyntaxError](err):
 		return &usageError{err: err, hint: "--wrap stores each record as a JSON string; --validate frame stores any non-empty line without NUL bytes unchanged"}
 	}
 	return err

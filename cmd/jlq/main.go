@@ -27,25 +27,23 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"example.com/jlq/cmd/jlq/internal/complete"
+	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/service/ui"
 )
 
 func main() {
-	delayFirstCollection()
-	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
-}
-
-// delayFirstCollection lets the heap grow to 6 MiB instead of 4 before the first
-// garbage collection. Package initialization allocates about 3 MiB, so a command as
-// short as get would otherwise spend a tenth of its time on one collection.
-func delayFirstCollection() {
-	if os.Getenv("GOGC") != "" {
-		return
+	// Let the heap grow to 6 MiB instead of 4 before the first garbage collection. Package
+	// initialization allocates about 3 MiB, so a command as short as get would otherwise
+	// spend a tenth of its time on one collection.
+	if os.Getenv("GOGC") == "" {
+		usual := debug.SetGCPercent(150)
+		// The first collection frees this pointer.
+		runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
 	}
-	usual := debug.SetGCPercent(150)
-	// The first collection frees this pointer.
-	runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
+	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 // run executes a command line and returns the exit code.
@@ -57,7 +55,15 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a.cluster.args = args
 	root := a.rootFor(args)
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		enableCompletion(root)
+		root.InitDefaultHelpCmd()
+		for _, cmd := range help.Commands(root) {
+			complete.Register(cmd, completeTime, func(value pflag.Value) []string {
+				if enum, ok := value.(interface{ offered() []string }); ok {
+					return enum.offered()
+				}
+				return nil
+			})
+		}
 	} else {
 		args = rewriteArgs(root, args)
 	}

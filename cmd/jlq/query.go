@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 
@@ -47,7 +48,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	}
 	if f.jq.text != "" {
 		abort := func(e *query.RecordError) { a.abort(recordError(e.Path, e)) }
-		if q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: int64(f.jq.memory), Abort: abort}); err != nil {
+		if q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: f.jq.memory, Abort: abort}); err != nil {
 			return nil, nil, jqCompileError(err)
 		}
 	}
@@ -69,7 +70,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if f.limit >= 0 {
 		q.Take = query.First(uint64(f.limit))
 	}
-	a.out.Paginate(string(f.pager))
+	a.out.Paginate(f.pager)
 	return q, p, nil
 }
 
@@ -107,7 +108,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
 	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
-		ctx, cancel := a.liveOutput(cmd.Context(), q.Follow || s.hasPipe())
+		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe())
 		defer cancel(nil)
 		if f.vimgrep {
 			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
@@ -123,11 +124,11 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 
 // liveOutput makes each result appear at once if live is set. The returned
 // context then ends when stdout is closed.
-func (a *app) liveOutput(ctx context.Context, live bool) (context.Context, context.CancelCauseFunc) {
+func liveOutput(ctx context.Context, out *ui.Output, live bool) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	if live {
-		a.out.Follow(cancel)
-		a.out.OnHangup(cancel)
+		out.Follow(cancel)
+		out.OnHangup(cancel)
 	}
 	return ctx, cancel
 }

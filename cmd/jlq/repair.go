@@ -157,33 +157,25 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	if err != nil {
 		return err
 	}
-	if err := c.show(report); err != nil {
-		return err
-	}
-	return c.summarize(path, report)
-}
-
-// show prints the actions. With --json it also prints what prevents the repair.
-func (c *repairCommand) show(r partition.RepairReport) (err error) {
-	for _, a := range r.Actions {
+	for _, a := range report.Actions {
 		if c.json {
-			err = c.out.WriteJSON(a)
+			err = cmp.Or(err, c.out.WriteJSON(a))
 		} else {
-			err = c.out.WriteLine(recordfmt.AppendVisible(nil, []byte(a.String())), "\n")
-		}
-		if err != nil {
-			return err
+			err = cmp.Or(err, c.out.WriteLine(recordfmt.AppendVisible(nil, []byte(a.String())), "\n"))
 		}
 	}
-	if c.json {
-		for _, reason := range r.Shifts {
+	if c.json { // otherwise the summary reports what prevents the repair
+		for _, reason := range report.Shifts {
 			err = cmp.Or(err, c.out.WriteJSON(map[string]string{"action": "renumber", "reason": reason}))
 		}
-		for _, reason := range r.Left {
+		for _, reason := range report.Left {
 			err = cmp.Or(err, c.out.WriteJSON(map[string]string{"action": "left", "reason": reason}))
 		}
 	}
-	return cmp.Or(err, c.out.Flush())
+	if err := cmp.Or(err, c.out.Flush()); err != nil {
+		return err
+	}
+	return c.summarize(path, report)
 }
 
 // summarize prints the outcome and the next step to stderr.

@@ -13,11 +13,9 @@ import (
 
 func (a *app) rollCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "roll LOG",
-
+		Use:        "roll LOG",
 		SuggestFor: []string{"seal", "rotate"},
-
-		Short: "seal the active segment and start a new one",
+		Short:      "seal the active segment and start a new one",
 		Long: `roll seals the active segment of a partition and starts a new one. The files of a sealed
 segment never change, so you can copy them, or compress or move them and restore them
 later. roll takes the writer lock and runs crash recovery first. If the active segment

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -92,12 +94,22 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 	root.Version = versionText()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(commands...)
-	root.SetHelpFunc(a.showHelp)
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		brief := slices.Contains(args, "-h")
+		_ = a.page(help.Text(cmd, a.helpWidth(), brief)) // closing stdout returns the error
+	})
 	for _, cmd := range help.Commands(root) {
 		if cmd.Flags().Lookup("input") != nil { // the command can read a pipe
-			a.shutdown.drain.add(cmd)
+			a.shutdown.addDrain(cmd)
 		}
-		a.withEnvironment(cmd)
+		// The variables must apply before the arguments are validated.
+		check := cmd.Args
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if err := a.fromEnvironment(cmd, os.Getenv); err != nil || check == nil {
+				return err
+			}
+			return check(cmd, args)
+		}
 	}
 	return root
 }

@@ -29,26 +29,9 @@ const (
 	forcedExit = 2 * time.Second
 )
 
-// drainFlag is --drain.
-type drainFlag time.Duration
-
-func (f *drainFlag) add(cmd *cobra.Command) {
-	*f = drainFlag(defaultDrain)
-	cmd.Flags().Var(f, "drain", "after a signal, keep reading a pipe for up to this long, until it closes; 0 stops at once")
-}
-
-func (f *drainFlag) Type() string   { return "DURATION" }
-func (f *drainFlag) String() string { return human.Age(time.Duration(*f)) }
-
-func (f *drainFlag) Set(text string) error {
-	d, err := human.ParseAge(text)
-	*f = drainFlag(d)
-	return err
-}
-
 // shutdown is the state of the handling of SIGINT, SIGTERM and SIGHUP.
 type shutdown struct {
-	drain   drainFlag
+	drain   time.Duration
 	stopped <-chan struct{} // closed when the command must stop
 	first   chan os.Signal  // holds the first signal until poll takes it
 
@@ -56,6 +39,15 @@ type shutdown struct {
 	pipes    []*pipeInput // those that are open
 	received error        // the first signal, or nil
 	draining bool         // it arrived while a pipe was being read
+}
+
+// addDrain registers --drain, for a command that can read a pipe.
+func (s *shutdown) addDrain(cmd *cobra.Command) {
+	s.drain = defaultDrain
+	cmd.Flags().Var(&parsedFlag{typ: "DURATION", text: human.Age(s.drain), set: func(text string) (err error) {
+		s.drain, err = human.ParseAge(text)
+		return err
+	}}, "drain", "after a signal, keep reading a pipe for up to this long, until it closes; 0 stops at once")
 }
 
 // handleSignals returns a context that is canceled by the first signal, so that a command
@@ -93,9 +85,9 @@ func (a *app) handleSignals() (ctx context.Context, stop func()) {
 		cause, draining := s.poll()
 		if draining {
 			notice := time.AfterFunc(drainNotice, func() {
-				a.report("reading the input to its end, for at most %v; send the signal again to stop now", &s.drain)
+				a.report("reading the input to its end, for at most %v; send the signal again to stop now", human.Age(s.drain))
 			})
-			if awaitSecondSignal(ctx, signals, echoesEnd, time.Duration(s.drain)) {
+			if awaitSecondSignal(ctx, signals, echoesEnd, s.drain) {
 				time.AfterFunc(forcedExit, func() { os.Exit(exitCode(cause)) }) // a write may be blocked
 			}
 			notice.Stop()

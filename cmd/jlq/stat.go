@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -84,23 +85,7 @@ func (a *app) statCmd() *cobra.Command {
 			}
 			return wantArgs(1, 1, "one LOG")(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.fieldsOnly(cmd); err != nil {
-				return err
-			}
-			if c.fields {
-				return c.showFields(cmd, args)
-			}
-			if err := c.watch.check(cmd, "watch"); err != nil {
-				return err
-			}
-			if c.keepPrefixes = true; c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
-				return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])
-			} else if c.watch.interval > 0 {
-				return c.showRates(cmd.Context(), args[0])
-			}
-			return c.showStatus(cmd.Context(), args[0])
-		},
+		RunE: c.run,
 	}
 	a.stdinFirst(cmd)
 	c.selectFlags.add(cmd, "with --fields, read only this range")
@@ -110,6 +95,31 @@ func (a *app) statCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&c.segments, "segments", false, "list all segments, even on a terminal")
 	c.watch.add(cmd, "print append rates")
 	return cmd
+}
+
+func (c *statCommand) run(cmd *cobra.Command, args []string) error {
+	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
+		return usagef("stat: --fields cannot be combined with --watch or --segments")
+	}
+	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "until", "where", "zone"} {
+		// A value from the environment is meant for other commands.
+		global := slices.Contains(c.fromEnv, variableName(name))
+		if !c.fields && cmd.Flags().Changed(name) && !global {
+			return &usageError{fmt.Errorf("stat: --%s requires --fields", name), "use 'jlq count' to count the records of a range"}
+		}
+	}
+	if c.fields {
+		return c.showFields(cmd, args)
+	}
+	if err := c.watch.check(cmd, "watch"); err != nil {
+		return err
+	}
+	if c.keepPrefixes = true; c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
+		return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])
+	} else if c.watch.interval > 0 {
+		return c.showRates(cmd.Context(), args[0])
+	}
+	return c.showStatus(cmd.Context(), args[0])
 }
 
 func (a *app) topicShowCmd() *cobra.Command {

@@ -2,9 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,24 +11,9 @@ import (
 	"example.com/jlq/query"
 )
 
-// fieldsOnly rejects flags that conflict with --fields or require it.
-func (c *statCommand) fieldsOnly(cmd *cobra.Command) error {
-	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
-		return usagef("stat: --fields cannot be combined with --watch or --segments")
-	}
-	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "until", "where", "zone"} {
-		// A value from the environment is meant for other commands.
-		global := slices.Contains(c.fromEnv, envPrefix+strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
-		if !c.fields && cmd.Flags().Changed(name) && !global {
-			return &usageError{fmt.Errorf("stat: --%s requires --fields", name), "use 'jlq count' to count the records of a range"}
-		}
-	}
-	return nil
-}
-
 // showFields implements stat --fields.
 func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
-	filtered := c.where.given()
+	filtered := c.where.Given()
 	if len(c.where.Exprs) == 0 {
 		c.where.Exprs = []string{"true"} // a filter validates the records, which a profile requires
 	}

@@ -37,11 +37,10 @@ func (a *app) topicCmd() *cobra.Command {
 
 func (a *app) topicCreateCmd() *cobra.Command {
 	var (
-		n       int
-		name    string
-		mode    string
-		network bool
-		keyFile signingKeyFlag
+		n          int
+		name, mode string
+		network    bool
+		keyFile    signingKeyFlag
 	)
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",

@@ -39,58 +39,55 @@ func (a *app) topicDeleteCmd() *cobra.Command {
 			if what.Partitions, err = partitionArgs(args[1:]); err != nil {
 				return err
 			}
-			return a.topicDelete(args[0], what, execute, asJSON)
+			path := args[0]
+			plan, err := topic.PlanDelete(path, what, nil)
+			if err != nil {
+				return topicError(path, err)
+			}
+			allowed := len(plan.Against()) == 0 || what.Force
+			if execute && allowed {
+				a.reportDeletion(path, &plan, "deleting")
+				plan, err = topic.Delete(path, what, nil)
+				// Delete repeats the checks under its locks, and the topic may have changed.
+				if refused, ok := errors.AsType[*topic.RefusedError](err); ok {
+					plan, allowed = refused.Plan, false
+				} else if err != nil {
+					if plan.Done {
+						a.report("%s: deleted, but some files remain; the next change to the topic removes them", path)
+					}
+					return err
+				}
+			}
+			if asJSON {
+				err = a.out.WriteJSON(&plan)
+			} else {
+				t := ui.NewTable("rrrrr")
+				t.Add("partition", "start", "next", "records", "bytes")
+				for _, p := range plan.Partitions {
+					t.Add(ui.Int(p.Partition), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Records), ui.Bytes(p.Bytes))
+				}
+				err = cmp.Or(a.out.WriteText(t.Text("")), a.out.Flush())
+			}
+			switch {
+			case err != nil:
+				return err
+			case plan.Done:
+				a.report("%s: deleted", path)
+			case allowed:
+				a.reportDeletion(path, &plan, "would delete")
+				a.hint("nothing was changed; add --execute to apply")
+			default:
+				a.reportDeletion(path, &plan, "refusing to delete")
+				a.hint("run 'jlq topic hide' and let the groups finish consuming, or use --force")
+				return silent(exitMissing)
+			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&execute, "execute", false, "perform the deletion instead of showing a dry run")
 	cmd.Flags().BoolVar(&what.Force, "force", false, "also delete visible or unconsumed partitions")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
-}
-
-func (a *app) topicDelete(path string, what topic.Deletion, execute, asJSON bool) error {
-	plan, err := topic.PlanDelete(path, what, nil)
-	if err != nil {
-		return topicError(path, err)
-	}
-	allowed := len(plan.Against()) == 0 || what.Force
-	if execute && allowed {
-		a.reportDeletion(path, &plan, "deleting")
-		plan, err = topic.Delete(path, what, nil)
-		// Delete repeats the checks under its locks, and the topic may have changed.
-		if refused, ok := errors.AsType[*topic.RefusedError](err); ok {
-			plan, allowed = refused.Plan, false
-		} else if err != nil {
-			if plan.Done {
-				a.report("%s: deleted, but some files remain; the next change to the topic removes them", path)
-			}
-			return err
-		}
-	}
-	if asJSON {
-		err = a.out.WriteJSON(&plan)
-	} else {
-		t := ui.NewTable("rrrrr")
-		t.Add("partition", "start", "next", "records", "bytes")
-		for _, p := range plan.Partitions {
-			t.Add(ui.Int(p.Partition), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Records), ui.Bytes(p.Bytes))
-		}
-		err = cmp.Or(a.out.WriteText(t.Text("")), a.out.Flush())
-	}
-	switch {
-	case err != nil:
-		return err
-	case plan.Done:
-		a.report("%s: deleted", path)
-	case allowed:
-		a.reportDeletion(path, &plan, "would delete")
-		a.hint("nothing was changed; add --execute to apply")
-	default:
-		a.reportDeletion(path, &plan, "refusing to delete")
-		a.hint("run 'jlq topic hide' and let the groups finish consuming, or use --force")
-		return silent(exitMissing)
-	}
-	return nil
 }
 
 func (a *app) reportDeletion(path string, plan *topic.DeletePlan, verb string) {

@@ -10,7 +10,7 @@ import (
 )
 
 func (a *app) topicHideCmd(undo bool) *cobra.Command {
-	var from choice
+	from := newChoice("both", "producers", "consumers")
 	use, short, change := "hide", "hide partitions from producers or consumers", topic.Hide
 	if undo {
 		use, short, change = "unhide", "make hidden partitions visible again", topic.Unhide
@@ -48,7 +48,6 @@ it. Then hide it from consumers and delete it.`,
 			return nil
 		},
 	}
-	from = newChoice("both", "producers", "consumers")
 	cmd.Flags().Var(&from, "from", "the clients that the change applies to")
 	return cmd
 }

@@ -22,56 +22,48 @@ func (a *app) topicListCmd() *cobra.Command {
 			if len(args) > 0 {
 				root = args[0]
 			}
-			return a.topicList(root, asJSON)
+			found, err := topic.List(root, nil)
+			if err != nil {
+				return err
+			}
+			t := ui.NewTable("lrrrl")
+			t.Add("topic", "partitions", "hidden", "deleted", "path")
+			failed := exitOK
+			for _, l := range found {
+				out := struct {
+					Path string `json:"path"`
+					topic.Meta
+					Error string `json:"error,omitempty"`
+				}{Path: l.Dir, Meta: l.Meta}
+				if l.Err != nil {
+					out.Error = l.Err.Error()
+					a.complain(l.Err)
+					failed = max(failed, exitCode(l.Err))
+				}
+				if asJSON {
+					if err := a.out.WriteJSON(out); err != nil {
+						return err
+					}
+				} else if l.Err == nil {
+					hidden := slices.Concat(l.Meta.Hidden.Producers, l.Meta.Hidden.Consumers)
+					slices.Sort(hidden)
+					t.Add(l.Meta.Name, ui.Int(len(l.Meta.All())), ui.Int(len(slices.Compact(hidden))), ui.Int(len(l.Meta.Deleted)), l.Dir)
+				}
+			}
+			switch {
+			case len(found) == 0:
+				return missing("%s: no topics", root)
+			case !asJSON && t.Len() > 1:
+				if err := a.out.WriteText(t.Text("")); err != nil {
+					return err
+				}
+			}
+			if failed != exitOK {
+				return silent(failed)
+			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object per topic")
 	return cmd
-}
-
-// listedTopic is one topic of list --json.
-type listedTopic struct {
-	Path string `json:"path"`
-	topic.Meta
-	Error string `json:"error,omitempty"`
-}
-
-func (a *app) topicList(root string, asJSON bool) error {
-	found, err := topic.List(root, nil)
-	if err != nil {
-		return err
-	}
-	t := ui.NewTable("lrrrl")
-	t.Add("topic", "partitions", "hidden", "deleted", "path")
-	failed := exitOK
-	for i := range found {
-		l := &found[i]
-		out := listedTopic{Path: l.Dir, Meta: l.Meta}
-		if l.Err != nil {
-			out.Error = l.Err.Error()
-			a.complain(l.Err)
-			failed = max(failed, exitCode(l.Err))
-		}
-		if asJSON {
-			if err := a.out.WriteJSON(out); err != nil {
-				return err
-			}
-		} else if l.Err == nil {
-			hidden := slices.Concat(l.Meta.Hidden.Producers, l.Meta.Hidden.Consumers)
-			slices.Sort(hidden)
-			t.Add(l.Meta.Name, ui.Int(len(l.Meta.All())), ui.Int(len(slices.Compact(hidden))), ui.Int(len(l.Meta.Deleted)), l.Dir)
-		}
-	}
-	switch {
-	case len(found) == 0:
-		return missing("%s: no topics", root)
-	case !asJSON && t.Len() > 1:
-		if err := a.out.WriteText(t.Text("")); err != nil {
-			return err
-		}
-	}
-	if failed != exitOK {
-		return silent(failed)
-	}
-	return nil
 }

@@ -76,9 +76,7 @@ func (a *app) trimCmd() *cobra.Command {
   jlq trim --max-age 7d --max-held-age 30d --execute orders
   jlq trim --keep-records 0 --execute orders`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.run(cmd, args[0])
-		},
+		RunE: c.run,
 	}
 	c.readFlags.add(cmd)
 	f := cmd.Flags()
@@ -91,7 +89,8 @@ func (a *app) trimCmd() *cobra.Command {
 	return cmd
 }
 
-func (c *trimCommand) run(cmd *cobra.Command, path string) (err error) {
+func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
+	path := args[0]
 	for _, s := range []partition.Setting{partition.SettingMaxBytes, partition.SettingMaxAge} {
 		if c.keep.zero(s) {
 			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}

@@ -104,7 +104,14 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 // readCheckpoints concatenates the files that --checkpoint names.
 func readCheckpoints(files []string) (text []byte, err error) {
 	for _, file := range files {
-		saved, err := readSaved(file)
+		saved, err := readAtMost(file, maxSavedBytes+1)
+		if len(saved) > maxSavedBytes {
+			err = fmt.Errorf("%s is too large to be a checkpoint", file)
+		}
+		// An empty file would go unnoticed among others.
+		if saved = bytes.TrimSpace(bytes.TrimPrefix(saved, []byte("\ufeff"))); err == nil && len(saved) == 0 {
+			err = fmt.Errorf("%s: %w: the file is empty; pass the output of 'jlq audit checkpoint'", file, audit.ErrMismatch)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("--checkpoint: %w", err)
 		}
@@ -113,21 +120,14 @@ func readCheckpoints(files []string) (text []byte, err error) {
 	return text, nil
 }
 
-// readSaved reads a file or pipe. It rejects an empty one, which would go unnoticed among others.
-func readSaved(path string) ([]byte, error) {
+// readAtMost returns the first n bytes of a file or pipe.
+func readAtMost(path string, n int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() // it was only read
-	data, err := io.ReadAll(io.LimitReader(f, maxSavedBytes+1))
-	if len(data) > maxSavedBytes {
-		return nil, fmt.Errorf("%s is too large to be a checkpoint", path)
-	}
-	if data = bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\ufeff"))); err == nil && len(data) == 0 {
-		err = fmt.Errorf("%s: %w: the file is empty; pass the output of 'jlq audit checkpoint'", path, audit.ErrMismatch)
-	}
-	return data, err
+	return io.ReadAll(io.LimitReader(f, n))
 }
 
 // showPartition prints the problems of a partition, and then what was and was not verified.

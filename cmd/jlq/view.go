@@ -133,12 +133,10 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (id t
 		return id, nth > 0 && stats.Matched == nth, err
 	}
 	rec, err := s.Get(ctx, q, nil)
-	_, damaged := errors.AsType[*partition.CorruptError](err)
-	_, outside := errors.AsType[*partition.RangeError](err)
 	switch {
-	case outside && at.Kind != query.AtOffset:
+	case hasType[*partition.RangeError](err) && at.Kind != query.AtOffset:
 		return id, false, nil
-	case (damaged || errors.Is(err, partition.ErrTooLarge)) && rec.ID.Offset != reader.UnknownOffset:
+	case (hasType[*partition.CorruptError](err) || errors.Is(err, partition.ErrTooLarge)) && rec.ID.Offset != reader.UnknownOffset:
 		c.complain(err) // a good reason to open an editor
 		err = nil
 	}

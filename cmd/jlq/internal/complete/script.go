@@ -32,16 +32,14 @@ var bashEdits = []scriptEdit{
             IFS=$'\n' read -ra COMPREPLY -d '' < <(printf "%q\n" "${COMPREPLY[@]}")`},
 }
 
-// completionScript is cobra's script for one shell, and the edits that jlq makes to it.
-type completionScript struct {
-	generate func(root *cobra.Command, w io.Writer) error
-	edits    []scriptEdit
-}
-
 // scriptEdit replaces every occurrence of old.
 type scriptEdit struct{ old, new string }
 
-var shells = map[string]completionScript{
+// shells holds cobra's script for each shell, and the edits that jlq makes to it.
+var shells = map[string]struct {
+	generate func(root *cobra.Command, w io.Writer) error
+	edits    []scriptEdit
+}{
 	"bash": {func(root *cobra.Command, w io.Writer) error { return root.GenBashCompletionV2(w, true) }, bashEdits},
 	"zsh": {(*cobra.Command).GenZshCompletion, []scriptEdit{
 		// The script evaluates this match. It must be a flag, not part of a file name.

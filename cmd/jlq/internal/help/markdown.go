@@ -16,8 +16,20 @@ const flagTableHeader = "\n| Flag | Description |\n|---|---|\n"
 // Markdown returns a reference of all commands and help topics, without a title.
 // It describes the flags that many commands share once, after the commands.
 func Markdown(root *cobra.Command) string {
+	// A flag is shared if at least three commands describe it identically. If a name has
+	// several such descriptions, the most common one wins.
+	shared, uses := map[string]*pflag.Flag{}, map[string]int{}
+	for _, cmd := range Commands(root) {
+		for _, f := range documentedFlags(cmd) {
+			row := flagRow(f)
+			uses[row]++
+			if best := shared[f.Name]; uses[row] >= 3 && (best == nil || uses[row] > uses[flagRow(best)]) {
+				shared[f.Name] = f
+			}
+		}
+	}
+
 	var b strings.Builder
-	shared := sharedFlags(root)
 	for _, cmd := range Commands(root) {
 		fmt.Fprintf(&b, "\n## %s\n%s%s", cmd.CommandPath(), markdownText("  "+usageLine(cmd)), markdownText(cmd.Long))
 		if cmd.Example != "" {
@@ -63,22 +75,6 @@ func Markdown(root *cobra.Command) string {
 		fmt.Fprintf(&b, "\n## jlq help %s\n%s", topic.Name, markdownText(topic.Text))
 	}
 	return b.String()
-}
-
-// sharedFlags returns, by name, the flags that at least three commands describe
-// identically. If a name has several such descriptions, the most common one wins.
-func sharedFlags(root *cobra.Command) map[string]*pflag.Flag {
-	shared, uses := map[string]*pflag.Flag{}, map[string]int{}
-	for _, cmd := range Commands(root) {
-		for _, f := range documentedFlags(cmd) {
-			row := flagRow(f)
-			uses[row]++
-			if best := shared[f.Name]; uses[row] >= 3 && (best == nil || uses[row] > uses[flagRow(best)]) {
-				shared[f.Name] = f
-			}
-		}
-	}
-	return shared
 }
 
 // documentedFlags returns the flags of cmd in the order of its help, without --help.
