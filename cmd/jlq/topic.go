@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -120,4 +121,119 @@ An audit topic requires --signing-key, and its new partitions are audit logs too
 	cmd.Flags().IntVarP(&n, "number", "n", 1, "add `N` partitions")
 	keyFile.add(cmd)
 	return cmd
+}
+
+func (a *app) topicListCmd() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "list [DIR]",
+		Short:   "list the topics in a directory",
+		Long:    "list prints the topics directly inside DIR, which defaults to the current directory.\nDIR may be the URL of a cluster.\nThe exit code is 1 if there are no topics, and 4 if a topic.json is damaged.",
+		Example: "  jlq topic list /var/lib/jlq\n  jlq topic list --json | jq -r .name",
+		Args:    wantArgs(0, 1, "at most one DIR"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			root := "."
+			if len(args) > 0 {
+				root = args[0]
+			}
+			found, err := topic.List(root, nil)
+			if err != nil {
+				return err
+			}
+			t := ui.NewTable("lrrrl")
+			t.Add("topic", "partitions", "hidden", "deleted", "path")
+			failed := exitOK
+			for _, l := range found {
+				out := struct {
+					Path string `json:"path"`
+					topic.Meta
+					Error string `json:"error,omitempty"`
+				}{Path: l.Dir, Meta: l.Meta}
+				if l.Err != nil {
+					out.Error = l.Err.Error()
+					a.complain(l.Err)
+					failed = max(failed, exitCode(l.Err))
+				}
+				if asJSON {
+					if err := a.out.WriteJSON(out); err != nil {
+						return err
+					}
+				} else if l.Err == nil {
+					hidden := slices.Concat(l.Meta.Hidden.Producers, l.Meta.Hidden.Consumers)
+					slices.Sort(hidden)
+					t.Add(l.Meta.Name, ui.Int(len(l.Meta.All())), ui.Int(len(slices.Compact(hidden))), ui.Int(len(l.Meta.Deleted)), l.Dir)
+				}
+			}
+			switch {
+			case len(found) == 0:
+				return missing("%s: no topics", root)
+			case !asJSON && t.Len() > 1:
+				if err := a.out.WriteText(t.Text("")); err != nil {
+					return err
+				}
+			}
+			if failed != exitOK {
+				return silent(failed)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object per topic")
+	return cmd
+}
+
+func (a *app) topicHideCmd(undo bool) *cobra.Command {
+	from := newChoice("both", "producers", "consumers")
+	use, short, change := "hide", "hide partitions from producers or consumers", topic.Hide
+	if undo {
+		use, short, change = "unhide", "make hidden partitions visible again", topic.Unhide
+	}
+	cmd := &cobra.Command{
+		Use:   use + " TOPIC PARTITION…",
+		Short: short,
+		Long: `hide makes partitions invisible to producers, consumers or both (see --from). unhide makes them
+visible again. Neither deletes records. Running processes apply the change within one
+second.
+
+A partition that is hidden from producers receives no new records. Its keys are sent to
+the other partitions. A partition that is hidden from consumers is not assigned to group
+members. cat, tail and count skip it when they read the topic.
+
+To retire a partition, hide it from producers and wait until every group has consumed
+it. Then hide it from consumers and delete it.`,
+		Example: fmt.Sprintf("  jlq topic %s orders 2 --from producers\n  jlq topic %s orders 2 3", use, use),
+		Args:    wantArgs(2, -1, "a TOPIC and at least one PARTITION"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			numbers, err := partitionArgs(args[1:])
+			if err != nil {
+				return err
+			}
+			audience := map[string]topic.Audience{"both": topic.Producers | topic.Consumers, "producers": topic.Producers, "consumers": topic.Consumers}[from.value]
+			for _, i := range numbers {
+				m, err := change(args[0], i, audience, nil)
+				if err != nil {
+					return topicError(args[0], err)
+				}
+				state := map[bool]string{true: "hidden from", false: "visible to"}
+				a.report("%s: partition %d is %s producers and %s consumers", args[0], i,
+					state[slices.Contains(m.Hidden.Producers, i)], state[slices.Contains(m.Hidden.Consumers, i)])
+			}
+			return nil
+		},
+	}
+	cmd.Flags().Var(&from, "from", "the clients that the change applies to")
+	return cmd
+}
+
+// partitionArgs parses partition numbers. It returns nil if there are none.
+func partitionArgs(args []string) ([]int, error) {
+	var out []int
+	for _, arg := range args {
+		id, err := topic.ParseKey(arg)
+		if err != nil || id.Topic != "" {
+			return nil, usagef("topic: invalid partition number %q", arg)
+		}
+		out = append(out, id.Partition)
+	}
+	return out, nil
 }
