@@ -26,14 +26,6 @@ type inclusionProof struct {
 	checkpoint *merkle.Checkpoint
 }
 
-func (p *inclusionProof) encode() []byte {
-	text := fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index)
-	for _, h := range p.hashes {
-		text = fmt.Appendln(text, h)
-	}
-	return append(append(text, '\n'), p.checkpoint.Note...)
-}
-
 // parseProof never quotes text in an error, because it could be a secret key.
 func parseProof(text []byte) (*inclusionProof, error) {
 	if err := merkle.CheckEncoding(text); err != nil {

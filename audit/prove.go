@@ -94,5 +94,9 @@ func proveOnce(fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
 	if !p.proves(record) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset)}
 	}
-	return p.encode(), nil
+	text := fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index)
+	for _, h := range p.hashes {
+		text = fmt.Appendln(text, h)
+	}
+	return append(append(text, '\n'), p.checkpoint.Note...), nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"io/fs"
 	"math"
 
 	"example.com/jlq/index"
@@ -61,10 +60,8 @@ func (r *recordsFile) published(h *segment.Handle) (int64, error) {
 // linesAfter returns the size of the published whole lines after a position.
 func (r *recordsFile) linesAfter(position int64) (_ int64, err error) {
 	h, err := r.store.Open(r.Pair)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil // it was trimmed
-	} else if err != nil {
-		return 0, err
+	if err != nil {
+		return 0, unlessMissing(err) // it may have been trimmed
 	}
 	defer func() { err = errors.Join(err, h.Close()) }()
 	end, err := r.published(h)

@@ -73,10 +73,26 @@ func ImportOffsets(from string, to store.Location, name string, opts *partition.
 	}
 
 	fallback, err := offsets.Import(place, 0, selected, func(number int, next uint64) (string, error) {
-		if place.Topic == "" {
-			return checksumBefore(place.Path, next)
+		path := place.Path
+		if place.Topic != "" {
+			path = topic.PartitionPath(path, number)
 		}
-		return checksumBefore(topic.PartitionPath(place.Path, number), next)
+		p, err := partition.OpenReader(path, nil)
+		if err != nil {
+			return "", err
+		}
+		defer p.Close()
+		switch start, end := p.Bounds(); {
+		case next > end:
+			return "", fmt.Errorf("%s ends at offset %d, before %d; import the records first", path, end, next)
+		case next <= start:
+			return "", nil // record next-1 is not retained, so it has no checksum
+		}
+		record, err := p.Get(next - 1)
+		if err != nil {
+			return "", err
+		}
+		return offsets.Check(record), nil
 	})
 	if fallback != nil {
 		notice(opts, "%v", fallback)
@@ -85,24 +101,4 @@ func ImportOffsets(from string, to store.Location, name string, opts *partition.
 		return nil, 0, fmt.Errorf("import %s: %w", from, err)
 	}
 	return imported, len(all) - len(selected), nil
-}
-
-// checksumBefore returns the checksum of record next-1, or "" if it is not retained.
-func checksumBefore(path string, next uint64) (string, error) {
-	p, err := partition.OpenReader(path, nil)
-	if err != nil {
-		return "", err
-	}
-	defer p.Close()
-	switch start, end := p.Bounds(); {
-	case next > end:
-		return "", fmt.Errorf("%s ends at offset %d, before %d; import the records first", path, end, next)
-	case next <= start:
-		return "", nil
-	}
-	record, err := p.Get(next - 1)
-	if err != nil {
-		return "", err
-	}
-	return offsets.Check(record), nil
 }

@@ -181,7 +181,7 @@ func (s *skipped) summary() string {
 		details, label = append(details, text), ""
 	}
 	if s.moreRuns > 0 {
-		details = append(details, fmt.Sprintf("and %s", ui.Count(s.moreRuns, "more range")))
+		details = append(details, "and "+ui.Count(s.moreRuns, "more range"))
 	}
 	if s.bytes > 0 {
 		details = append(details, ui.Count(s.bytes, "byte"))

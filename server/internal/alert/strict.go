@@ -80,45 +80,37 @@ func (c checker) value(t reflect.Type, name string) error {
 		if token != json.Delim('{') {
 			return c.errorAt(start, "%s must be an object in { }", name)
 		}
-		if err := c.members(t); err != nil {
-			return err
+		var known []string
+		if t.Kind() == reflect.Struct {
+			for field := range t.Fields() {
+				known = append(known, field.Tag.Get("json"))
+			}
+		}
+		seen := map[string]bool{}
+		for c.dec.More() {
+			token, start, err := c.next()
+			if err != nil {
+				return err
+			}
+			key := token.(string)
+			switch i := slices.Index(known, key); {
+			case seen[key]:
+				return c.errorAt(start, "the key %q appears twice; remove one", key)
+			case t.Kind() == reflect.Map:
+				err = c.value(t.Elem(), "each value of this object")
+			case i < 0:
+				return c.errorAt(start, "unknown key %q; the keys here are %s", key, strings.Join(known, ", "))
+			default:
+				err = c.value(t.Field(i).Type, key)
+			}
+			if err != nil {
+				return err
+			}
+			seen[key] = true
 		}
 	}
 	_, err = c.dec.Token() // the closing bracket
 	return err
-}
-
-// members consumes the members of an object, which must fit the struct or map type t.
-func (c checker) members(t reflect.Type) error {
-	var known []string
-	if t.Kind() == reflect.Struct {
-		for field := range t.Fields() {
-			known = append(known, field.Tag.Get("json"))
-		}
-	}
-	seen := map[string]bool{}
-	for c.dec.More() {
-		token, start, err := c.next()
-		if err != nil {
-			return err
-		}
-		key := token.(string)
-		switch i := slices.Index(known, key); {
-		case seen[key]:
-			return c.errorAt(start, "the key %q appears twice; remove one", key)
-		case t.Kind() == reflect.Map:
-			err = c.value(t.Elem(), "each value of this object")
-		case i < 0:
-			return c.errorAt(start, "unknown key %q; the keys here are %s", key, strings.Join(known, ", "))
-		default:
-			err = c.value(t.Field(i).Type, key)
-		}
-		if err != nil {
-			return err
-		}
-		seen[key] = true
-	}
-	return nil
 }
 
 // next returns the next token and the position of its first byte.
