@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 
 	"example.com/jlq/internal/storage/offsets"
@@ -53,4 +54,75 @@ func (g *Group) logFallback(fallback *offsets.Fallback) {
 	if fallback != nil {
 		g.opts.Logger.Warn(fallback.String(), "group", g.name)
 	}
+}
+
+// Register creates the group at Options.Start if it does not exist. From then
+// on, retention keeps the records that the group has not consumed. [Group.Join]
+// also registers the group; call Register if producers start before consumers.
+func (g *Group) Register(ctx context.Context) error {
+	numbers, err := g.src.partitions()
+	if err != nil {
+		return err
+	}
+	return g.register(ctx, numbers)
+}
+
+// register adds the group, or its new partitions, to the offsets file. A new group
+// starts at Options.Start. A partition that was added later starts at its first record,
+// so nothing appended since the group was registered is skipped.
+//
+// It must run before any of the group's directories is created, because a group
+// directory without an offsets file means that the file was lost.
+func (g *Group) register(ctx context.Context, numbers []int) error {
+	file, err := g.readOffsets()
+	if err != nil {
+		return err
+	}
+	entries, known := file.Groups[g.name]
+	start := g.opts.Start
+	if known {
+		start = ToStart()
+	}
+	fresh := map[string]offsets.Entry{}
+	for _, n := range numbers {
+		if _, ok := entries[g.src.key(n)]; ok {
+			continue
+		}
+		e, err := g.startEntry(ctx, n, start)
+		if err != nil {
+			return err
+		}
+		fresh[g.src.key(n)] = e
+	}
+	if known && len(fresh) == 0 {
+		return nil
+	}
+	return g.updateOffsets(func(f *offsets.File) error {
+		f.Register(g.name)
+		for key, e := range fresh {
+			// Another member may have registered the partition first.
+			if _, ok := f.Lookup(g.name, key); !ok {
+				f.Set(g.name, key, e)
+			}
+		}
+		return nil
+	})
+}
+
+// startEntry returns the group's initial entry for a partition.
+func (g *Group) startEntry(ctx context.Context, number int, to To) (e offsets.Entry, err error) {
+	log, own, err := g.src.open(number, &g.opts)
+	if err != nil {
+		return e, err
+	}
+	if own {
+		defer func() { err = errors.Join(err, log.Close()) }()
+	}
+	if e.Next, err = to.resolve(ctx, log, 0); err != nil {
+		return e, err
+	}
+	if e.Check, err = checkBefore(log, e.Next); err != nil {
+		return e, err
+	}
+	return g.atCurrent(e)
 }

@@ -175,3 +175,77 @@ func (q *Queue[T]) joined() *group.Member {
 func closedError(path string) error {
 	return &fs.PathError{Op: "use queue", Path: path, Err: fs.ErrClosed}
 }
+
+// Len returns the number of values waiting to be dequeued, including pending
+// retries. It excludes values in flight; add [Queue.InFlight] to count all
+// unfinished values. Records that cannot be decoded are counted until a dequeue
+// reaches them.
+//
+// The count is exact if this Queue is the consumer. Otherwise it reflects the
+// last commit, which is about one second old at most, and includes values in
+// flight.
+func (q *Queue[T]) Len() (n int, err error) {
+	if err := q.preempt(); err != nil {
+		return 0, err
+	}
+	defer q.release()
+	if q.consuming() {
+		waiting, failed := q.member.Waiting(q.ctx)
+		n, err = int(waiting), failed
+	} else if lags, failed := q.group.Lag(q.ctx); errors.Is(failed, group.ErrNotRegistered) {
+		start, next := q.p.Bounds() // nobody has consumed anything yet
+		n = int(next - start)
+	} else {
+		for _, lag := range lags {
+			n += int(lag.Lag)
+		}
+		err = failed
+	}
+	if q.peekedItem() != nil {
+		n++
+	}
+	return n, err
+}
+
+// InFlight returns the number of items dequeued from this Queue that have not
+// been acked, nacked or dead-lettered.
+func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
+
+// consuming reports whether this Queue is the consumer.
+func (q *Queue[T]) consuming() bool { return q.member != nil && len(q.member.Partitions()) > 0 }
+
+// Enqueue appends v and returns its offset. On return, the value is available to
+// consumers and as durable as Options.Log specifies. If the codec or the log
+// rejects the value, the queue is unchanged.
+func (q *Queue[T]) Enqueue(v T) (offset uint64, err error) {
+	buf := q.records.Get().(*[]byte)
+	defer q.records.Put(buf)
+	record, err := q.opts.Codec.AppendRecord((*buf)[:0], v)
+	if err != nil {
+		return 0, fmt.Errorf("enqueue: %w", err)
+	}
+	*buf = record
+	return q.p.Append(record)
+}
+
+// EnqueueBatch appends values at consecutive offsets, batching the writes, and
+// returns the first offset. If the codec rejects a value, none is stored. An
+// error from the log is a [*partition.BatchError], which reports how many values
+// were stored.
+func (q *Queue[T]) EnqueueBatch(values []T) (first uint64, err error) {
+	buf := q.records.Get().(*[]byte)
+	defer q.records.Put(buf)
+	all, ends := (*buf)[:0], make([]int, len(values))
+	for i, v := range values {
+		if all, err = q.opts.Codec.AppendRecord(all, v); err != nil {
+			return 0, fmt.Errorf("enqueue value %d of %d: %w", i, len(values), err)
+		}
+		ends[i] = len(all)
+	}
+	*buf = all
+	records, from := make([][]byte, len(ends)), 0
+	for i, end := range ends {
+		records[i], from = all[from:end:end], end
+	}
+	return q.p.AppendBatch(records)
+}

@@ -1,15 +1,23 @@
 package server
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
+	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // entry is a record with its identity and what the console shows of it.
@@ -142,4 +150,99 @@ func (s *Server) readPage(c *call) error {
 		More    bool    `json:"more"`
 		notes
 	}{records, start.String(), end.String(), !maps.Equal(end, finish), q.notes})
+}
+
+// cursor is a position between records: an offset for each partition. Reading forward
+// starts at the offset, and reading in reverse starts before it.
+type cursor map[int]uint64
+
+// parseCursor parses pairs such as 0:15,1:20.
+func parseCursor(text string) (cursor, error) {
+	c := cursor{}
+	for pair := range strings.SplitSeq(text, ",") {
+		left, right, _ := strings.Cut(pair, ":")
+		n, partitionErr := strconv.Atoi(left)
+		offset, offsetErr := strconv.ParseUint(right, 10, 63)
+		if _, repeated := c[n]; repeated || partitionErr != nil || offsetErr != nil || n < 0 || n >= topic.MaxPartitions {
+			return nil, errors.New("expected one PARTITION:OFFSET pair for each partition, such as 0:15,1:20")
+		}
+		c[n] = offset
+	}
+	return c, nil
+}
+
+// carried returns the entries of c for the partitions that a query omits because they are
+// hidden. A client needs them when the partitions are visible again. An entry for a partition
+// that the log never had is an error.
+func (c cursor) carried(l *openLog, spans map[int]reader.Span) (cursor, error) {
+	rest := cursor{}
+	for n, offset := range c {
+		if _, read := spans[n]; read {
+			continue
+		}
+		if t := l.source.Topic(); t == nil || n >= t.Meta().Partitions {
+			return nil, failure(http.StatusBadRequest, "the position belongs to another log; %s has no partition %d", l.name, n)
+		}
+		rest[n] = offset
+	}
+	return rest, nil
+}
+
+// trimmedError describes the records [from, to) of a partition, which retention has removed.
+func trimmedError(partition int, from, to uint64) error {
+	return fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", from, to-1, partition)
+}
+
+func (c cursor) String() string {
+	var text []byte
+	for i, n := range slices.Sorted(maps.Keys(c)) {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = append(strconv.AppendInt(text, int64(n), 10), ':')
+		text = strconv.AppendUint(text, c[n], 10)
+	}
+	return string(text)
+}
+
+// readRecords streams the stored lines, or follows the log.
+func (s *Server) readRecords(c *call) error {
+	q := c.selection()
+	c.order(q)
+	if limit := c.number("limit", 0, 0, math.MaxInt64); c.has("limit") {
+		q.Take = query.First(limit)
+	}
+	q.Follow = c.flag("follow") || strings.Contains(c.req.Header.Get("Accept"), "text/event-stream")
+	t := &tail{call: c, selection: q, resume: parsed(&c.params, "cursor", nil, parseCursor), entries: c.flag("entries"), truncate: c.truncate()}
+	if q.Follow {
+		return t.run()
+	}
+	for _, name := range []string{"cursor", "entries", "truncate"} {
+		if c.has(name) {
+			c.reject(name, errors.New("the parameter requires follow=true; use the page route to read in pages"))
+		}
+	}
+	if err := c.reserve(&s.queries, 1); err != nil {
+		return err
+	}
+	l, err := c.openRange(q.Range)
+	if err != nil {
+		return err
+	}
+	c.Header().Set("Content-Type", "application/x-ndjson")
+	c.Header().Set("Trailer", "Jlq-Warning")
+	if c.req.Method == http.MethodHead {
+		return nil
+	}
+
+	// Blocks bypass the buffer. It saves the deadlines and the chunk of each single record.
+	out := bufio.NewWriterSize(c, 32<<10)
+	_, err = l.source.Copy(c.ctx, &q.Query, out)
+	if err == nil || c.status != 0 { // otherwise the error can still have its status
+		err = cmp.Or(err, out.Flush())
+	}
+	for _, warning := range q.notes.Warnings {
+		c.Header().Add("Jlq-Warning", strconv.QuoteToASCII(warning))
+	}
+	return err
 }
