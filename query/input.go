@@ -69,11 +69,20 @@ func (r *run) openInputs() error {
 // openViews applies the context and policy of the query to a log.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
-	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil || r.prints, Unordered: in.unordered, Missed: in.warn}
+	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil || r.prints, Missed: in.warn}
 	if r.OnBad == Skip {
 		opts.Skip = in.skipDamage
 	} else if r.OnBad == Report && r.parses() {
 		opts.SkipLarge = in.skipDamage
+	}
+	opts.Unordered = func(reason error) error { // before a search by time falls back to a scan
+		if !in.disordered {
+			in.warn(reason)
+		}
+		if in.disordered = true; in.run.canTestEachRecord() {
+			return errSequential
+		}
+		return nil
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	in.resolver = resolver{ctx: r.ctx, log: log.View(r.ctx, opts), times: r.Times}
@@ -89,17 +98,6 @@ var errSequential = errors.New("the log is not in time order")
 // saves a second pass, and the memory for the spans.
 func (r *run) canTestEachRecord() bool {
 	return r.timed() && r.wholeRange() && !r.merged && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
-}
-
-// unordered is called before a search by time falls back to a scan.
-func (in *input) unordered(reason error) error {
-	if !in.disordered {
-		in.warn(reason)
-	}
-	if in.disordered = true; in.run.canTestEachRecord() {
-		return errSequential
-	}
-	return nil
 }
 
 // skipDamage reports the part of a damaged run that is not before the range.

@@ -94,22 +94,6 @@ func (r *run) jqError(rec *Record, err error) error {
 	return r.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
-// hasResult reports whether a record counts toward Last. Failures count, and are
-// reported when the record is projected.
-func (r *run) hasResult(runner *jq.Runner, rec *Record) (found bool, err error) {
-	err = runner.Run(r.ctx, r.jqInput(rec), func([]byte) bool {
-		found = true
-		return false
-	})
-	switch err.(type) {
-	case nil:
-		return found, nil
-	case *jq.Failure, *jq.Halt:
-		return true, nil
-	}
-	return false, r.jqError(rec, err)
-}
-
 // project replaces rows by the results of the program, and applies First if that counts results.
 func (r *run) project(rows stream) stream {
 	return func(deliver func(*row) error) error {

@@ -103,12 +103,23 @@ func (r *run) counted(rows stream) stream {
 	}
 	return func(emit func(*row) error) error {
 		return rows(func(row *row) (err error) {
-			ok := row.kind == match
-			if ok && runner != nil {
-				ok, err = r.hasResult(runner, &row.Record)
+			counts := row.kind == match
+			if counts && runner != nil {
+				counts = false
+				err = runner.Run(r.ctx, r.jqInput(&row.Record), func([]byte) bool {
+					counts = true
+					return false
+				})
+				switch err.(type) {
+				case nil:
+				case *jq.Failure, *jq.Halt: // reported when the record is projected
+					counts = true
+				default:
+					return r.jqError(&row.Record, err)
+				}
 			}
-			if !ok {
-				return err
+			if !counts {
+				return nil
 			}
 			return emit(row)
 		})

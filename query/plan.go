@@ -14,8 +14,10 @@ import (
 // it, so the two cannot disagree.
 type plan struct {
 	access accessPath
-	order
 	stages []stage // applied to the rows of access, first to last
+
+	byTime bool // some inputs are interleaved by timestamp
+	merged bool // the rows pass through run.merge, for byTime or to limit each member
 
 	first uint64 // the most matches to deliver, or unlimited
 	bulk  bool   // the consumer accepts bulk rows, and no stage needs single records
@@ -37,12 +39,6 @@ const (
 	doesStep                       // it applies Query.Step
 	doesScan                       // it reads each input once, by input.scanMethod
 )
-
-// order is the way in which the inputs are combined.
-type order struct {
-	byTime bool // some inputs are interleaved by timestamp
-	merged bool // the rows pass through run.merge, for byTime or to limit each member
-}
 
 // stage transforms the rows of the step before it.
 type stage struct {

@@ -283,8 +283,3 @@ func (q *Query) trimsBlankLines() bool { return q.TrimBlankLines || q.parses() |
 func (q *Query) wholeRange() bool {
 	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && q.Spans == nil
 }
-
-// needsRandomAccess reports whether one forward pass in bounded memory cannot answer q.
-func (q *Query) needsRandomAccess() bool {
-	return q.Reverse || q.Range.From.Kind == BeforeEnd || q.Range.To.Kind == BeforeEnd || q.Shuffle && q.Take.kind == takeFraction
-}

@@ -185,24 +185,16 @@ func (in *input) resolve(n need) (err error) {
 	default:
 		err = in.loadBounds()
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
-		if err == nil && in.reachesEnd(span) {
+		pastEnd := span.To > max(span.From, in.next)                           // the range includes a record after the last readable one
+		if _, paged := r.Spans[in.id.Partition]; paged && span.To == in.next { // Source.Spans has clamped the range
+			pastEnd = r.Range.To.Kind == AtEnd || r.Range.To.Kind == AtOffset && r.Range.To.N > in.next
+		}
+		if err == nil && pastEnd {
 			err = in.log.CheckEnd()
 		}
 	}
 	in.clip(span)
 	return err
-}
-
-// reachesEnd reports whether the resolved range would include a record after the last
-// readable one.
-func (in *input) reachesEnd(span reader.Span) bool {
-	r := in.run
-	if _, paged := r.Spans[in.id.Partition]; paged && span.To == in.next {
-		// Source.Spans has clamped the range.
-		to := r.Range.To
-		return to.Kind == AtEnd || to.Kind == AtOffset && to.N > in.next
-	}
-	return span.To > max(span.From, in.next)
 }
 
 // selectAll selects the log up to its current end, by bytes if that saves counting lines.

@@ -107,7 +107,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		}
 		r.Range.From, r.Take = Bound{Kind: AtStart}, Last(from.N)
 	}
-	if r.source.streamed && r.needsRandomAccess() {
+	// One forward pass in bounded memory cannot answer these queries.
+	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
+	if r.source.streamed && randomAccess {
 		if r.source, err = r.source.spool(ctx, r.Notify, r.OnBad); err != nil {
 			return Stats{}, err
 		}
