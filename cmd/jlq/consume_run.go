@@ -60,7 +60,15 @@ func (c *consumeCommand) run(parent context.Context) error {
 	}
 	c.out.OnHangup(cancel) // after Join, so that a closed pipe still leads to a commit
 	if c.follow {
-		go c.exitIfStalled(ctx, cancel)
+		// Exit when a partition has failed for good, so that a service manager notices.
+		// Without -f, the consumer ends with the other partitions.
+		go func() {
+			for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+				if err := c.member.Stalled(); err != nil {
+					cancel(&codeError{exitCode(err), fmt.Errorf("giving up, because the error persists: %v", c.explain(err))})
+				}
+			}
+		}()
 	}
 
 	var dead uint64
@@ -88,16 +96,6 @@ func (c *consumeCommand) run(parent context.Context) error {
 		}
 	}
 	return c.finish(dead+c.invalid, err)
-}
-
-// exitIfStalled ends a following consumer when a partition has failed for good, so that a
-// service manager notices. Without -f, the consumer ends with the other partitions.
-func (c *consumeCommand) exitIfStalled(ctx context.Context, cancel context.CancelCauseFunc) {
-	for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-		if err := c.member.Stalled(); err != nil {
-			cancel(&codeError{exitCode(err), fmt.Errorf("giving up, because the error persists: %v", c.explain(err))})
-		}
-	}
 }
 
 // finish leaves the group after delivery ended with err.

@@ -90,20 +90,30 @@ count. For a topic it prints a record ID for each partition, including hidden on
 }
 
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
-	g, err := c.grouping(cmd)
-	if g == nil && slices.Contains(c.fromEnv, envPrefix+"JSON") {
+	g := &c.groups.Grouping
+	g.Zone = zoneOf(cmd).Location
+	// These variables belong to 'group reset --by' and 'group watch --every'.
+	if slices.Contains(c.fromEnv, envPrefix+"BY") {
+		g.By = nil
+	}
+	if slices.Contains(c.fromEnv, envPrefix+"EVERY") {
+		g.Every = 0
+	}
+	divided := g.By != nil || g.Every > 0
+	grouped := divided || g.Stats != ""
+	if !grouped && slices.Contains(c.fromEnv, envPrefix+"JSON") {
 		c.json = false // scripts that set JLQ_JSON for other commands rely on a bare number
 	}
 	switch {
-	case err != nil:
-		return err
+	case g.Top > 0 && !divided:
+		return usagef("count: --top requires --by or --every")
 	case c.next && len(args) > 1:
 		return usagef("count: --next takes one LOG")
-	case c.next && (g != nil || c.json):
+	case c.next && (grouped || c.json):
 		return usagef("count: --next cannot be combined with --by, --every, --stats or --json")
 	case c.next && (c.ranged() || c.where.Given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until, --where or --level")
-	case g == nil && !c.where.Given() && cmd.Flags().Changed("on-bad"):
+	case !grouped && !c.where.Given() && cmd.Flags().Changed("on-bad"):
 		return usagef("count: --on-bad requires --where, --level, --by, --every or --stats")
 	}
 	q, err := c.query(cmd)
@@ -115,7 +125,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		if c.next {
 			return c.printNext(cmd.Context(), s)
 		}
-		if g != nil {
+		if grouped {
 			counts, err := s.CountBy(cmd.Context(), q, g)
 			switch {
 			case errors.Is(err, query.ErrTooManyGroups):
@@ -204,25 +214,4 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		f.Stats = fields[0]
 		return nil
 	}), "stats", "add the sum, min, mean, max, p50, p95 and p99 of FIELD")
-}
-
-// grouping returns the groups that the flags describe, or nil for a plain count.
-func (c *countCommand) grouping(cmd *cobra.Command) (*query.Grouping, error) {
-	g := c.groups.Grouping
-	g.Zone = zoneOf(cmd).Location
-	// These variables belong to 'group reset --by' and 'group watch --every'.
-	if slices.Contains(c.fromEnv, envPrefix+"BY") {
-		g.By = nil
-	}
-	if slices.Contains(c.fromEnv, envPrefix+"EVERY") {
-		g.Every = 0
-	}
-	switch {
-	case g.By != nil || g.Every > 0:
-	case g.Top > 0:
-		return nil, usagef("count: --top requires --by or --every")
-	case g.Stats == "":
-		return nil, nil
-	}
-	return &g, nil
 }

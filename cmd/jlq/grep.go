@@ -106,7 +106,11 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	}
 	for group := range slices.Chunk(withoutIndexes(logs), together) {
 		matches, err := c.search(cmd, group, patterns)
-		err = c.suppress(err)
+		unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
+			errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
+		if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
+			err = silent(exitUsage) // -s does not hide damage
+		}
 		switch found = found || matches > 0; {
 		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.patterns[0]) && strings.Trim(c.patterns[0], ".") != "":
 			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", logs[0], c.patterns[0])}
@@ -275,16 +279,6 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 		}
 		return flagError(cmd, err)
 	})
-}
-
-// suppress applies -s to the error from searching a log. Damage is still reported.
-func (c *grepCommand) suppress(err error) error {
-	unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
-		errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
-	if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
-		return silent(exitUsage)
-	}
-	return err
 }
 
 // syntaxHint corrects the first pattern that seems to use the syntax of GNU grep. It

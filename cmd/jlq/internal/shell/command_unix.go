@@ -94,7 +94,15 @@ func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.
 	_ = pipe.SetReadDeadline(time.Now()) // pipes support deadlines
 	<-copied
 	if open := copyBuffered(stderr, pipe); open {
-		r.forward(pipe)
+		// Pass the stderr of the command's background processes to cat, which can outlive
+		// this process. Closing the pipe would kill them at their next write.
+		cat := detached("cat")
+		cat.Stdin, cat.Stdout = pipe, r.Stderr
+		if err := cat.Start(); err != nil {
+			fmt.Fprintln(&stderrTail{runner: r}, "jlq: --exec: background processes lose their stderr:", err)
+		} else {
+			go func() { _ = cat.Wait() }() // it fails only if stderr does
+		}
 	}
 	if err == nil {
 		return unsupervised
@@ -122,18 +130,6 @@ func copyBuffered(w io.Writer, pipe *os.File) (open bool) {
 		_, _ = w.Write(buf[:n]) // w is a stderrTail, which cannot fail
 	}
 	return true
-}
-
-// forward passes the stderr of a command's background processes to cat, which can
-// outlive this process. Closing the pipe would kill them at their next write.
-func (r *Runner) forward(pipe *os.File) {
-	cat := detached("cat")
-	cat.Stdin, cat.Stdout = pipe, r.Stderr
-	if err := cat.Start(); err != nil {
-		fmt.Fprintln(&stderrTail{runner: r}, "jlq: --exec: background processes lose their stderr:", err)
-		return
-	}
-	go func() { _ = cat.Wait() }() // it fails only if stderr does
 }
 
 // outputFull reports whether w is a file or device that has no space left.
