@@ -43,11 +43,27 @@ func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work f
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
-		running.Go(func() { dispatch(ctx, items, free, todo, order) })
+		running.Go(func() {
+			// Both channels have room for every slot, so only the receive from free blocks.
+			defer close(todo)
+			defer close(order)
+			for item := range items {
+				select {
+				case s := <-free:
+					s.item = item
+					todo <- s
+					order <- s
+				case <-ctx.Done():
+					return
+				}
+			}
+		})
 		for range workers {
 			running.Go(func() {
 				for s := range todo {
-					s.run(ctx, work)
+					work(ctx, s.item, &s.result)
+					s.item = *new(T) // an idle slot must not retain its item
+					s.done <- struct{}{}
 				}
 			})
 		}
@@ -59,30 +75,4 @@ func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work f
 			free <- s
 		}
 	}
-}
-
-// dispatch puts each item in a free slot and queues it for the workers and the
-// caller.
-func dispatch[T, R any](ctx context.Context, items iter.Seq[T], free <-chan *slot[T, R], todo, order chan<- *slot[T, R]) {
-	// Both channels have room for every slot, so only the receive from free blocks.
-	defer close(todo)
-	defer close(order)
-	for item := range items {
-		select {
-		case s := <-free:
-			s.item = item
-			todo <- s
-			order <- s
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// run processes the item and drops the reference to it.
-func (s *slot[T, R]) run(ctx context.Context, work func(context.Context, T, *R)) {
-	work(ctx, s.item, &s.result)
-	var none T
-	s.item = none
-	s.done <- struct{}{}
 }

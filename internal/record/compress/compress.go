@@ -10,6 +10,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/frame"
@@ -95,7 +97,8 @@ func (r *reader) open() (io.Reader, error) {
 	case "bzip2":
 		return bzip2.NewReader(in), nil
 	case "xz":
-		return newXZReader(in)
+		// The library raises DictCap to what each block declares.
+		return xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(&xzInput{in: in})
 	}
 	return in, nil
 }

@@ -7,14 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/ulikunitz/xz"
 	"github.com/ulikunitz/xz/lzma"
 )
-
-func newXZReader(in *bufio.Reader) (io.Reader, error) {
-	// The library raises DictCap to what each block declares.
-	return xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(&xzInput{in: in})
-}
 
 // xzInput adds two checks that the library lacks. It would accept a stream that is cut
 // at a block header as complete, and allocate any dictionary up to 4 GiB.

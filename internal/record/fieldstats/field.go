@@ -2,8 +2,8 @@ package fieldstats
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -47,9 +47,6 @@ func (t Text) Quoted() string {
 
 // Has reports whether some value is of that type.
 func (f *Field) Has(t Type) bool { return f.Types[t] > 0 }
-
-// examples is how many are kept where there are many values.
-const examples = 3
 
 // Fields returns all paths in depth-first order, with siblings in order of first
 // appearance.
@@ -96,8 +93,7 @@ func quoted(text string) string {
 		case r == '\t':
 			b.WriteString(`\t`)
 		case r < ' ':
-			b.WriteString(`\u00`)
-			b.WriteString(strconv.FormatInt(int64(r)+0x100, 16)[1:])
+			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteRune(r)
 		}
@@ -110,13 +106,14 @@ func (n *node) field(path string) Field {
 	f := Field{
 		Path: cmp.Or(path, "."), Records: n.records, Values: n.values, Types: n.types,
 		Least: string(n.least.raw), Most: string(n.most.raw),
-		First: n.first.text(), Final: n.final.text(),
+		First: Text{string(n.first.raw), n.first.cut}, Final: Text{string(n.final.raw), n.final.cut},
 		Shortest: n.shortest, Longest: n.longest,
 	}
 	if !n.untimed {
 		f.Early, f.Late = string(n.early.raw), string(n.late.raw)
 	}
 	if n.many {
+		const examples = 3
 		distinct, exact := n.sketch.count()
 		f.Distinct, f.About = min(distinct, n.values), !exact
 		for _, c := range n.common[:min(examples, len(n.common))] {
@@ -131,5 +128,3 @@ func (n *node) field(path string) Field {
 	slices.SortStableFunc(f.Common, func(a, b Value) int { return cmp.Compare(b.Count, a.Count) })
 	return f
 }
-
-func (e extreme) text() Text { return Text{string(e.raw), e.cut} }

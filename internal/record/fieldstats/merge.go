@@ -1,6 +1,9 @@
 package fieldstats
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // merge adds the statistics of m, excluding its descendants.
 func (n *node) merge(m *node) {
@@ -29,27 +32,17 @@ func (n *node) merge(m *node) {
 			n.timeBound(e.raw, e.at)
 		}
 	}
-	n.mergeValues(m)
-}
-
-func (n *node) mergeValues(m *node) {
-next:
 	for _, c := range m.common {
-		for i := range n.common {
-			if bytes.Equal(n.common[i].raw, c.raw) {
-				n.common[i].count += c.count
-				continue next
-			}
+		if i := slices.IndexFunc(n.common, func(have counted) bool { return bytes.Equal(have.raw, c.raw) }); i >= 0 {
+			n.common[i].count += c.count
+		} else {
+			n.count(c.raw, c.count)
 		}
-		n.count(c.raw, c.count)
 	}
-	if m.many {
-		if !n.many {
-			n.many = true
-			for _, c := range n.common {
-				n.sketch.add(hash(c.raw))
-			}
-		}
-		n.sketch.merge(&m.sketch)
+	if m.many && !n.many {
+		n.startSketch()
+	}
+	for _, h := range m.sketch {
+		n.sketch.add(h)
 	}
 }

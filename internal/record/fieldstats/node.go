@@ -3,6 +3,7 @@ package fieldstats
 import (
 	"bytes"
 	"time"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
@@ -90,8 +91,7 @@ func (n *node) reset() {
 	if n.elements != nil {
 		n.elements.reset()
 	}
-	n.sketch.reset()
-	*n = node{key: n.key, pathLen: n.pathLen, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch}
+	*n = node{key: n.key, pathLen: n.pathLen, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch[:0]}
 }
 
 // total is how many values it and those below it have.
@@ -169,7 +169,7 @@ func (n *node) scalar(p *Profile, raw []byte) {
 	case Integer, Number:
 		n.number(raw)
 	case String:
-		p.text = unquote(p.text, raw)
+		p.text = jsonl.AppendUnescaped(p.text[:0], raw[1:max(len(raw)-1, 1)])
 		n.text(p.text, raw)
 	}
 	n.count(raw, 1)
@@ -191,15 +191,6 @@ func typeOf(raw []byte) Type {
 	return Integer
 }
 
-// unquote is a string without quotes and escapes.
-func unquote(dst, raw []byte) []byte {
-	raw = raw[1:max(len(raw)-1, 1)]
-	if bytes.IndexByte(raw, '\\') < 0 {
-		return append(dst[:0], raw...)
-	}
-	return jsonl.AppendUnescaped(dst[:0], raw)
-}
-
 // count adds occurrences of a value that is not in n.common.
 func (n *node) count(raw []byte, times uint64) {
 	if !n.many && len(n.common) < commonValues && len(raw) <= maxStringBytes+2 {
@@ -207,12 +198,17 @@ func (n *node) count(raw []byte, times uint64) {
 		return
 	}
 	if !n.many {
-		n.many = true
-		for _, c := range n.common {
-			n.sketch.add(hash(c.raw))
-		}
+		n.startSketch()
 	}
 	n.sketch.add(hash(raw))
+}
+
+// startSketch switches from exact counts to an estimate.
+func (n *node) startSketch() {
+	n.many = true
+	for _, c := range n.common {
+		n.sketch.add(hash(c.raw))
+	}
 }
 
 func (n *node) number(raw []byte) {
@@ -261,24 +257,16 @@ func (n *node) between(text []byte, cut bool) {
 	}
 }
 
+// set stores text, truncated to maxStringBytes at a character boundary.
 func (e *extreme) set(text []byte, cut bool) {
-	short := prefix(text)
-	e.raw, e.cut = append(e.raw[:0], short...), cut || len(short) < len(text)
+	end := min(len(text), maxStringBytes)
+	for end < len(text) && end > maxStringBytes-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	e.raw, e.cut = append(e.raw[:0], text[:end]...), cut || end < len(text)
 	if e.raw == nil {
 		e.raw = []byte{}
 	}
-}
-
-// prefix truncates text to maxStringBytes at a character boundary.
-func prefix(text []byte) []byte {
-	if len(text) <= maxStringBytes {
-		return text
-	}
-	end := maxStringBytes
-	for end > maxStringBytes-4 && text[end]&0xC0 == 0x80 {
-		end--
-	}
-	return text[:end]
 }
 
 // length adds the length of an array.

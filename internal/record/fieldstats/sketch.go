@@ -14,40 +14,24 @@ const sketchSize = 256
 // sketch estimates the number of distinct values from their k smallest hashes
 // (Bar-Yossef et al., 2002). The result is independent of order and of
 // duplicates.
-type sketch struct {
-	least []uint64
-}
-
-func (s *sketch) reset() { s.least = s.least[:0] }
+type sketch []uint64
 
 func (s *sketch) add(h uint64) {
-	full := len(s.least) == sketchSize
-	if full && h >= s.least[sketchSize-1] {
+	if len(*s) == sketchSize && h >= (*s)[sketchSize-1] {
 		return
 	}
-	i, found := slices.BinarySearch(s.least, h)
-	if found {
-		return
-	}
-	if full {
-		s.least = s.least[:sketchSize-1]
-	}
-	s.least = slices.Insert(s.least, i, h)
-}
-
-func (s *sketch) merge(t *sketch) {
-	for _, h := range t.least {
-		s.add(h)
+	if i, found := slices.BinarySearch(*s, h); !found {
+		*s = slices.Insert((*s)[:min(len(*s), sketchSize-1)], i, h)
 	}
 }
 
 // count returns the number of distinct values, which is an estimate unless exact
 // is set.
-func (s *sketch) count() (n uint64, exact bool) {
-	if len(s.least) < sketchSize {
-		return uint64(len(s.least)), true
+func (s sketch) count() (n uint64, exact bool) {
+	if len(s) < sketchSize {
+		return uint64(len(s)), true
 	}
-	share := (float64(s.least[sketchSize-1]) + 1) / math.MaxUint64
+	share := (float64(s[sketchSize-1]) + 1) / math.MaxUint64
 	return uint64(math.Round((sketchSize - 1) / share)), false
 }
 

@@ -62,7 +62,12 @@ func compareValues(a, b []byte) int {
 	case kindArray:
 		return slices.CompareFunc(slices.Collect(jsonl.Elements(a)), slices.Collect(jsonl.Elements(b)), compareValues)
 	case kindObject:
-		return compareObjects(a, b)
+		// The sorted keys decide first, and then the values in the order of the keys.
+		x, y := membersOf(a), membersOf(b)
+		if c := slices.CompareFunc(x, y, compareMemberKeys); c != 0 {
+			return c
+		}
+		return slices.CompareFunc(x, y, func(m, n member) int { return compareValues(m.value, n.value) })
 	}
 	return 0
 }
@@ -77,21 +82,12 @@ func compareStrings(a, b []byte) int {
 	return bytes.Compare(jsonl.AppendUnescaped(x[:0], a), jsonl.AppendUnescaped(y[:0], b))
 }
 
-// compareObjects compares the sorted keys first, and then the values in the
-// order of the keys.
-func compareObjects(a, b []byte) int {
-	x, y := membersOf(a), membersOf(b)
-	byKey := func(m, n member) int { return cmp.Compare(m.key, n.key) }
-	if c := slices.CompareFunc(x, y, byKey); c != 0 {
-		return c
-	}
-	return slices.CompareFunc(x, y, func(m, n member) int { return compareValues(m.value, n.value) })
-}
-
 type member struct {
 	key   string
 	value []byte
 }
+
+func compareMemberKeys(m, n member) int { return cmp.Compare(m.key, n.key) }
 
 // membersOf returns the members of an object, sorted by key. Of duplicate keys,
 // it keeps the last.
@@ -100,6 +96,6 @@ func membersOf(raw []byte) (all []member) {
 		all = append(all, member{string(jsonl.AppendUnescaped(nil, key)), value})
 	})
 	slices.Reverse(all)
-	slices.SortStableFunc(all, func(m, n member) int { return cmp.Compare(m.key, n.key) })
+	slices.SortStableFunc(all, compareMemberKeys)
 	return slices.CompactFunc(all, func(m, n member) bool { return m.key == n.key })
 }

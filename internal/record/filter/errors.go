@@ -30,12 +30,7 @@ func (e *Error) String() string {
 
 // line is the line of the expression that is wrong, and the place in it.
 func (e *Error) line() (text string, at int) {
-	text, at = e.Expr, e.Position
-	if i := strings.LastIndexByte(text[:at], '\n'); i >= 0 {
-		text, at = text[i+1:], at-i-1
-	}
-	if i := strings.IndexByte(text[at:], '\n'); i >= 0 {
-		text = text[:at+i]
-	}
-	return text, at
+	start := strings.LastIndexByte(e.Expr[:e.Position], '\n') + 1
+	text, _, _ = strings.Cut(e.Expr[start:], "\n")
+	return text, e.Position - start
 }

@@ -2,7 +2,6 @@ package filter
 
 import (
 	"strings"
-	"time"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -54,9 +53,7 @@ func (f *Fields) Add(text string) (int, error) {
 }
 
 func (f *Fields) slot(path []step) int {
-	p := parser{paths: f.paths}
-	slot := p.intern(path)
-	f.paths = p.paths
+	slot := intern(&f.paths, path)
 	f.tree.add(path, slot)
 	return slot
 }
@@ -92,19 +89,14 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 		}
 	}
 	if f.unmet > 0 {
-		f.note()
-	}
-	return f.found, nil
-}
-
-// note marks the fields of the current record as met.
-func (f *Fields) note() {
-	for i, value := range f.found {
-		if value != nil && !f.met[i] {
-			f.met[i] = true
-			f.unmet--
+		for i, value := range f.found {
+			if value != nil && !f.met[i] {
+				f.met[i] = true
+				f.unmet--
+			}
 		}
 	}
+	return f.found, nil
 }
 
 // Unmet returns the fields that no record had so far, as they were given to Add.
@@ -117,12 +109,9 @@ func (f *Fields) Unmet() (texts []string) {
 	return texts
 }
 
-// path is a path that was read on its own.
-type path []step
-
 // ParsePath parses a filter path such as .a.b[0]. The error is an [*Error].
-func ParsePath(text string) (path, error) {
-	p := &parser{src: text, now: time.Time{}}
+func ParsePath(text string) ([]step, error) {
+	p := &parser{src: text}
 	if !strings.HasPrefix(text, ".") {
 		return nil, p.fail(0, "a path must begin with a dot")
 	}
@@ -137,11 +126,11 @@ func ParsePath(text string) (path, error) {
 }
 
 // loosePath reads a path that has no dot in front.
-func loosePath(text string) path {
+func loosePath(text string) []step {
 	if p, err := ParsePath("." + text); err == nil {
 		return p
 	}
-	var p path
+	var p []step
 	for key := range strings.SplitSeq(text, ".") {
 		if key == "" {
 			return nil // it can only be a name

@@ -25,9 +25,15 @@ func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now().U
 // its zone.
 func CompileAt(text string, now time.Time) (*Filter, error) {
 	p := &parser{src: text, now: now}
-	root, err := p.parse()
+	if p.rest() == "" {
+		return nil, p.fail(p.pos, `the expression is empty; use true to match every record`)
+	}
+	root, err := p.or()
 	if err != nil {
 		return nil, err
+	}
+	if p.rest() != "" {
+		return nil, p.unexpected()
 	}
 	f := &Filter{text: text, root: root, slots: len(p.paths), required: root.requiredLiterals()}
 	for slot, path := range p.paths {

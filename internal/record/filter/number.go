@@ -2,6 +2,7 @@ package filter
 
 import (
 	"bytes"
+	"cmp"
 	"math/big"
 	"math/bits"
 	"strconv"
@@ -111,15 +112,16 @@ func CompareNumbers(a, b []byte) int {
 // decimal is a JSON number of any size: ±0.d1d2d3… × 10^point, where d1 is not
 // zero. The digits are those of the spelling and may end in zeros.
 type decimal struct {
-	negative, zero bool
-	digits         []byte   // with at most one point in between, which is stepped over
-	point          int64    // where huge is nil
-	huge           *big.Int // the exponent alone can be longer than a word
+	sign   int      // -1, 0 or 1
+	digits []byte   // with at most one point in between, which is stepped over
+	point  int64    // where huge is nil
+	huge   *big.Int // the exponent alone can be longer than a word
 }
 
 func parseDecimal(raw []byte) (d decimal) {
+	d.sign = 1
 	if len(raw) > 0 && raw[0] == '-' {
-		d.negative, raw = true, raw[1:]
+		d.sign, raw = -1, raw[1:]
 	}
 	var exponent []byte
 	if i := bytes.IndexAny(raw, "eE"); i >= 0 {
@@ -131,64 +133,39 @@ func parseDecimal(raw []byte) (d decimal) {
 	}
 	first := bytes.IndexAny(raw, "123456789")
 	if first < 0 {
-		return decimal{zero: true}
+		return decimal{}
 	}
 	d.digits = raw[first:]
 	d.point = int64(whole - first)
 	if first > whole {
 		d.point++ // the point itself is no digit
 	}
-	d.shift(exponent)
+	if len(exponent) == 0 {
+		return d
+	}
+	if e, err := strconv.ParseInt(string(exponent), 10, 62); err == nil {
+		d.point += e
+	} else if e, ok := new(big.Int).SetString(string(exponent), 10); ok { // always, for valid JSON
+		d.huge = e.Add(e, big.NewInt(d.point))
+	}
 	return d
 }
 
-// shift takes the exponent.
-func (d *decimal) shift(exponent []byte) {
-	if len(exponent) == 0 {
-		return
-	}
-	text := string(bytes.TrimPrefix(exponent, []byte("+")))
-	if e, err := strconv.ParseInt(text, 10, 62); err == nil {
-		d.point += e
-		return
-	}
-	e, ok := new(big.Int).SetString(text, 10)
-	if ok { // it is, in JSON
-		d.huge = e.Add(e, big.NewInt(d.point))
-	}
-}
-
 func (d decimal) compare(e decimal) int {
-	if d.zero || e.zero || d.negative != e.negative {
-		return order(d.sign() > e.sign(), d.sign() < e.sign())
+	if d.sign != e.sign || d.sign == 0 {
+		return cmp.Compare(d.sign, e.sign)
 	}
-	c := d.magnitude(e)
-	if d.negative {
-		return -c
-	}
-	return c
-}
-
-// sign is 1, 0 or -1.
-func (d decimal) sign() int {
-	switch {
-	case d.zero:
-		return 0
-	case d.negative:
-		return -1
-	}
-	return 1
-}
-
-func (d decimal) magnitude(e decimal) int {
+	c := cmp.Compare(d.point, e.point)
 	if d.huge != nil || e.huge != nil {
-		if c := d.bigPoint().Cmp(e.bigPoint()); c != 0 {
-			return c
-		}
-	} else if d.point != e.point {
-		return order(d.point > e.point, d.point < e.point)
+		c = d.bigPoint().Cmp(e.bigPoint())
 	}
-	return compareDigits(d.digits, e.digits)
+	for a, b := d.digits, e.digits; c == 0 && len(a)+len(b) > 0; {
+		var x, y byte
+		x, a = nextDigit(a)
+		y, b = nextDigit(b)
+		c = cmp.Compare(x, y)
+	}
+	return d.sign * c
 }
 
 func (d decimal) bigPoint() *big.Int {
@@ -198,26 +175,13 @@ func (d decimal) bigPoint() *big.Int {
 	return big.NewInt(d.point)
 }
 
-// compareDigits compares digits that begin at the same place, either of which
-// may hold a point. Those that are missing at the end are zeros.
-func compareDigits(a, b []byte) int {
-	for len(a) > 0 || len(b) > 0 {
-		var x, y byte = '0', '0'
-		x, a = nextDigit(x, a)
-		y, b = nextDigit(y, b)
-		if x != y {
-			return order(x > y, x < y)
-		}
-	}
-	return 0
-}
-
-func nextDigit(none byte, d []byte) (byte, []byte) {
+// nextDigit skips the decimal point, and returns zeros after the last digit.
+func nextDigit(d []byte) (byte, []byte) {
 	if len(d) > 0 && d[0] == '.' {
 		d = d[1:]
 	}
 	if len(d) == 0 {
-		return none, nil
+		return '0', nil
 	}
 	return d[0], d[1:]
 }

@@ -89,7 +89,7 @@ func (p *parser) path() (operand, error) {
 	if fixed < 0 {
 		fixed = len(path)
 	}
-	return operand{isPath: true, path: path, slot: p.intern(path[:fixed]), rest: path[fixed:], start: start, end: p.pos}, nil
+	return operand{isPath: true, path: path, slot: intern(&p.paths, path[:fixed]), rest: path[fixed:], start: start, end: p.pos}, nil
 }
 
 // step reads one step of a path; ok is false at its end. Only the first may be
@@ -107,8 +107,9 @@ func (p *parser) step(first bool) (s step, ok bool, err error) {
 	switch n := wordEnd(rest); {
 	case n > 0:
 		p.pos += n
-		if err := p.oddKey(n); err != nil {
-			return s, false, err
+		// jq would read .user-id as a subtraction.
+		if len(rest) > n+1 && strings.IndexByte("-@$/+*", rest[n]) >= 0 {
+			return s, false, p.fail(p.pos, `a key that contains %c must be quoted: ."%s..."`, rest[n], rest[:n+1])
 		}
 		return step{key: rest[:n]}, true, nil
 	case strings.HasPrefix(rest, `"`):
@@ -122,16 +123,6 @@ func (p *parser) step(first bool) (s step, ok bool, err error) {
 		return s, false, p.fail(p.pos-1, "a key cannot begin with a digit; use 0%s for a number or .[%c] for an array element", p.src[p.pos-1:], rest[0])
 	}
 	return s, false, p.fail(p.pos, `expected a key; quote a key that has characters other than letters, digits and _: ."odd key"`)
-}
-
-// oddKey refuses a key of n bytes that goes on in a way that jq would take for
-// arithmetic, such as .user-id.
-func (p *parser) oddKey(n int) error {
-	rest := p.src[p.pos:]
-	if len(rest) > 1 && strings.IndexByte("-@$/+*", rest[0]) >= 0 {
-		return p.fail(p.pos, `a key that contains %c must be quoted: ."%s%c..."`, rest[0], p.src[p.pos-n:p.pos], rest[0])
-	}
-	return nil
 }
 
 // bracket reads [], [0] or ["key"].
@@ -169,7 +160,11 @@ func (p *parser) json() (operand, error) {
 	raw = raw[:end:end]
 	compact, err := jsonl.Compact(nil, raw)
 	if err != nil {
-		return operand{}, p.badLiteral(err)
+		at, reason := p.pos, err.Error()
+		if e, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
+			at, reason = p.pos+e.Position, e.Reason
+		}
+		return operand{}, p.fail(min(at, len(p.src)), "%s", reason)
 	}
 	p.pos += end
 	o := operand{raw: compact, kind: kindOf(compact), start: p.pos - end, end: p.pos}
@@ -190,15 +185,6 @@ func scalarEnd(raw []byte) int {
 		}
 	}
 	return len(raw)
-}
-
-// badLiteral says what is wrong with the value at p.pos.
-func (p *parser) badLiteral(err error) error {
-	at, reason := p.pos, err.Error()
-	if e, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
-		at, reason = p.pos+e.Position, e.Reason
-	}
-	return p.fail(min(at, len(p.src)), "%s", reason)
 }
 
 // text reads a string literal.

@@ -59,25 +59,9 @@ func (p *parser) takeWord(word string) bool {
 	return true
 }
 
-// parse reads the whole of an expression.
-func (p *parser) parse() (*expr, error) {
-	if p.rest() == "" {
-		return nil, p.fail(p.pos, `the expression is empty; use true to match every record`)
-	}
-	e, err := p.or()
-	if err == nil && p.rest() != "" {
-		err = p.unexpected()
-	}
-	return e, err
-}
+func (p *parser) or() (*expr, error) { return p.chain(opOr, "||", "or", p.and) }
 
-func (p *parser) or() (*expr, error) {
-	return p.chain(opOr, "||", "or", p.and)
-}
-
-func (p *parser) and() (*expr, error) {
-	return p.chain(opAnd, "&&", "and", p.not)
-}
+func (p *parser) and() (*expr, error) { return p.chain(opAnd, "&&", "and", p.not) }
 
 // chain reads conditions joined by mark or word.
 func (p *parser) chain(op op, mark, word string, next func() (*expr, error)) (*expr, error) {
@@ -149,7 +133,11 @@ var comparisons = []struct {
 
 func (p *parser) comparison(start int, left operand) (*expr, error) {
 	if p.take("=~") {
-		return p.match(start, left)
+		if !left.isPath {
+			return nil, p.fail(start, "the left side of =~ must be a path such as .a")
+		}
+		pattern, err := p.regexp()
+		return &expr{op: opMatch, left: left, pattern: pattern}, err
 	}
 	if p.takeWord("in") {
 		return p.in(start, left)
@@ -171,16 +159,11 @@ func (p *parser) comparison(start int, left operand) (*expr, error) {
 		}
 		return e, nil
 	}
-	return p.alone(start, left)
-}
-
-// alone makes a condition of one operand.
-func (p *parser) alone(start int, left operand) (*expr, error) {
 	switch {
 	case left.isPath:
 		return &expr{op: opTruthy, left: left}, nil
 	case left.isTime || left.kind > kindTrue:
-		if p.rest() != "" && p.src[p.pos] == '=' {
+		if strings.HasPrefix(p.rest(), "=") {
 			return nil, p.unexpected()
 		}
 		return nil, p.fail(start, "a value is not a condition; compare it with a path")
@@ -190,27 +173,10 @@ func (p *parser) alone(start int, left operand) (*expr, error) {
 	return &expr{op: opFalse}, nil
 }
 
-// onPath refuses what only a path can stand before.
-func (p *parser) onPath(start int, left operand, what string) error {
-	if !left.isPath {
-		return p.fail(start, "the left side of %s must be a path such as .a", what)
-	}
-	return nil
-}
-
-func (p *parser) match(start int, left operand) (*expr, error) {
-	if err := p.onPath(start, left, "=~"); err != nil {
-		return nil, err
-	}
-	pattern, err := p.regexp()
-	return &expr{op: opMatch, left: left, pattern: pattern}, err
-}
-
 // in reads the list behind the word.
 func (p *parser) in(start int, left operand) (*expr, error) {
-	err := p.onPath(start, left, "in")
-	if err != nil {
-		return nil, err
+	if !left.isPath {
+		return nil, p.fail(start, "the left side of in must be a path such as .a")
 	}
 	if !p.take("[") {
 		return nil, p.fail(p.pos, "expected a list such as [1, 2] after in")
@@ -234,14 +200,8 @@ func (p *parser) in(start int, left operand) (*expr, error) {
 	return e, nil
 }
 
-// functions are what may be called, and whether they take a text.
-var functions = map[string]struct {
-	op   op
-	text bool
-}{
-	"exists": {opExists, false}, "startswith": {opPrefix, true},
-	"endswith": {opSuffix, true}, "contains": {opContains, true},
-}
+// functions take a path and, except for exists, a string.
+var functions = map[string]op{"exists": opExists, "startswith": opPrefix, "endswith": opSuffix, "contains": opContains}
 
 // peekCall returns the name of the function that is called next, or "".
 func (p *parser) peekCall() string {
@@ -258,7 +218,7 @@ func (p *parser) call() (*expr, error) {
 	if word == "" || conversions[word] != asIs {
 		return nil, nil
 	}
-	f, known := functions[word]
+	op, known := functions[word]
 	if !known {
 		if instead := functionHints[word]; instead != "" {
 			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
@@ -273,31 +233,25 @@ func (p *parser) call() (*expr, error) {
 	if err == nil && !left.isPath {
 		err = p.fail(start, "the first argument of %s must be a path such as .a", word)
 	}
-	e := &expr{op: f.op, left: left}
-	if err == nil && f.text {
-		e.text, err = p.argument(word)
+	var text string
+	if err == nil && op != opExists {
+		if !p.take(",") {
+			return nil, p.fail(p.pos, `%s takes a path and a string: %s(.a, "x")`, word, word)
+		}
+		text, err = p.text()
 	}
 	if err == nil && !p.take(")") {
 		err = p.fail(p.pos, "expected ) after the arguments of %s", word)
 	}
-	return e, err
+	return &expr{op: op, left: left, text: []byte(text)}, err
 }
 
-// argument reads the text behind the path of a call.
-func (p *parser) argument(word string) ([]byte, error) {
-	if !p.take(",") {
-		return nil, p.fail(p.pos, `%s takes a path and a string: %s(.a, "x")`, word, word)
-	}
-	text, err := p.text()
-	return []byte(text), err
-}
-
-// intern returns the slot of a path. Equal paths share one.
-func (p *parser) intern(path []step) int {
-	i := slices.IndexFunc(p.paths, func(q []step) bool { return slices.Equal(q, path) })
+// intern returns the slot of path in paths, adding it if necessary.
+func intern(paths *[][]step, path []step) int {
+	i := slices.IndexFunc(*paths, func(q []step) bool { return slices.Equal(q, path) })
 	if i < 0 {
-		i = len(p.paths)
-		p.paths = append(p.paths, path)
+		i = len(*paths)
+		*paths = append(*paths, path)
 	}
 	return i
 }

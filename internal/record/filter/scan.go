@@ -35,7 +35,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 				start += bytes.LastIndexByte(block[at:hit], '\n') + 1
 			}
 		}
-		end := orEnd(bytes.IndexByte(block[start:], '\n'), start, block)
+		end := rare.OrEnd(bytes.IndexByte(block[start:], '\n'), start, block)
 		line := jsonl.SkipBOM(block[start:end:end])
 		var ok bool
 		var err error
@@ -82,13 +82,4 @@ func (f *prefilter) from(at int) int {
 		nearest = min(nearest, f.at[i], f.escape[i])
 	}
 	return nearest
-}
-
-// orEnd converts the result i of a search in block[at:] to a position in block.
-// No match gives len(block).
-func orEnd(i, at int, block []byte) int {
-	if i < 0 {
-		return len(block)
-	}
-	return at + i
 }

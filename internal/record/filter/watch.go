@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/rare"
 )
 
 // Watch runs a filter for one query and warns if the filter does not fit the records.
@@ -127,7 +128,7 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 		sampleEnd = max(sampleEnd, found)
 	}
 	for start := 0; start < sampleEnd && !notes.budget.spent() && !w.sampled.Load(); {
-		end := orEnd(bytes.IndexByte(block[start:], '\n'), start, block)
+		end := rare.OrEnd(bytes.IndexByte(block[start:], '\n'), start, block)
 		if line := jsonl.SkipBOM(block[start:end]); jsonl.CheckStrict(line, -1) == nil {
 			notes.budget.add(line)
 			notes.add(note{position: start, sample: bytes.Clone(line)})

@@ -92,7 +92,7 @@ func isASCIILetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 func appendPlainNumber(dst, raw []byte) []byte {
 	const zeros = "0000000000000000000000000000000000000000"
 	d := parseDecimal(raw)
-	if d.zero {
+	if d.sign == 0 {
 		return append(dst, '0')
 	}
 	if d.huge != nil || max(d.point, -d.point) > int64(len(zeros)) {

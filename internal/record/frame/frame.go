@@ -57,21 +57,15 @@ func (f Format) String() string {
 	case f.Plain():
 		return "JSON lines"
 	}
-	var parts []string
-	switch f.Kind {
-	case CR:
-		parts = append(parts, "JSON with CR line ends")
-	case Values:
-		parts = append(parts, "a sequence of JSON values that are not one per line")
-	case Array:
-		parts = append(parts, "one JSON array")
-	case Prefixed:
-		parts = append(parts, "JSON with a prefix on each line")
-	case CRI:
-		parts = append(parts, "a CRI container log")
-	}
+	text := map[Kind]string{
+		CR:       "JSON with CR line ends",
+		Values:   "a sequence of JSON values that are not one per line",
+		Array:    "one JSON array",
+		Prefixed: "JSON with a prefix on each line",
+		CRI:      "a CRI container log",
+	}[f.Kind]
 	if f.Encoding != "" {
-		parts = append(parts, "encoded in "+f.Encoding)
+		text += ", encoded in " + f.Encoding
 	}
-	return strings.Join(parts, ", ")
+	return strings.TrimPrefix(text, ", ")
 }

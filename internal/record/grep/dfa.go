@@ -2,7 +2,11 @@ package grep
 
 import (
 	"bytes"
+	"encoding/binary"
+	"slices"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/rare"
 )
 
 // dfa is a lazily built deterministic automaton. Each state has a row of
@@ -41,7 +45,8 @@ const (
 )
 
 func newDFA(m *nfa) *dfa {
-	t := &dfa{m: m, stateBuilder: newStateBuilder(m)}
+	n := len(m.prog.Inst)
+	t := &dfa{m: m, stateBuilder: stateBuilder{of: m, now: newSparseSet(n), then: newSparseSet(n)}}
 	t.reset()
 	return t
 }
@@ -59,7 +64,10 @@ func (t *dfa) row(s state, mark int32) int32 {
 	if mark != unknown {
 		return mark
 	}
-	t.key = s.appendKey(t.key[:0])
+	t.key = append(t.key[:0], bit(s.first)|bit(s.isWord)<<1)
+	for _, pc := range s.insts {
+		t.key = binary.LittleEndian.AppendUint32(t.key, pc)
+	}
 	if row, ok := t.known[string(t.key)]; ok {
 		return row
 	}
@@ -67,7 +75,7 @@ func (t *dfa) row(s state, mark int32) int32 {
 	if t.bytes > maxDFABytes && len(t.states) > 2 {
 		return full
 	}
-	s.insts = append([]uint32(nil), s.insts...)
+	s.insts = slices.Clone(s.insts)
 	row := int32(len(t.next))
 	t.known[string(t.key)] = row
 	t.states = append(t.states, s)
@@ -143,7 +151,7 @@ func (t *dfa) run(s int32, block []byte, i int) (int32, int, int32) {
 		case matched, full:
 			return s, i, n
 		case dead:
-			if i = orEnd(bytes.IndexByte(block[i:], '\n'), i, block); i == len(block) {
+			if i = rare.OrEnd(bytes.IndexByte(block[i:], '\n'), i, block); i == len(block) {
 				return s, i, dead
 			}
 			s, size = t.first, 1

@@ -1,7 +1,6 @@
 package grep
 
 import (
-	"encoding/binary"
 	"regexp/syntax"
 	"slices"
 )
@@ -15,25 +14,12 @@ type state struct {
 	isWord bool // after a word character; set only with waits
 }
 
-func (s *state) appendKey(key []byte) []byte {
-	key = append(key, bit(s.first)|bit(s.isWord)<<1)
-	for _, pc := range s.insts {
-		key = binary.LittleEndian.AppendUint32(key, pc)
-	}
-	return key
-}
-
 // stateBuilder computes DFA states by subset construction.
 type stateBuilder struct {
 	of         *nfa
 	now, then  sparseSet // before and after a character
 	stack, out []uint32
 	key        []byte
-}
-
-func newStateBuilder(m *nfa) stateBuilder {
-	n := len(m.prog.Inst)
-	return stateBuilder{of: m, now: newSparseSet(n), then: newSparseSet(n)}
 }
 
 // begin returns the state at the start of a line.

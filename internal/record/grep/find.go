@@ -5,20 +5,17 @@ import "unicode/utf8"
 // Find calls each for the non-empty, non-overlapping, leftmost-first matches in
 // line, until each returns false. line has no newline.
 func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
-	if m.never {
-		return
-	}
-	if m.set != nil {
+	switch {
+	case m.never:
+	case m.set != nil:
 		m.findLiterals(line, each)
-		return
-	}
-	if m.word {
+	case m.word:
 		m.findWords(line, each)
-		return
-	}
-	for _, at := range m.re.FindAllIndex(line, -1) {
-		if at[0] < at[1] && !each(at[0], at[1]) {
-			return
+	default:
+		for _, at := range m.re.FindAllIndex(line, -1) {
+			if at[0] < at[1] && !each(at[0], at[1]) {
+				return
+			}
 		}
 	}
 }

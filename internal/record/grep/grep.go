@@ -80,39 +80,54 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 		m.whole = m.whole && !opts.Word && !opts.Line
 		return m, nil
 	}
-	if err := m.compileRegexp(unique(all), fold, opts); err != nil {
+	if err := m.compileRegexp(all, fold, opts); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
 // compileRegexp prepares m to search for the alternation of patterns.
-func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) error {
-	expr, err := join(patterns, opts.Fixed, fold)
-	if err != nil {
-		return err
+func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (err error) {
+	group := "(?:"
+	if fold {
+		group = "(?i:"
 	}
-	first, rest := expr, ""
+	var distinct, groups []string
+	seen := map[string]bool{}
+	// Each pattern is checked by itself, so that an error can point into it.
+	for _, p := range patterns {
+		if seen[p] {
+			continue
+		}
+		seen[p], distinct = true, append(distinct, p)
+		if !utf8.ValidString(p) {
+			return &Error{Pattern: p, Err: errors.New("invalid UTF-8"), at: -1}
+		}
+		if opts.Fixed {
+			p = regexp.QuoteMeta(p)
+		} else if tree, err := syntax.Parse(p, syntax.Perl); err != nil {
+			return patternError(p, err)
+		} else if namesNewline(tree) {
+			return &Error{Pattern: p, Err: errors.New(`\n cannot match, because each record is a single line`), at: strings.Index(p, `\n`)}
+		}
+		groups = append(groups, group+p+")")
+	}
+
+	expr, rest := strings.Join(groups, "|"), ""
 	switch {
 	case opts.Line:
-		first = `^(?:` + expr + `)$`
+		expr = `^(?:` + expr + `)$`
 	case opts.Word:
 		after := `(` + expr + `)(?:$|` + notWord + `)`
-		first, rest = `(?:^|`+notWord+`)`+after, notWord+after
+		expr, rest = `(?:^|`+notWord+`)`+after, notWord+after
 	}
-	if m.re, err = regexp.Compile(first); err != nil {
-		return patternError(strings.Join(patterns, "|"), err)
+	if m.re, err = regexp.Compile(expr); err == nil && rest != "" {
+		m.rest, err = regexp.Compile(rest)
 	}
-	if rest != "" {
-		if m.rest, err = regexp.Compile(rest); err != nil {
-			return patternError(strings.Join(patterns, "|"), err)
-		}
+	if err != nil {
+		return patternError(strings.Join(distinct, "|"), err)
 	}
-	return m.plan(first)
-}
 
-// plan finds the fastest way to search for expr.
-func (m *Matcher) plan(expr string) error {
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
 		return patternError(expr, err)
@@ -123,38 +138,6 @@ func (m *Matcher) plan(expr string) error {
 		return patternError(expr, err)
 	}
 	m.nfa = newNFA(prog)
-	return nil
-}
-
-// join makes one expression of patterns, each of which is checked by itself.
-func join(patterns []string, fixed, fold bool) (string, error) {
-	before := "(?:"
-	if fold {
-		before = "(?i:"
-	}
-	var out []string
-	for _, p := range patterns {
-		if !utf8.ValidString(p) {
-			return "", &Error{Pattern: p, Err: errors.New("invalid UTF-8"), at: -1}
-		}
-		if fixed {
-			p = regexp.QuoteMeta(p)
-		} else if err := check(p); err != nil {
-			return "", err
-		}
-		out = append(out, before+p+")")
-	}
-	return strings.Join(out, "|"), nil
-}
-
-func check(pattern string) error {
-	tree, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		return patternError(pattern, err)
-	}
-	if namesNewline(tree) {
-		return &Error{Pattern: pattern, Err: errors.New(`\n cannot match, because each record is a single line`), at: max(-1, strings.Index(pattern, `\n`))}
-	}
 	return nil
 }
 
@@ -213,16 +196,4 @@ func escapeLength(p string) int {
 	}
 	_, size = utf8.DecodeRuneInString(p[2:])
 	return n + size
-}
-
-// unique drops patterns that are there already, and keeps the order.
-func unique(patterns []string) (out []string) {
-	seen := map[string]bool{}
-	for _, p := range patterns {
-		if !seen[p] {
-			seen[p] = true
-			out = append(out, p)
-		}
-	}
-	return out
 }

@@ -375,3 +375,6 @@ func sampleBlock() (block []byte) {
 	}
 	return block
 }
+
+// Matches is Selects without Options.Invert.
+func (m *Matcher) Matches(line []byte) bool { return m.Selects(line) != m.invert }

@@ -43,15 +43,38 @@ func requiredLiterals(re *syntax.Regexp) (sets [][]literal, whole bool) {
 			sets = append(sets, some...)
 		}
 	case syntax.OpAlternate:
-		return alternativeLiterals(re.Sub)
+		// Combine the longest required literals of each alternative.
+		var all []literal
+		whole = true
+		for _, sub := range re.Sub {
+			some, is := requiredLiterals(sub)
+			if len(some) == 0 {
+				return nil, false
+			}
+			longest := slices.MaxFunc(some, func(a, b []literal) int { return cmp.Compare(shortest(a), shortest(b)) })
+			if all, whole = append(all, longest...), whole && is; len(all) > maxLiterals {
+				return nil, false
+			}
+		}
+		return [][]literal{all}, whole
 	}
+	const maxSets = 8 // limits the candidates that a search compares
 	return sets[:min(len(sets), maxSets)], false
 }
 
 // requiredTexts is requiredLiterals for the alternation of texts.
 func requiredTexts(texts []string, fold bool) (sets [][]literal, whole bool) {
 	if whole = len(texts) <= maxLiterals; !whole {
-		texts = []string{commonPrefix(texts)}
+		// Search for the whole characters that all texts start with.
+		prefix := texts[0]
+		for _, text := range texts {
+			n := 0
+			for n < min(len(prefix), len(text)) && prefix[n] == text[n] {
+				n++
+			}
+			prefix = prefix[:n]
+		}
+		texts = []string{strings.ToValidUTF8(prefix, "")}
 	}
 	all := make([]literal, len(texts))
 	for i, text := range texts {
@@ -63,45 +86,8 @@ func requiredTexts(texts []string, fold bool) (sets [][]literal, whole bool) {
 	return [][]literal{all}, whole
 }
 
-// commonPrefix returns the whole characters that all texts start with.
-func commonPrefix(texts []string) string {
-	prefix := texts[0]
-	for _, text := range texts {
-		n := 0
-		for n < min(len(prefix), len(text)) && prefix[n] == text[n] {
-			n++
-		}
-		prefix = prefix[:n]
-	}
-	return strings.ToValidUTF8(prefix, "")
-}
-
-// maxSets limits the number of candidate literal sets.
-const maxSets = 8
-
-// alternativeLiterals combines the longest required literals of each alternative.
-func alternativeLiterals(subs []*syntax.Regexp) (sets [][]literal, whole bool) {
-	var all []literal
-	whole = true
-	for _, sub := range subs {
-		some, is := requiredLiterals(sub)
-		if len(some) == 0 {
-			return nil, false
-		}
-		longest := slices.MaxFunc(some, func(a, b []literal) int { return cmp.Compare(shortest(a), shortest(b)) })
-		if all, whole = append(all, longest...), whole && is; len(all) > maxLiterals {
-			return nil, false
-		}
-	}
-	return [][]literal{all}, whole
-}
-
 func shortest(literals []literal) int {
-	least := len(literals[0].text)
-	for _, t := range literals {
-		least = min(least, len(t.text))
-	}
-	return least
+	return len(slices.MinFunc(literals, func(a, b literal) int { return len(a.text) - len(b.text) }).text)
 }
 
 // newLiteral fails if text has no anchor byte, or contains U+FFFD, which also
@@ -112,7 +98,12 @@ func newLiteral(text string, fold bool) (t literal, ok bool) {
 		return t, false
 	}
 	if t.fold {
-		t.text = strings.Map(lowerASCII, t.text)
+		t.text = strings.Map(func(r rune) rune {
+			if r < utf8.RuneSelf {
+				return unicode.ToLower(r)
+			}
+			return r
+		}, text)
 	}
 	for i := range len(t.text) {
 		if t.anchors(i) {
@@ -129,11 +120,4 @@ func newLiteral(text string, fold bool) (t literal, ok bool) {
 func (t *literal) anchors(i int) bool {
 	c := t.text[i]
 	return !t.fold || c < utf8.RuneSelf && c != 'k' && c != 's'
-}
-
-func lowerASCII(r rune) rune {
-	if r < utf8.RuneSelf {
-		return unicode.ToLower(r)
-	}
-	return r
 }

@@ -57,7 +57,7 @@ func (h *prefilter) from(at int) (pos int, sure bool) {
 func (h *prefilter) exact(t *literal, s *literalCursor, from int) {
 	s.sure = true
 	if t.at < 0 {
-		s.next = orEnd(bytes.Index(h.block[from:], []byte(t.text)), from, h.block)
+		s.next = rare.OrEnd(bytes.Index(h.block[from:], []byte(t.text)), from, h.block)
 		return
 	}
 	s.next = rare.Index(h.block, t.text, t.at, from)
@@ -89,13 +89,13 @@ func (h *prefilter) eitherCase(c byte, s *literalCursor, i int) int {
 		return i
 	}
 	if s.lower < i {
-		s.lower = orEnd(bytes.IndexByte(h.block[i:], c), i, h.block)
+		s.lower = rare.OrEnd(bytes.IndexByte(h.block[i:], c), i, h.block)
 	}
 	if c < 'a' || c > 'z' {
 		return s.lower
 	}
 	if s.upper < i {
-		s.upper = orEnd(bytes.IndexByte(h.block[i:], c-'a'+'A'), i, h.block)
+		s.upper = rare.OrEnd(bytes.IndexByte(h.block[i:], c-'a'+'A'), i, h.block)
 	}
 	return min(s.lower, s.upper)
 }
@@ -140,13 +140,4 @@ func equalFold(data []byte, text string) bool {
 		}
 	}
 	return true
-}
-
-// orEnd converts the result i of a search in block[at:] to a position in block.
-// No match gives len(block).
-func orEnd(i, at int, block []byte) int {
-	if i < 0 {
-		return len(block)
-	}
-	return at + i
 }

@@ -1,6 +1,10 @@
 package grep
 
-import "example.com/jlq/internal/record/rare"
+import (
+	"slices"
+
+	"example.com/jlq/internal/record/rare"
+)
 
 // The best literals, and the best byte of each, depend on the data. A search
 // therefore samples the start of its first block, and resamples periodically.
@@ -26,16 +30,32 @@ func (s *search) choose(block []byte) {
 	for _, c := range sample {
 		seen[c]++
 	}
-	best := s.m.walkCost(len(sample))
+	best := perDFAByte * len(sample) // without the prefilter
+	if set := s.m.set; set != nil && set.filters != nil {
+		best = 0
+		for _, filter := range set.filters {
+			best += perGram * len(sample) / filter.stride
+		}
+		if set.folder != nil {
+			best += perFoldByte * len(sample)
+		}
+	}
 	s.literals = s.literals[:0]
 	for i, set := range s.m.required {
-		literals := append([]literal(nil), set...)
+		literals := slices.Clone(set)
 		cost := 0
 		for j := range literals {
 			cost += literals[j].anchor(&seen, len(sample))
 		}
 		if !s.m.whole {
-			cost += perLine * s.linesWith(literals, sample)
+			s.prefilter.begin(literals, sample)
+			for at := 0; at < len(sample); cost += perLine {
+				hit, _ := s.prefilter.from(at)
+				if hit >= len(sample) {
+					break
+				}
+				at = lineEnd(sample, hit)
+			}
 		}
 		if cost < best || s.m.whole && s.m.set == nil && i == 0 {
 			best, s.literals = cost, literals
@@ -43,21 +63,6 @@ func (s *search) choose(block []byte) {
 	}
 	s.chosen = true
 	s.common = rare.Tally{}
-}
-
-// walkCost estimates the cost of searching size bytes without the prefilter.
-func (m *Matcher) walkCost(size int) int {
-	if m.set == nil || m.set.filters == nil {
-		return perDFAByte * size
-	}
-	cost := 0
-	for _, filter := range m.set.filters {
-		cost += perGram * size / filter.stride
-	}
-	if m.set.folder != nil {
-		cost += perFoldByte * size
-	}
-	return cost
 }
 
 // anchor selects the rarest byte of the literal, given the byte counts of a
@@ -82,17 +87,4 @@ func (t *literal) anchor(seen *[256]int, size int) (cost int) {
 		cost, t.at = perByteIndex*size, -1
 	}
 	return cost
-}
-
-// linesWith counts the lines of sample that pass the prefilter.
-func (s *search) linesWith(literals []literal, sample []byte) (n int) {
-	s.prefilter.begin(literals, sample)
-	for at := 0; at < len(sample); n++ {
-		hit, _ := s.prefilter.from(at)
-		if hit >= len(sample) {
-			return n
-		}
-		at = lineEnd(sample, hit)
-	}
-	return n
 }

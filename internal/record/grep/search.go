@@ -33,17 +33,13 @@ func (m *Matcher) acquire() *search  { return m.idle.Get().(*search) }
 func (m *Matcher) release(s *search) { s.prefilter.block, s.scan.text = nil, nil; m.idle.Put(s) }
 
 // Selects reports whether a line, without its newline, is selected.
-func (m *Matcher) Selects(line []byte) bool { return m.Matches(line) != m.invert }
-
-// Matches reports whether any pattern matches line, which has no newline. It
-// ignores Options.Invert.
-func (m *Matcher) Matches(line []byte) bool {
+func (m *Matcher) Selects(line []byte) bool {
 	if m.never {
-		return false
+		return m.invert
 	}
 	s := m.acquire()
 	defer m.release(s)
-	return s.matches(line)
+	return s.matches(line) != m.invert
 }
 
 // Runs yields the byte range of each selected line of block, including its

@@ -46,18 +46,13 @@ func (e *encoder) value(v any, depth int) error {
 	case nil:
 		e.dst = append(e.dst, "null"...)
 	case bool, int, float64, *big.Int:
-		return e.other(v)
+		text, err := gojq.Marshal(v)
+		e.dst = append(e.dst, text...)
+		return err
 	default:
 		return &Failure{fmt.Sprintf("the result is a %T, which cannot be encoded as JSON", v)}
 	}
 	return nil
-}
-
-// other encodes v with gojq's encoder.
-func (e *encoder) other(v any) error {
-	text, err := gojq.Marshal(v)
-	e.dst = append(e.dst, text...)
-	return err
 }
 
 // string encodes s, reusing the stored bytes if s comes from the record. A substring of

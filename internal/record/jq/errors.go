@@ -1,6 +1,7 @@
 package jq
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -62,9 +63,4 @@ type Halt struct {
 }
 
 // Error implements error.
-func (h *Halt) Error() string {
-	if h.Text == "" {
-		return "halted"
-	}
-	return h.Text
-}
+func (h *Halt) Error() string { return cmp.Or(h.Text, "halted") }

@@ -55,22 +55,17 @@ next:
 func (o *order) sort(names []string, e *encoder) {
 	if o.rank == nil {
 		o.rank = make(map[string]int, len(e.doc.names)+len(e.uses.names))
-		for _, name := range e.doc.names {
-			o.add(name)
-		}
-		for _, name := range e.uses.names {
-			o.add(name)
+		for _, list := range [...][]string{e.doc.names, e.uses.names} {
+			for _, name := range list {
+				if _, known := o.rank[name]; !known {
+					o.rank[name] = len(o.rank)
+				}
+			}
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(o.rankOf(a), o.rankOf(b)), strings.Compare(a, b))
 	})
-}
-
-func (o *order) add(name string) {
-	if _, known := o.rank[name]; !known {
-		o.rank[name] = len(o.rank)
-	}
 }
 
 // rankOf returns the rank of a key. Unknown keys sort last.

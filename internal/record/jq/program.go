@@ -30,9 +30,17 @@ func Compile(text string, memory int64) (*Program, error) {
 	}
 	query, err := gojq.Parse(text)
 	if err != nil {
-		return nil, parseError(text, err)
+		wrong := &Error{Text: text, Position: len(text), Reason: err.Error()}
+		if parse, ok := errors.AsType[*gojq.ParseError](err); ok {
+			wrong.Position = len(strings.TrimSuffix(text[:min(parse.Offset, len(text))], parse.Token))
+			if parse.Token == "" {
+				wrong.Reason = strings.Replace(wrong.Reason, "unexpected EOF", "unexpected end of program", 1)
+			}
+		}
+		return nil, wrong
 	}
-	p := &Program{text: text, query: query, uses: usesOf(query), projection: projectionOf(query), path: pathOf(query)}
+	p := &Program{text: text, query: query, uses: usesOf(query), projection: new(projection), path: pathOf(query)}
+	p.projection.query(query, true)
 	if err := p.uses.refused(text); err != nil {
 		return nil, err
 	}
@@ -67,23 +75,6 @@ func (p *Program) compile(note func(kind string, v any)) (*gojq.Code, error) {
 	}
 	return gojq.Compile(p.query, gojq.WithVariables(p.uses.variables), logFunc("debug"), logFunc("stderr"),
 		gojq.WithFunction("_check_path", 0, 0, p.budget.checkPath), gojq.WithFunction("_check_repeat", 1, 1, p.budget.checkRepeat))
-}
-
-// parseError converts a gojq syntax error to an [*Error] with its position.
-func parseError(text string, err error) error {
-	wrong := &Error{Text: text, Position: len(text), Reason: err.Error()}
-	parse, ok := errors.AsType[*gojq.ParseError](err)
-	if !ok {
-		return wrong
-	}
-	wrong.Position = min(parse.Offset, len(text))
-	if start := wrong.Position - len(parse.Token); start >= 0 && text[start:wrong.Position] == parse.Token {
-		wrong.Position = start
-	}
-	if parse.Token == "" {
-		wrong.Reason = strings.Replace(wrong.Reason, "unexpected EOF", "unexpected end of program", 1)
-	}
-	return wrong
 }
 
 // compileError returns an [*Error] that points at the name that err mentions.

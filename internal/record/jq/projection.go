@@ -15,42 +15,29 @@ type projection struct {
 	names []string
 }
 
-// projectionOf returns the fields that a program reads. Printing the whole record
-// requires none, because its stored bytes are copied.
-func projectionOf(query *gojq.Query) *projection {
-	n := &projection{}
-	n.query(query, true)
-	n.names = unique(n.names)
-	return n
-}
-
 func (n *projection) has(name string) bool { return n.all || slices.Contains(n.names, name) }
 
 // query analyzes a query whose input is the record. result means that its output is
-// only printed.
+// only printed. Printing the whole record needs no field, because its bytes are copied.
 func (n *projection) query(q *gojq.Query, result bool) {
 	switch {
 	case q == nil:
-	case len(q.FuncDefs) > 0 || len(q.Imports) > 0:
+	case len(q.FuncDefs) > 0 || len(q.Imports) > 0 || q.Term == nil && q.Right == nil:
 		n.all = true
 	case q.Term != nil:
 		n.term(q.Term, result)
-	case q.Right == nil:
-		n.all = true
-	default:
-		n.operator(q, result)
-	}
-}
-
-func (n *projection) operator(q *gojq.Query, result bool) {
-	switch q.Op {
-	case gojq.OpPipe:
-		n.pipe(q, result)
-	case gojq.OpComma, gojq.OpAlt:
+	case q.Op == gojq.OpPipe && len(q.Patterns) > 0: // left as $x | right
+		n.query(q.Left, false)
+		n.query(q.Right, result)
+	case q.Op == gojq.OpPipe && selection(q.Left) != nil:
+		n.query(selection(q.Left), false)
+		n.query(q.Right, result)
+	case q.Op == gojq.OpPipe:
+		n.query(q.Left, false)
+	case q.Op == gojq.OpComma || q.Op == gojq.OpAlt:
 		n.query(q.Left, result)
 		n.query(q.Right, result)
-	case gojq.OpAdd, gojq.OpSub, gojq.OpMul, gojq.OpDiv, gojq.OpMod, gojq.OpAnd, gojq.OpOr,
-		gojq.OpEq, gojq.OpNe, gojq.OpGt, gojq.OpLt, gojq.OpGe, gojq.OpLe:
+	case slices.Contains(valueOperators, q.Op):
 		n.query(q.Left, false)
 		n.query(q.Right, false)
 	default: // assignments
@@ -58,17 +45,9 @@ func (n *projection) operator(q *gojq.Query, result bool) {
 	}
 }
 
-// pipe analyzes "left | right" and "left as $x | right".
-func (n *projection) pipe(q *gojq.Query, result bool) {
-	if f := selection(q.Left); f != nil && len(q.Patterns) == 0 {
-		n.query(f, false)
-		n.query(q.Right, result)
-		return
-	}
-	n.query(q.Left, false)
-	if len(q.Patterns) > 0 {
-		n.query(q.Right, result)
-	}
+var valueOperators = []gojq.Operator{
+	gojq.OpAdd, gojq.OpSub, gojq.OpMul, gojq.OpDiv, gojq.OpMod, gojq.OpAnd, gojq.OpOr,
+	gojq.OpEq, gojq.OpNe, gojq.OpGt, gojq.OpLt, gojq.OpGe, gojq.OpLe,
 }
 
 // selection returns f if q is select(f), and nil otherwise.
@@ -84,20 +63,42 @@ func (n *projection) term(t *gojq.Term, result bool) {
 		result = false
 	}
 	for _, s := range t.SuffixList {
-		if s.Index != nil {
-			n.suffix(s.Index)
+		// The expressions in brackets still take the record as input.
+		if i := s.Index; i != nil {
+			n.query(i.Start, false)
+			n.query(i.End, false)
+			if i.Str != nil {
+				n.text(i.Str)
+			}
 		}
 	}
 	switch t.Type {
 	case gojq.TermTypeIdentity:
-		n.identity(t, result)
+		if len(t.SuffixList) > 0 && t.SuffixList[0].Index != nil { // as in ."a"
+			n.field(t.SuffixList[0].Index.Name, t.SuffixList[0].Index.Str)
+		} else if !result {
+			n.all = true
+		}
 	case gojq.TermTypeIndex:
-		n.index(t.Index)
+		n.field(t.Index.Name, t.Index.Str)
 	case gojq.TermTypeFunc:
-		n.call(t.Func, result)
+		switch f := t.Func; {
+		case len(f.Args) == 0 && (strings.HasPrefix(f.Name, "$") || f.Name == "empty"):
+		case len(f.Args) == 1 && f.Name == "select" && result:
+			n.query(f.Args[0], false)
+		default:
+			n.all = true
+		}
 	case gojq.TermTypeObject:
 		for _, kv := range t.Object.KeyVals {
-			n.member(kv)
+			n.query(kv.KeyQuery, false)
+			n.query(kv.Val, false)
+			if kv.KeyString != nil {
+				n.text(kv.KeyString)
+			}
+			if kv.Val == nil {
+				n.field(kv.Key, kv.KeyString)
+			}
 		}
 	case gojq.TermTypeArray:
 		n.query(t.Array.Query, false)
@@ -106,7 +107,14 @@ func (n *projection) term(t *gojq.Term, result bool) {
 	case gojq.TermTypeQuery:
 		n.query(t.Query, result)
 	case gojq.TermTypeIf:
-		n.branches(t.If, result)
+		n.query(t.If.Cond, false)
+		n.query(t.If.Then, result)
+		for _, e := range t.If.Elif {
+			n.query(e.Cond, false)
+			n.query(e.Then, result)
+		}
+		n.query(t.If.Else, result)
+		n.all = n.all || t.If.Else == nil && !result
 	case gojq.TermTypeString, gojq.TermTypeFormat:
 		n.text(t.Str)
 	case gojq.TermTypeNull, gojq.TermTypeTrue, gojq.TermTypeFalse, gojq.TermTypeNumber:
@@ -115,32 +123,12 @@ func (n *projection) term(t *gojq.Term, result bool) {
 	}
 }
 
-// identity analyzes a dot, alone or followed by an index as in ."a".
-func (n *projection) identity(t *gojq.Term, result bool) {
-	if len(t.SuffixList) > 0 && t.SuffixList[0].Index != nil {
-		n.index(t.SuffixList[0].Index)
-		return
-	}
-	n.all = n.all || !result
-}
-
-// index analyzes an index into the record.
-func (n *projection) index(i *gojq.Index) {
-	name := cmp.Or(i.Name, plainString(i.Str))
-	if name == "" {
+// field adds the field that a name or a string selects. A computed one can be any field.
+func (n *projection) field(name string, s *gojq.String) {
+	if name = cmp.Or(name, plainString(s)); name == "" {
 		n.all = true
-		return
-	}
-	n.names = append(n.names, name)
-}
-
-// suffix analyzes an index into another value. The expressions in its brackets still
-// take the record as input.
-func (n *projection) suffix(i *gojq.Index) {
-	n.query(i.Start, false)
-	n.query(i.End, false)
-	if i.Str != nil {
-		n.text(i.Str)
+	} else if !slices.Contains(n.names, name) {
+		n.names = append(n.names, name)
 	}
 }
 
@@ -152,40 +140,5 @@ func (n *projection) text(s *gojq.String) {
 	}
 	for _, q := range s.Queries {
 		n.query(q, false)
-	}
-}
-
-func (n *projection) call(f *gojq.Func, result bool) {
-	switch {
-	case strings.HasPrefix(f.Name, "$") && len(f.Args) == 0, f.Name == "empty" && len(f.Args) == 0:
-	case f.Name == "select" && len(f.Args) == 1 && result:
-		n.query(f.Args[0], false)
-	default:
-		n.all = true
-	}
-}
-
-func (n *projection) member(kv *gojq.ObjectKeyVal) {
-	n.query(kv.KeyQuery, false)
-	n.query(kv.Val, false)
-	if kv.KeyString != nil {
-		n.text(kv.KeyString)
-	}
-	if name := cmp.Or(kv.Key, plainString(kv.KeyString)); kv.Val == nil && name != "" {
-		n.names = append(n.names, name)
-	} else if kv.Val == nil {
-		n.all = true
-	}
-}
-
-func (n *projection) branches(i *gojq.If, result bool) {
-	n.query(i.Cond, false)
-	n.query(i.Then, result)
-	for _, e := range i.Elif {
-		n.query(e.Cond, false)
-		n.query(e.Then, result)
-	}
-	if n.query(i.Else, result); i.Else == nil {
-		n.all = n.all || !result
 	}
 }

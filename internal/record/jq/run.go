@@ -88,8 +88,14 @@ func (r *Runner) Start(ctx context.Context, rec Record) error {
 		r.results = nil
 		return nil
 	}
-	if err := r.prepare(len(line)); err != nil {
-		return err
+	if r.read += len(line); r.program.uses.patterns && r.read > patternBytes {
+		r.code, r.read = nil, 0
+	}
+	if r.code == nil { // the runner needs a private copy
+		var err error
+		if r.code, err = r.program.compile(r.note); err != nil {
+			return err
+		}
 	}
 	r.meter.start(ctx, rec)
 	r.results = r.code.RunWithContext(&r.meter, r.doc.decode(line), r.variables(rec)...)
@@ -133,19 +139,6 @@ func (r *Runner) Next() (result []byte, err error) {
 	return r.result, nil
 }
 
-// prepare compiles the runner's private copy of the code, if it needs a new one.
-func (r *Runner) prepare(size int) error {
-	if r.read += size; r.program.uses.patterns && r.read > patternBytes {
-		r.code, r.read = nil, 0
-	}
-	if r.code != nil {
-		return nil
-	}
-	code, err := r.program.compile(r.note)
-	r.code = code
-	return err
-}
-
 func (r *Runner) note(kind string, v any) {
 	if r.Note == nil {
 		return
@@ -163,8 +156,10 @@ func (r *Runner) variables(rec Record) []any {
 	for _, name := range r.program.uses.variables {
 		var v any
 		switch {
+		case name == "$offset" && rec.Offset <= math.MaxInt:
+			v = int(rec.Offset)
 		case name == "$offset" && rec.Offset != UnknownOffset:
-			v = number(rec.Offset)
+			v = new(big.Int).SetUint64(rec.Offset)
 		case name == "$partition" && rec.Partition >= 0:
 			v = rec.Partition
 		case name == "$id" && rec.ID != "":
@@ -175,14 +170,6 @@ func (r *Runner) variables(rec Record) []any {
 	return r.values
 }
 
-// number converts n to a gojq number.
-func number(n uint64) any {
-	if n <= math.MaxInt {
-		return int(n)
-	}
-	return new(big.Int).SetUint64(n)
-}
-
 // failure converts a gojq error to one of the errors that Next documents.
 func (r *Runner) failure(err error) error {
 	if r.meter.err != nil {
@@ -190,7 +177,12 @@ func (r *Runner) failure(err error) error {
 	}
 	halt, ok := errors.AsType[*gojq.HaltError](err)
 	if !ok {
-		return &Failure{brief(err.Error())}
+		const maxReason = 1 << 10 // bytes; the message could otherwise contain a whole record
+		reason := err.Error()
+		if len(reason) > maxReason {
+			reason = strings.ToValidUTF8(reason[:maxReason], "") + "…"
+		}
+		return &Failure{reason}
 	}
 	h := &Halt{Code: halt.ExitCode()}
 	switch v := halt.Value().(type) {
@@ -205,15 +197,4 @@ func (r *Runner) failure(err error) error {
 		h.Text = string(text)
 	}
 	return h
-}
-
-// longestReason limits a failure message, in bytes. The message could otherwise contain
-// a whole record.
-const longestReason = 1 << 10
-
-func brief(reason string) string {
-	if len(reason) <= longestReason {
-		return reason
-	}
-	return strings.ToValidUTF8(reason[:longestReason], "") + "…"
 }

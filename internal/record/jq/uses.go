@@ -26,7 +26,7 @@ type uses struct {
 
 func usesOf(query *gojq.Query) uses {
 	u := uses{called: map[string]bool{}, defined: map[string]bool{}}
-	visit(reflect.ValueOf(query), u.fn)
+	visit(reflect.ValueOf(query), u.add)
 	u.names = unique(u.names)
 	for _, name := range variables {
 		if u.called[name] && !u.defined[name] {
@@ -56,7 +56,7 @@ func visit(v reflect.Value, fn func(any)) {
 	}
 }
 
-func (u *uses) fn(node any) {
+func (u *uses) add(node any) {
 	switch n := node.(type) {
 	case *gojq.Import:
 		u.imports = "import"
@@ -71,9 +71,20 @@ func (u *uses) fn(node any) {
 	case *gojq.Pattern:
 		u.defined[n.Name] = true
 	case *gojq.Index:
-		u.name(cmp.Or(n.Name, plainString(n.Str)))
+		if name := cmp.Or(n.Name, plainString(n.Str)); name != "" {
+			u.names = append(u.names, name)
+		}
 	case *gojq.Object:
-		u.object(n)
+		var shape []string
+		for _, kv := range n.KeyVals {
+			if name := cmp.Or(kv.Key, plainString(kv.KeyString)); kv.KeyQuery == nil && name != "" {
+				shape = append(shape, strings.TrimPrefix(name, "$"))
+			}
+		}
+		if shape = unique(shape); len(shape) > 0 {
+			u.shapes = append(u.shapes, shape)
+			u.names = append(u.names, shape...)
+		}
 	case *gojq.Term:
 		if n.Format != "" {
 			u.formats = append(u.formats, n.Format)
@@ -81,27 +92,6 @@ func (u *uses) fn(node any) {
 	case *gojq.Func:
 		u.called[n.Name] = true
 		u.patterns = u.patterns || matching[n.Name] && !constant(n.Args)
-	}
-}
-
-func (u *uses) name(name string) {
-	if name != "" {
-		u.names = append(u.names, name)
-	}
-}
-
-// object records the constant keys of an object literal.
-func (u *uses) object(o *gojq.Object) {
-	var shape []string
-	for _, kv := range o.KeyVals {
-		name := cmp.Or(kv.Key, plainString(kv.KeyString))
-		if kv.KeyQuery == nil && name != "" {
-			shape = append(shape, strings.TrimPrefix(name, "$"))
-		}
-	}
-	if shape = unique(shape); len(shape) > 0 {
-		u.shapes = append(u.shapes, shape)
-		u.names = append(u.names, shape...)
 	}
 }
 
@@ -151,27 +141,19 @@ func (u *uses) refused(text string) error {
 		return &Error{Text: text, Position: wordAt(text, u.imports), Reason: u.imports + ": modules are not supported"}
 	}
 	for _, format := range u.formats {
-		if err := unknownFormat(format); err != nil {
+		// gojq detects an unknown format only at run time.
+		query, err := gojq.Parse(`"" | try ` + format + ` catch .`)
+		if err != nil {
 			return compileError(text, err)
+		}
+		if v, _ := query.Run(nil).Next(); v == "format not defined: "+format {
+			return compileError(text, errors.New("format not defined: "+format))
 		}
 	}
 	for _, w := range unsupported {
 		if u.called[w.name] && !u.defined[w.name] {
 			return &Error{Text: text, Position: wordAt(text, w.name), Reason: w.name + ": " + w.reason}
 		}
-	}
-	return nil
-}
-
-// unknownFormat returns an error unless name is a format such as @text. gojq itself
-// detects this only at run time.
-func unknownFormat(name string) error {
-	query, err := gojq.Parse(`"" | try ` + name + ` catch .`)
-	if err != nil {
-		return err
-	}
-	if v, _ := query.Run(nil).Next(); v == "format not defined: "+name {
-		return errors.New("format not defined: " + name)
 	}
 	return nil
 }

@@ -70,7 +70,11 @@ func checkFrame(rec []byte) error {
 		return &SyntaxError{i, "newline", ErrNewline}
 	}
 	if i := bytes.IndexByte(rec, 0); i >= 0 {
-		return &SyntaxError{i, nulReason(rec), ErrNUL}
+		reason := "NUL byte"
+		if bytes.HasPrefix(rec, []byte("\xff\xfe")) || bytes.HasPrefix(rec, []byte("\xfe\xff")) || len(rec) > 1 && (rec[0] == 0) != (rec[1] == 0) {
+			reason += " (the text looks like UTF-16)"
+		}
+		return &SyntaxError{i, reason, ErrNUL}
 	}
 	return nil
 }

@@ -103,7 +103,8 @@ func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
 	if c.end() {
 		return wallTime(day, loc), true
 	}
-	wall := day.Add(c.timeOfDay())
+	c.must("Tt :")
+	wall := day.Add(c.hours())
 	if c.end() {
 		return wallTime(wall, loc), !c.bad
 	}
@@ -224,12 +225,6 @@ func (c *clock) must(set string) {
 	if !c.take(set) {
 		c.bad = true
 	}
-}
-
-// timeOfDay takes a separator and a time.
-func (c *clock) timeOfDay() time.Duration {
-	c.must("Tt :")
-	return c.hours()
 }
 
 // hours takes hours and minutes and, if they are there, seconds and their

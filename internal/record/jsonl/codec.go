@@ -24,11 +24,10 @@ func Marshal(v any) ([]byte, error) {
 		value = changed.Interface()
 	}
 	rec, err := encode(value)
-	if err != nil {
-		return nil, fmt.Errorf("encode %T: %w", v, err)
+	if err == nil {
+		err = CheckStrict(rec, -1) // a json.Marshaler can write any bytes, at any depth
 	}
-	// A json.Marshaler writes what it likes, as deep as it likes.
-	if err := CheckStrict(rec, -1); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", v, err)
 	}
 	return rec, nil

@@ -112,24 +112,22 @@ type knownField struct {
 
 // lazyFieldTree builds the tree on first use, so that it does not delay startup.
 func lazyFieldTree(rows []fieldRow) func() *knownField {
-	return sync.OnceValue(func() *knownField { return newFieldTree(rows) })
-}
-
-func newFieldTree(rows []fieldRow) *knownField {
-	root, rank := &knownField{}, 0
-	for _, row := range rows {
-		for name := range strings.FieldsSeq(row.names) {
-			nested := root
-			for key := range strings.SplitSeq(row.under+name, ".") {
-				nested = nested.add(key)
+	return sync.OnceValue(func() *knownField {
+		root, rank := &knownField{}, 0
+		for _, row := range rows {
+			for name := range strings.FieldsSeq(row.names) {
+				nested := root
+				for key := range strings.SplitSeq(row.under+name, ".") {
+					nested = nested.add(key)
+				}
+				for _, f := range []*knownField{nested, root.add(row.under + name)} {
+					f.role, f.rank, f.scale = row.role, rank, row.scale
+				}
+				rank++
 			}
-			for _, f := range []*knownField{nested, root.add(row.under + name)} {
-				f.role, f.rank, f.scale = row.role, rank, row.scale
-			}
-			rank++
 		}
-	}
-	return root
+		return root
+	})
 }
 
 // add returns the child with the given key, creating it if necessary.

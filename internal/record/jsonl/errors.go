@@ -53,36 +53,19 @@ func syntaxError(d []byte, pos int, reason string) *SyntaxError {
 	case len(bytes.Trim(d, " \t\r\n")) == 0:
 		return &SyntaxError{pos, "no value", ErrEmpty}
 	}
-	err := found(d, pos, reason)
+	err := &SyntaxError{Position: pos}
+	switch r, n := utf8.DecodeRune(d[pos:]); {
+	case pos == len(d):
+		err.Reason = "unexpected end " + reason
+	case r < ' ':
+		err.Reason = fmt.Sprintf("raw control byte 0x%02x %s", r, reason)
+	case r == utf8.RuneError && n == 1:
+		err.Reason, err.Err = fmt.Sprintf("invalid UTF-8 (byte 0x%02x) %s", d[pos], reason), ErrUTF8
+	default:
+		err.Reason = strconv.QuoteRune(r) + " " + reason
+	}
 	if cause := likelyCause(d, pos, reason); cause != "" {
 		err.Reason += " (" + cause + ")"
 	}
 	return err
-}
-
-// found makes an error that names the byte or character at pos, or the end of d.
-func found(d []byte, pos int, reason string) *SyntaxError {
-	if pos == len(d) {
-		return &SyntaxError{pos, "unexpected end " + reason, nil}
-	}
-	c := d[pos]
-	if c < ' ' {
-		return &SyntaxError{pos, fmt.Sprintf("raw control byte 0x%02x %s", c, reason), nil}
-	}
-	r, n := utf8.DecodeRune(d[pos:])
-	if r == utf8.RuneError && n == 1 {
-		return &SyntaxError{pos, fmt.Sprintf("invalid UTF-8 (byte 0x%02x) %s", c, reason), ErrUTF8}
-	}
-	return &SyntaxError{pos, strconv.QuoteRune(r) + " " + reason, nil}
-}
-
-// nulReason is the reason for refusing d, which holds a NUL byte. Text in
-// UTF-16 is the usual way to come by one.
-func nulReason(d []byte) string {
-	utf16 := bytes.HasPrefix(d, []byte("\xff\xfe")) || bytes.HasPrefix(d, []byte("\xfe\xff")) ||
-		len(d) > 1 && (d[0] == 0) != (d[1] == 0)
-	if utf16 {
-		return "NUL byte (the text looks like UTF-16)"
-	}
-	return "NUL byte"
 }

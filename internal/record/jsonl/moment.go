@@ -9,6 +9,8 @@ import (
 
 const momentHelp = "use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a relative time (-3h, 3h ago), now, today or yesterday"
 
+var shortUnits = map[string]string{"second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "hr": "h", "day": "d", "week": "w"}
+
 // ParseMoment reads a time as people write it on a command line: one that [Time]
 // reads in a record, a time of day, -3h, 2d ago or 1 week ago for so long before now, now, or
 // today, yesterday and tomorrow, which are their midnights. A time without a zone,
@@ -22,12 +24,19 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	case text[0] == '-':
 		return parseAgo(text[1:], now)
 	case strings.HasSuffix(text, " ago"):
-		return parseAgo(abbreviated(strings.TrimSuffix(text, " ago")), now)
+		text = strings.TrimSuffix(text, " ago")
+		number, unit, _ := strings.Cut(text, " ")
+		if short, ok := shortUnits[strings.TrimSuffix(strings.TrimSpace(unit), "s")]; ok {
+			text = number + short
+		}
+		return parseAgo(text, now)
 	case isYear(text):
 		return time.Time{}, fmt.Errorf("%q looks like a year; use %s-01-01, or %s.0 for the unix second", text, text, text)
 	}
+	year, month, day := now.Date()
+	midnight := time.Date(year, month, day, 0, 0, 0, 0, time.UTC) // as a wall-clock time
 	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[text]; ok {
-		return wallTime(midnight(now).AddDate(0, 0, days), now.Location()), nil
+		return wallTime(midnight.AddDate(0, 0, days), now.Location()), nil
 	}
 	if t, ok := parseBasic([]byte(text), now.Location()); ok {
 		return t, nil
@@ -45,16 +54,10 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if len(text) > 1 && text[1] == ':' {
 		c.text = []byte("0" + text) // 9:30
 	}
-	if at := midnight(now).Add(c.hours()); !c.bad && c.end() {
+	if at := midnight.Add(c.hours()); !c.bad && c.end() {
 		return wallTime(at, now.Location()), nil
 	}
 	return time.Time{}, fmt.Errorf("%q is not a time; %s", text, momentHelp)
-}
-
-// midnight is what clocks in UTC show when the day of now begins in its zone.
-func midnight(now time.Time) time.Time {
-	year, month, day := now.Date()
-	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
 }
 
 // isYear reports whether text is a year of these days. As unix seconds it would
@@ -90,18 +93,6 @@ func parseAgo(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, err
 	}
 	return now.Add(-d), nil
-}
-
-// abbreviated is "1 hour" as 1h; what is no such text it leaves as it is.
-func abbreviated(text string) string {
-	number, unit, ok := strings.Cut(text, " ")
-	short, known := map[string]string{
-		"second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "hr": "h", "day": "d", "week": "w",
-	}[strings.TrimSuffix(strings.TrimSpace(unit), "s")]
-	if !ok || !known {
-		return text
-	}
-	return number + short
 }
 
 // ParseAge reads a length of time, such as 90s, 3h or 1w2d3h: as

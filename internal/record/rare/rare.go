@@ -57,6 +57,15 @@ func Index(data []byte, text string, at, i int) int {
 	return len(data)
 }
 
+// OrEnd converts the result i of a search in data[at:] to a position in data.
+// No match gives len(data).
+func OrEnd(i, at int, data []byte) int {
+	if i < 0 {
+		return len(data)
+	}
+	return at + i
+}
+
 // Tally detects a prefilter that rejects too few lines to be worth running.
 type Tally struct {
 	passed, read int // bytes

@@ -42,14 +42,6 @@ var Colors = Palette{
 	colorOff:    "\x1b[0m",
 }
 
-// off returns the sequence that ends class c, or "" if c has no color.
-func (p *Palette) off(c class) string {
-	if p[c] == "" {
-		return ""
-	}
-	return p[colorOff]
-}
-
 // AppendColored appends src, valid JSON of one or more lines, in the colors of p.
 // It escapes characters that a terminal would interpret.
 func AppendColored(dst, src []byte, p Palette) []byte {

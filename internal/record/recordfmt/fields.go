@@ -9,21 +9,14 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// column is a field that was asked for.
-type column struct {
-	text string // as it was given, which is what Fields of package filter reads
-	name string // what it is called in a heading
-}
-
-// parseFields reads a list such as ts,user.id,."a,b".
-func parseFields(list string) ([]column, error) {
+// SplitFields splits a list in the syntax of Options.Fields, such as ts,user.id,."a,b".
+func SplitFields(list string) (fields []string, err error) {
 	if list == "" {
 		return nil, nil
 	}
 	if !utf8.ValidString(list) {
 		return nil, fmt.Errorf("%q is not UTF-8", list)
 	}
-	var out []column
 	for from := 0; from <= len(list); {
 		end := len(list)
 		if n := unquoted(list[from:], ','); n >= 0 {
@@ -41,19 +34,10 @@ func parseFields(list string) ([]column, error) {
 				return nil, &e
 			}
 		}
-		out = append(out, column{text, ColumnName(text)})
+		fields = append(fields, text)
 		from = end + 1
 	}
-	return out, nil
-}
-
-// SplitFields splits a list in the syntax of Options.Fields.
-func SplitFields(list string) (fields []string, err error) {
-	columns, err := parseFields(list)
-	for _, c := range columns {
-		fields = append(fields, c.text)
-	}
-	return fields, err
+	return fields, nil
 }
 
 // unquoted is the place of the first c of text that is not in quotes, or -1.
@@ -97,18 +81,19 @@ type object struct {
 	shaped []byte
 }
 
-func newObject(o *Options, columns []column, style style) (*object, error) {
+func newObject(o *Options, fields []string, style style) (*object, error) {
 	f := &object{opts: o, style: style}
 	seen := map[string]bool{}
-	for _, c := range columns {
-		if seen[c.name] {
+	for _, text := range fields {
+		name := ColumnName(text)
+		if seen[name] {
 			continue // readers do not agree on which of two members of a name they see
 		}
-		seen[c.name] = true
-		if _, err := f.fields.Add(c.text); err != nil {
+		seen[name] = true
+		if _, err := f.fields.Add(text); err != nil {
 			return nil, err
 		}
-		f.keys = append(f.keys, append(AppendQuoted(nil, c.name), ':'))
+		f.keys = append(f.keys, append(AppendQuoted(nil, name), ':'))
 	}
 	return f, nil
 }
@@ -136,10 +121,7 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 	} else {
 		f.shaped = jsonl.AppendCompact(f.shaped[:0], f.buf)
 	}
-	if f.opts.Visible {
-		return AppendColored(dst, f.shaped, f.opts.Palette), nil
-	}
-	return append(dst, f.shaped...), nil
+	return f.opts.appendJSON(dst, f.shaped), nil
 }
 
 // AppendQuoted appends text, which is UTF-8, as a JSON string.

@@ -76,40 +76,41 @@ func New(opts Options) (*Layout, error) {
 	if l.opts.Zone == nil {
 		l.opts.Zone = time.UTC
 	}
-	fields, err := parseFields(opts.Fields)
-	if err == nil {
-		l.form, err = l.newForm(fields)
+	fields, err := SplitFields(opts.Fields)
+	if err != nil {
+		return l, err
 	}
-	return l, err
-}
-
-func (l *Layout) newForm(fields []column) (form, error) {
 	o := &l.opts
 	switch o.Format {
 	case "", "raw", "json", "pretty":
 		style := map[string]style{"json": compact, "pretty": indented}[o.Format]
-		if len(fields) > 0 {
-			return newObject(o, fields, style)
+		switch {
+		case len(fields) > 0:
+			l.form, err = newObject(o, fields, style)
+		case o.Format == "" && o.Human:
+			l.form = &value{opts: o, log: &logView{opts: o}}
+		default:
+			l.form = &value{opts: o, style: style}
 		}
-		return &value{opts: o, style: style, log: newLogIf(o)}, nil
 	case "csv", "tsv":
-		t, err := newTable(o, fields)
-		l.table = t
-		return t, err
+		l.table, err = newTable(o, fields)
+		l.form = l.table
 	case "log":
 		if len(fields) > 0 {
-			return nil, fmt.Errorf("the log format shows all fields; use raw, json, pretty, csv or tsv to select fields")
+			return l, fmt.Errorf("the log format shows all fields; use raw, json, pretty, csv or tsv to select fields")
 		}
-		return newLog(o), nil
+		l.form = &logView{opts: o, chosen: true}
+	default:
+		if !strings.Contains(o.Format, "%") {
+			return l, fmt.Errorf("unknown format; use %s, or a template such as '%%o %%v\\n'", strings.Join(Names, ", "))
+		}
+		if len(fields) > 0 || o.Prefix != NoPrefix {
+			return l, fmt.Errorf("a template cannot be combined with a field list or a prefix; use %%{field}, %%o or %%i in the template")
+		}
+		l.end = ""
+		l.form, err = newTemplate(o)
 	}
-	if !strings.Contains(o.Format, "%") {
-		return nil, fmt.Errorf("unknown format; use %s, or a template such as '%%o %%v\\n'", strings.Join(Names, ", "))
-	}
-	if len(fields) > 0 || o.Prefix != NoPrefix {
-		return nil, fmt.Errorf("a template cannot be combined with a field list or a prefix; use %%{field}, %%o or %%i in the template")
-	}
-	l.end = ""
-	return newTemplate(o)
+	return l, err
 }
 
 // Settled reports whether the first records have determined the heading, the columns and
@@ -182,7 +183,14 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 		}
 		dst = append(dst, '\n')
 	}
-	dst = l.prefix(dst, rec)
+	if l.opts.Prefix != NoPrefix && l.table == nil { // a table has a column for the prefix
+		p := &l.opts.Palette
+		dst = rec.appendPrefix(append(dst, p[metaText]...), l.opts.Prefix)
+		if p[metaText] != "" {
+			dst = append(dst, p[colorOff]...)
+		}
+		dst = append(dst, '\t')
+	}
 	if dst, err = l.form.append(dst, rec); err != nil {
 		return dst[:begin], err
 	}
@@ -200,17 +208,6 @@ func (l *Layout) Heading(dst []byte) []byte {
 	return append(dst, '\n')
 }
 
-// prefix appends what stands in front of a record; tables have a column for it.
-func (l *Layout) prefix(dst []byte, rec *Record) []byte {
-	if l.opts.Prefix == NoPrefix || l.table != nil {
-		return dst
-	}
-	p := &l.opts.Palette
-	dst = append(dst, p[metaText]...)
-	dst = rec.appendPrefix(dst, l.opts.Prefix)
-	return append(append(dst, p.off(metaText)...), '\t')
-}
-
 func (r *Record) appendPrefix(dst []byte, p Prefix) []byte {
 	if p == IDPrefix {
 		return r.appendID(dst)
@@ -224,14 +221,6 @@ func (r *Record) json() []byte {
 		return bytes.TrimPrefix(r.Data, []byte(jsonl.BOM))
 	}
 	return r.Data
-}
-
-// check is an error where the record is not JSON.
-func (r *Record) check() error {
-	if r.Checked {
-		return nil
-	}
-	return jsonl.CheckStrict(r.json(), -1)
 }
 
 // SpotError says where a text is wrong, and why.

@@ -83,22 +83,22 @@ func TestParseFields(t *testing.T) {
 	for in, want := range map[string]string{
 		"a": "a", "a,b.c": "a b.c", ".a,.b[0]": "a b[0]", `."a,b",c`: "a,b c", " a , b ": "a b", ".": ".", "user-id": "user-id", `."\u0061"`: "a",
 	} {
-		columns, err := parseFields(in)
+		columns, err := SplitFields(in)
 		require.NoError(t, err, in)
 		var names []string
 		for _, c := range columns {
-			names = append(names, c.name)
+			names = append(names, ColumnName(c))
 		}
 		require.Equal(t, want, strings.Join(names, " "), in)
 	}
 	for in, at := range map[string]int{",": 0, "a,": 2, "a,,b": 2, "a,.b[x]": 5, ". .": 1} {
-		_, err := parseFields(in)
+		_, err := SplitFields(in)
 		var spot *SpotError
 		require.ErrorAs(t, err, &spot, in)
 		require.Equal(t, at, spot.Position, "%s: %v", in, err)
 		require.Equal(t, in, spot.Expr)
 	}
-	_, err := parseFields("a\xff")
+	_, err := SplitFields("a\xff")
 	require.Error(t, err)
 }
 

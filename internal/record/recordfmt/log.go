@@ -31,16 +31,6 @@ type logView struct {
 	buf     []byte
 }
 
-func newLog(o *Options) *logView { return &logView{opts: o, chosen: true} }
-
-// newLogIf is the view that is used where records look like it.
-func newLogIf(o *Options) *logView {
-	if o.Format != "" || !o.Human {
-		return nil
-	}
-	return &logView{opts: o}
-}
-
 // decide finds out whether the records of a log are shown by this view: the first
 // that is JSON has a time, and a level or a message. It reports whether that is
 // known by now.
@@ -89,7 +79,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	v.look(rec)
 	if v.entry.Level == 0 && v.entry.Message == nil {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
-		return v.shown(dst, v.buf), nil
+		return v.opts.appendJSON(dst, v.buf), nil
 	}
 	v.out, v.begin, v.lines = dst, len(dst), v.lines[:0]
 	v.appendHead()
@@ -252,12 +242,4 @@ func (v *logView) colored(dst []byte, c class, text []byte) []byte {
 		return v.opts.appendShown(dst, text)
 	}
 	return append(v.opts.appendShown(append(dst, p[c]...), text), p[colorOff]...)
-}
-
-// shown appends JSON.
-func (v *logView) shown(dst, raw []byte) []byte {
-	if v.opts.Visible {
-		return AppendColored(dst, raw, v.opts.Palette)
-	}
-	return append(dst, raw...)
 }

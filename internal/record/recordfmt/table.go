@@ -15,8 +15,8 @@ import (
 type table struct {
 	opts    *Options
 	comma   byte
-	columns []column
-	given   bool // the columns were asked for
+	columns []string // the headings
+	given   bool     // the columns were asked for
 	fields  filter.Fields
 
 	walker  walker
@@ -31,16 +31,17 @@ type table struct {
 	safe    []byte // a cell that was changed for spreadsheets
 }
 
-func newTable(o *Options, columns []column) (*table, error) {
-	t := &table{opts: o, comma: ',', columns: columns, given: len(columns) > 0, places: map[string]int{}}
+func newTable(o *Options, fields []string) (*table, error) {
+	t := &table{opts: o, comma: ',', given: len(fields) > 0, places: map[string]int{}}
 	if o.Format == "tsv" {
 		t.comma = '\t'
 	}
 	t.visitor = t.visit
-	for _, c := range columns {
-		if _, err := t.fields.Add(c.text); err != nil {
+	for _, text := range fields {
+		if _, err := t.fields.Add(text); err != nil {
 			return nil, err
 		}
+		t.columns = append(t.columns, ColumnName(text))
 	}
 	return t, nil
 }
@@ -49,20 +50,36 @@ func newTable(o *Options, columns []column) (*table, error) {
 // the members of rec, the first record.
 func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
 	if !t.given {
-		if err := t.learn(rec); err != nil {
+		if err := t.walker.load(rec); err != nil {
 			return dst, err
 		}
+		var columns []string
+		clear(t.places)
+		isObject := t.walker.members(func(key, _ []byte) {
+			name := string(jsonl.AppendUnescaped(nil, key))
+			if _, there := t.places[name]; !there {
+				t.places[name] = len(columns)
+				columns = append(columns, name)
+			}
+		})
+		if !isObject {
+			return dst, errNoObject
+		}
+		if len(columns) == 0 {
+			return dst, errors.New("is an empty object, so it has no columns")
+		}
+		t.columns, t.values = columns, make([][]byte, len(columns))
 	}
 	begin := len(dst)
 	if t.opts.Prefix != NoPrefix {
 		name := map[Prefix]string{OffsetPrefix: "offset", IDPrefix: "id"}[t.opts.Prefix]
 		dst = append(append(dst, name...), t.comma)
 	}
-	for i, c := range t.columns {
+	for i, name := range t.columns {
 		if i > 0 {
 			dst = append(dst, t.comma)
 		}
-		dst = t.appendText(dst, []byte(c.name))
+		dst = t.appendText(dst, []byte(name))
 	}
 	return t.escapeRow(dst, begin), nil
 }
@@ -82,34 +99,7 @@ func (t *table) escapeRow(dst []byte, begin int) []byte {
 	return AppendVisible(dst, rest)
 }
 
-var (
-	errNoObject = errors.New("is not an object, so it has no column names")
-	errNoMember = errors.New("is an empty object, so it has no columns")
-)
-
-// learn makes columns of the members of rec.
-func (t *table) learn(rec *Record) error {
-	if err := t.walker.load(rec); err != nil {
-		return err
-	}
-	var columns []column
-	clear(t.places)
-	whole := t.walker.members(func(key, _ []byte) {
-		name := string(jsonl.AppendUnescaped(nil, key))
-		if _, there := t.places[name]; !there {
-			t.places[name] = len(columns)
-			columns = append(columns, column{name: name})
-		}
-	})
-	switch {
-	case !whole:
-		return errNoObject
-	case len(columns) == 0:
-		return errNoMember
-	}
-	t.columns, t.values = columns, make([][]byte, len(columns))
-	return nil
-}
+var errNoObject = errors.New("is not an object, so it has no column names")
 
 func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
 	values, err := t.find(rec)
@@ -154,7 +144,7 @@ func (t *table) find(rec *Record) ([][]byte, error) {
 
 // visit takes a member. Most records have theirs in the order of the columns.
 func (t *table) visit(key, value []byte) {
-	if t.next < len(t.columns) && string(key) == t.columns[t.next].name {
+	if t.next < len(t.columns) && string(key) == t.columns[t.next] {
 		t.values[t.next] = value
 		t.next++
 		return

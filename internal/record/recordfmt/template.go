@@ -2,6 +2,7 @@ package recordfmt
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,12 +28,7 @@ type part struct {
 
 // uses reports whether the token is there.
 func (t *template) uses(token byte) bool {
-	for _, p := range t.parts {
-		if p.token == token {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.parts, func(p part) bool { return p.token == token })
 }
 
 func (t *template) append(dst []byte, rec *Record) ([]byte, error) {

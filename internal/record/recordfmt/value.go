@@ -37,7 +37,7 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 	switch {
 	case v.style == stored && !v.opts.Visible:
 		return append(dst, rec.Data...), nil
-	case v.style == stored && (v.opts.Palette == Palette{} || rec.check() != nil):
+	case v.style == stored && (v.opts.Palette == Palette{} || !rec.Checked && jsonl.CheckStrict(rec.json(), -1) != nil):
 		return AppendVisible(dst, rec.Data), nil
 	case v.style == stored:
 		return AppendColored(dst, rec.Data, v.opts.Palette), nil
@@ -74,6 +74,14 @@ const indent = "  "
 func (o *Options) appendShown(dst, text []byte) []byte {
 	if o.Visible {
 		return AppendVisible(dst, text)
+	}
+	return append(dst, text...)
+}
+
+// appendJSON is appendShown for valid JSON, which also gets colors.
+func (o *Options) appendJSON(dst, text []byte) []byte {
+	if o.Visible {
+		return AppendColored(dst, text, o.Palette)
 	}
 	return append(dst, text...)
 }

@@ -25,61 +25,39 @@ const (
 // the time depends only on n. It uses up to 8 bytes per offset, and at most 128
 // MiB.
 func Distinct(from, to, n, seed uint64) iter.Seq[uint64] {
-	if to <= from {
-		return func(func(uint64) bool) {}
-	}
-	size := to - from
+	size := max(to, from) - from
 	n = min(n, size)
-	if n >= size/dense || n > maxDrawn {
-		return walk(from, size, n, seed)
-	}
-	return func(yield func(uint64) bool) {
-		for _, offset := range draw(random(seed), from, size, n) {
-			if !yield(offset) {
-				return
-			}
-		}
-	}
-}
-
-// draw draws n offsets and redraws duplicates, which is equivalent to rejection
-// sampling.
-func draw(rng *rand.Rand, from, size, n uint64) []uint64 {
-	chosen := make([]uint64, 0, n)
-	for uint64(len(chosen)) < n {
-		for range n - uint64(len(chosen)) {
-			chosen = append(chosen, from+rng.Uint64N(size))
-		}
-		slices.Sort(chosen)
-		chosen = slices.Compact(chosen)
-	}
-	return chosen
-}
-
-// walk visits size offsets and selects each with the probability that gives
-// exactly n.
-func walk(from, size, n, seed uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		rng := random(seed)
-		for at, left := uint64(0), n; left > 0; at++ {
-			if rng.Uint64N(size-at) >= left {
-				continue
+		if n >= size/dense || n > maxDrawn {
+			// Select each offset with the probability that gives exactly n.
+			for at, left := uint64(0), n; left > 0; at++ {
+				if rng.Uint64N(size-at) >= left {
+					continue
+				}
+				if left--; !yield(from + at) {
+					return
+				}
 			}
-			if left--; !yield(from + at) {
-				return
-			}
+			return
 		}
+		// Redrawing duplicates is equivalent to rejection sampling.
+		chosen := make([]uint64, 0, n)
+		for uint64(len(chosen)) < n {
+			for range n - uint64(len(chosen)) {
+				chosen = append(chosen, from+rng.Uint64N(size))
+			}
+			slices.Sort(chosen)
+			chosen = slices.Compact(chosen)
+		}
+		slices.Values(chosen)(yield)
 	}
 }
 
 // Shuffle puts offsets in a random order.
 func Shuffle[T any](chosen []T, seed uint64) {
-	rng := random(seed ^ shuffled)
+	rng := random(seed ^ 0x9e3779b97f4a7c15) // independent of the sample with the same seed
 	rng.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 }
-
-// shuffled makes the order of Shuffle independent of the sample with the same
-// seed.
-const shuffled = 0x9e3779b97f4a7c15
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
