@@ -9,6 +9,7 @@ package frame
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -68,4 +69,18 @@ func (f Format) String() string {
 		text += ", encoded in " + f.Encoding
 	}
 	return strings.TrimPrefix(text, ", ")
+}
+
+// AmbiguousError is a warning that input may have another framing than the one it was read with.
+type AmbiguousError struct {
+	Path  string
+	Maybe Kind
+}
+
+// Error names the other framing.
+func (e *AmbiguousError) Error() string {
+	if e.Maybe == Array {
+		return e.Path + ": a whole JSON array is read as a single record"
+	}
+	return fmt.Sprintf("%s: each line is read as one record, but the input may be %v", e.Path, Format{Kind: e.Maybe})
 }
