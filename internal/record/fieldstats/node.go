@@ -25,7 +25,7 @@ const (
 	types
 )
 
-// String is the name of the type.
+// String returns the name of the type.
 func (t Type) String() string {
 	return [types]string{"null", "boolean", "integer", "number", "string", "object", "array"}[t]
 }
@@ -44,10 +44,10 @@ type node struct {
 	key      []byte // without escapes
 	pathLen  int    // bytes in the path, as Fields spells it
 	records  uint64
-	last     uint64 // the record it was seen in last
+	last     uint64 // the last record that had the path
 	values   uint64
 	types    [types]uint64
-	children []*node // in the order in which they were seen first
+	children []*node // in order of first appearance
 	named    map[string]*node
 	elements *node // of arrays
 
@@ -58,7 +58,7 @@ type node struct {
 	least, most       extreme   // of numbers
 	first, final      extreme   // of strings
 	shortest, longest uint64    // arrays
-	arrays            bool      // there was one
+	arrays            bool      // some value is an array
 	early, late       timeBound // strings, as long as all are times
 	untimed           bool      // some string is not a timestamp
 }
@@ -69,15 +69,15 @@ type counted struct {
 	count uint64
 }
 
-// extreme is the smallest or the largest value; nil raw where there is none.
+// extreme is the smallest or largest value. raw is nil if there is none.
 type extreme struct {
-	raw []byte // a number as it is spelt, a string without quotes and escapes
+	raw []byte // a raw number, a string without quotes and escapes
 	cut bool   // raw is only the beginning
 }
 
-// timeBound is the first or the last time; nil raw where there is none.
+// timeBound is the earliest or latest time. raw is nil if there is none.
 type timeBound struct {
-	raw []byte // as it is spelt, without quotes
+	raw []byte // as stored, without quotes
 	at  time.Time
 }
 
@@ -95,7 +95,7 @@ func (n *node) reset() {
 	*n = node{key: n.key, pathLen: n.pathLen, children: n.children, named: n.named, elements: n.elements, common: n.common[:0], sketch: n.sketch[:0]}
 }
 
-// total is how many values it and those below it have.
+// total counts the values of n and its descendants.
 func (n *node) total() uint64 {
 	sum := n.values
 	for _, c := range n.children {
@@ -154,7 +154,7 @@ func (n *node) withinLimit(p *Profile) *node {
 	return n
 }
 
-// scalar takes a value that is neither object nor array.
+// scalar adds a value that is neither an object nor an array.
 func (n *node) scalar(p *Profile, raw []byte) {
 	t := typeOf(raw)
 	n.types[t]++
@@ -176,7 +176,6 @@ func (n *node) scalar(p *Profile, raw []byte) {
 	n.count(raw, 1)
 }
 
-// typeOf tells what a value is by its bytes.
 func typeOf(raw []byte) Type {
 	switch raw[0] {
 	case '"':
@@ -238,7 +237,7 @@ func (n *node) text(text, raw []byte) {
 	}
 }
 
-// timeBound widens the bounds of times to at.
+// timeBound extends the range of times to at.
 func (n *node) timeBound(raw []byte, at time.Time) {
 	if n.early.raw == nil || at.Before(n.early.at) {
 		n.early = timeBound{append(n.early.raw[:0], raw...), at}
@@ -248,7 +247,7 @@ func (n *node) timeBound(raw []byte, at time.Time) {
 	}
 }
 
-// between widens the bounds of strings to text, which may be cut.
+// between extends the range of strings to text. cut means that text is already truncated.
 func (n *node) between(text []byte, cut bool) {
 	if n.first.raw == nil || bytes.Compare(text, n.first.raw) < 0 {
 		n.first.set(text, cut)

@@ -39,7 +39,7 @@ func New(maxPaths int) *Profile {
 	return &Profile{most: maxPaths, root: &node{}, kept: 1}
 }
 
-// Records is how many records were added.
+// Records returns the number of records added.
 func (p *Profile) Records() uint64 { return p.records }
 
 // Unpathed is the number of values that were skipped because the profile was full

@@ -15,20 +15,20 @@ type Error struct {
 	What     string // the kind of expression; "" means "filter"
 }
 
-// Error is one line with the column, in characters from 1.
+// Error returns the reason and the column, in characters from 1.
 func (e *Error) Error() string {
 	line, at := e.line()
 	return fmt.Sprintf("%s: %s, column %d", cmp.Or(e.What, "filter"), e.Reason, utf8.RuneCountInString(line[:at])+1)
 }
 
-// String is the error, the expression, and a caret under the spot.
+// String returns the error, the expression, and a caret under the position.
 func (e *Error) String() string {
 	line, at := e.line()
 	line = strings.ReplaceAll(line, "\t", " ")
 	return fmt.Sprintf("%s\n    %s\n    %s^", e.Error(), line, strings.Repeat(" ", utf8.RuneCountInString(line[:at])))
 }
 
-// line is the line of the expression that is wrong, and the place in it.
+// line returns the line that contains the error, and the byte position in it.
 func (e *Error) line() (text string, at int) {
 	start := strings.LastIndexByte(e.Expr[:e.Position], '\n') + 1
 	text, _, _ = strings.Cut(e.Expr[start:], "\n")

@@ -8,7 +8,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// op is what an expression does.
 type op uint8
 
 const (
@@ -57,16 +56,16 @@ type operand struct {
 	field    fieldSet // the field that path names
 	belowAll bool     // the comparison is true if this operand is null, probably by accident
 
-	raw    []byte // a literal as it is spelt
+	raw    []byte // a literal, as compact JSON
 	kind   kind
-	text   string // of a string, what it stands for
+	text   string // a string literal, unescaped
 	number number
 	small  bool // the number is in number
 	isTime bool
 	time   time.Time
 }
 
-// value is the operand's value in a record, or nil where it is missing.
+// value returns the operand's value in a record, or nil if it is missing.
 func (o *operand) value(d *doc) []byte {
 	if o.isPath {
 		return d.slots[o.slot]
@@ -193,9 +192,8 @@ func (d *doc) order(left, right []byte, o *operand) int {
 	return compareValues(left, right)
 }
 
-// whole checks what compareValues relies on: that a value is JSON. Words and
-// numbers are where a walk over tokens takes anything for one, and nesting is
-// what it does not bound. It allocates nothing.
+// whole validates raw, as compareValues requires. The skipping scanner accepts malformed
+// numbers and keywords, and does not bound nesting. whole does not allocate.
 func (d *doc) whole(raw []byte) bool {
 	if len(raw) == 0 || raw[0] == '"' || jsonl.CheckStrict(raw, -1) == nil {
 		return true
@@ -225,7 +223,7 @@ func (e *expr) comparesTime(left []byte) bool {
 	return e.op.holds(t.Compare(e.right.time))
 }
 
-// searches looks into a string, or for one in an array.
+// searches applies a string condition to a string, or contains to an array.
 func (e *expr) searches(value []byte) bool {
 	switch kindOf(value) {
 	case kindString:
@@ -246,8 +244,7 @@ func (e *expr) matches(text []byte) bool {
 	return e.pattern.Match(text)
 }
 
-// holds reports whether the string spelt text begins with, ends with or
-// contains e.text.
+// holds reports whether the raw string text begins with, ends with or contains e.text.
 func (e *expr) holds(text []byte) bool {
 	var room [256]byte
 	if bytes.IndexByte(text, '\\') >= 0 {

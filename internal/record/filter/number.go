@@ -8,15 +8,14 @@ import (
 	"strconv"
 )
 
-// number is a JSON number short enough for machine words:
-// ±mantissa / 10^scale. Most are.
+// number is a JSON number that fits in machine words, as most do: ±mantissa / 10^scale.
 type number struct {
 	negative bool
 	mantissa uint64 // of at most 19 digits
 	scale    int    // at most 19
 }
 
-// powers are those of ten that fit 64 bits.
+// powers holds the powers of ten that fit in 64 bits.
 var powers = func() (p [20]uint64) {
 	p[0] = 1
 	for i := 1; i < len(p); i++ {
@@ -70,8 +69,7 @@ func (n number) compare(m number) int {
 	return c
 }
 
-// magnitude compares without signs: mantissas brought to the same scale, which
-// takes up to 128 bits.
+// magnitude compares absolute values. Scaling a mantissa takes up to 128 bits.
 func (n number) magnitude(m number) int {
 	nh, nl := uint64(0), n.mantissa
 	mh, ml := uint64(0), m.mantissa
@@ -86,7 +84,7 @@ func (n number) magnitude(m number) int {
 	return order(nl > ml, nl < ml)
 }
 
-// order is 1, -1 or 0 by which of the two is true alone.
+// order returns 1 if only greater is true, -1 if only less is true, and otherwise 0.
 func order(greater, less bool) int {
 	switch {
 	case greater && !less:
@@ -113,8 +111,8 @@ func CompareNumbers(a, b []byte) int {
 // zero. The digits are those of the spelling and may end in zeros.
 type decimal struct {
 	sign   int      // -1, 0 or 1
-	digits []byte   // with at most one point in between, which is stepped over
-	point  int64    // where huge is nil
+	digits []byte   // may contain a decimal point, which is ignored
+	point  int64    // unused if huge is set
 	huge   *big.Int // the exponent alone can be longer than a word
 }
 

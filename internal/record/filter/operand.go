@@ -45,7 +45,7 @@ func (p *parser) operand() (operand, error) {
 	return operand{}, p.fail(p.pos, "unexpected %s; expected a path or a value", quoted(rest))
 }
 
-// quoted names what comes next: a word, or a character.
+// quoted returns the next word or character in quotes, for a message.
 func quoted(rest string) string {
 	if n := wordEnd(rest); n > 0 {
 		return strconv.Quote(rest[:n])
@@ -82,7 +82,7 @@ func (p *parser) path() (operand, error) {
 			return operand{}, p.fail(p.pos, "the path has more than %d components", maxNesting)
 		}
 		if p.pos < len(p.src) && p.src[p.pos] == '?' {
-			p.pos++ // as in jq; what is not there is no error here anyhow
+			p.pos++ // accepted as in jq; a missing field is never an error
 		}
 	}
 	fixed := slices.IndexFunc(path, func(s step) bool { return s.any })

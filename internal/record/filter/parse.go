@@ -29,13 +29,13 @@ func (p *parser) space() {
 	}
 }
 
-// rest is what is still to be read, behind white space.
+// rest skips white space and returns the remaining input.
 func (p *parser) rest() string {
 	p.space()
 	return p.src[p.pos:]
 }
 
-// take takes a piece of punctuation, if it comes next.
+// take consumes mark if it comes next.
 func (p *parser) take(mark string) bool {
 	if strings.HasPrefix(p.rest(), mark) {
 		p.pos += len(mark)
@@ -50,7 +50,7 @@ func (p *parser) peekWord() string {
 	return rest[:wordEnd(rest)]
 }
 
-// takeWord takes a word, if it is the whole of the next one.
+// takeWord consumes the next word if it equals word.
 func (p *parser) takeWord(word string) bool {
 	if p.peekWord() != word {
 		return false
@@ -119,8 +119,7 @@ func (p *parser) condition() (*expr, error) {
 	return e, p.checkConversion(e)
 }
 
-// comparisons are the operators between two operands; longer ones stand before
-// those that they begin with.
+// comparisons lists the binary operators. Each precedes its own prefixes.
 var comparisons = []struct {
 	mark    string
 	op      op
@@ -173,7 +172,7 @@ func (p *parser) comparison(start int, left operand) (*expr, error) {
 	return &expr{op: opFalse}, nil
 }
 
-// in reads the list behind the word.
+// in reads the list after the keyword.
 func (p *parser) in(start int, left operand) (*expr, error) {
 	if !left.isPath {
 		return nil, p.fail(start, "the left side of in must be a path such as .a")

@@ -8,11 +8,10 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// step is one step of a path: to the member that is called key, or to an
-// element.
+// step selects the member named key, or an array element.
 type step struct {
 	key     string
-	index   int // from the end where negative
+	index   int // from the end if negative
 	element bool
 	any     bool // with element: [] instead of an index
 }
@@ -63,10 +62,10 @@ func formatPath(path []step) string {
 	return "." + strings.TrimPrefix(b.String(), ".")
 }
 
-// node is a place in a record that paths lead to or through. The nodes of all
-// paths of a filter make a tree, so that one walk over a record finds them all.
+// node is a prefix of a filter's paths. The nodes form a tree, so that one walk over a
+// record finds all values.
 type node struct {
-	slot    int // where the value is put
+	slot    int // receives the value if wanted is set
 	wanted  bool
 	keys    []keyNode
 	indexes []indexNode
@@ -79,7 +78,7 @@ type node struct {
 
 type keyNode struct {
 	key    string
-	quoted anchored // the key as it is spelt without escapes; no text where it cannot be
+	quoted anchored // see quotedKey
 	node   *node
 }
 
@@ -124,7 +123,7 @@ func (n *node) child(s step) *node {
 	return c.node
 }
 
-// quotedKey is what a line holds that has the key and no escapes.
+// quotedKey returns key as a JSON string, or "" if it needs escapes.
 func quotedKey(key string) string {
 	if text := unescapedLiteral(`"`, key, `"`); text != nil {
 		return text[0].text

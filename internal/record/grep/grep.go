@@ -31,11 +31,10 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("pattern %q: %v", e.Pattern, e.Err) }
 
-// Unwrap returns what is wrong, without the pattern.
+// Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }
 
-// String shows what is wrong under the pattern, with the place where that is
-// known.
+// String returns the reason, the pattern, and a caret under the position if it is known.
 func (e *Error) String() string {
 	if e.at < 0 {
 		return e.Error()
@@ -57,7 +56,7 @@ type Matcher struct {
 	idle     sync.Pool
 }
 
-// notWord is what may stand beside a word.
+// notWord matches a character that delimits a word.
 const notWord = `[^\pL\pM\pN_]`
 
 // Compile returns a Matcher for patterns. Each line of a pattern is a separate
@@ -141,8 +140,7 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	return nil
 }
 
-// namesNewline reports whether a newline stands in an expression as a character
-// of its own, so that nothing matches it.
+// namesNewline reports whether re has a literal newline, which no line can match.
 func namesNewline(re *syntax.Regexp) bool {
 	if re.Op == syntax.OpLiteral && slices.Contains(re.Rune, '\n') {
 		return true
@@ -163,8 +161,7 @@ func patternError(pattern string, err error) error {
 	return out
 }
 
-// hasUpper reports whether a pattern has a letter in upper case that stands for
-// itself.
+// hasUpper reports whether pattern has an upper-case letter outside its escapes.
 func hasUpper(pattern string, fixed bool) bool {
 	for i := 0; i < len(pattern); {
 		r, size := utf8.DecodeRuneInString(pattern[i:])
@@ -180,8 +177,7 @@ func hasUpper(pattern string, fixed bool) bool {
 	return false
 }
 
-// escapeLength is the length of the escape that p begins with, its class with it:
-// \S, \pL, \p{Greek}.
+// escapeLength returns the length of the escape that begins p, such as \S or \p{Greek}.
 func escapeLength(p string) int {
 	if len(p) < 2 {
 		return len(p)

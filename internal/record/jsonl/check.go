@@ -6,18 +6,17 @@ import (
 )
 
 const (
-	// MaxDepth is how deep arrays and objects may be nested in a record.
+	// MaxDepth limits the nesting of arrays and objects in a record.
 	MaxDepth = 1000
 
-	// DefaultMaxBytes is the size limit of a record where none is given.
+	// DefaultMaxBytes is the default size limit of a record.
 	DefaultMaxBytes = 16 << 20
 )
 
-// CheckStrict returns nil when rec is exactly one JSON value: valid by RFC
-// 8259, in valid UTF-8, nested at most [MaxDepth] deep, at most maxBytes long
-// and without a newline. White space around the value is fine. maxBytes 0
-// stands for [DefaultMaxBytes]; a negative one is no limit. What CheckFrame
-// refuses is refused with the same error here.
+// CheckStrict returns nil if rec is exactly one JSON value (RFC 8259) in valid UTF-8,
+// with optional white space but no newline, at most [MaxDepth] deep and maxBytes long.
+// maxBytes 0 means [DefaultMaxBytes], and a negative value means no limit. For a record
+// that [CheckFrame] rejects, it returns the same error.
 func CheckStrict(rec []byte, maxBytes int) error {
 	if err := checkSize(rec, maxBytes); err != nil {
 		return err
@@ -42,9 +41,8 @@ func checkPortable(rec []byte) error {
 	return syntaxError(rec, pos, reason)
 }
 
-// CheckFrame returns nil when rec can stand on a line of its own: it has no
-// newline and no NUL, is not empty and at most maxBytes long, which counts as
-// for [CheckStrict].
+// CheckFrame returns nil if rec can be stored as one line: it is not empty, has no
+// newline or NUL, and is at most maxBytes long. maxBytes is as for [CheckStrict].
 func CheckFrame(rec []byte, maxBytes int) error {
 	if err := checkSize(rec, maxBytes); err != nil {
 		return err
@@ -79,9 +77,8 @@ func checkFrame(rec []byte) error {
 	return nil
 }
 
-// Complete reports whether rec is one complete JSON object or array, of any
-// size: whether a last line without its newline can be taken for whole. A
-// number or a word cannot, since more of it might have been meant to follow.
+// Complete reports whether rec is one JSON object or array of any size, so that a last
+// line without a newline is not torn. A number or keyword could have been truncated.
 func Complete(rec []byte) bool {
 	rec = SkipBOM(rec)
 	i := SkipSpace(rec, 0)

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// clock reads a date and a time of day from left to right. It is written by
-// hand because [time.Parse] knows one layout at a time and a record may hold
-// any of a dozen.
+// clock parses a date and a time of day from left to right. [time.Parse] tries only one
+// layout at a time, and a record may have any of a dozen.
 type clock struct {
 	text []byte
 	pos  int
@@ -112,9 +111,8 @@ func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
 	return t, !c.bad && c.end()
 }
 
-// date takes a date: 2026-01-02, 2026/01/02, or with the day in front as Apache
-// (02/Jan/2026) and HTTP (Fri, 02 Jan 2026) write it. It returns its midnight in
-// UTC.
+// date reads 2026-01-02, 2026/01/02, Apache's 02/Jan/2026 or HTTP's Fri, 02 Jan 2026.
+// It returns midnight in UTC.
 func (c *clock) date() (time.Time, bool) {
 	var year, month, day int
 	if len(c.text) > 4 && isDigit(c.text[3]) {
@@ -134,12 +132,11 @@ func (c *clock) date() (time.Time, bool) {
 		return time.Time{}, false
 	}
 	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	// The 31st of a month that has 30 days has become the next one's first.
+	// time.Date moves an invalid day, such as April 31, into the next month.
 	return t, t.Day() == day
 }
 
-// dayFirst takes a date whose month is a name. A day of the week before it is
-// only for people.
+// dayFirst reads a date whose month is a name. It ignores a leading weekday.
 func (c *clock) dayFirst() (day, month, year int) {
 	if len(c.text) > 5 && string(c.text[3:5]) == ", " {
 		c.pos = 5
@@ -158,7 +155,6 @@ func (c *clock) dayFirst() (day, month, year int) {
 
 const monthNames = "JanFebMarAprMayJunJulAugSepOctNovDec"
 
-// monthName takes the three letters of a month.
 func (c *clock) monthName() int {
 	if len(c.text)-c.pos >= 3 {
 		for i := 0; i < len(monthNames); i += 3 {
@@ -172,9 +168,8 @@ func (c *clock) monthName() int {
 	return 0
 }
 
-// wallTime is the time at which clocks in loc show what clocks in UTC show at
-// wall. Of the two that they show twice when they are put back it is the first;
-// one that they leave out is counted as if they had not been put forward.
+// wallTime reinterprets wall, a UTC time, as a wall-clock time in loc. For a time that a
+// clock change repeats or skips, it uses the offset from before the change.
 func wallTime(wall time.Time, loc *time.Location) time.Time {
 	if loc == time.UTC {
 		return wall
@@ -192,10 +187,9 @@ func wallTime(wall time.Time, loc *time.Location) time.Time {
 	return first.UTC()
 }
 
-// end reports whether the whole text has been read.
 func (c *clock) end() bool { return c.pos == len(c.text) }
 
-// number takes n digits that make a number from lo to hi.
+// number reads n digits, whose value must be from lo to hi.
 func (c *clock) number(n, lo, hi int) int {
 	if len(c.text)-c.pos < n {
 		c.bad = true
@@ -209,7 +203,7 @@ func (c *clock) number(n, lo, hi int) int {
 	return v
 }
 
-// take takes one byte of set, if the next is one.
+// take consumes the next byte if it is in set.
 func (c *clock) take(set string) bool {
 	for i := 0; i < len(set) && !c.end(); i++ {
 		if set[i] == c.text[c.pos] {
@@ -220,15 +214,15 @@ func (c *clock) take(set string) bool {
 	return false
 }
 
-// must takes one byte of set.
+// must is like take, but fails the parse if there is no such byte.
 func (c *clock) must(set string) {
 	if !c.take(set) {
 		c.bad = true
 	}
 }
 
-// hours takes hours and minutes and, if they are there, seconds and their
-// fraction. A leap second is the second after it.
+// hours reads hours, minutes, and optional seconds with a fraction. A leap second counts
+// as the following second.
 func (c *clock) hours() time.Duration {
 	d := time.Duration(c.number(2, 0, 23)) * time.Hour
 	c.must(":")
@@ -243,8 +237,7 @@ func (c *clock) hours() time.Duration {
 	return d
 }
 
-// fraction takes the digits of a fraction of a second. Those beyond the ninth
-// are dropped.
+// fraction reads a fraction of a second, and truncates it to nanoseconds.
 func (c *clock) fraction() (d time.Duration) {
 	end := digits(c.text, c.pos)
 	if end == c.pos {
@@ -292,7 +285,6 @@ func (c *clock) zone(wall time.Time, loc *time.Location) (ahead time.Duration) {
 	return ahead
 }
 
-// takeAll takes bytes of set while there are any.
 func (c *clock) takeAll(set string) {
 	for c.take(set) {
 	}

@@ -7,10 +7,9 @@ import (
 	"reflect"
 )
 
-// Marshal encodes v as one line, as encoding/json does but without escaping
-// <, > and &, which people want to read. What it returns passes [CheckStrict],
-// but for size, and is the caller's. Invalid UTF-8 in a Go string becomes
-// U+FFFD; in the output of a MarshalJSON method it is an error.
+// Marshal encodes v as one line, like encoding/json but without escaping <, > and &.
+// The caller owns the result, which passes [CheckStrict] apart from its size. Invalid
+// UTF-8 becomes U+FFFD in a Go string, and is an error in the output of MarshalJSON.
 //
 // Unlike encoding/json, Marshal never skips a pointer-receiver marshaler: it
 // calls the method or returns an error.
@@ -33,11 +32,10 @@ func Marshal(v any) ([]byte, error) {
 	return rec, nil
 }
 
-// Unmarshal decodes rec into v as encoding/json does, so that numbers in an any
-// become float64; a [json.Number] keeps them exact. Nothing in v shares
-// memory with rec. Bytes that are not one JSON value are refused before v is
-// touched, with a [*SyntaxError]; what does not fit into v is refused with the
-// error of encoding/json, which names the field.
+// Unmarshal decodes rec into v like encoding/json, so numbers in an any become float64;
+// a [json.Number] keeps them exact. v shares no memory with rec. If rec is not one JSON
+// value, Unmarshal returns a [*SyntaxError] and leaves v unchanged. If it does not fit
+// v, the error is that of encoding/json, which names the field.
 func Unmarshal(rec []byte, v any) error {
 	text := SkipBOM(rec)
 	if pos, reason := scan(text, true); reason != "" {

@@ -14,7 +14,7 @@ var (
 	ErrNewline  = errors.New("newline in a record")         // by both checks
 	ErrNUL      = errors.New("NUL byte in a record")        // by both checks
 	ErrEmpty    = errors.New("empty record")                // no bytes; in the strict check also only white space
-	ErrTooLarge = errors.New("record too large")            // by both checks, before they look at a byte
+	ErrTooLarge = errors.New("record too large")            // by both checks, before they read the record
 	ErrDepth    = errors.New("record is nested too deeply") // beyond MaxDepth
 	ErrUTF8     = errors.New("invalid UTF-8 in a record")   // anywhere, not only in strings
 )
@@ -38,11 +38,10 @@ func (e *SyntaxError) Error() string {
 // Unwrap returns Err.
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
-// BOM is the byte order mark of UTF-8. A record has none; a file may begin with
-// one, which is then tolerated and reported.
+// BOM is the UTF-8 byte order mark. A file may begin with one, but a record may not.
 const BOM = "\xef\xbb\xbf"
 
-// syntaxError makes an error of what scan returned for d.
+// syntaxError converts the result of scan to an error.
 func syntaxError(d []byte, pos int, reason string) *SyntaxError {
 	switch {
 	case reason == tooDeep:

@@ -5,11 +5,9 @@ import (
 	"slices"
 )
 
-// Compact appends src, one JSON value that may span lines, to dst without the
-// white space between its tokens, so that it fits on one line. Numbers,
-// strings and keys keep their spelling and order byte for byte. What it
-// appends passes [CheckStrict], but for size. On an error dst is returned as
-// it was. dst must not overlap src.
+// Compact appends src, one JSON value that may span lines, to dst without the white
+// space between its tokens. Tokens are copied unchanged and in order. The output passes
+// [CheckStrict] apart from its size. On error, dst is unchanged. It must not overlap src.
 func Compact(dst, src []byte) ([]byte, error) {
 	if err := checkText(src); err != nil {
 		return dst, err
@@ -33,14 +31,12 @@ func AppendCompact(dst, src []byte) []byte {
 	return dst
 }
 
-// maxIndented is how long the pretty form of a short record may get.
+// maxIndented limits the indented form of a short record, in bytes.
 const maxIndented = 8 * DefaultMaxBytes
 
-// Indent appends src, one JSON value that may span lines, to dst with each
-// member and element on a line of its own behind one indent for each level.
-// Tokens are kept as [Compact] keeps them; the last line has no newline. On an
-// error dst is returned as it was; [ErrTooLarge] says that a deeply nested src
-// would grow beyond measure. dst must not overlap src.
+// Indent is like [Compact], but puts each member and element on its own line, with one
+// indent per level. The last line has no newline. It returns [ErrTooLarge] if a deeply
+// nested src would grow too much.
 func Indent(dst, src []byte, indent string) ([]byte, error) {
 	if err := checkText(src); err != nil {
 		return dst, err
@@ -53,8 +49,7 @@ func AppendIndented(dst, src []byte, indent string) ([]byte, error) {
 	return appendIndented(dst, src, indent, max(maxIndented, 8*len(src)))
 }
 
-// appendIndented is Indent for a src that has been checked. It gives up
-// after the line with which it has appended more than limit bytes.
+// appendIndented is AppendIndented, but fails once it has appended more than limit bytes.
 func appendIndented(dst, src []byte, indent string, limit int) ([]byte, error) {
 	p := printer{dst: dst, indent: indent}
 	for i := SkipSpace(src, 0); i < len(src); i = SkipSpace(src, i) {

@@ -11,10 +11,9 @@ const momentHelp = "use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (
 
 var shortUnits = map[string]string{"second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "hr": "h", "day": "d", "week": "w"}
 
-// ParseMoment reads a time as people write it on a command line: one that [Time]
-// reads in a record, a time of day, -3h, 2d ago or 1 week ago for so long before now, now, or
-// today, yesterday and tomorrow, which are their midnights. A time without a zone,
-// a time of day and those midnights are in the zone of now.
+// ParseMoment parses a time on a command line: any format of [Time], a time of day, a
+// relative time (-3h, 2d ago, 1 week ago), now, or the midnight that starts today,
+// yesterday or tomorrow. The default zone is that of now.
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	switch {
 	case text == "":
@@ -60,8 +59,8 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%q is not a time; %s", text, momentHelp)
 }
 
-// isYear reports whether text is a year of these days. As unix seconds it would
-// be within the first hour of 1970, which nobody means.
+// isYear reports whether text is a year from 1900 to 2099. As Unix seconds it would be
+// in the first hour of 1970, which is an unlikely meaning.
 func isYear(text string) bool {
 	return len(text) == 4 && strings.Trim(text, "0123456789") == "" && (text[:2] == "19" || text[:2] == "20")
 }
@@ -85,8 +84,7 @@ func resemblesDate(text string, unix, now time.Time) bool {
 	return false
 }
 
-// parseAgo reads a duration; beside Go's units there are d (24 h) and w (7 d),
-// which come first: 1w2d3h.
+// parseAgo subtracts a duration in the syntax of [ParseAge] from now.
 func parseAgo(text string, now time.Time) (time.Time, error) {
 	d, err := ParseAge(text)
 	if err != nil {
@@ -95,8 +93,8 @@ func parseAgo(text string, now time.Time) (time.Time, error) {
 	return now.Add(-d), nil
 }
 
-// ParseAge reads a length of time, such as 90s, 3h or 1w2d3h: as
-// [time.ParseDuration] does, with weeks and days of 24 hours in front.
+// ParseAge parses a duration such as 90s, 3h or 1w2d3h. It is [time.ParseDuration] with
+// optional leading weeks and days of 24 hours.
 func ParseAge(text string) (time.Duration, error) {
 	var total time.Duration
 	rest := text

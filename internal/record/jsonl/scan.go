@@ -12,8 +12,7 @@ const (
 	wantEnd
 )
 
-// nesting remembers the containers around a place in a JSON text, one bit for
-// each, so that depth costs neither stack nor memory.
+// nesting is the stack of open containers. One bit for each avoids recursion and allocation.
 type nesting struct {
 	depth   int
 	object  bool // the innermost container is an object
@@ -53,7 +52,7 @@ func (n *nesting) afterComma() want {
 	return wantValue
 }
 
-// allows says after which wants a byte outside strings may come.
+// allows maps a byte outside strings to the states in which it is valid.
 var allows = [256]want{
 	'"': wantValue | wantKey, ':': wantColon, ',': wantComma,
 	'{': wantValue, '[': wantValue, '}': wantClose, ']': wantClose,
@@ -66,9 +65,8 @@ var allows = [256]want{
 const tooDeep = "nested too deep"
 
 // scan checks that d is exactly one JSON text by RFC 8259, in valid UTF-8 and
-// nested no deeper than MaxDepth. Newlines count as white space only where
-// newlines says so. The reason is empty for a good text; otherwise pos is the
-// first byte with which no good text can go on, or len(d).
+// nested no deeper than MaxDepth. A newline is white space only if newlines is set.
+// reason is empty for valid text. Otherwise pos is the first invalid byte, or len(d).
 //
 // This is the portable scanner. No library can replace it: sonic.Valid accepts
 // control bytes, bad escapes and invalid UTF-8 and reports no position, and
@@ -93,7 +91,7 @@ func scan(d []byte, newlines bool) (pos int, reason string) {
 			}
 			if may&wantKey != 0 {
 				may = wantColon
-				if i < len(d) && d[i] == ':' { // what mostly comes next needs no turn of its own
+				if i < len(d) && d[i] == ':' { // the usual case saves an iteration
 					may = wantValue
 					i++
 				}
@@ -136,7 +134,7 @@ func scan(d []byte, newlines bool) (pos int, reason string) {
 	return len(d), ""
 }
 
-// where says in words at what place of the grammar a text went wrong.
+// where describes the state w for an error message.
 func (w want) where(object bool) string {
 	switch {
 	case w&wantValue != 0:

@@ -11,8 +11,8 @@ const (
 	inEscape = "in a string escape"
 )
 
-// scanString checks the string whose opening quote is just before i and
-// returns the place behind its closing quote, or where and why it is none.
+// scanString checks the string whose opening quote precedes i. It returns the position
+// after the closing quote, or the position and reason of an error.
 func scanString(d []byte, i int) (int, string) {
 	for {
 		if i = plain(d, i); i >= len(d) {
@@ -39,7 +39,7 @@ func scanString(d []byte, i int) (int, string) {
 	}
 }
 
-// scanRunes returns the first place from i on that is ASCII or not UTF-8.
+// scanRunes returns the first position at or after i that is ASCII or invalid UTF-8.
 func scanRunes(d []byte, i int) int {
 	for i < len(d) && d[i] >= utf8.RuneSelf {
 		r, n := utf8.DecodeRune(d[i:])
@@ -51,8 +51,8 @@ func scanRunes(d []byte, i int) int {
 	return i
 }
 
-// plain moves over whole words of bytes that need no look in a string: it
-// returns the first byte that does, or a place less than 8 from the end.
+// plain skips ordinary string bytes, 8 at a time. It returns the position of the first
+// special byte, or one less than 8 bytes from the end.
 func plain(d []byte, i int) int {
 	for i+8 <= len(d) {
 		if m := special(binary.LittleEndian.Uint64(d[i:])); m != 0 {
@@ -74,8 +74,7 @@ func special(w uint64) uint64 {
 	return (w | control | quote | backslash) & hi
 }
 
-// scanEscape checks the escape that begins with the backslash d[i] and returns
-// the place behind it, or the first byte that is wrong.
+// scanEscape returns the position after the escape at d[i], or that of its first invalid byte.
 func scanEscape(d []byte, i int) (int, bool) {
 	i++
 	if i == len(d) {
@@ -90,7 +89,7 @@ func scanEscape(d []byte, i int) (int, bool) {
 	return i, false
 }
 
-// scanHex checks the four digits behind \u, which begin at i.
+// scanHex checks the four digits of a \u escape, which begin at i.
 func scanHex(d []byte, i int) (int, bool) {
 	for end := i + 4; i < end; i++ {
 		if i == len(d) || !isHex(d[i]) {
@@ -115,7 +114,7 @@ func scanScalar(d []byte, i int) (int, string) {
 	return i, wantValue.where(false)
 }
 
-// scanWord checks that word stands at i. Its first byte has been seen.
+// scanWord checks that word begins at i.
 func scanWord(d []byte, i int, word string) (int, string) {
 	for j := range len(word) {
 		if i+j == len(d) || d[i+j] != word[j] {
@@ -125,8 +124,7 @@ func scanWord(d []byte, i int, word string) (int, string) {
 	return i + len(word), ""
 }
 
-// scanNumber checks the number that begins at i. Its end is for the caller to
-// judge: what may follow depends on the place.
+// scanNumber checks the number that begins at i. The caller checks what follows it.
 func scanNumber(d []byte, i int) (int, string) {
 	const inNumber = "in a number"
 	if d[i] == '-' {
@@ -157,7 +155,7 @@ func scanNumber(d []byte, i int) (int, string) {
 	return i, ""
 }
 
-// digits returns the first place from i on that holds no digit.
+// digits returns the first position at or after i that is not a digit.
 func digits(d []byte, i int) int {
 	for i < len(d) && isDigit(d[i]) {
 		i++

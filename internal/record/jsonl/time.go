@@ -161,7 +161,7 @@ type decimal struct {
 	digits   [40]byte
 }
 
-// at is the digit at place i, which may lie outside the digits.
+// at returns digit i, or 0 if i is out of range.
 func (d *decimal) at(i int) int64 {
 	if i < 0 || i >= d.n {
 		return 0
@@ -169,7 +169,7 @@ func (d *decimal) at(i int) int64 {
 	return int64(d.digits[i] - '0')
 }
 
-// number is the n digits from place i on.
+// number returns the value of the n digits that start at i.
 func (d *decimal) number(i, n int) (v int64) {
 	for ; n > 0; n-- {
 		v = v*10 + d.at(i)
@@ -178,7 +178,7 @@ func (d *decimal) number(i, n int) (v int64) {
 	return v
 }
 
-// add takes one more digit. Digits that no nanosecond depends on are dropped.
+// add appends a digit. It drops digits that are too small to affect a nanosecond.
 func (d *decimal) add(c byte) {
 	if d.n == 0 && c == '0' {
 		d.point--
@@ -190,8 +190,7 @@ func (d *decimal) add(c byte) {
 	}
 }
 
-// parseDecimal reads a number as JSON spells it. Leading zeros are tolerated,
-// as strings have them.
+// parseDecimal reads a JSON number. It accepts leading zeros, which occur in strings.
 func parseDecimal(s []byte) (d decimal, ok bool) {
 	d.negative = len(s) > 0 && s[0] == '-'
 	if d.negative {
@@ -279,8 +278,7 @@ func (d *decimal) unix(seconds int) time.Time {
 	return time.Unix(sec, nsec).UTC()
 }
 
-// atoi reads a number of decimal digits and nothing else. What it is given is
-// either short enough not to overflow or refused for its length.
+// atoi parses decimal digits. It ignores overflow, so callers must limit the length.
 func atoi(s []byte) (n int, ok bool) {
 	for _, c := range s {
 		if !isDigit(c) {

@@ -40,7 +40,7 @@ func SplitFields(list string) (fields []string, err error) {
 	return fields, nil
 }
 
-// unquoted is the place of the first c of text that is not in quotes, or -1.
+// unquoted returns the position of the first c outside quotes, or -1.
 func unquoted(text string, c byte) int {
 	quoted := false
 	for i := 0; i < len(text); i++ {
@@ -69,9 +69,8 @@ func ColumnName(text string) string {
 	return name
 }
 
-// object is raw, json and pretty of some fields: an object with those that are
-// there, in the order in which they were asked for, each under the name that it
-// was asked for with.
+// object is the raw, json or pretty format with a field list. It writes an object of the
+// fields that are present, in the requested order and under the requested names.
 type object struct {
 	opts   *Options
 	style  style
@@ -87,7 +86,7 @@ func newObject(o *Options, fields []string, style style) (*object, error) {
 	for _, text := range fields {
 		name := ColumnName(text)
 		if seen[name] {
-			continue // readers do not agree on which of two members of a name they see
+			continue // JSON parsers disagree about duplicate keys
 		}
 		seen[name] = true
 		if _, err := f.fields.Add(text); err != nil {

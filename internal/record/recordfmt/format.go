@@ -11,50 +11,50 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// Record is what is laid out.
+// Record is the input of a [Layout].
 type Record struct {
-	Topic     string // "" for a log that is in none
+	Topic     string // "" for a log outside a topic
 	Partition int
 	Offset    uint64 // or UnknownOffset
-	Position  int64  // where it begins in its records file; negative where that is not known
+	Position  int64  // in its records file; negative if unknown
 	Data      []byte
-	Checked   bool // Data was found to be JSON before
+	Checked   bool // Data is known to be valid JSON
 }
 
-// UnknownOffset is that of a record whose number is not known.
+// UnknownOffset marks a record whose offset is not known.
 const UnknownOffset = math.MaxUint64
 
-// Names are the formats beside templates.
+// Names lists the formats other than templates.
 var Names = []string{"raw", "json", "pretty", "log", "csv", "tsv"}
 
-// Prefix is what stands in front of each record.
+// Prefix selects what precedes each record.
 type Prefix uint8
 
-// What may stand there, with a tab behind it.
+// A tab follows each prefix.
 const (
 	NoPrefix Prefix = iota
 	OffsetPrefix
 	IDPrefix
 )
 
-// Options say how records are laid out. The zero value is the stored bytes.
+// Options configure a [Layout]. The zero value writes the stored bytes.
 type Options struct {
-	Format    string // one of Names, a template, or "": raw, or log where Human says so
-	Fields    string // the only fields, with commas between them; "": all
+	Format    string // one of Names, a template, or "": raw, or log as Human decides
+	Fields    string // comma-separated; "" means all
 	Prefix    Prefix
-	TimeField string         // where the time of a record is; "": in one of the usual fields
+	TimeField string         // "" means the usual fields
 	Zone      *time.Location // of the times of log and %t; nil is UTC
-	Visible   bool           // what would act on a terminal is escaped
-	Human     bool           // records that look like those of a service's log are laid out as log where no format is given
+	Visible   bool           // escape terminal control characters
+	Human     bool           // without a Format, use log if the records look like a service's log
 	Palette   Palette
 	RawCells  bool         // csv and tsv cells are not made safe for spreadsheets
-	NoNewline bool         // nothing stands behind a record
-	Extra     func(string) // told once of the members that have no column
+	NoNewline bool         // omit the newline after each record
+	Extra     func(string) // called once with a warning about members that have no column
 }
 
 // form is one of the formats.
 type form interface {
-	// append appends a record without newline, and to an error dst as it was.
+	// append appends a record without a newline. On error, dst is unchanged.
 	append(dst []byte, rec *Record) ([]byte, error)
 }
 
@@ -62,12 +62,12 @@ type form interface {
 type Layout struct {
 	opts  Options
 	form  form
-	table *table // where form is one
+	table *table // form, if it is a table
 	end   string
 	began bool
 }
 
-// New makes a layout. What is wrong with a template or a field is a [*SpotError].
+// New returns a layout. An invalid template or field is a [*SpotError].
 func New(opts Options) (*Layout, error) {
 	l := &Layout{opts: opts, end: "\n"}
 	if opts.NoNewline {
@@ -140,7 +140,7 @@ func (l *Layout) Fork(extra func(string)) (*Layout, error) {
 	return fork, nil
 }
 
-// Raw reports whether what is appended is the stored bytes and a newline.
+// Raw reports whether Append appends only the stored bytes and a newline.
 func (l *Layout) Raw() bool {
 	v, ok := l.form.(*value)
 	return ok && v.style == stored && !l.opts.Visible && l.opts.Prefix == NoPrefix && l.end == "\n"
@@ -158,8 +158,7 @@ func (l *Layout) Positions() bool {
 	return ok && t.uses('b')
 }
 
-// Unmet returns the fields that were asked for and that no record had so far. They are
-// spelt as they were.
+// Unmet returns the requested fields that no record had so far, as they were given.
 func (l *Layout) Unmet() []string {
 	switch f := l.form.(type) {
 	case *object:
@@ -172,8 +171,7 @@ func (l *Layout) Unmet() []string {
 	return nil
 }
 
-// Append appends a record, behind a heading where it is the first and the format
-// has one. Where it cannot be laid out it returns dst as it was and the reason.
+// Append appends a record, after the heading if it is the first. On error, dst is unchanged.
 func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 	begin := len(dst)
 	var err error
@@ -198,8 +196,7 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 	return append(dst, l.end...), nil
 }
 
-// Heading appends what stands above no records at all: the heading, where the
-// fields of it were given.
+// Heading appends the heading of an empty result, if the columns were given.
 func (l *Layout) Heading(dst []byte) []byte {
 	if l.began || l.table == nil || len(l.table.columns) == 0 {
 		return dst
@@ -223,5 +220,5 @@ func (r *Record) json() []byte {
 	return r.Data
 }
 
-// SpotError says where a text is wrong, and why.
+// SpotError reports where and why a template or field list is invalid.
 type SpotError = filter.Error

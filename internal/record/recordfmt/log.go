@@ -12,7 +12,7 @@ import (
 //
 //	2026-11-30 10:00:00.123Z ERROR db: connection lost host=db-1 attempt=3 @db/pool.go:17
 //
-// Strings of several lines, such as stack traces, stand below, indented. A
+// Strings of several lines, such as stack traces, are indented below. A
 // record that has neither a level nor a message is compact JSON. A line that is
 // not JSON is shown as it is.
 type logView struct {
@@ -23,17 +23,16 @@ type logView struct {
 	rawTime []byte // nil if the record has no time
 	at      time.Time
 	clock   clock
-	name    []byte // of the field at hand, with dots
+	name    []byte // of the current field, with dots
 	out     []byte // the caller's buffer, while a line is appended
 	begin   int    // of the line in out
-	lines   []byte // what stands below
+	lines   []byte // the lines below the record's own
 	plain   []byte // a string without its escapes
 	buf     []byte
 }
 
-// decide finds out whether the records of a log are shown by this view: the first
-// that is JSON has a time, and a level or a message. It reports whether that is
-// known by now.
+// decide chooses this view if the first JSON record has a time, and a level or a message.
+// It reports whether the decision has been made.
 func (v *logView) decide(rec *Record) bool {
 	if v.chosen || v.walker.load(rec) != nil {
 		return v.chosen
@@ -49,7 +48,7 @@ func (v *logView) look(rec *Record) {
 	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
 }
 
-// appendMember appends a member that has no place of its own, as name=value. v.name holds
+// appendMember appends a member that is not shown separately, as name=value. v.name holds
 // the path of the enclosing object.
 func (v *logView) appendMember(key, value []byte) {
 	if v.placed(value) {
@@ -133,7 +132,7 @@ func (v *logView) appendHead() {
 	}
 }
 
-// appendMessage appends the message; what is behind its first line stands below.
+// appendMessage appends the first line of the message, and puts the others below.
 func (v *logView) appendMessage() {
 	raw := v.entry.Message
 	if raw == nil {
@@ -150,8 +149,7 @@ func (v *logView) appendMessage() {
 	}
 }
 
-// placed reports whether value, which shares memory with the record, is one that
-// has a place of its own.
+// placed reports whether value, which shares memory with the record, is shown separately.
 func (v *logView) placed(value []byte) bool {
 	is := func(raw []byte) bool { return len(raw) > 0 && &raw[0] == &value[0] }
 	return is(v.rawTime) || is(v.entry.RawLevel) || is(v.entry.Message) || is(v.entry.Logger) || is(v.entry.Caller)
@@ -214,7 +212,7 @@ func (v *logView) below(text []byte) {
 	}
 }
 
-// text is what a string stands for, or any other value as it is spelt.
+// text returns a string unescaped, and any other value unchanged.
 func (v *logView) text(raw []byte) []byte {
 	if raw[0] != '"' {
 		return raw

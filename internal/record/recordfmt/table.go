@@ -18,7 +18,7 @@ type table struct {
 	opts    *Options
 	comma   byte
 	columns []string // the headings
-	given   bool     // the columns were asked for
+	given   bool     // the columns come from Options.Fields
 	fields  filter.Fields
 
 	walker  walker
@@ -48,8 +48,7 @@ func newTable(o *Options, fields []string) (*table, error) {
 	return t, nil
 }
 
-// heading appends the names of the columns. Where none were asked for they are
-// the members of rec, the first record.
+// heading appends the column names. If none were given, they are the keys of rec.
 func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
 	if !t.given {
 		if err := t.walker.load(rec); err != nil {
@@ -144,7 +143,7 @@ func (t *table) find(rec *Record) ([][]byte, error) {
 	return t.values, nil
 }
 
-// visit takes a member. Most records have theirs in the order of the columns.
+// visit stores a member in its column. Most records have theirs in column order.
 func (t *table) visit(key, value []byte) {
 	if t.next < len(t.columns) && string(key) == t.columns[t.next] {
 		t.values[t.next] = value
@@ -164,7 +163,7 @@ func (t *table) visit(key, value []byte) {
 	}
 }
 
-// tell says once that there are members without a column.
+// tell warns about members without a column.
 func (t *table) tell(rec *Record) {
 	if t.opts.Extra == nil {
 		return
@@ -182,7 +181,7 @@ func (t *table) tell(rec *Record) {
 		strings.Join(names, ", "), more, rec.appendOffset(nil), verb))
 }
 
-// distinct drops names that are there already: a record may have a member twice.
+// distinct removes duplicates, because a record may have a key twice.
 func distinct(names []string) (out []string) {
 	seen := make(map[string]bool, len(names))
 	for _, name := range names {
@@ -235,8 +234,7 @@ func (t *table) appendText(dst, text []byte) []byte {
 	return AppendTSV(dst, text)
 }
 
-// appendCSV appends text as RFC 4180 wants it; what is empty, or has space
-// around it, in quotes too.
+// appendCSV quotes text as RFC 4180 requires, and also if it is empty or has space around it.
 func appendCSV(dst, text []byte) []byte {
 	if !needsQuotes(text) {
 		return append(dst, text...)

@@ -26,7 +26,6 @@ type part struct {
 	field int // of '{'
 }
 
-// uses reports whether the token is there.
 func (t *template) uses(token byte) bool {
 	return slices.ContainsFunc(t.parts, func(p part) bool { return p.token == token })
 }
@@ -77,8 +76,7 @@ func (t *template) appendToken(dst []byte, token byte, rec *Record) []byte {
 	return t.opts.appendShown(dst, rec.Data)
 }
 
-// appendField appends a string as what it stands for, anything else as compact
-// JSON.
+// appendField appends a string unescaped, and any other value as compact JSON.
 func (t *template) appendField(dst, raw []byte) []byte {
 	switch {
 	case len(raw) == 0:

@@ -9,7 +9,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 )
 
-// Tokens tells what may stand in a template.
+// Tokens describes the syntax of a template.
 const Tokens = `%o offset, %p partition, %i id (orders-0@42), %t time, %b position, %S size, %v stored bytes, %{field}, %%; \n \t \r \\ \0 \e \xHH`
 
 // newTemplate parses o.Format.
@@ -81,5 +81,5 @@ func newTemplate(o *Options) (*template, error) {
 	return t, nil
 }
 
-// escapes are what a letter behind a backslash stands for.
+// escapes maps the character after a backslash to its text.
 var escapes = map[rune]string{'n': "\n", 't': "\t", 'r': "\r", '\\': `\`, '0': "\x00", 'e': "\x1b"}

@@ -20,7 +20,7 @@ const (
 type value struct {
 	opts  *Options
 	style style
-	log   *logView // decides by the first record; nil where that is not wanted
+	log   *logView // decides by the first record; nil unless Options.Human applies
 	buf   []byte
 }
 
@@ -70,7 +70,7 @@ func (s style) append(dst []byte, rec *Record) ([]byte, error) {
 // indent is one level of the pretty format.
 const indent = "  "
 
-// appendShown appends text as the options want it.
+// appendShown appends text, escaped for a terminal if Visible is set.
 func (o *Options) appendShown(dst, text []byte) []byte {
 	if o.Visible {
 		return AppendVisible(dst, text)
