@@ -69,7 +69,7 @@ type RepairReport struct {
 //
 // The stored hashes of an audit log are rebuilt if its records lead to the signed root.
 // Otherwise they are kept, as are the checksums of unrepaired records, and the report's
-// Left says why the log will not verify.
+// Left explains why the log will not verify.
 //
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
 // index, and moves consumer groups that are past the end of the log back to the end.

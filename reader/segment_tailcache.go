@@ -36,7 +36,7 @@ func (r *segmentCursor) loadRecent() (done bool, err error) {
 		return false, r.endRecent(next)
 	}
 	defer h.Release()
-	from, to := r.next, h.Ahead(r.next, min(r.limit, next), blockBytes)
+	from, to := r.next, h.RangeEnd(r.next, min(r.limit, next), blockBytes)
 	for n := from; n < to && int64(h.Size(from, to)) > ly.limit; n++ {
 		if h.Longer(n, ly.limit) {
 			to = n
@@ -69,7 +69,7 @@ func (r *segmentCursor) loadRecentBack() (done bool, err error) {
 		return false, nil
 	}
 	defer h.Release()
-	from, to := max(h.Behind(r.next, blockBytes), ly.start), r.next
+	from, to := max(h.RangeStart(r.next, blockBytes), ly.start), r.next
 	for n := to; n > from && int64(h.Size(from, to)) > ly.limit; n-- {
 		if h.Longer(n-1, ly.limit) {
 			from = n

@@ -107,17 +107,17 @@ func (h Held) Longer(offset uint64, limit int64) bool {
 	return int64(h.Size(offset, offset+1)-1) > limit
 }
 
-// Ahead returns the largest to ≤ limit such that the lines [from, to) fit in the given number
+// RangeEnd returns the largest to ≤ limit such that the lines [from, to) fit in the given number
 // of bytes. The range has at least one line.
-func (h Held) Ahead(from, limit uint64, bytes int) (to uint64) {
+func (h Held) RangeEnd(from, limit uint64, bytes int) (to uint64) {
 	limit = min(limit, h.Next())
 	n := sort.Search(int(limit-from), func(i int) bool { return h.Size(from, from+uint64(i)+1) > bytes })
 	return from + uint64(max(n, 1))
 }
 
-// Behind returns the smallest from such that the lines [from, to) fit in the given number of
+// RangeStart returns the smallest from such that the lines [from, to) fit in the given number of
 // bytes. The range has at least one line.
-func (h Held) Behind(to uint64, bytes int) (from uint64) {
+func (h Held) RangeStart(to uint64, bytes int) (from uint64) {
 	n := sort.Search(int(to-h.c.first), func(i int) bool { return h.Size(to-uint64(i)-1, to) > bytes })
 	return to - uint64(max(n, 1))
 }

@@ -62,7 +62,7 @@ func (a *Active) Edited(end int64) (vfs.Info, bool) {
 // unaccepted holds the lines that were written after the accepted ones. live must
 // have no unwritten lines.
 //
-// On success the records file holds the whole log again, report says what was done,
+// On success the records file holds the whole log again, report describes what was done,
 // and the caller must lock the new file. Otherwise the error wraps cause.
 func (a *Active) Reconcile(cause error, live *Live, unaccepted []byte) (report string, err error) {
 	if a.check(a.Index, a.idxInfo, a.idxEnd) != nil {

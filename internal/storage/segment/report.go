@@ -54,45 +54,45 @@ func (r *Report) warn(what string, err error) {
 // rewritten bytes).
 func (r Report) Lines() []string {
 	var lines []string
-	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if r.IndexRebuilt {
-		say("the index was rebuilt from the records: %s", r.IndexReason)
+		add("the index was rebuilt from the records: %s", r.IndexReason)
 	}
 	if r.ZeroEntries > 0 {
-		say("removed %d zero entries that a power loss left at the end of the index", r.ZeroEntries)
+		add("removed %d zero entries that a power loss left at the end of the index", r.ZeroEntries)
 	}
 	if r.Adopted > 0 {
-		say("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), span(r.AdoptedFrom, r.AdoptedFrom+r.Adopted))
+		add("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), span(r.AdoptedFrom, r.AdoptedFrom+r.Adopted))
 	}
 	if r.TornBytes > 0 {
-		say("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
+		add("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
 	}
 	if r.LostTo > r.LostFrom {
-		say("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
+		add("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
 	}
 	if r.Rolled {
-		say("an interrupted roll was completed")
+		add("an interrupted roll was completed")
 	}
 	if r.Leftovers > 0 {
-		say("removed %s left empty by a deferred or interrupted roll", Plural(uint64(r.Leftovers), "segment"))
+		add("removed %s left empty by a deferred or interrupted roll", Plural(uint64(r.Leftovers), "segment"))
 	}
 	if r.Trimmed > 0 {
-		say("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
+		add("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
 	}
 	if r.UnsignedTo > r.UnsignedFrom {
-		say("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", span(r.UnsignedFrom, r.UnsignedTo))
+		add("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", span(r.UnsignedFrom, r.UnsignedTo))
 	}
 	if r.WasChecked != "" {
-		say("existing records passed only %s validation and are unchanged; new records are validated strictly", r.WasChecked)
+		add("existing records passed only %s validation and are unchanged; new records are validated strictly", r.WasChecked)
 	}
 	if r.NewlineAdded {
-		say("added the missing newline to the last line")
+		add("added the missing newline to the last line")
 	}
 	if r.IncompleteTail {
-		say("the last line is not complete JSON and was left unchanged")
+		add("the last line is not complete JSON and was left unchanged")
 	}
 	if r.Warning != "" {
-		say("%s", r.Warning)
+		add("%s", r.Warning)
 	}
 	return lines
 }

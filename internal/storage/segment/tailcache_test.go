@@ -99,9 +99,9 @@ func (m *ringModel) check(t require.TestingT, offset uint64) (held bool) {
 		return false
 	}
 	defer h.Release()
-	to := h.Ahead(offset, m.live.Next(), 500)
+	to := h.RangeEnd(offset, m.live.Next(), 500)
 	m.compare(t, h, offset, to)
-	m.compare(t, h, h.Behind(offset+1, 500), offset+1)
+	m.compare(t, h, h.RangeStart(offset+1, 500), offset+1)
 	require.Equal(t, m.lines[offset].text[:len(m.lines[offset].text)-1], h.Line(offset))
 	return true
 }
@@ -307,7 +307,7 @@ func readRing(t *testing.T, live *Live) {
 		return
 	}
 	defer h.Release()
-	to := h.Ahead(from, next, 4000)
+	to := h.RangeEnd(from, next, 4000)
 	dst, positions := make([]byte, h.Size(from, to)), make([]int64, to-from+1)
 	h.Copy(dst, positions, from)
 	for i := from; i < to; i++ {

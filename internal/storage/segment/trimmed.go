@@ -26,7 +26,7 @@ func (m *Meta) Dropped(found []Files) (dropped []Files) {
 }
 
 // Outside describes segments before the start of the log that no trim left there.
-// They were moved away and restored after the log had been trimmed past them.
+// They were moved elsewhere and restored after the log had been trimmed past them.
 type Outside struct {
 	Segments int
 	Bytes    int64 // of their files

@@ -68,7 +68,7 @@ type Locker interface {
 	Present(name string, reap bool) (bool, error)
 }
 
-// LockKind says how a name is used. A backend with leases can ignore it.
+// LockKind describes how a name is used. A backend with leases can ignore it.
 type LockKind int
 
 const (

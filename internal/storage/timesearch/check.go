@@ -116,15 +116,15 @@ func (s *Search) checkFrom(o *Order, from uint64) error {
 	if err != nil {
 		return err
 	}
-	places, err := s.samplesAround(last, from)
+	chosen, err := s.samplesAround(last, from)
 	if err != nil {
 		return err
 	}
-	places = append(places, sample{from, endRecords}, sample{tail, endRecords + 1})
+	chosen = append(chosen, sample{from, endRecords}, sample{tail, endRecords + 1})
 	for at := from; at < s.End; at += (s.End-from)/samples + 1 {
-		places = append(places, sample{at, sampleRecords})
+		chosen = append(chosen, sample{at, sampleRecords})
 	}
-	return s.checkSamples(o, slices.DeleteFunc(places, func(p sample) bool { return p.at < from }))
+	return s.checkSamples(o, slices.DeleteFunc(chosen, func(p sample) bool { return p.at < from }))
 }
 
 // checkBoundary checks the surroundings of a boundary that a binary search has found.
@@ -137,11 +137,11 @@ func (s *Search) checkBoundary(low, boundary uint64) error {
 	if err != nil {
 		return err
 	}
-	places, err := s.samplesAround(older, boundary)
+	chosen, err := s.samplesAround(older, boundary)
 	if err != nil {
 		return err
 	}
-	return s.checkSamples(&Order{peaks: make([]stamp, 0, len(places)*sampleRecords)}, places)
+	return s.checkSamples(&Order{peaks: make([]stamp, 0, len(chosen)*sampleRecords)}, chosen)
 }
 
 // samplesAround returns samples at growing distances before one key and after another,
@@ -163,30 +163,30 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	places := []sample{{low, sampleRecords}, {before, sampleRecords}, {after, sampleRecords}, {high, sampleRecords}}
+	chosen := []sample{{low, sampleRecords}, {before, sampleRecords}, {after, sampleRecords}, {high, sampleRecords}}
 	gap := max(before-low, high-after, 1)
 	if s.File != nil {
 		gap += gap / 16 // lines vary in length
 	}
 	for d := gap; d < (s.End-s.Start)/samples*4; {
 		d += max(gap, d/2)
-		places = append(places, sample{before - min(d, before-s.Start), sampleRecords}, sample{after + min(d, s.End-after), sampleRecords})
+		chosen = append(chosen, sample{before - min(d, before-s.Start), sampleRecords}, sample{after + min(d, s.End-after), sampleRecords})
 	}
-	return places, nil
+	return chosen, nil
 }
 
-// checkSamples adds the timestamps at places to o, until they exceed the slack.
-func (s *Search) checkSamples(o *Order, places []sample) error {
-	slices.SortFunc(places, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
+// checkSamples adds the timestamps of the chosen samples to o, until they exceed the slack.
+func (s *Search) checkSamples(o *Order, chosen []sample) error {
+	slices.SortFunc(chosen, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
 	next := s.Start // the key after the last record read
-	for _, place := range places {
-		from, err := s.align(max(place.at, next), s.End)
+	for _, c := range chosen {
+		from, err := s.align(max(c.at, next), s.End)
 		if err != nil {
 			return err
 		}
 		var newer, older stamp // the worst pair so far, if it ends in this sample
 		timed := false
-		for _, n := range [...]uint64{place.records, probeRecords} {
+		for _, n := range [...]uint64{c.records, probeRecords} {
 			err = s.walk(from, s.reach(from, n), true, func(p probe) bool {
 				if next, n = p.To, n-1; !p.timed {
 					return n > 0

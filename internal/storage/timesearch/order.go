@@ -24,8 +24,8 @@ type Order struct {
 }
 
 // Add adds the next record. If an earlier record has a later timestamp, late is true and
-// behind is the distance from the first such record.
-func (o *Order) Add(key uint64, t time.Time) (behind uint64, late bool) {
+// distance is how far it is from the first such record.
+func (o *Order) Add(key uint64, t time.Time) (distance uint64, late bool) {
 	switch {
 	case len(o.peaks) == 0 || t.After(o.Last):
 		o.Last = t
@@ -33,10 +33,10 @@ func (o *Order) Add(key uint64, t time.Time) (behind uint64, late bool) {
 			o.thin()
 		}
 	case t.Before(o.Last):
-		behind, late = key-o.firstAfter(t).offset, true
-		o.MostRecords, o.MostTime = max(o.MostRecords, behind), max(o.MostTime, o.Last.Sub(t))
+		distance, late = key-o.firstAfter(t).offset, true
+		o.MostRecords, o.MostTime = max(o.MostRecords, distance), max(o.MostTime, o.Last.Sub(t))
 	}
-	return behind, late
+	return distance, late
 }
 
 // thin merges the older half of the peaks in pairs. Each pair keeps the earlier offset

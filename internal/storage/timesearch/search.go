@@ -12,7 +12,7 @@ import (
 
 const (
 	defaultSlack = 2048     // default of Range.Slack
-	probeRecords = 256      // records read at one place to find a timestamp
+	probeRecords = 256      // records read at one key to find a timestamp
 	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
 	shortLine    = 4 << 10  // most lines have fewer bytes
 )

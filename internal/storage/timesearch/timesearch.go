@@ -44,7 +44,7 @@ type Span struct{ From, To uint64 }
 // Log is the log that a [Search] reads.
 type Log interface {
 	// Open returns a cursor over the keys [from, to), which are not empty. The caller closes
-	// it. short says that few records will be read.
+	// it. short means that few records will be read.
 	Open(from, to uint64, short bool) (Cursor, error)
 	// Tolerates reports whether the caller's damage policy skips the records that caused err.
 	Tolerates(err error) bool
