@@ -38,23 +38,17 @@ func (w *window) check(ctx context.Context, idx io.ReaderAt, n uint64) iter.Seq2
 			}
 			count := min(checkEntries, n-first)
 			err := readFull(idx, b[:(count+1)*EntrySize], first)
-			if !emit(yield, nil, err) || !w.checkRun(yield, b, first, count) {
+			if !emit(yield, nil, err) {
 				return
+			}
+			for i := range count {
+				p, err := w.checkRecord(first+i, raw(b, i), raw(b, i+1), math.MaxInt64)
+				if (p != nil || err != nil) && !emit(yield, p, err) {
+					return
+				}
 			}
 		}
 	}
-}
-
-// checkRun yields the problems of count records, starting at first. b holds their entries. It
-// reports whether to continue.
-func (w *window) checkRun(yield func(Problem, error) bool, b []byte, first, count uint64) bool {
-	for i := range count {
-		p, err := w.checkRecord(first+i, raw(b, i), raw(b, i+1), math.MaxInt64)
-		if (p != nil || err != nil) && !emit(yield, p, err) {
-			return false
-		}
-	}
-	return true
 }
 
 // emit yields err or p, if either is set, and reports whether to continue.

@@ -98,7 +98,10 @@ func (p *Partition) refuseNewMember() error {
 // admitAudit returns an error if an append could not be signed.
 func (p *Partition) admitAudit() error {
 	if p.signing != nil {
-		return p.signing.admit()
+		if !p.signing.failed.Load() {
+			return nil
+		}
+		return p.signing.flush() // appends are refused for as long as the stored records cannot be signed
 	}
 	if (p.audited.Load() || p.inAuditTopic.Load()) && !p.opts.mirror.on {
 		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
@@ -106,18 +109,12 @@ func (p *Partition) admitAudit() error {
 	return nil
 }
 
-// hasCheckpoint reports whether the log is an audit log, even if a crash, a repair or
-// an older version has left partition.json without the mark.
-func (p *Partition) hasCheckpoint() (bool, error) {
-	_, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, filename.Checkpoint))
-	return err == nil, ignoreMissing(err)
-}
-
 // detectAudit determines whether the locked log is an audit log. It runs before
 // recovery, so that a writer with the wrong key or sync mode changes nothing.
 func (p *Partition) detectAudit(meta *segment.Meta) error {
 	if !p.audited.Load() && (meta == nil || !meta.Audit) {
-		if found, err := p.hasCheckpoint(); !found {
+		// A crash, a repair or an older version may have left partition.json without the mark.
+		if _, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, filename.Checkpoint)); err != nil {
 			// The conversion of a topic may have been interrupted before this partition.
 			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered {
 				place, err := offsets.Locate(p.loc)
@@ -126,7 +123,7 @@ func (p *Partition) detectAudit(meta *segment.Meta) error {
 				}
 				p.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
 			}
-			return err
+			return ignoreMissing(err)
 		}
 		// An interrupted init may not have synced the checkpoint's name. That name must
 		// be durable before partition.json marks the log.

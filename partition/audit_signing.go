@@ -130,14 +130,6 @@ func (s *signing) flush() error {
 	return s.sign()
 }
 
-// admit refuses appends for as long as the stored records cannot be signed.
-func (s *signing) admit() error {
-	if !s.failed.Load() {
-		return nil
-	}
-	return s.flush()
-}
-
 // start runs the background loop of an exclusive writer until close.
 func (s *signing) start(warn func(string)) {
 	s.wake, s.quit = make(chan struct{}, 1), make(chan struct{})

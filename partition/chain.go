@@ -40,7 +40,16 @@ func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 // chainFrom returns the index in found of the first segment of the chain.
 func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
 	if meta == nil {
-		return p.lastNonEmpty(found)
+		// Segments after the last one with records can only be left over from an interrupted roll.
+		for i := len(found) - 1; i > 0; i-- {
+			if !found[i].HasRecords {
+				continue
+			}
+			if info, err := p.store().Stat(found[i].Pair); err != nil || info.Size > 0 {
+				return i, err
+			}
+		}
+		return 0, nil
 	}
 	if meta.Start > meta.Synced.Base && (len(found) == 0 || found[len(found)-1].Base < meta.Start) {
 		// Readers ignore offsets below start, so records appended to the existing
@@ -57,21 +66,6 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 		return 0, err // an overlap, not a missing segment
 	}
 	return 0, p.missingSegment(meta.Synced.Base)
-}
-
-// lastNonEmpty returns the index of the last segment whose records file is not
-// empty, or 0. Later segments can only be left over from an interrupted roll.
-func (p *Partition) lastNonEmpty(found []segment.Files) (int, error) {
-	for i := len(found) - 1; i > 0; i-- {
-		if !found[i].HasRecords {
-			continue
-		}
-		info, err := p.store().Stat(found[i].Pair)
-		if err != nil || info.Size > 0 {
-			return i, err
-		}
-	}
-	return 0, nil
 }
 
 // checkOverlap rejects a segment that begins before the last sealed one ends,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -36,7 +37,11 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	}
 	mode, limit := p.mode(), p.lineLimit(meta)
 	if meta == nil {
-		mode.Start = firstBase(found, chain)
+		// Like readers, start at the first records file, because the log may have been trimmed.
+		mode.Start = chain[0].Base // if there is none, recovery creates this one
+		if i := slices.IndexFunc(found, func(f segment.Files) bool { return f.HasRecords }); i >= 0 {
+			mode.Start = found[i].Base
+		}
 	} else {
 		found = found[len(segment.FilesBelow(found, meta.Start)):]
 	}
@@ -86,17 +91,6 @@ func (p *Partition) readMeta() (*segment.Meta, error) {
 // missingSegment returns the error for a segment whose files were moved or lost.
 func (p *Partition) missingSegment(base uint64) error {
 	return &SegmentAwayError{Path: p.store().Pair(base).Records, Base: base}
-}
-
-// firstBase returns the start offset of a log without partition.json. Like
-// readers, it uses the first records file, because the log may have been trimmed.
-func firstBase(found, chain []segment.Files) uint64 {
-	for _, f := range found {
-		if f.HasRecords {
-			return f.Base
-		}
-	}
-	return chain[0].Base // recovery creates it
 }
 
 // refuseForeign checks a directory without segments. It keeps a mistyped path, or

@@ -115,7 +115,12 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	}
 	next, err := old.Next(base, &p.locks)
 	if err == nil {
-		err = p.commitRoll(next)
+		// If it is unknown which segment partition.json names, neither may be appended to.
+		if err = p.meta.roll(next.Base, p.readMeta); errors.Is(err, segment.ErrUncertain) {
+			err = errors.Join(err, next.Close())
+		} else if err != nil {
+			err = errors.Join(err, next.Discard(&p.locks))
+		}
 	}
 	if err != nil {
 		p.rollLeftovers = append(p.rollLeftovers, p.store().Pair(base))
@@ -170,19 +175,6 @@ func (p *Partition) checkNoOverlap(from, next uint64) error {
 		}
 	}
 	return nil
-}
-
-// commitRoll names next as the active segment in partition.json. If that fails,
-// it removes next. If the outcome is unknown, neither segment may be appended to.
-func (p *Partition) commitRoll(next *segment.Active) error {
-	err := p.meta.roll(next.Base, p.readMeta)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, segment.ErrUncertain):
-		return errors.Join(err, next.Close())
-	}
-	return errors.Join(err, next.Discard(&p.locks))
 }
 
 // logDeferredRoll logs why a roll failed, once for each reason.

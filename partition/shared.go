@@ -51,12 +51,23 @@ func (p *Partition) lockShared(active *segment.Active) (t hooks.Taken, err error
 		if err := p.saveChecksums(active); err != nil {
 			return err
 		}
-		// Recovery takes the locks itself.
+		// Recovery takes the locks itself. If it fails, the next batch retries.
 		if err := p.locks.Release(); err != nil {
 			return err
 		}
-		t, err = p.recoverShared()
-		return err
+		a, next, report, err := p.recover()
+		p.pairs = nil
+		if err != nil {
+			t = hooks.Taken{}
+			return err
+		}
+		p.handoff.contended = time.Now()
+		p.logRecovery(&report)
+		t = hooks.Taken{Active: a, Next: next, Recovered: true}
+		if p.meta != nil {
+			t.Created = p.meta.current().Created
+		}
+		return nil
 	}))
 	return t, err
 }
@@ -182,21 +193,4 @@ func (p *Partition) metaMatches(meta *segment.Meta, active *segment.Active) bool
 	mode := p.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
 		meta.Audit == mode.Audit && meta.Synced.Base == active.Base
-}
-
-// recoverShared recovers the log as Open does. If it fails, the next batch
-// retries.
-func (p *Partition) recoverShared() (hooks.Taken, error) {
-	a, next, report, err := p.recover()
-	p.pairs = nil
-	if err != nil {
-		return hooks.Taken{}, err
-	}
-	p.handoff.contended = time.Now()
-	p.logRecovery(&report)
-	t := hooks.Taken{Active: a, Next: next, Recovered: true}
-	if p.meta != nil {
-		t.Created = p.meta.current().Created
-	}
-	return t, nil
 }

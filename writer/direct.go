@@ -47,9 +47,14 @@ func (w *Writer) end() int64 {
 // writeBatch stores the records of one batch. The caller holds mu.
 func (w *Writer) writeBatch(data [][]byte) result {
 	size := lineBytes(data)
-	room, err := w.tailBuffer(size, len(data))
-	if err != nil {
-		return result{first: w.live.Next(), err: err}
+	// Encoding in the tail cache saves a copy. room is nil if the batch is too large for the cache.
+	room := w.live.Room(size, len(data))
+	if room == nil && w.opts.Sync == SyncBuffered {
+		// Such a batch is written immediately, so the earlier records are flushed first.
+		if err := w.flush(); err != nil {
+			return result{first: w.live.Next(), err: err}
+		}
+		room = w.live.Room(size, len(data))
 	}
 	buf := w.encode(room, size, data)
 	first := w.live.Next()
@@ -67,22 +72,8 @@ func (w *Writer) writeBatch(data [][]byte) result {
 		w.live.Extend(w.ends, buf)
 	}
 	w.stats.batch(len(data), len(buf))
-	err = w.afterWrite()
+	err := w.afterWrite()
 	return result{first: first, stored: len(data), unknown: err != nil, err: err}
-}
-
-// tailBuffer returns memory in the tail cache for encoding a batch, which saves a copy. It returns
-// nil if the batch is too large for the cache. SyncBuffered writes such a batch immediately, so
-// tailBuffer first flushes the earlier records.
-func (w *Writer) tailBuffer(size int64, lines int) ([]byte, error) {
-	room := w.live.Room(size, lines)
-	if room != nil || w.opts.Sync != SyncBuffered {
-		return room, nil
-	}
-	if err := w.flush(); err != nil {
-		return nil, err
-	}
-	return w.live.Room(size, lines), nil
 }
 
 // encode returns the lines of data, in room if that is not nil. It sets w.ends.

@@ -32,7 +32,10 @@ func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Opt
 // NewWriter starts a Writer on a recovered segment and takes ownership of active.
 func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {
 	opts := Options(*o)
-	w := &Writer{opts: opts, batch: opts.batchLimit(), active: active, live: live, owner: owner, synced: syncPoint{active.End(), live.Next()}}
+	w := &Writer{opts: opts, batch: opts.BatchBytes(), active: active, live: live, owner: owner, synced: syncPoint{active.End(), live.Next()}}
+	if opts.SegmentBytes > 0 {
+		w.batch = min(w.batch, opts.SegmentBytes) // a larger call is divided into batches that each fit in a segment
+	}
 	live.SetCacheSize(opts.tail())
 	w.changed = sync.NewCond(&w.mu)
 	w.durable.Store(live.Next())

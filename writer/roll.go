@@ -200,12 +200,3 @@ func (w *Writer) syncAhead() bool {
 func (o *Options) rolls() bool {
 	return o.SegmentBytes > 0 || o.SegmentRecords > 0 || o.SegmentAge > 0
 }
-
-// batchLimit returns the maximum size of a batch. A larger call is divided into several batches,
-// so that each fits in a segment.
-func (o *Options) batchLimit() int64 {
-	if o.SegmentBytes > 0 {
-		return min(o.BatchBytes(), o.SegmentBytes)
-	}
-	return o.BatchBytes()
-}

@@ -154,13 +154,31 @@ func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 // without that entry is missing, incomplete or of another file. The scan then starts at the
 // beginning.
 func (s *surveyor) findAnchor() error {
-	if ok, err := s.beginsAtZero(); !ok || err != nil {
+	if s.idxSize < index.EntrySize {
+		if s.recSize > 0 {
+			s.rebuild = "it was missing or empty"
+		}
+		return nil
+	}
+	if first, err := s.entry(0); err != nil {
+		return err
+	} else if first != 0 {
+		s.rebuild = fmt.Sprintf("its first entry is %d, not 0", first)
+		return nil
+	}
+	synced := s.synced()
+	if synced == 0 {
+		return nil
+	}
+	// Find the first entry of the synced position, because a damaged index can repeat one value.
+	i, err := s.firstAbove(synced - 1)
+	if err != nil || i > s.indexed {
 		return err
 	}
-	at, ok, err := s.syncedMark()
-	if !ok || err != nil {
+	if pos, err := s.entry(i); err != nil || pos != uint64(synced) {
 		return err
 	}
+	at := mark{i, synced}
 	// The index of another file can contain that position too. A sample of bounded size
 	// detects that.
 	ok, why, err := index.Trusted(s.idx, at.n, s.rec, at.pos)
@@ -173,39 +191,6 @@ func (s *surveyor) findAnchor() error {
 	}
 	s.anchor, s.verified = at, at
 	return nil
-}
-
-// beginsAtZero reports whether there is an index with a first entry of 0.
-func (s *surveyor) beginsAtZero() (bool, error) {
-	if s.idxSize < index.EntrySize {
-		if s.recSize > 0 {
-			s.rebuild = "it was missing or empty"
-		}
-		return false, nil
-	}
-	first, err := s.entry(0)
-	if err == nil && first != 0 {
-		s.rebuild = fmt.Sprintf("its first entry is %d, not 0", first)
-	}
-	return err == nil && first == 0, err
-}
-
-// syncedMark returns the entry of the synced position, if the index has one.
-func (s *surveyor) syncedMark() (at mark, ok bool, err error) {
-	synced := s.synced()
-	if synced == 0 {
-		return mark{}, false, nil
-	}
-	// Take the first match, because a damaged index can repeat one value.
-	i, err := s.firstAbove(synced - 1)
-	if err != nil || i > s.indexed {
-		return mark{}, false, err
-	}
-	pos, err := s.entry(i)
-	if err != nil || pos != uint64(synced) {
-		return mark{}, false, err
-	}
-	return mark{i, synced}, true, nil
 }
 
 // scan validates the lines after the anchor and compares their ends with the index. It stops

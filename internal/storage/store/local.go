@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+	"io/fs"
 	"math"
 
 	"example.com/jlq/internal/base/vfs"
@@ -21,3 +23,18 @@ func (b local) Stat(name string) (Info, error) {
 func (b local) Read(name string, limit int64) ([]byte, error) { return vfs.ReadFile(b.fs, name, limit) }
 
 func (b local) List(dir string) ([]string, error) { return b.fs.List(dir) }
+
+// Update calls change once. The caller must hold the lock that guards the file: that lock
+// also covers other files, so it outlasts the update. The new version keeps the owner,
+// group and mode of the old one. A first version gets them as [vfs.Like] describes.
+func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
+	old, err := vfs.ReadFile(b.fs, name, math.MaxInt32)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	data, err := change(old)
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(vfs.Like(b.fs), name, data, perm)
+}
