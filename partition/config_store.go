@@ -119,12 +119,14 @@ func configDir(loc store.Location) (string, error) {
 // [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value or
 // for one partition of a topic.
 func UpdateConfig(path string, opts *Options, change func(*Config) error) error {
-	return storeConfig(path, opts, false, change)
+	o := opts.withDefaults()
+	return storeConfig(store.Resolve(o.FS, path), o, false, change)
 }
 
 // WriteConfig is like [UpdateConfig], but replaces all settings, even invalid ones.
 func WriteConfig(path string, opts *Options, c Config) error {
-	return storeConfig(path, opts, true, func(old *Config) error { *old = c; return nil })
+	o := opts.withDefaults()
+	return storeConfig(store.Resolve(o.FS, path), o, true, func(old *Config) error { *old = c; return nil })
 }
 
 // storeConfig changes jlq-config.json under its lock.
@@ -136,10 +138,10 @@ func WriteConfig(path string, opts *Options, c Config) error {
 //	write and sync a new file     the same; an empty lock file may remain
 //	rename it to jlq-config.json  the same; a temporary file may remain and is ignored
 //	sync the directory            the old or the new settings, complete
-func storeConfig(path string, opts *Options, replace bool, change func(*Config) error) (err error) {
-	p := &Partition{opts: opts.withDefaults(), place: segment.Place{Path: path}}
+func storeConfig(loc store.Location, opts Options, replace bool, change func(*Config) error) (err error) {
+	path := loc.Path()
+	p := &Partition{opts: opts, loc: loc, place: segment.Place{Path: path}}
 	o := &p.opts
-	p.loc = store.Resolve(o.FS, path)
 	if err := p.loc.Need("configure", store.Retention); err != nil {
 		return err
 	}
