@@ -1,6 +1,7 @@
 package filename
 
 import (
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +75,7 @@ const (
 	reserved rules = 1 << iota
 	beforePartition
 	beforeTopic
+	ownExt // the name ends in an extension that jlq adds to other names
 )
 
 // row matches the names that consist of text and a remainder that tail accepts.
@@ -135,6 +137,9 @@ var table = []row{
 	{false, Dead, nil, Other, OfGroups, Data, 0, beforePartition},
 	{false, Config, nil, Other, OfSettings, Metadata, 0, 0},
 	{false, Config, isExt, Other, OfSettings, Unknown, 0, 0},
+	// An editor's backup, such as offsets.json~, does not keep a directory from becoming a partition.
+	{false, Offsets, isAny, Other, Foreign, Unknown, 0, beforePartition},
+	{false, Partition, isAny, Other, Foreign, Unknown, 0, beforePartition},
 	{false, LostAndFound, nil, Other, Foreign, Unknown, 0, beforePartition},
 }
 
@@ -146,6 +151,8 @@ func isNumber(s string) bool {
 	}
 	return s != ""
 }
+
+func isAny(string) bool { return true }
 
 func isExt(s string) bool { return strings.HasPrefix(s, ".") }
 
@@ -173,7 +180,6 @@ func Classify(name string) Name {
 	}
 	var n Name
 	if based {
-		// Any extension counts as the segment's, so that a later release can add a file.
 		n.Owner = OfSegment
 		base, err := strconv.ParseUint(digits, 10, 63)
 		switch {
@@ -195,20 +201,28 @@ func Classify(name string) Name {
 			break
 		}
 	}
+	ext, number, numbered := strings.Cut(path.Ext(name), "-")
+	if n.Owner != Foreign && (!numbered || isNumber(number)) && slices.Contains([]string{TempExt, BadExt, PrevExt, LockExt}, ext) {
+		n.rules |= ownExt
+	}
 	return n
 }
 
 // IsSegment reports whether the file shows that a segment exists: it is its records or its index.
 func (n Name) IsSegment() bool { return n.Kind == Records || n.Kind == Compressed || n.Kind == Index }
 
+// created reports whether jlq made the file. A user's backup, such as topic.json.bak, also
+// starts with the name of one of jlq's.
+func (n Name) created() bool { return n.Role != Unknown || n.rules&(reserved|ownExt) != 0 }
+
 // InPartition reports whether the file is deleted with a topic's partition.
 func (n Name) InPartition() bool {
-	return n.Owner == OfSegment || n.Owner == OfAudit || n.Owner == OfPartition
+	return n.created() && (n.Owner == OfSegment || n.Owner == OfAudit || n.Owner == OfPartition)
 }
 
 // InTopic reports whether a file beside a topic's partitions is deleted with the topic.
 func (n Name) InTopic() bool {
-	return n.Owner == OfTopic || n.Owner == OfGroups || n.Owner == OfSettings
+	return n.created() && (n.Owner == OfTopic || n.Owner == OfGroups || n.Owner == OfSettings)
 }
 
 // Reserved reports whether a plain log with this name would collide with a partition's files.
