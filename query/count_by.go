@@ -109,7 +109,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	columns, err := g.columns(warn)
 	if err == nil && scan.Filter == nil {
-		scan.Filter, err = CompileFilter("true", time.Time{}) // a filter validates the records
+		scan.Filter, err = CompileFilter(anyValidRecord, time.Time{})
 	}
 	if err != nil {
 		return nil, err

@@ -101,14 +101,19 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	return accessPath{"scan forward", needStart, r.screen(r.forward), doesScan}
 }
 
+// anyValidRecord is a filter that only validates the records.
+const anyValidRecord = "true"
+
 // chooseStages returns the stages that follow an access path.
 func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	limited := first != unlimited
+	validates := r.Filter != nil && r.Filter.compiled.String() == anyValidRecord
 	for _, s := range [...]struct {
 		used, pushedDown bool
 		stage
 	}{
-		{r.Filter != nil, true, stage{name: "filter"}},
+		{validates, true, stage{name: "validate"}},
+		{r.Filter != nil && !validates, true, stage{name: "filter"}},
 		{r.Grep != nil, true, stage{name: "grep"}},
 		{r.Shuffle, true, stage{name: "shuffle"}},
 		{r.Take.each, true, stage{name: "limit each log"}},
@@ -118,6 +123,7 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 		{limited && r.Context == nil && !r.countsResults(), false, stage{"limit", func(rows stream) stream { return limit(rows, first) }}},
 		{r.JQ != nil, false, stage{"jq", r.project}},
 		{limited && r.countsResults(), true, stage{name: "limit"}},
+		{r.newPartial != nil, true, stage{name: "aggregate"}},
 	} {
 		if s.pushedDown {
 			s.apply = nil
