@@ -91,8 +91,8 @@ func (s *backend) connect(servers string) error {
 // The URL is valid in this process until c is closed.
 //
 // Clusters with the same address and options share their connection and their URLs. If an
-// open Cluster with other options already has the address, the URL starts with a label that
-// selects c, as in nats://connection-2@HOST/orders. Messages omit the label.
+// open Cluster with other options already has the address, the URL selects c by its user, as in
+// nats://bob@HOST/orders. If that is not possible, a name such as connection-2 replaces the user.
 func (c *Cluster) Path(name string) string {
 	if name == "" {
 		return c.prefix

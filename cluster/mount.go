@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -37,13 +38,17 @@ func mount(address string, opts Options, s *backend) *mounted {
 		}
 	}
 	m := &mounted{address: address, opts: opts, backend: s, prefix: address, users: 1}
-	for n := 2; ; n++ {
+	for n := 1; ; n++ {
 		var ok bool
 		if m.unmount, ok = store.Mount(m.prefix, s); ok {
 			mounts.all = append(mounts.all, m)
 			return m
 		}
-		m.prefix = strings.Replace(address, "://", fmt.Sprintf("://connection-%d@", n), 1)
+		label := fmt.Sprintf("connection-%d", n+1)
+		if n == 1 && opts.User != "" && opts.Password != "" { // without a password, User is a token
+			label = url.User(opts.User).String()
+		}
+		m.prefix = strings.Replace(address, "://", "://"+label+"@", 1)
 	}
 }
 

@@ -60,3 +60,19 @@ func TestOtherOptionsKeepTheirConnection(t *testing.T) {
 		require.ErrorContains(t, err, address+"/missing", name)
 	}
 }
+
+func TestSecondAccountIsNamedByItsUser(t *testing.T) {
+	t.Parallel()
+	const accounts = `accounts {
+		A {jetstream: enabled, users: [{user: alice, password: s3cr3t}]}
+		B {jetstream: enabled, users: [{user: bob, password: s3cr3t}]}
+	}
+	authorization {timeout: 120}`
+	address := natstest.Start(t, 1, accounts).Address()
+	alice := connect(t, withUser(address, "alice:"+secret), cluster.Options{})
+	bob := connect(t, withUser(address, "bob:"+secret), cluster.Options{})
+	require.Equal(t, address+"/orders", alice.Path("orders"))
+	require.Equal(t, withUser(address, "bob")+"/orders", bob.Path("orders"))
+	fill(t, open(t, alice.Path("orders"), nil), 0, 3)
+	fill(t, open(t, bob.Path("orders"), nil), 0, 1)
+}

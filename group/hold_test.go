@@ -85,7 +85,7 @@ func TestVerdictStandsWhenARecordCouldNotBeHeld(t *testing.T) {
 func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 	for name, block := range map[string]func(*stream){
 		"paused":                     func(s *stream) { s.pause(true) },
-		"another is in hands":        func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
+		"another is in flight":       func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
 		"stopped":                    func(s *stream) { s.stopped = true },
 		"it rests because it failed": func(s *stream) { _ = s.lockAndFail(errors.New("no")); s.errs.resume = time.Now().Add(time.Hour) },
 		"it failed, and goes on":     func(s *stream) { s.retry.queue = nil; _ = s.lockAndFail(errors.New("no")); time.Sleep(time.Hour) },

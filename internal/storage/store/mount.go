@@ -11,8 +11,7 @@ import (
 var mounts sync.Map
 
 // Mount makes b serve the URLs that start with address, until unmount is called. It reports
-// false if the address is taken. Messages omit a user in address, which can therefore tell
-// the backends of one host apart.
+// false if the address is taken. A user in address can tell the backends of one host apart.
 func Mount(address string, b Backend) (unmount func(), ok bool) {
 	if _, taken := mounts.LoadOrStore(address, b); taken {
 		return nil, false
