@@ -75,7 +75,7 @@ const (
 	reserved rules = 1 << iota
 	beforePartition
 	beforeTopic
-	ownExt // the name ends in an extension that jlq adds to other names
+	staged // the temporary name of a file that jlq makes
 )
 
 // row matches the names that consist of text and a remainder that tail accepts.
@@ -101,7 +101,11 @@ var table = []row{
 	{true, SearchExt, nil, Search, OfSegment, Derived, 2, reserved | beforePartition},
 	{true, TempExt, nil, Conversion, OfSegment, Transient, 0, 0},
 	{true, IndexExt, isTemp, Other, OfSegment, Transient, 0, 0},
-	{true, "", isQuarantine, Quarantine, OfSegment, Salvaged, 0, 0},
+	{true, TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
+	{true, RecordsExt + TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
+	{true, UnsavedInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
+	{true, RecordsExt + UnsavedInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
+	{true, ZstdExt + BadExt, isCopy, Quarantine, OfSegment, Salvaged, 0, 0},
 	// A plain log with one of these two names would share the index of a segment.
 	{true, "", nil, Other, OfSegment, Unknown, 0, reserved},
 	{true, LegacyRecordsExt, nil, Other, OfSegment, Unknown, 0, reserved},
@@ -111,6 +115,8 @@ var table = []row{
 	{false, SpareCheckpoint, isTemp, Other, OfAudit, Transient, 0, 0},
 	{false, Checkpoint, nil, Other, OfAudit, Metadata, 0, reserved},
 	{false, Checkpoint, isTemp, Other, OfAudit, Transient, 0, 0},
+	{false, Checkpoint + AheadInfix, isNumberedCopy, Other, OfAudit, Salvaged, 0, 0},
+	{false, Checkpoint + AheadInfix, isNumberedTemp, Other, OfAudit, Salvaged, 0, 0},
 	{false, History, nil, Other, OfAudit, Metadata, 0, reserved},
 	{false, History, isTemp, Other, OfAudit, Transient, 0, 0},
 	{false, TilesPrefix, isNumber, Other, OfAudit, Data, 0, reserved},
@@ -120,7 +126,7 @@ var table = []row{
 
 	{false, Partition, nil, PartitionMeta, OfPartition, Metadata, 0, reserved | beforePartition},
 	{false, Partition, isTemp, Other, OfPartition, Transient, 0, beforePartition},
-	{false, Partition, isExt, Other, OfPartition, Unknown, 0, beforePartition},
+	{false, Partition + BadExt, isCopy, Other, OfPartition, Salvaged, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 
 	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.
@@ -128,18 +134,21 @@ var table = []row{
 	{false, Offsets + LockExt, nil, Other, OfGroups, Transient, 2, beforePartition | beforeTopic},
 	{false, TopicLock, nil, Other, OfTopic, Transient, 3, beforeTopic},
 	{false, Topic, isTemp, Other, OfTopic, Transient, 0, beforeTopic},
-	{false, Topic, isExt, Other, OfTopic, Unknown, 0, 0},
 
 	// Groups may be registered before their log has records.
 	{false, Offsets, nil, Other, OfGroups, Metadata, 0, beforePartition},
-	{false, Offsets, isExt, Other, OfGroups, Unknown, 0, beforePartition},
+	{false, Offsets + PrevExt, nil, Other, OfGroups, Metadata, 0, beforePartition},
+	{false, Offsets + BadExt, isCopy, Other, OfGroups, Salvaged, 0, beforePartition},
 	{false, Groups, nil, Other, OfGroups, Transient, 0, beforePartition},
 	{false, Dead, nil, Other, OfGroups, Data, 0, beforePartition},
 	{false, Config, nil, Other, OfSettings, Metadata, 0, 0},
-	{false, Config, isExt, Other, OfSettings, Unknown, 0, 0},
-	// An editor's backup, such as offsets.json~, does not keep a directory from becoming a partition.
-	{false, Offsets, isAny, Other, Foreign, Unknown, 0, beforePartition},
-	{false, Partition, isAny, Other, Foreign, Unknown, 0, beforePartition},
+	{false, Config, isTemp, Other, OfSettings, Transient, 0, 0},
+	{false, Config + LockExt, nil, Other, OfSettings, Transient, 0, 0},
+
+	// A user's backup, such as offsets.json~, does not keep a directory from becoming a log.
+	{false, Offsets, isAny, Other, OfGroups, Unknown, 0, beforePartition},
+	{false, Partition, isAny, Other, OfPartition, Unknown, 0, beforePartition},
+	{false, Topic, isAny, Other, OfTopic, Unknown, 0, 0},
 	{false, LostAndFound, nil, Other, Foreign, Unknown, 0, beforePartition},
 }
 
@@ -154,11 +163,17 @@ func isNumber(s string) bool {
 
 func isAny(string) bool { return true }
 
-func isExt(s string) bool { return strings.HasPrefix(s, ".") }
+// isCopy accepts what [Numbered] adds to a name.
+func isCopy(s string) bool { return s == "" || s[0] == '-' && isNumber(s[1:]) }
+
+func isNumberedCopy(s string) bool {
+	n, _, _ := strings.Cut(s, "-")
+	return isNumber(n) && isCopy(s[len(n):])
+}
 
 func isTemp(s string) bool {
-	n, numbered := strings.CutPrefix(s, TempExt+"-")
-	return s == TempExt || numbered && isNumber(n)
+	rest, ok := strings.CutPrefix(s, TempExt)
+	return ok && isCopy(rest)
 }
 
 func isNumberedTemp(s string) bool {
@@ -166,16 +181,11 @@ func isNumberedTemp(s string) bool {
 	return dot >= 0 && isNumber(s[:dot]) && isTemp(s[dot:])
 }
 
-func isQuarantine(s string) bool {
-	s = strings.TrimPrefix(s, RecordsExt)
-	return strings.HasPrefix(s, TornInfix) || strings.HasPrefix(s, UnsavedInfix) || strings.HasPrefix(s, ZstdExt+BadExt)
-}
-
 // Classify describes the directory entry with the given name, which is not a path. It does
 // not know the directories of a topic's partitions, because topic.json lists those.
 func Classify(name string) Name {
 	digits, rest, based := cutBase(name)
-	if based && rest != "" && !isExt(rest) {
+	if based && rest != "" && rest[0] != '.' {
 		return Name{}
 	}
 	var n Name
@@ -201,9 +211,8 @@ func Classify(name string) Name {
 			break
 		}
 	}
-	ext, number, numbered := strings.Cut(path.Ext(name), "-")
-	if n.Owner != Foreign && (!numbered || isNumber(number)) && slices.Contains([]string{TempExt, BadExt, PrevExt, LockExt}, ext) {
-		n.rules |= ownExt
+	if ext := path.Ext(name); n.Owner != Foreign && isTemp(ext) && Classify(strings.TrimSuffix(name, ext)).Role != Unknown {
+		n.rules |= staged
 	}
 	return n
 }
@@ -213,7 +222,7 @@ func (n Name) IsSegment() bool { return n.Kind == Records || n.Kind == Compresse
 
 // created reports whether jlq made the file. A user's backup, such as topic.json.bak, also
 // starts with the name of one of jlq's.
-func (n Name) created() bool { return n.Role != Unknown || n.rules&(reserved|ownExt) != 0 }
+func (n Name) created() bool { return n.Role != Unknown || n.rules&(reserved|staged) != 0 }
 
 // InPartition reports whether the file is deleted with a topic's partition.
 func (n Name) InPartition() bool {

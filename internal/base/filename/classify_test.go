@@ -39,7 +39,8 @@ var corpus = []struct {
 	{"#.torn-8 #.torn-8-1 #.jsonl.torn-8 #.unsaved-3 #.zst.bad #.zst.bad-2", "P", Quarantine},
 	{"# #.records", "rP", Other},
 	{"#.txt #.checkpoint #.jsonl.gz #.jsonl.index 09223372036854775808.jsonl 99999999999999999999.index #.jsonl.bak #.jsonl~ #.bad-x", "", Other},
-	{"#.hashes.tmp #.crc.tmp-1", "P", Other},
+	{"#.torn-8.bak #.torn- #.unsaved-3.fixed #.zst.bad.bak #.jsonl.bad #.jsonl.prev #.jsonl.lock #.notes.tmp", "", Other},
+	{"#.hashes.tmp #.crc.tmp-1 #.jsonl.tmp audit.checkpoint.ahead-9 audit.checkpoint.ahead-9.tmp", "P", Other},
 	{"#.index.tmp #.index.tmp-2 00000000000000000000.checkpoint.tmp audit.checkpoint.tmp audit.history.tmp-1", "Peb", Other},
 	{"00000000000000000000.checkpoint audit.checkpoint audit.history", "rPeb", Other},
 	{"audit.tiles1 audit.edge-300", "rPe", Other},
@@ -51,11 +52,11 @@ var corpus = []struct {
 	{"topic.json.lock topic.json.tmp topic.json.tmp-1", "Tt", Other},
 	{"jlq-config.json jlq-config.json.lock jlq-config.json.tmp-1", "T", Other},
 	{"offsets.json.lock", "pTt", Other},
-	{"offsets.json offsets.json.prev offsets.json.bad-1 offsets.json.tmp groups dead", "pT", Other},
-	{"lost+found partition.json.tmpl partition.json~ partition.jsonl offsets.json.bak offsets.json~ offsets.jsonl", "p", Other},
+	{"offsets.json offsets.json.prev offsets.json.bad-1 offsets.json.tmp offsets.json.prev.tmp-1 groups dead", "pT", Other},
+	{"lost+found partition.json.tmpl partition.json~ partition.jsonl offsets.json.bak offsets.json~ offsets.jsonl partition.json.prev offsets.json.bak.prev", "p", Other},
 	{"app.jsonl app.jsonl.index 0.jsonl #0.jsonl #x #-1.jsonl +0000000000000000007.jsonl 99999999999999999999 .jsonl .tmp", "", Other},
-	{"topic.jsonl topic.json.bak topic.json.tmpl jlq-config.json.bak config.json groups.txt dead.jsonl lock.tmp app.jsonl.torn-8", "", Other},
-	{"audit.jsonl audit.tiles audit.tilesx audit.edge- audit.history.tmp5 audit.checkpoint.ahead-9 audit.frontier", "", Other},
+	{"topic.jsonl topic.json.bak topic.json.prev topic.json.bad jlq-config.json.prev topic.json.tmpl jlq-config.json.bak config.json groups.txt dead.jsonl lock.tmp app.jsonl.torn-8", "", Other},
+	{"audit.jsonl audit.tiles audit.tilesx audit.edge- audit.history.tmp5 audit.checkpoint.ahead-9.bak audit.frontier", "", Other},
 }
 
 func corpusNames(list string) []string {
