@@ -57,7 +57,7 @@ func TestOtherOptionsKeepTheirConnection(t *testing.T) {
 	} {
 		err := call()
 		require.ErrorIs(t, err, fs.ErrNotExist, name)
-		require.ErrorContains(t, err, address+"/missing", name)
+		require.ErrorContains(t, err, missing, name)
 	}
 }
 
@@ -74,5 +74,7 @@ func TestSecondAccountIsNamedByItsUser(t *testing.T) {
 	require.Equal(t, address+"/orders", alice.Path("orders"))
 	require.Equal(t, withUser(address, "bob")+"/orders", bob.Path("orders"))
 	fill(t, open(t, alice.Path("orders"), nil), 0, 3)
+	_, err := partition.OpenReader(bob.Path("orders"), nil)
+	require.ErrorContains(t, err, bob.Path("orders"))
 	fill(t, open(t, bob.Path("orders"), nil), 0, 1)
 }

@@ -82,7 +82,7 @@ func recordError(path string, e *query.RecordError) error {
 // noLog explains an error from opening the log at path.
 func noLog(path string, err error) error {
 	var similar string
-	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == path || e.Path == store.Resolve(nil, path).String()) && errors.Is(err, fs.ErrNotExist) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err, similar = fmt.Errorf("%s: no such log: %w", path, e.Err), help.NearestLog(path)
 	} else if errors.Is(err, partition.ErrNotLog) && (!ok || filepath.Clean(e.Path) == filepath.Clean(path)) {
 		similar = help.LogIn(path)

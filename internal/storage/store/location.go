@@ -57,8 +57,14 @@ func (l Location) Path() string {
 	return strings.TrimSuffix(l.address+"/"+l.name, "/")
 }
 
-// String returns the path or URL for messages. It never contains credentials.
-func (l Location) String() string { return vfs.Redact(l.Path()) }
+// String returns the path or URL for messages. It never contains credentials. The user in a
+// mounted address stays, because it tells two accounts of one host apart.
+func (l Location) String() string {
+	if _, ok := l.backend.(unmounted); ok {
+		return vfs.Redact(l.Path())
+	}
+	return l.Path()
+}
 
 // Name returns the name within the backend. It is "" for the root of a URL.
 func (l Location) Name() string { return l.name }

@@ -12,6 +12,7 @@ var mounts sync.Map
 
 // Mount makes b serve the URLs that start with address, until unmount is called. It reports
 // false if the address is taken. A user in address can tell the backends of one host apart.
+// Messages show address, so it must not contain a password or token.
 func Mount(address string, b Backend) (unmount func(), ok bool) {
 	if _, taken := mounts.LoadOrStore(address, b); taken {
 		return nil, false
