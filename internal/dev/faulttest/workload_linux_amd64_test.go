@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // workload is something that is done to a log by one process, which meets a
@@ -91,7 +93,7 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 		return nil
 	case r.status.Signaled():
 		return fmt.Errorf("it died of %v", r.status.Signal())
-	case r.status.ExitStatus() == 0 && f.at.matters(mode) && !r.putOff(f):
+	case r.status.ExitStatus() == 0 && f.at.matters(mode) && !r.putOff(f) && !f.optional():
 		return errors.New("nobody noticed")
 	case r.status.ExitStatus() == 0:
 		return r.wantSuccess(s) // nothing depended on it
@@ -108,6 +110,10 @@ func (r *traced) putOff(f *fault) bool {
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }
+
+// optional reports whether the fault only keeps the spare checkpoint from being written. The
+// writer then removes the spare, and reports nothing but EIO.
+func (f *fault) optional() bool { return f.at.file == filename.SpareCheckpoint && f.errno != unix.EIO }
 
 // matters reports whether a promise rests on a call, so that its failure has
 // to be told. What a weak mode could not publish is published by a later call.
