@@ -21,9 +21,8 @@ const traced = "read,pread64,readv,preadv,write,pwrite64,writev,pwritev,fsync,fd
 // System calls for each record may fall, but not rise. What is counted is the
 // difference of two runs, so that opening and closing do not matter. Under
 // SyncOS a writer writes the index every 2 ms, for however few records, which
-// is more often on a busy machine: the limit of append-one leaves room for
-// that, where a second call a record would still show, and that of append-close
-// grows with the time. That of sync-one leaves it for the write by which Go's
+// is more often on a busy machine, so the limits of append-one and append-close
+// grow with the time. That of sync-one leaves room for the write by which Go's
 // runtime wakes its poller now and then, and grows with the time too: saving
 // checksums takes up to 20 calls every 100 ms.
 func TestSystemCalls(t *testing.T) {
@@ -38,7 +37,7 @@ func TestSystemCalls(t *testing.T) {
 		limit     float64       // calls for each further record
 		clock     time.Duration // background work may add one call in this time
 	}{
-		{"append-one", 2000, 6000, 1.75, 0},
+		{"append-one", 2000, 6000, 1.4, time.Millisecond},
 		{"append-close", 20_000, 100_000, 0.02, 2 * time.Millisecond},
 		{"sync-one", 100, 300, 6.05, 5 * time.Millisecond},
 		{"scan", 10_000, 100_000, 0.0015, 0},
