@@ -168,6 +168,8 @@ func TestSharedSyncOfOld(t *testing.T) {
 	armed.Store(true)
 	_, err := a.Append(line(0))
 	require.NoError(t, err)
+	// The sync may begin before that append closes its lock on the same path.
+	early.Store(false)
 	<-begun // in the background, and in no turn
 	require.NoError(t, b.Roll())
 	appended := make(chan error, 1)
