@@ -21,6 +21,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -76,6 +77,7 @@ func TestToken(t *testing.T) {
 }
 
 func TestPassword(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	const password = secret + "@/:" + secret
 	address := natstest.Start(t, 1, fmt.Sprintf(`authorization {timeout: 120, users: [

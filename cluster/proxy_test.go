@@ -225,6 +225,7 @@ func TestLostReplyToReader(t *testing.T) {
 }
 
 func TestLostRepliesToGroup(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("waits for many retries")
 	}
@@ -273,6 +274,7 @@ func TestLostRepliesToGroup(t *testing.T) {
 
 // A member must not deliver the records of a read that outlasted its lease.
 func TestLeaseEndsDuringRead(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("waits for leases")
 	}

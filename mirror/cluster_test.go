@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
@@ -23,6 +24,7 @@ import (
 )
 
 func TestCluster(t *testing.T) {
+	testplan.Slow(t)
 	c, err := cluster.Connect(natstest.Start(t, 1).Address(), nil)
 	require.NoError(t, err)
 	defer c.Close()

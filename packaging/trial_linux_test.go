@@ -17,6 +17,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -52,6 +53,7 @@ func startTrial(t *testing.T, dir string, port int, path string) (url string, st
 }
 
 func TestTrialCluster(t *testing.T) {
+	testplan.Slow(t)
 	natstest.Need(t)
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "trial data"), natstest.Ports(t, 6)

@@ -27,6 +27,7 @@ import (
 // that retention has taken, while the log rolls every few records, rolls fail,
 // and segments go.
 func TestFollowRollingOutside(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range concurrentCases(t, syncModes) {
 		for _, trims := range []bool{false, true} {
 			for _, fails := range []bool{false, true} {

@@ -16,11 +16,13 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestOpenReportsEveryFailure fails each operation of Open once. The error must be returned
 // or logged, even if Open can do without the result: it may be the first sign of a failing disk.
 func TestOpenReportsEveryFailure(t *testing.T) {
+	testplan.Slow(t)
 	key := newSignedLog(t).key
 	for _, c := range []struct {
 		name string

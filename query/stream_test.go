@@ -250,6 +250,7 @@ func TestUnionWithoutTimestamps(t *testing.T) {
 }
 
 func TestFollowUnion(t *testing.T) {
+	testplan.Slow(t)
 	dir := filepath.Join(t.TempDir(), "events")
 	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS}}))
 	appendTo(t, topic.PartitionPath(dir, 0), 0, []byte(`{"ts":3}`))

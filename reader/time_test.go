@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -227,6 +228,7 @@ func multiples(each, n int) []int {
 // TestOffsetAtAway: a search says that a segment is away only where what it looks
 // for may lie in that, or may have been displaced into it.
 func TestOffsetAtAway(t *testing.T) {
+	testplan.Slow(t)
 	const n, each = 50_000, 5000
 	for _, away := range [][]int{{0}, {25_000}, {0, 5000, 10_000, 25_000, 30_000}, {20_000, 30_000}, {40_000}} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {

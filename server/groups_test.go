@@ -236,6 +236,7 @@ func TestConcurrentFetchesGetDifferentMessages(t *testing.T) {
 }
 
 func TestFetchAcrossRotation(t *testing.T) {
+	testplan.Slow(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("an open file cannot be renamed")
 	}

@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestClusterLikeLocal runs each command line on local logs and on a cluster, and requires
 // the same stdout and exit code.
 func TestClusterLikeLocal(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("starts three servers and a hundred commands")
 	}

@@ -55,7 +55,7 @@ func TestScripts(t *testing.T) {
 	t.Parallel()
 	files := scripts(t)
 	if testplan.Quick() {
-		files = testplan.Sample(t, files, 40)
+		files = testplan.Sample(t, files, 25)
 	}
 	inputs, err := filepath.Abs(filepath.Join("..", "..", "testdata", "inputs"))
 	require.NoError(t, err)

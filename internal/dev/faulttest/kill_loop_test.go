@@ -254,6 +254,7 @@ const kept = 500
 // TestKillProgram kills jlq append at any time of its life while it is fed in
 // batches of all sizes, beside a reader that remembers.
 func TestKillProgram(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
 		for name, flags := range programLogs {
 			if name == audited && mode != "always" {

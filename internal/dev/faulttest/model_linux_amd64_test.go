@@ -26,6 +26,7 @@ import (
 // A new feature adds a row to [operations], and a new way of reading a check to
 // [model.checkReads].
 func TestOperationSequences(t *testing.T) {
+	testplan.Slow(t)
 	sequences, steps := 1, testplan.Count(12, 60)
 	if everything() {
 		sequences, steps = 20, 100

@@ -259,6 +259,7 @@ func requireOneReplaced(t *testing.T, path string, s *source) {
 // One that was taken in any order is read as far as it agrees with itself, and
 // refused or appended to; never does it hold a record that is not the log's.
 func TestCopiedWhileRolling(t *testing.T) {
+	testplan.Slow(t)
 	path := filepath.Join(t.TempDir(), rolled)
 	a, copies := copied(t, path)
 	opened := 0
@@ -310,6 +311,7 @@ func copied(t *testing.T, path string) (a *account, copies []string) {
 // TestCopiedWhileTrimmed copies a log that rolls and drops segments. A copy may
 // lack segments in front, which it says; every record that it has is the log's.
 func TestCopiedWhileTrimmed(t *testing.T) {
+	testplan.Slow(t)
 	path := filepath.Join(t.TempDir(), trimmed)
 	a, copies := copied(t, path)
 	whole, sent := 0, a.sentAt()

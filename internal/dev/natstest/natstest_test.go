@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestLifecycle(t *testing.T) {
+	testplan.Slow(t)
 	c := Start(t, 3, SyncAlways, "max_payload: 4096")
 	n := c.Node("n2")
 	greeting := func() string {

@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestRecoverHugeTail: a torn tail of a GiB of NULs is set aside in bounded
 // memory, and its copy takes no room on the disk.
 func TestRecoverHugeTail(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

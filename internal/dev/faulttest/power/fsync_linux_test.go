@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -326,6 +327,7 @@ func writeBack(name string) error {
 
 // TestAppendCommandFails: what a user of jlq append sees of a failed fsync.
 func TestAppendCommandFails(t *testing.T) {
+	testplan.Slow(t)
 	eachDisk(t, func(t *testing.T, d *disk) {
 		for _, mode := range []string{"always", "interval", "os"} {
 			t.Run(mode, func(t *testing.T) {
