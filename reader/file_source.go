@@ -35,7 +35,7 @@ type fileSet struct {
 	sweeper  sweeper
 	warnMeta sync.Once
 	metaPath string                       // "" in the writer's process
-	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that mentioned no segment after the last
+	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that was last found to agree with the layout
 	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
 }
 

@@ -106,20 +106,22 @@ func (l *segmentSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err 
 		}
 	}
 	if n > 0 {
-		more, err = l.hasSuccessor(s, next)
+		// The writer publishes all of a segment before it creates the next, so that one
+		// starts at next.
+		if _, err := l.store.StatActive(l.store.Pair(next)); !errors.Is(err, fs.ErrNotExist) {
+			return next, err == nil, err
+		}
+	}
+	if n > 0 || len(ly.slots) > 1 {
+		more, err = l.metaAhead(ly)
 	}
 	return next, more, err
 }
 
-// hasSuccessor reports whether a segment follows s. The writer publishes all of a
-// segment before it creates the next, so that one starts at next. It may be missing,
-// compressed or trimmed while later ones exist, so partition.json is read too, if it has
-// changed.
-func (l *segmentSource) hasSuccessor(s *slot, next uint64) (bool, error) {
-	_, err := l.store.StatActive(l.store.Pair(next))
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err == nil, err
-	}
+// metaAhead reports whether partition.json has a later segment or a later start than ly.
+// The next segment may be missing, compressed or trimmed while later ones exist, and a trim
+// may have been killed before it deleted a file. The file is read only if it has changed.
+func (l *segmentSource) metaAhead(ly *layout) (bool, error) {
 	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {
 		return false, ignoreMissing(err)
@@ -128,7 +130,7 @@ func (l *segmentSource) hasSuccessor(s *slot, next uint64) (bool, error) {
 		return false, nil
 	}
 	meta, known, err := l.readMeta()
-	if err != nil || known && max(meta.Synced.Base, meta.Start) > s.Base {
+	if err != nil || known && (meta.Synced.Base > ly.last().Base || meta.Start > ly.start) {
 		return err == nil, err
 	}
 	seen := info // the copy keeps info on the stack in the other paths

@@ -50,6 +50,26 @@ func upTo(t testing.TB, log *Log, from uint64) (n int, err error) {
 	return n, nil
 }
 
+// A trim saves the new start before it deletes any file. If it is killed between the two,
+// an open log must agree with one that is opened afterwards.
+func TestInterruptedTrim(t *testing.T) {
+	for name, active := range map[string]int{"records in the last segment": 100, "empty last segment": 0} {
+		t.Run(name, func(t *testing.T) {
+			d := osDisk(t)
+			hundreds(t, d, 0, 100)
+			d.pair(t, 200, text(numbered(200, active)...))
+			d.write(t, filename.Partition, meta(0, 200))
+			log := d.open(t, "", Options{})
+			for _, want := range []uint64{0, 100, 200} {
+				require.NoError(t, os.Rename(d.write(t, "new", meta(want, 200)), d.path(filename.Partition)))
+				start, next, err := log.Bounds(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, []uint64{want, uint64(200 + active)}, []uint64{start, next})
+			}
+		})
+	}
+}
+
 // TestSegmentAway reads up to a segment that is missing, and behind it.
 func TestSegmentAway(t *testing.T) {
 	for _, c := range []struct {
