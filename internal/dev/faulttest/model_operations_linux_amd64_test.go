@@ -90,8 +90,10 @@ func (m *model) append() {
 	if m.topic() {
 		args = append(args, "--key", "key")
 	}
+	sync := "always"
 	if !m.audit {
-		args = append(args, "--sync", pick(m, "always", "always", "interval", "os"))
+		sync = pick(m, "always", "always", "interval", "os")
+		args = append(args, "--sync", sync)
 	}
 	if m.rand.IntN(2) == 0 {
 		args = append(args, "--segment-records", pick(m, "40", "150"))
@@ -124,6 +126,14 @@ func (m *model) append() {
 	for i := range m.parts {
 		if m.keep > 0 {
 			m.parts[i].mayTrim(len(m.parts[i].sent) - m.keep)
+		}
+	}
+	// The other modes acknowledge a record before they publish it, so it may need recovery.
+	if !finished && sync != "always" {
+		for i, stat := range m.stat(m.log) {
+			if stat.Next < m.parts[i].next {
+				m.recover()
+			}
 		}
 	}
 }
