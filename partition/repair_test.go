@@ -516,9 +516,14 @@ func TestRepairSurvivors(t *testing.T) {
 		}
 		damaged := slurp(t, fsys, logPair.Records)
 
-		r := repair(t, fsys, partition.RepairOptions{Execute: true, Renumber: true})
-		require.True(t, r.Done)
+		r, err := partition.Repair(context.Background(), "log", &partition.Options{FS: fsys}, partition.RepairOptions{Execute: true, Renumber: true})
 		after := slurp(t, fsys, logPair.Records)
+		if errors.Is(err, partition.ErrForeignFormat) && bytes.Count(damaged[:4], []byte{0}) >= 2 {
+			require.Equal(t, damaged, after, "a file that starts like UTF-16 or UTF-32 is refused unchanged")
+			return
+		}
+		require.NoError(t, err)
+		require.True(t, r.Done)
 		end := int64(0)
 		for i, rec := range recs {
 			start := end
