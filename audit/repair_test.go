@@ -25,6 +25,7 @@ var execute = partition.RepairOptions{Execute: true}
 
 // Each derived file is damaged in each way. Repair restores full function, or says that it cannot.
 func TestRepairDerivedFiles(t *testing.T) {
+	testplan.Slow(t)
 	damages := map[string]func(all files, name string){
 		"removed":   func(all files, name string) { delete(all, name) },
 		"emptied":   func(all files, name string) { all[name] = nil },
@@ -235,6 +236,7 @@ func TestRewindIsExplicit(t *testing.T) {
 
 // A repair that loses power or fails at any step ends the same way when it runs again.
 func TestRepairCopyCrash(t *testing.T) {
+	testplan.Slow(t)
 	l, all := mixedCopy(t)
 	how := partition.RepairOptions{Execute: true, Rewind: true}
 	run := func(hook func(vfstest.Op) error) (*vfstest.Mem, []vfstest.Op, error) {

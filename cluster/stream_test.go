@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -295,6 +296,7 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestOnlyClusterLinksNATS(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	deps := func(packages ...string) string {
 		out, err := exec.Command("go", append([]string{"list", "-deps"}, packages...)...).CombinedOutput()

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -294,6 +295,7 @@ func (m *groupModel) finish(t *rapid.T) {
 // committed does not come again, no partition has two members, and in the end
 // each record was finished.
 func TestGroupModel(t *testing.T) {
+	testplan.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		noDeadline := struct{ rapid.TB }{t} // which nobody may ask for here
 		rapid.Check(noDeadline, func(t *rapid.T) {

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -189,6 +190,7 @@ func TestCheckAudit(t *testing.T) {
 }
 
 func TestCheckBesideWriterAndMirror(t *testing.T) {
+	testplan.Slow(t)
 	for _, opts := range []*partition.Options{{SegmentRecords: 50}, {SegmentRecords: 50, SigningKey: newKey(t)}} {
 		from, to := paths(t)
 		add(t, from, opts, 1, 0)

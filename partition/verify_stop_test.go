@@ -143,6 +143,7 @@ func TestVerifyReadsOnce(t *testing.T) {
 
 // TestVerifyMemory: neither records nor problems cost memory that stays.
 func TestVerifyMemory(t *testing.T) {
+	testplan.Slow(t)
 	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}

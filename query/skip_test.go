@@ -160,6 +160,7 @@ func outcome(t *testing.T, s *Source, q Query) (all []string, plan string) {
 }
 
 func TestSearchIndexChangesNoResult(t *testing.T) {
+	testplan.Slow(t)
 	defer func(n uint64) { trialRecords = n }(trialRecords)
 	trialRecords = 5
 	rng := testplan.Rand(t)

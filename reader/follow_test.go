@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -191,6 +192,7 @@ func TestFollowFragments(t *testing.T) {
 // TestFollowRewritten follows a file that is rewritten in place with as many
 // bytes, more, or fewer.
 func TestFollowRewritten(t *testing.T) {
+	testplan.Slow(t)
 	for _, indexed := range []bool{false, true} {
 		disks(t, func(t *testing.T, d disk) {
 			d.write(t, "live.jsonl", text(`{"i":0}`, `{"i":1}`))

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/topic"
 )
@@ -164,6 +165,7 @@ func TestClusterReportsOffsets(t *testing.T) {
 }
 
 func TestClusterOutage(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	nats := natstest.Start(t, 1)
 	// With a short timeout, any request can fail on a slow machine, so the test repeats them.

@@ -42,6 +42,7 @@ func samplePaths(t *testing.T) (paths []string) {
 // TestSampleData appends, indexes and reads real files. Valid lines must come back
 // byte for byte, and invalid ones must be rejected.
 func TestSampleData(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: nothing runs concurrently")
 	}

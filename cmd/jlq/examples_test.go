@@ -85,6 +85,7 @@ func TestExamples(t *testing.T) {
 
 // TestFirstSteps: the five things of the bare command, in this order.
 func TestFirstSteps(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {

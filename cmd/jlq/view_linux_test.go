@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestViewOnATerminal(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
 		t.Skip("no vim")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // tree returns a directory with the given files. Each contains "text of" and its name.
@@ -37,6 +39,7 @@ func TestModuleWithoutLicenseFails(t *testing.T) {
 }
 
 func TestLicensesOfRelease(t *testing.T) {
+	testplan.Slow(t)
 	t.Chdir("../..")
 	packages, err := linkedPackages()
 	require.NoError(t, err)

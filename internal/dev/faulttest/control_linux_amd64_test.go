@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -32,6 +33,7 @@ func appendCarelessly(path string) {
 // the tracer and what a case is held against find a program that is careless,
 // whatever it meets, and find nothing where it meets nothing.
 func TestMatrixNotices(t *testing.T) {
+	testplan.Slow(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	t.Setenv(roleEnv, "careless:p")

@@ -9,6 +9,8 @@ import (
 
 	"github.com/itchyny/gojq"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func compileLimited(t *testing.T, text string, memory int64) *Program {
@@ -20,6 +22,7 @@ func compileLimited(t *testing.T, text string, memory int64) *Program {
 }
 
 func TestMemoryLimit(t *testing.T) {
+	testplan.Slow(t)
 	for _, text := range []string{
 		`def f: 1+f; f`,
 		`[range(1e9)]`,
@@ -50,6 +53,7 @@ func TestMemoryLimitAllows(t *testing.T) {
 // TestMemoryLimitParallel checks that no runner waits forever for its turn, and
 // that the first record is the one reported.
 func TestMemoryLimitParallel(t *testing.T) {
+	testplan.Slow(t)
 	p := compileLimited(t, `[repeat(1)]`, 4<<20)
 	var errs [8]error
 	var wg sync.WaitGroup

@@ -100,6 +100,7 @@ func TestRun(t *testing.T) {
 
 // TestRunAllKills: each of the tests that a mutant names must fail.
 func TestRunAllKills(t *testing.T) {
+	testplan.Slow(t)
 	m := Mutant{
 		Name: "m", Package: "p", Edits: []Edit{{"\tn *= 2\n", ""}},
 		Kills: []Test{{"./p", "^TestDouble$"}, {"./p", "^TestZero$"}},
