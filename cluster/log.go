@@ -56,7 +56,7 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	}
 	s := info.State
 	l.saw(s.LastSeq)
-	state := store.State{Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
+	state := store.State{ID: l.stream + "@" + l.created.Format(time.RFC3339Nano), Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
 	if s.Msgs > 0 {
 		state.Start, state.LastAppend = s.FirstSeq-1, s.LastTime
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,8 +55,10 @@ func (l archivedLog) Read(_ context.Context, from, to uint64, _ int) ([][]byte, 
 	return l[from:min(to, from+7, uint64(len(l)))], nil
 }
 
-func (archivedLog) Append(*uint64, [][]byte) (uint64, int, error) { return 0, 0, errReadOnly }
-func (archivedLog) Watch(func()) (func(), error)                  { return func() {}, nil }
+func (archivedLog) Append(*uint64, [][]byte) (uint64, int, error)    { return 0, 0, errReadOnly }
+func (archivedLog) Since(context.Context, time.Time) (uint64, error) { return 0, errors.ErrUnsupported }
+func (archivedLog) Trim(context.Context, uint64) error               { return errReadOnly }
+func (archivedLog) Watch(func()) (func(), error)                     { return func() {}, nil }
 
 // A new backend needs no change above package store.
 func TestReadOnlyBackend(t *testing.T) {

@@ -113,12 +113,13 @@ func (s *backend) api(ctx context.Context, operation string, request, result any
 
 // query selects messages of a stream.
 type query struct {
-	Sequence  uint64 `json:"seq,omitempty"`
-	LastOn    string `json:"last_by_subj,omitempty"`
-	NextOn    string `json:"next_by_subj,omitempty"` // the first message on this subject from Sequence on
-	Batch     uint64 `json:"batch,omitempty"`
-	MaxBytes  int    `json:"max_bytes,omitempty"`
-	NoHeaders bool   `json:"no_hdr,omitempty"`
+	Sequence  uint64    `json:"seq,omitempty"`
+	LastOn    string    `json:"last_by_subj,omitempty"`
+	NextOn    string    `json:"next_by_subj,omitempty"` // the first message on this subject from Sequence on
+	Since     time.Time `json:"start_time,omitzero"`    // in place of Sequence
+	Batch     uint64    `json:"batch,omitempty"`
+	MaxBytes  int       `json:"max_bytes,omitempty"`
+	NoHeaders bool      `json:"no_hdr,omitempty"`
 }
 
 // message is a stored message.

@@ -30,12 +30,19 @@ type Log interface {
 	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
 	// appended after some of the records.
 	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
+	// Since returns the offset of the first record that was stored at or after t, by the
+	// backend's clock. If there is none, it returns the end of the log.
+	Since(ctx context.Context, t time.Time) (uint64, error)
+	// Trim drops the records below offset before, which must not exceed the end of the log.
+	// It does not consult consumer groups.
+	Trim(ctx context.Context, before uint64) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
 
 // State describes a log.
 type State struct {
+	ID          string    // the same through every address and user; a new log of the same name has another
 	Start, Next uint64    // the log holds the offsets [Start, Next)
 	Bytes       int64     // what one replica stores, including the overhead of each record
 	LastAppend  time.Time // zero if the log is empty
