@@ -7,6 +7,7 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -31,13 +32,18 @@ const (
 	// maxAppends limits the concurrent appends to one open log. The server accepts 50
 	// incomplete batches for a stream.
 	maxAppends = 16
+
+	// receiptBytes is how often a batch asks the server for a reply. On a slow link, those replies
+	// show that the batch is still arriving.
+	receiptBytes = 16 << 10
 )
 
 // lane is the condition of an append: the last message on a subject has a sequence number.
 // Producers in different lanes do not invalidate each other's batches.
 type lane struct {
-	subject string // "" if a lane must be chosen
-	last    uint64
+	suffix string // the end of the subject, with its dot; "" if a lane must be chosen
+	last   uint64
+	stored time.Time // when this writer stored the message at last; zero if it did not
 }
 
 // batch is one call of Append. The package comment describes the protocol.
@@ -49,10 +55,16 @@ type batch struct {
 	records  [][]byte
 	stored   int            // the leading records that are known to be stored; they end at lane.last
 	attempts map[string]int // the index of the first record that was sent under each batch ID
+	sent     bool           // records were sent on the current condition
+	floor    uint64         // those that were stored have a higher sequence number than this
 	unknown  bool           // the server may have stored more records, or may still store them
+	verbose  bool           // ask for a reply to each record, to learn which one the server refuses
 }
 
+var errUntraceable = errors.New("retention dropped records before a lost reply could be replaced by reading them")
+
 func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int, err error) {
+	l.protectBucket()
 	ctx := context.Background()
 	free, timeout, err := take(ctx, l.backend, l.appends, l.opts.Timeout)
 	if err != nil {
@@ -61,17 +73,20 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 	b := &batch{log: l, lane: free, id: rand.Text(), records: records, attempts: map[string]int{}}
 	defer func() { l.appends <- free }()
 	if expect != nil {
-		b.lane, b.exact = lane{l.subject + ".at", *expect}, true
+		b.lane, b.exact = lane{suffix: ".at", last: *expect}, true
 	}
 	limit := firstAttempt
 	for _, record := range records {
-		limit += time.Duration(len(record)) * time.Microsecond // allows for 1 MB/s
+		limit += time.Duration(len(record)) * time.Microsecond // allows for disks that write 1 MB/s
 	}
-	err = l.retryFor(ctx, timeout, limit, b.attempt)
+	// The server's limit for a batch may divide the records into parts.
+	for ; err == nil && b.stored < len(records); timeout = l.opts.Timeout {
+		err = l.retryFor(ctx, timeout, limit, b.attempt)
+	}
 
 	// The server also refuses a batch after it has stored all but the last record.
-	if _, refused := errors.AsType[refusal](err); refused && len(records) > 1 && b.lane.subject != "" || err != nil && b.unknown {
-		if failed := l.retry(ctx, b.findStored); failed != nil && failed != errNoMessage {
+	if _, refused := errors.AsType[refusal](err); b.sent && (refused && len(records) > 1 || err != nil && b.unknown) {
+		if failed := l.retry(ctx, b.settle); failed != nil && failed != store.ErrConflict {
 			b.unknown = true
 		}
 	}
@@ -85,75 +100,124 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 	if b.stored == 0 {
 		return 0, 0, err
 	}
-	l.saw(b.last)
+	raise(&l.seen, b.last)
 	_ = l.conn.Publish(l.subject, nil) // followers also poll
 	return b.last - uint64(b.stored), b.stored, err
 }
 
-// attempt tries once to store the rest of the batch.
+// attempt tries once to store the next part of the batch.
 func (b *batch) attempt(ctx context.Context) error {
-	if b.lane.subject == "" {
-		subject := b.log.subject + "." + strconv.Itoa(mathrand.N(lanes))
-		m, err := b.get(ctx, b.stream, query{LastOn: subject})
+	if b.sent {
+		if err := b.settle(ctx); err != nil || b.stored == len(b.records) {
+			return err
+		}
+	}
+	if !b.sent {
+		if err := b.prepare(ctx); err != nil {
+			return err
+		}
+	}
+	b.sent = true
+	err := b.send(ctx)
+	b.unknown = b.unknown || mayBeStored(err)
+	switch e, _ := errors.AsType[*jetstream.APIError](err); {
+	case err == store.ErrConflict:
+		return transient{err} // the server also counts writes in progress, which may still fail
+	case hasCode(err, codeIncompleteBatch):
+		b.verbose = true
+	case hasCode(err, codeBatchTooLarge):
+		// Only the text gives the limit.
+		limit, _ := strconv.Atoi(e.Description[strings.LastIndexByte(e.Description, ' ')+1:])
+		if old := min(int(b.maxBatch.Load()), len(b.records)-b.stored); limit < 1 || limit > old {
+			limit = max(old/2, 1)
+		}
+		b.maxBatch.Store(int64(limit))
+		return transient{e}
+	}
+	return err
+}
+
+// prepare chooses a condition if there is none, and checks that the stream is still the one that
+// was opened. A lane that this writer has just used needs no check, because its condition is
+// false in any other stream.
+func (b *batch) prepare(ctx context.Context) error {
+	if b.suffix == "" {
+		suffix := "." + strconv.Itoa(mathrand.N(lanes))
+		m, err := b.get(ctx, b.stream, query{LastOn: b.subject + suffix})
 		if err != nil && err != errNoMessage {
 			return err
 		}
-		b.lane = lane{subject, m.Sequence}
+		b.lane = lane{suffix: suffix, last: m.Sequence}
 	}
-	err := b.send(ctx)
-	if errors.Is(err, nats.ErrNoResponders) {
-		if _, err := b.info(ctx, b.stream, ""); err != nil {
-			return err // the stream may have been deleted
-		}
-	}
-	if err != store.ErrConflict {
-		return err
-	}
-	if b.unknown {
-		switch err := b.findStored(ctx); {
-		case err == errNoMessage:
-			return transient{err} // it is not committed yet
+	if time.Since(b.lane.stored) > time.Second {
+		switch info, err := b.identify(ctx); {
 		case err != nil:
 			return err
-		case b.stored == len(b.records):
-			return nil
-		case b.unknown:
-			return transient{errors.New("the server stored only part of a batch, as it does at a storage limit")}
+		case !info.Config.AllowAtomicPublish && len(b.records) > 1:
+			// An older server would ignore the headers of a batch, and could store part of one.
+			return fmt.Errorf("stream %s does not allow atomic batches, which need nats-server 2.12 or later", b.stream)
+		case b.exact && info.State.LastSeq > b.last:
+			return store.ErrConflict
 		}
 	}
-	if !b.exact {
-		b.lane = lane{}
-		return transient{err}
+	if b.floor = b.last; !b.exact {
+		b.floor = max(b.last, b.seen.Load())
 	}
-	// The server also counts writes in progress, which may still fail.
-	info, err := b.info(ctx, b.stream, "")
-	if err != nil {
-		return err
-	}
-	if info.State.LastSeq == b.last {
-		return transient{store.ErrConflict}
-	}
-	return store.ErrConflict
+	return nil
 }
 
-// findStored reads the write that satisfied the condition, or returns errNoMessage if there is
-// none. If it is another writer's, b.unknown becomes false. Otherwise findStored counts its
-// records, and the condition for the rest becomes that they directly follow those.
-func (b *batch) findStored(ctx context.Context) error {
+// settle finds out what became of the records that were sent. The condition changes only when it
+// is certain that they cannot satisfy it any more, because a reply proves nothing while two
+// servers take themselves for the leader.
+func (b *batch) settle(ctx context.Context) error {
 	next := query{Sequence: b.last + 1}
 	if !b.exact {
-		next.NextOn = b.lane.subject
+		next = query{Sequence: b.floor + 1, NextOn: b.subject + b.suffix}
 	}
 	m, err := b.get(ctx, b.stream, next)
-	if err != nil {
+	if index, ours := b.indexOf(&m); err == nil && ours {
+		return b.countStored(ctx, index, m.Sequence)
+	} else if err != nil && err != errNoMessage {
 		return err
 	}
-	index, ours := b.indexOf(&m)
-	if b.unknown = ours; !ours {
-		return nil
+	found := err == nil
+	info, err := b.identify(ctx)
+	switch {
+	case err != nil:
+		return err
+	case b.unknown && info.State.FirstSeq > b.floor+1:
+		return errUntraceable
+	case b.exact && (found || info.State.FirstSeq > b.last+1):
+		b.unknown = false
+		return store.ErrConflict
+	case found:
+		b.lane, b.sent, b.unknown = lane{}, false, false
+	case b.exact && info.State.LastSeq < b.last:
+		if _, err := info.confirm(began(ctx)); err != nil {
+			return err
+		}
+		b.unknown = false
+		return store.ErrConflict
+	case !b.exact:
+		// Retention may have emptied the lane, or another writer used it up to the floor. Records that
+		// are still on their way arrive above the floor, and make this condition false too.
+		m, err := b.get(ctx, b.stream, query{LastOn: b.subject + b.suffix})
+		if err != nil && err != errNoMessage {
+			return err
+		}
+		if m.Sequence <= b.floor {
+			b.last = m.Sequence
+		}
 	}
+	return nil
+}
+
+// countStored is given a stored record, and counts those that were stored with it. The condition
+// for the rest becomes that they directly follow.
+func (b *batch) countStored(ctx context.Context, index int, sequence uint64) error {
+	b.unknown = true // a server that stored only some of them may still store the others
 	// Search for the number of stored records in [low, high]. Usually all are stored.
-	before := m.Sequence - uint64(index) - 1
+	before := sequence - uint64(index) - 1
 	low, high := index+1, len(b.records)
 	for n := high; low < high; n = (low + high + 1) / 2 {
 		m, err := b.get(ctx, b.stream, query{Sequence: before + uint64(n)})
@@ -167,6 +231,7 @@ func (b *batch) findStored(ctx context.Context) error {
 		}
 	}
 	b.stored, b.last, b.exact = low, before+uint64(low), true
+	b.floor = b.last
 	return nil
 }
 
@@ -176,46 +241,71 @@ func (b *batch) indexOf(m *message) (index int, ours bool) {
 		n, err := strconv.Atoi(m.header(batchSequenceHeader))
 		return first + n - 1, err == nil
 	}
-	// Only the last record is ever sent without a batch ID.
-	return len(b.records) - 1, m.header(writeHeader) == b.id
+	// A record that is sent alone has no batch ID.
+	index, err := strconv.Atoi(strings.TrimPrefix(m.header(writeHeader), b.id+"."))
+	return index, err == nil && strings.HasPrefix(m.header(writeHeader), b.id)
 }
 
-// send publishes the records that are not stored yet as one atomic batch. Only the last
-// message has a reply.
+// send publishes the next records that are not stored yet as one atomic batch.
 func (b *batch) send(ctx context.Context) error {
 	condition := jetstream.ExpectedLastSubjSeqHeader
 	if b.exact {
 		condition = jetstream.ExpectedLastSeqHeader
 	}
-	msg := &nats.Msg{Subject: b.lane.subject, Header: nats.Header{writeHeader: {b.id}, condition: {strconv.FormatUint(b.last, 10)}}}
-	last := len(b.records) - 1
-	if last > b.stored {
+	part := b.records[b.stored:min(len(b.records), b.stored+int(b.maxBatch.Load()))]
+	msg := &nats.Msg{Subject: b.inlet + b.suffix, Data: part[0], Header: nats.Header{
+		writeHeader: {b.id + "." + strconv.Itoa(b.stored)},
+		condition:   {strconv.FormatUint(b.last, 10)},
+	}}
+	publish := func(inbox string) error {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
-		id := rand.Text()[:13]
+		id, sequence := rand.Text()[:13], []string{""}
 		b.attempts[id] = b.stored
 		msg.Header.Set(batchIDHeader, id)
-		sequence := []string{"1"}
 		msg.Header[batchSequenceHeader] = sequence
-		for i, record := range b.records[b.stored:last] {
-			msg.Data = record
-			if err := b.conn.PublishMsg(msg); err != nil {
-				return b.sendError(msg.Subject, err)
+		unanswered := receiptBytes // a full server refuses the first record, and then steps down
+		for i, record := range part {
+			msg.Data, msg.Reply, sequence[0] = record, "", strconv.Itoa(i+1)
+			if i == len(part)-1 {
+				msg.Header.Set(batchCommitHeader, "1")
 			}
-			if sequence[0] = strconv.Itoa(i + 2); i == 0 {
+			if unanswered += len(record) + headerBytes/2; unanswered >= receiptBytes || b.verbose || i == len(part)-1 {
+				msg.Reply, unanswered = inbox, 0
+			}
+			b.link.upload(len(record), b.opts.Timeout)
+			if err := b.conn.PublishMsg(msg); err != nil {
+				return err
+			}
+			if i == 0 {
 				msg.Header.Del(writeHeader)
 				msg.Header.Del(condition)
 			}
 		}
-		msg.Header.Set(batchCommitHeader, "1")
+		return nil
 	}
-	msg.Data = b.records[last]
 	var ack jetstream.PubAck
-	err := b.request(ctx, msg, &ack)
-	if err == nil {
-		b.stored, b.last = len(b.records), ack.Sequence
+	var err error
+	if len(part) == 1 {
+		err = b.request(ctx, msg, &ack)
+	} else {
+		err = b.exchange(ctx, msg.Subject, len(part), publish, func(m *nats.Msg) (done bool, _ error) {
+			if m.Header.Get("Status") == "503" {
+				return true, transient{nats.ErrNoResponders}
+			} else if len(m.Data) == 0 { // a receipt
+				return false, nil
+			}
+			return true, decode(m.Data, &ack)
+		})
 	}
-	b.unknown = b.unknown || mayBeStored(err)
-	return err
+	if err != nil {
+		return err
+	} else if ack.Stream != b.stream || ack.Domain != b.home {
+		return transient{errStranger}
+	}
+	b.stored += len(part)
+	b.last, b.lane.stored, b.sent, b.unknown = ack.Sequence, time.Now(), false, false
+	b.exact = b.exact || b.stored < len(b.records)
+	return nil
 }
 
 // mayBeStored reports whether a write that failed with err can have reached its stream.

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,7 +16,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -37,18 +38,50 @@ const (
 
 // backend implements store.Backend and store.Logs on one connection.
 type backend struct {
-	opts     Options
-	conn     *nats.Conn
-	maxBytes int
-	reads    chan struct{} // has an element for each further read that may start
+	opts      Options
+	conn      *nats.Conn
+	link      link
+	close     func()
+	clustered bool   // the first server was part of a cluster
+	domain    string // of JetStream; "" if it has none
+	maxBytes  int
+	bucket    bucket
 
-	timedOut atomic.Pointer[time.Time] // when an operation last timed out
-	denied   sync.Map                  // the errors of the subjects for which the server refused permission
+	limitsMu sync.RWMutex
+	limits   map[string]int // the largest record of each log whose stream has its own limit
+
+	reads     chan struct{} // has an element for each further read that may start
+	readBytes atomic.Int64  // the size of a read that the link carries in a second or two
+	maxBatch  atomic.Int64  // the most records in an atomic batch
+
+	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
+	failedOver atomic.Pointer[time.Time] // when the server was last changed on purpose
+	denied     sync.Map                  // the errors of the subjects for which the server refused permission
 }
 
 func (*backend) Capabilities() store.Capability { return store.Replication }
 
-func (s *backend) MaxBytes() int { return s.maxBytes }
+// MaxBytes returns the lowest limit of its partitions for a topic.
+func (s *backend) MaxBytes(name string) int {
+	s.limitsMu.RLock()
+	defer s.limitsMu.RUnlock()
+	limit := s.maxBytes
+	for log, bytes := range s.limits {
+		if log == name || path.Dir(log) == name {
+			limit = min(limit, bytes)
+		}
+	}
+	return limit
+}
+
+// noteLimit records the max_msg_size of a log's stream, which is not positive if it has none.
+func (s *backend) noteLimit(name string, maxMessage int) {
+	s.limitsMu.Lock()
+	defer s.limitsMu.Unlock()
+	if delete(s.limits, name); maxMessage > 0 {
+		s.limits[name] = max(maxMessage-headerBytes, 1)
+	}
+}
 
 // escape validates a name and joins its elements with separator. A dot becomes =, because
 // a stream name or an element of a subject cannot contain one.
@@ -84,52 +117,16 @@ func (s *backend) newLog(name string) (*log, error) {
 	return &log{backend: s, name: name, stream: stream, subject: strings.ReplaceAll(stream, "~", ".")}, err
 }
 
-func (l *log) config(first uint64) jetstream.StreamConfig {
-	config := jetstream.StreamConfig{
-		Name: l.stream, Subjects: []string{l.subject + ".*"}, Replicas: l.opts.Replicas, Storage: jetstream.FileStorage,
-		AllowAtomicPublish: true, AllowDirect: true,
-		Discard:  jetstream.DiscardNew, // a size limit that an operator adds must not drop records silently
-		Metadata: map[string]string{formatKey: strconv.Itoa(format), nameKey: l.name},
-	}
-	if first > 0 {
-		config.FirstSeq = first + 1
-	}
-	return config
-}
-
-func (s *backend) CreateLog(name string, first uint64) error {
-	l, err := s.newLog(name)
-	if err != nil {
-		return err
-	}
-	return s.retry(context.Background(), func(ctx context.Context) error {
-		err := s.createStream(ctx, l.config(first))
-		if err == nil {
-			_, err = s.info(ctx, l.stream, "")
-		}
-		if err == fs.ErrNotExist { // another client is creating it, and not every server knows it yet
-			return transient{errors.New("the new stream is not ready")}
-		}
-		return err
-	})
-}
-
-// createStream tries once to create a stream, unless it exists.
-func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfig) error {
-	if err := s.api(ctx, "STREAM.CREATE."+config.Name, config, &struct{}{}); err != fs.ErrExist {
-		return err
-	}
-	return nil
-}
-
 func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	l, err := s.newLog(name)
 	if err != nil {
 		return nil, err
 	}
-	var info *jetstream.StreamInfo
+	var info *streamInfo
 	err = s.retry(ctx, func(ctx context.Context) error {
-		info, err = s.info(ctx, l.stream, "")
+		if info, err = s.info(ctx, l.stream, ""); err == fs.ErrNotExist {
+			return cmp.Or(s.confirmNames(ctx), err)
+		}
 		return err
 	})
 	if err != nil {
@@ -145,7 +142,14 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	case info.Config.Metadata[nameKey] != name:
 		return nil, fs.ErrNotExist
 	}
-	l.created, l.appends = info.Created, make(chan lane, maxAppends)
+	raise(&s.bucket.needed, uint64(info.Config.Replicas))
+	s.noteLimit(name, int(info.Config.MaxMsgSize))
+	l.created = info.Created
+	l.home, l.inlet = info.Domain, l.subject
+	if own := l.subjectIn(l.home); slices.Contains(info.Config.Subjects, own+".*") {
+		l.inlet = own
+	}
+	l.appends = make(chan lane, maxAppends)
 	for range maxAppends {
 		l.appends <- lane{}
 	}
@@ -187,7 +191,10 @@ func (s *backend) listLogs() (names []string, err error) {
 			Streams []string
 		}
 		err := s.retry(context.Background(), func(ctx context.Context) error {
-			return s.api(ctx, "STREAM.NAMES", map[string]any{"subject": "jlq.*.0.*", "offset": len(names)}, &page)
+			if err := s.api(ctx, "STREAM.NAMES", map[string]any{"subject": "jlq.*.0.*", "offset": len(names)}, &page); err != nil {
+				return err
+			}
+			return s.confirmNames(ctx)
 		})
 		if err != nil {
 			return nil, err

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -41,14 +43,16 @@ func Connect(address string, opts *Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &backend{opts: o, reads: make(chan struct{}, maxReads)}
+	s := &backend{opts: o, limits: map[string]int{}, reads: make(chan struct{}, maxReads)}
 	for range maxReads {
 		s.reads <- struct{}{}
 	}
+	s.readBytes.Store(firstReadBytes)
+	s.maxBatch.Store(store.MaxBatch)
 	if err := s.connect(servers); err != nil {
 		return nil, fmt.Errorf("%s: %w", public, err)
 	}
-	m := mount(public, o, s)
+	m := mount(public, s)
 	return &Cluster{prefix: m.prefix, close: sync.OnceFunc(m.release)}, nil
 }
 
@@ -58,29 +62,32 @@ func (s *backend) connect(servers string) error {
 	if err != nil {
 		return err
 	}
-	s.conn, err = nats.Connect(servers, append(options, nats.ErrorHandler(s.asyncError))...)
+	s.conn, err = nats.Connect(servers, append(options, nats.ErrorHandler(s.asyncError), nats.SetCustomDialer(&s.link))...)
 	if err != nil {
 		return explainConnect(err, s.opts.TLSCA != "" || strings.HasPrefix(servers, "tls:"))
 	}
 	var major, minor int
 	version := s.conn.ConnectedServerVersion()
 	enabled, _ := s.conn.ConnectedServerJetStream()
-	clustered := s.conn.ConnectedClusterName() != ""
+	s.clustered, s.domain = s.conn.ConnectedClusterName() != "", cmp.Or(s.opts.Domain, s.conn.ConnectedDomain())
 	switch _, err = fmt.Sscanf(version, "%d.%d", &major, &minor); {
+	case s.opts.Domain != "": // another server may store the logs; an append checks their streams
+		err = nil
 	case err != nil || major == 2 && minor < 12:
 		// An older server ignores the headers of a batch, so it could store part of one.
 		err = fmt.Errorf("the server has version %q; atomic batches need nats-server 2.12 or later", version)
-	case !enabled && !clustered:
-		err = errors.New("JetStream is not enabled; start the server with --jetstream")
+	case !enabled && !s.clustered:
+		err = errors.New("JetStream is not enabled; start the server with --jetstream, or name the JetStream domain that it is a leaf node of")
 	}
 	if err != nil {
 		s.conn.Close()
 		return err
 	}
-	if s.opts.Replicas == 0 {
-		if s.opts.Replicas = 1; clustered {
-			s.opts.Replicas = 3
-		}
+	ctx, stop := context.WithCancel(context.Background())
+	go s.link.watch(ctx, s.conn)
+	s.close = func() {
+		s.conn.Close() // it may wait for a write that only the watch can end
+		stop()
 	}
 	s.maxBytes = int(s.conn.MaxPayload()) - headerBytes
 	return nil

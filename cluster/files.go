@@ -17,21 +17,6 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// Small files are the entries of the key-value bucket jlq. The client's key-value API is not
-// used, because it reads from replicas that may lack the latest write.
-const (
-	bucketStream  = "KV_jlq"
-	bucketSubject = "$KV.jlq."
-)
-
-func (s *backend) bucketConfig() jetstream.StreamConfig {
-	return jetstream.StreamConfig{
-		Name: bucketStream, Subjects: []string{bucketSubject + ">"}, Replicas: s.opts.Replicas, Storage: jetstream.FileStorage,
-		MaxMsgsPerSubject: 1, AllowMsgTTL: true, AllowRollup: true, Discard: jetstream.DiscardNew,
-		Metadata: map[string]string{formatKey: strconv.Itoa(format)},
-	}
-}
-
 func subjectOf(name string) (string, error) {
 	key, err := escape(name, ".")
 	return bucketSubject + key, err
@@ -43,23 +28,47 @@ type entry struct {
 	exists bool // false also for the marker that 'nats kv del' leaves
 }
 
+// entry returns a version that is not older than the operation.
 func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
-	m, err := s.get(ctx, bucketStream, query{LastOn: subject})
-	if err == errNoMessage || err == fs.ErrNotExist {
-		return entry{}, nil
+	var m message
+	confirmed, err := s.confirmBucket(ctx)
+	if err == nil {
+		m, err = s.get(ctx, bucketStream, query{LastOn: subject})
+		if confirmed.socket != s.link.socket.Load() {
+			err = transient{errors.New("the connection moved to another server")}
+		}
 	}
-	return entry{m, m.header("KV-Operation") == ""}, err
+	if err == fs.ErrNotExist {
+		s.bucket.known.Store(nil)
+	} else if err != errNoMessage {
+		return entry{m, m.header("KV-Operation") == ""}, err
+	}
+	return entry{}, nil
 }
 
 // put tries once to store msg in the bucket, if the last message on its subject has the
 // sequence number last. It creates the bucket if necessary.
 func (s *backend) put(ctx context.Context, msg *nats.Msg, last uint64) (sequence uint64, err error) {
-	msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(last, 10))
-	var ack jetstream.PubAck
-	if err = s.request(ctx, msg, &ack); errors.Is(err, nats.ErrNoResponders) {
-		if err := s.createStream(ctx, s.bucketConfig()); err != nil {
+	// A write cannot show that the bucket is missing: if anyone subscribes to its subject, as
+	// 'nats sub ">"' does, the server does not report that nobody will reply.
+	if s.bucket.known.Load() == nil {
+		if _, err = s.confirmBucket(ctx); err == fs.ErrNotExist {
+			err = s.createStream(ctx, s.bucketConfig())
+		}
+		if err != nil {
 			return 0, err
 		}
+	}
+	msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(last, 10))
+	subject := msg.Subject
+	if s.opts.Domain != "" { // leaf nodes do not pass the bucket's own subjects
+		subject = s.apiPrefix() + subject
+	}
+	var ack jetstream.PubAck
+	if err = s.request(ctx, &nats.Msg{Subject: subject, Header: msg.Header, Data: msg.Data}, &ack); isOutage(err) {
+		s.bucket.known.Store(nil)
+	} else if err == nil && ack.Stream != bucketStream {
+		err = transient{errStranger}
 	}
 	return ack.Sequence, err
 }
@@ -94,6 +103,7 @@ func (s *backend) Update(name string, _ fs.FileMode, change func(old []byte) ([]
 		return err
 	}
 	id := rand.Text()
+	defer s.protectBucket() // by then the bucket is known
 	return s.retry(context.Background(), func(ctx context.Context) error {
 		e, err := s.entry(ctx, subject)
 		if err != nil || e.header(writeHeader) == id {
@@ -124,16 +134,22 @@ func (s *backend) listFiles(dir string) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = s.retry(context.Background(), func(ctx context.Context) error {
-		info, err := s.info(ctx, bucketStream, prefix+".>")
-		if err != nil {
-			return err
-		}
-		for subject := range info.State.Subjects {
-			name, _, _ := strings.Cut(strings.TrimPrefix(subject, prefix+"."), ".")
-			names = append(names, unescape(name))
-		}
-		return nil
-	})
+	for total := 1; len(names) < total && err == nil; {
+		err = s.retry(context.Background(), func(ctx context.Context) error {
+			info, err := s.describe(ctx, bucketStream, prefix+".>", len(names))
+			if err == nil {
+				_, err = info.confirm(began(ctx))
+			}
+			if err != nil {
+				return err
+			}
+			for subject := range info.State.Subjects {
+				name, _, _ := strings.Cut(strings.TrimPrefix(subject, prefix+"."), ".")
+				names = append(names, unescape(name))
+			}
+			total = info.Total
+			return nil
+		})
+	}
 	return names, err
 }

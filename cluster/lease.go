@@ -85,9 +85,9 @@ func (l *lease) renew(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
-		attempt, cancel := context.WithTimeout(ctx, min(firstAttempt, 2*interval))
+		attempt, stop := l.within(ctx, min(firstAttempt, 2*interval))
 		err := l.write(attempt)
-		cancel()
+		stop()
 		if err == errExpired || l.conn.IsClosed() {
 			l.until.Store(nil)
 			return

@@ -16,57 +16,81 @@ import (
 	"example.com/jlq/partition"
 )
 
+const (
+	// A server disconnects a client whose pending replies take ten seconds to send, and they
+	// delay its leases. So reads start small, and grow while the link is fast enough.
+	firstReadBytes = 64 << 10
+	leastReadBytes = 4 << 10
+
+	maxReadRecords = 8192
+)
+
 // log implements store.Log on one stream. The record at offset n has the sequence number n+1.
 type log struct {
 	*backend
 	name, stream string
 	subject      string    // announces appends; the records are on subjects one level below it
+	home         string    // the JetStream domain of the stream
+	inlet        string    // replaces subject in a message to the stream
 	created      time.Time // identifies the stream
 	appends      chan lane // the lanes that no append is using
 
-	seen atomic.Uint64 // the end of the log is at least this
+	seen     atomic.Uint64 // the end of the log is at least this
+	seenTime atomic.Uint64 // a message up to this time, in Unix nanoseconds, is from this stream
 }
 
-// saw notes that the end of the log is at least next.
-func (l *log) saw(next uint64) {
-	for old := l.seen.Load(); old < next && !l.seen.CompareAndSwap(old, next); {
-		old = l.seen.Load()
+// raise sets v to n, unless it is higher.
+func raise(v *atomic.Uint64, n uint64) {
+	for old := v.Load(); old < n && !v.CompareAndSwap(old, n); {
+		old = v.Load()
 	}
+}
+
+// identify describes the stream, possibly as it was some seconds ago. It fails if the stream is not
+// the one that was opened. Everything that was read before a successful call is from that one.
+func (l *log) identify(ctx context.Context) (*streamInfo, error) {
+	info, err := l.describe(ctx, l.stream, "", 0)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Created.Equal(l.created) {
+		return nil, fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
+	}
+	raise(&l.seen, info.State.LastSeq)
+	if info.State.Msgs > 0 {
+		raise(&l.seenTime, uint64(info.State.LastTime.UnixNano()))
+	}
+	return info, nil
 }
 
 var errShorter = errors.New("the stream lacks records that it had; its servers may have lost data")
 
 func (l *log) State(ctx context.Context) (store.State, error) {
-	var info *jetstream.StreamInfo
+	var info *streamInfo
 	seen := l.seen.Load()
 	err := l.retry(ctx, func(ctx context.Context) (err error) {
-		switch info, err = l.info(ctx, l.stream, ""); {
-		case err != nil:
+		if info, err = l.identify(ctx); err != nil {
 			return err
-		case !info.Created.Equal(l.created):
-			return fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
-		case info.State.LastSeq < seen:
-			// A leader that resumes after a suspension replies until it learns of its successor.
+		}
+		if _, err = info.confirm(began(ctx)); err == nil && info.State.LastSeq < seen {
 			return transient{errShorter}
 		}
-		return nil
+		return err
 	})
 	if err != nil {
 		return store.State{}, err
 	}
 	s := info.State
-	l.saw(s.LastSeq)
-	state := store.State{ID: l.stream + "@" + l.created.Format(time.RFC3339Nano), Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes), Stream: l.stream, Replicas: info.Config.Replicas, Current: 1}
+	state := store.State{
+		ID:    l.stream + "@" + l.created.Format(time.RFC3339Nano),
+		Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes),
+		Stream: l.stream, Replicas: info.Config.Replicas, Current: info.current(),
+	}
 	if s.Msgs > 0 {
 		state.Start, state.LastAppend = s.FirstSeq-1, s.LastTime
 	}
 	if c := info.Cluster; c != nil && c.Name != "" {
 		state.Leader = c.Leader
-		for _, peer := range c.Replicas {
-			if peer.Current && !peer.Offline {
-				state.Current++
-			}
-		}
 	}
 	return state, nil
 }
@@ -79,25 +103,51 @@ func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records 
 		return nil, err
 	}
 	defer func() { l.reads <- slot }()
-	const maxRecords = 8192
-	count := min(to-from, maxRecords)
+	count := min(to-from, maxReadRecords)
 	err = l.retryFor(ctx, timeout, firstAttempt, func(ctx context.Context) error {
 		for ; count > 1; count /= 2 {
-			if records, err = l.readBatch(ctx, from, count, maxBytes); err != errGap {
+			if records, err = l.readBatch(ctx, from, count, maxBytes); err == nil {
+				_, err = l.identify(ctx)
+				return err
+			} else if err == errNoMessage {
 				break
+			} else if err != errGap {
+				count = 1 // only the leader says that the stream is gone, or allows no direct reads
+				return err
 			}
 		}
-		if count > 1 && err != errNoMessage {
-			return err
-		}
 		m, err := l.get(ctx, l.stream, query{Sequence: from + 1})
-		records = [][]byte{m.Data}
+		if err == errNoMessage {
+			return l.confirmMissing(ctx, from)
+		}
+		if records = [][]byte{m.Data}; err == nil && uint64(m.Time.UnixNano()) > l.seenTime.Load() {
+			_, err = l.identify(ctx)
+		}
 		return err
 	})
-	if err == errNoMessage {
-		return nil, store.ErrMissing
+	if err != nil {
+		return nil, err
 	}
-	return records, err
+	return records, nil
+}
+
+// confirmMissing returns store.ErrMissing, unless the server that lacked the record at an offset
+// may have been cut off.
+func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
+	info, err := l.identify(ctx)
+	if err != nil {
+		return err
+	}
+	if offset+1 < info.State.FirstSeq {
+		return store.ErrMissing
+	}
+	if _, err := info.confirm(began(ctx)); err != nil {
+		return err
+	}
+	if offset < info.State.LastSeq && info.State.NumDeleted == 0 {
+		return transient{errShorter} // it was another server
+	}
+	return store.ErrMissing
 }
 
 // errGap reports that the server passed over deleted messages, or that replies were lost.
@@ -105,38 +155,34 @@ var errGap = errors.New("the messages are not consecutive")
 
 // readBatch reads up to count records from any replica. It returns errNoMessage if there are none.
 func (l *log) readBatch(ctx context.Context, from, count uint64, maxBytes int) (records [][]byte, err error) {
+	size := l.readBytes.Load()
 	// Headers would double the cost. The final message shows whether any record is missing.
-	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: maxBytes, NoHeaders: true})
+	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: int(min(int64(maxBytes), size)), NoHeaders: true})
 	if err != nil {
 		return nil, err
 	}
-	subject := jetstream.DefaultAPIPrefix + "DIRECT.GET." + l.stream
-	replies := make(chan *nats.Msg, count+1)
-	sub, err := l.conn.ChanSubscribe(l.conn.NewInbox(), replies)
-	if err != nil {
-		return nil, l.sendError(subject, err)
-	}
-	defer unsubscribe(sub)
-	if err := l.conn.PublishRequest(subject, sub.Subject, request); err != nil {
-		return nil, l.sendError(subject, err)
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil, l.sendError(subject, ctx.Err())
-		case m := <-replies:
-			switch {
-			case m.Header == nil:
-				records = append(records, m.Data)
-			case m.Header.Get("Status") != "204": // 204 ends a batch
-				return nil, errNoMessage
-			case len(records) == 0 || m.Header.Get(jetstream.LastSequenceHeader) != strconv.FormatUint(from+uint64(len(records)), 10):
-				return nil, errGap
-			default:
-				return records, nil
-			}
+	subject, begun := l.apiPrefix()+"DIRECT.GET."+l.stream, time.Now()
+	send := func(inbox string) error { return l.conn.PublishRequest(subject, inbox, request) }
+	err = l.exchange(ctx, subject, int(count)+1, send, func(m *nats.Msg) (done bool, _ error) {
+		switch {
+		case m.Header == nil:
+			records = append(records, m.Data)
+			return false, nil
+		case m.Header.Get("Status") != "204": // 204 ends a batch
+			return true, errNoMessage
+		case len(records) == 0 || m.Header.Get(jetstream.LastSequenceHeader) != strconv.FormatUint(from+uint64(len(records)), 10):
+			return true, errGap
 		}
+		return true, nil
+	})
+	switch took := time.Since(begun); {
+	case took > 2*beat:
+		l.readBytes.CompareAndSwap(size, max(size/int64(took/beat), leastReadBytes))
+	case err == nil && uint64(len(records)) < count && size < int64(maxBytes) && took < beat:
+		growth := min(int64(beat/max(took, 1))+1, 16)
+		l.readBytes.CompareAndSwap(size, min(size*growth, int64(maxBytes)))
 	}
+	return records, err
 }
 
 func (l *log) Watch(changed func()) (stop func(), err error) {
@@ -146,6 +192,3 @@ func (l *log) Watch(changed func()) (stop func(), err error) {
 	}
 	return func() { unsubscribe(sub) }, nil
 }
-
-// unsubscribe ends a subscription. That fails only if it has ended with its connection.
-func unsubscribe(sub *nats.Subscription) { _ = sub.Unsubscribe() }

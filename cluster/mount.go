@@ -13,7 +13,6 @@ import (
 // mounted is a connection that serves URLs.
 type mounted struct {
 	address string
-	opts    Options
 	backend *backend
 	prefix  string // address, or address with a label
 	unmount func()
@@ -25,19 +24,19 @@ var mounts struct {
 	all []*mounted
 }
 
-// mount returns the connection that serves address with opts, and takes ownership of s. A path is
+// mount returns the connection that serves address with the options of s, and takes ownership of s. A path is
 // all that identifies a connection, so only connections with equal options can have equal paths.
-func mount(address string, opts Options, s *backend) *mounted {
+func mount(address string, s *backend) *mounted {
 	mounts.Lock()
 	defer mounts.Unlock()
 	for _, m := range mounts.all {
-		if m.address == address && m.opts == opts && !m.backend.conn.IsClosed() {
-			s.conn.Close()
+		if m.address == address && m.backend.opts == s.opts && !m.backend.conn.IsClosed() {
+			s.close()
 			m.users++
 			return m
 		}
 	}
-	m := &mounted{address: address, opts: opts, backend: s, prefix: address, users: 1}
+	m := &mounted{address: address, backend: s, prefix: address, users: 1}
 	for n := 1; ; n++ {
 		var ok bool
 		if m.unmount, ok = store.Mount(m.prefix, s); ok {
@@ -45,7 +44,7 @@ func mount(address string, opts Options, s *backend) *mounted {
 			return m
 		}
 		label := fmt.Sprintf("connection-%d", n+1)
-		if n == 1 && opts.User != "" && opts.Password != "" { // without a password, User is a token
+		if opts := s.opts; n == 1 && opts.User != "" && opts.Password != "" { // without a password, User is a token
 			label = url.User(opts.User).String()
 		}
 		m.prefix = strings.Replace(address, "://", "://"+label+"@", 1)
@@ -59,6 +58,6 @@ func (m *mounted) release() {
 	if m.users--; m.users == 0 {
 		mounts.all = slices.DeleteFunc(mounts.all, func(other *mounted) bool { return other == m })
 		m.unmount()
-		m.backend.conn.Close()
+		m.backend.close()
 	}
 }

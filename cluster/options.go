@@ -36,18 +36,28 @@ type Options struct {
 	// TLSFirst starts TLS before the server's greeting, for a server with handshake_first.
 	TLSFirst bool
 
+	// Domain is the JetStream domain that stores the logs, if it is not that of the server in the
+	// address, as with a leaf node.
+	Domain string
+
 	// Timeout limits each operation after Connect, including its retries. The default is 30
-	// seconds. Electing a new leader takes up to about 10 seconds.
+	// seconds. Electing a new leader takes up to about 10 seconds. An operation may take longer
+	// while a slow network is carrying its data.
 	Timeout time.Duration
 	// Lease is how long a consumer keeps its partitions after it has died or lost its
 	// connection. It is rounded up to whole seconds. The default is 15 seconds. If an
 	// election outlasts the lease, records since the last commit are delivered again.
 	Lease time.Duration
 	// Replicas is the number of copies of a new log, from 1 to 5. The default is 3 on a
-	// cluster and 1 on a single server.
+	// cluster and 1 on a single server. Further partitions and dead letters default to the
+	// number of their log.
 	Replicas int
+	// MaxStreamBytes limits the size of each new partition, in bytes. A full partition refuses
+	// appends. The default is no limit, unless the account requires one. Then it is a sixteenth
+	// of the account's unreserved storage.
+	MaxStreamBytes int64
 
-	// Logger receives a warning when the connection is lost. Nil disables logging.
+	// Logger receives warnings, such as that the connection is lost. Nil disables logging.
 	Logger *slog.Logger
 }
 
@@ -63,8 +73,10 @@ var silent = slog.New(slog.DiscardHandler)
 func (o *Options) withDefaults() (Options, error) {
 	c := *cmp.Or(o, &Options{})
 	switch {
-	case c.Timeout < 0 || c.Lease < 0:
-		return c, errors.New("cluster: the timeout and the lease must not be negative")
+	case c.Timeout < 0 || c.Lease < 0 || c.MaxStreamBytes < 0:
+		return c, errors.New("cluster: the timeout, the lease and the size limit must not be negative")
+	case strings.ContainsAny(c.Domain, ".*> \t\r\n"):
+		return c, fmt.Errorf("cluster: invalid JetStream domain %q; it cannot contain spaces, dots, * or >", c.Domain)
 	case c.Replicas < 0 || c.Replicas > 5:
 		return c, fmt.Errorf("cluster: invalid number of replicas %d; use 1 to 5", c.Replicas)
 	case (c.TLSCert == "") != (c.TLSKey == ""):
@@ -116,9 +128,8 @@ func (o *Options) client() ([]nats.Option, error) {
 		nats.MaxReconnects(-1), nats.ReconnectWait(250 * time.Millisecond),
 		// A buffered write could be stored long after it was reported as failed.
 		nats.ReconnectBufSize(-1),
-		// These settings leave a suspended server within a few seconds.
-		nats.PingInterval(2 * time.Second), nats.MaxPingsOutstanding(2),
-		nats.FlusherTimeout(5 * time.Second), nats.ReconnectOnFlusherError(),
+		// A link decides when a server is dead.
+		nats.PingInterval(0), nats.FlusherTimeout(0), nats.ReconnectOnFlusherError(),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			if err != nil {
 				o.Logger.Warn("lost the connection to a NATS server; reconnecting", "error", err)

@@ -22,7 +22,7 @@ type archive [][]byte
 var errReadOnly = errors.New("read-only")
 
 func (archive) Capabilities() store.Capability                                 { return 0 }
-func (archive) MaxBytes() int                                                  { return math.MaxInt }
+func (archive) MaxBytes(string) int                                            { return math.MaxInt }
 func (archive) Read(string, int64) ([]byte, error)                             { return nil, fs.ErrNotExist }
 func (archive) List(string) ([]string, error)                                  { return nil, fs.ErrNotExist }
 func (archive) Present(string, bool) (bool, error)                             { return false, nil }

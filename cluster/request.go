@@ -1,12 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,66 +16,54 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// The error codes of JetStream that need their own handling.
-const (
-	codeNoPeers       jetstream.ErrorCode = 10005
-	codeNoMessage     jetstream.ErrorCode = 10037
-	codeStreamExists  jetstream.ErrorCode = 10058
-	codeNoStream      jetstream.ErrorCode = 10059
-	codeWrongSequence jetstream.ErrorCode = 10071
-	codeWriteInFlight jetstream.ErrorCode = 10164
-)
-
-// transientCodes lists the errors after which a request is repeated.
-var transientCodes = []jetstream.ErrorCode{
-	10004, // the cluster has not finished starting
-	codeNoPeers,
-	10006, // JetStream is not in clustered mode, as on a server that is starting
-	10008, // there is no leader
-	10009, // this server is no longer the leader
-	10118, // the stream is offline
-	10167, // the stream has too many requests queued
-	10176, // some messages of the batch were lost
-	10210, // the stream has too many incomplete batches
-}
-
-// errNoMessage reports that a stream exists, but lacks the requested message.
-var errNoMessage = errors.New("no such message")
-
-// refusal is an error reply after which a request is not repeated.
-type refusal struct{ reply *jetstream.APIError }
-
-func (e refusal) Error() string {
-	return fmt.Sprintf("the server refused the request: %s (error %d)", e.reply.Description, e.reply.ErrorCode)
-}
-
 // request sends msg once and decodes the JSON reply into result.
 func (s *backend) request(ctx context.Context, msg *nats.Msg, result any) error {
+	s.link.upload(len(msg.Data), s.opts.Timeout)
 	reply, err := s.conn.RequestMsgWithContext(ctx, msg)
 	if err != nil {
-		return s.sendError(msg.Subject, err)
+		return s.sendError(msg.Subject, cmp.Or(context.Cause(ctx), err))
 	}
+	return decode(reply.Data, result)
+}
+
+// decode returns the error in a JSON reply, or else stores the reply in result.
+func decode(reply []byte, result any) error {
 	var status struct{ Error *jetstream.APIError }
-	if err := json.Unmarshal(reply.Data, &status); err != nil {
-		return transient{fmt.Errorf("invalid reply on %s: %w", msg.Subject, err)}
+	if err := json.Unmarshal(reply, &status); err != nil {
+		return transient{fmt.Errorf("%w: %v", errStranger, err)}
 	}
-	switch e := status.Error; {
-	case e == nil:
-		return json.Unmarshal(reply.Data, result)
-	case e.ErrorCode == codeNoStream:
-		return fs.ErrNotExist
-	case e.ErrorCode == codeStreamExists:
-		return fs.ErrExist
-	case e.ErrorCode == codeNoMessage:
-		return errNoMessage
-	case e.ErrorCode == codeWrongSequence, e.ErrorCode == codeWriteInFlight:
-		return store.ErrConflict
-	case slices.Contains(transientCodes, e.ErrorCode):
-		return transient{e}
-	default:
-		return refusal{e}
+	if status.Error != nil {
+		return classify(status.Error)
+	}
+	return json.Unmarshal(reply, result)
+}
+
+// exchange is for requests on a subject that have up to n replies. It calls send with their
+// inbox, and then receive for each reply until that is done or fails.
+func (s *backend) exchange(ctx context.Context, subject string, n int, send func(inbox string) error, receive func(*nats.Msg) (done bool, _ error)) error {
+	replies := make(chan *nats.Msg, n)
+	sub, err := s.conn.ChanSubscribe(s.conn.NewInbox(), replies)
+	if err != nil {
+		return s.sendError(subject, err)
+	}
+	defer unsubscribe(sub)
+	if err := send(sub.Subject); err != nil {
+		return s.sendError(subject, err)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return s.sendError(subject, context.Cause(ctx))
+		case m := <-replies:
+			if done, err := receive(m); done || err != nil {
+				return err
+			}
+		}
 	}
 }
+
+// unsubscribe ends a subscription. That fails only if it has ended with its connection.
+func unsubscribe(sub *nats.Subscription) { _ = sub.Unsubscribe() }
 
 // sendError classifies the failure of a request on a subject.
 func (s *backend) sendError(subject string, err error) error {
@@ -102,13 +90,21 @@ func (s *backend) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
 	}
 }
 
+// apiPrefix returns the start of the subjects of the JetStream API.
+func (s *backend) apiPrefix() string {
+	if s.opts.Domain == "" {
+		return jetstream.DefaultAPIPrefix
+	}
+	return "$JS." + s.opts.Domain + ".API."
+}
+
 // api calls an operation of the JetStream API once.
 func (s *backend) api(ctx context.Context, operation string, request, result any) error {
 	data, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
-	return s.request(ctx, &nats.Msg{Subject: jetstream.DefaultAPIPrefix + operation, Data: data}, result)
+	return s.request(ctx, &nats.Msg{Subject: s.apiPrefix() + operation, Data: data}, result)
 }
 
 // query selects messages of a stream.
@@ -142,20 +138,10 @@ func (m *message) header(name string) string {
 	return headers.Get(name)
 }
 
-// get reads one message from the leader of a stream, which has every acknowledged write.
+// get reads one message from a server that takes itself for the leader of a stream. The message
+// is committed, but a leader that is cut off lacks later ones; see [backend.info].
 func (s *backend) get(ctx context.Context, stream string, q query) (message, error) {
 	var reply struct{ Message message }
 	err := s.api(ctx, "STREAM.MSG.GET."+stream, q, &reply)
 	return reply.Message, err
-}
-
-// info describes a stream and, if filter is not empty, lists the subjects that match it.
-func (s *backend) info(ctx context.Context, stream, filter string) (*jetstream.StreamInfo, error) {
-	var info jetstream.StreamInfo
-	err := s.api(ctx, "STREAM.INFO."+stream, map[string]string{"subjects_filter": filter}, &info)
-	if err == nil && info.Cluster != nil && info.Cluster.Leader == "" {
-		// During an election any replica replies, and its state may be old.
-		err = transient{errors.New("the stream has no leader")}
-	}
-	return &info, err
 }

@@ -1,20 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
-
-	"github.com/nats-io/nats.go/jetstream"
 )
-
-// transient marks the failure of one attempt that store.retry repeats.
-type transient struct{ error }
-
-func (e transient) Unwrap() error { return e.error }
 
 const (
 	firstAttempt = 2 * time.Second // each attempt that times out makes the next one longer
@@ -23,13 +16,11 @@ const (
 	// afterOutage is the timeout of an operation that directly follows a timeout. Without it,
 	// cleaning up after the failure would wait the whole timeout for each of its steps.
 	afterOutage = time.Second
+
+	// failoverPause is the least time between two changes of the server. Two of them outlast an
+	// election, so a client does not come back to the first of three servers meanwhile.
+	failoverPause = 5 * time.Second
 )
-
-// errClosed reports that the connection has ended permanently.
-type errClosed struct{}
-
-func (errClosed) Error() string        { return "the connection to the cluster is closed" }
-func (errClosed) Is(target error) bool { return target == fs.ErrClosed }
 
 // timeout returns the time limit of an operation that starts now.
 func (s *backend) timeout() time.Duration {
@@ -46,15 +37,52 @@ func take[T any](ctx context.Context, s *backend, pool chan T, timeout time.Dura
 		return v, timeout, nil
 	default:
 	}
-	begun := time.Now()
+	wait, stop := s.within(ctx, timeout)
 	select {
 	case v = <-pool:
-		return v, max(timeout-time.Since(begun), min(timeout, afterOutage)), nil
-	case <-ctx.Done():
-		return v, 0, context.Cause(ctx)
-	case <-time.After(timeout):
-		return v, 0, s.unavailable(nil)
+		return v, max(timeout-stop(), min(timeout, afterOutage)), nil
+	case <-wait.Done():
+		stop()
+		return v, 0, cmp.Or(context.Cause(ctx), s.unavailable(nil))
 	}
+}
+
+// within returns a context that ends after limit, and a function that ends it and returns its
+// age. The time during which the link is congested does not count towards limit. The time during
+// which this process is suspended does not count at all.
+func (s *backend) within(ctx context.Context, limit time.Duration) (_ context.Context, stop func() time.Duration) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	begun, step := time.Now(), max(min(limit/4, beat/2), time.Millisecond)
+	var steps atomic.Int64
+	// Most replies arrive before the first step, and then no goroutine is started.
+	timer := time.AfterFunc(step, func() {
+		for counted := time.Duration(0); ctx.Err() == nil; {
+			if steps.Add(1); !s.link.congested() {
+				if counted += step; counted >= limit {
+					cancel(errNoReply)
+				}
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(step):
+			}
+		}
+	})
+	return ctx, func() time.Duration {
+		timer.Stop()
+		cancel(nil)
+		return min(time.Since(begun), time.Duration(steps.Load()+1)*step)
+	}
+}
+
+type beganKey struct{}
+
+// began returns when the operation began that ctx is an attempt of.
+func began(ctx context.Context) time.Time {
+	if t, ok := ctx.Value(beganKey{}).(time.Time); ok {
+		return t
+	}
+	return time.Now()
 }
 
 // retry calls try until its error is not transient, or the timeout has passed.
@@ -64,12 +92,16 @@ func (s *backend) retry(ctx context.Context, try func(context.Context) error) er
 
 // retryFor is retry with a timeout, and a limit for the first attempt.
 func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
+	ctx = context.WithValue(ctx, beganKey{}, began(ctx))
+	var full []error         // the refusals of servers whose storage is full
+	var outage time.Duration // for how long no leader has answered
 	for left, pause := timeout, 2*time.Millisecond; ; pause = min(2*pause, maxPause) {
-		limit = min(limit, left)
-		begun := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, limit)
+		attempt, stop := s.within(ctx, min(limit, left))
 		err := try(attempt)
-		cancel()
+		spent := stop()
+		if hasCode(err, codeServerFull) && s.clustered && len(full) < 2 {
+			full, err = append(full, err), transient{err} // it steps down, and its successor may have room
+		}
 		again, ok := errors.AsType[transient](err)
 		switch {
 		case !ok:
@@ -79,31 +111,32 @@ func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, tr
 		case s.conn.IsClosed():
 			return errors.Join(errClosed{}, s.conn.LastError())
 		}
-		// Time during which this process was suspended does not count.
 		sleep := pause/2 + rand.N(pause)
-		if left -= min(time.Since(begun), limit) + sleep; left <= 0 {
+		if left -= spent + sleep; left <= 0 {
 			s.timedOut.Store(new(time.Now()))
-			return s.unavailable(again.error)
+			return cmp.Or(append(full, s.unavailable(again.error))...)
 		}
-		if errors.Is(err, context.DeadlineExceeded) {
+		if outage += spent + sleep; !isOutage(err) {
+			outage = 0
+		} else if outage >= firstAttempt {
+			s.failover()
+		}
+		if errors.Is(err, errNoReply) {
 			limit += limit / 2
 		}
 		time.Sleep(sleep)
 	}
 }
 
-// unavailable explains a timeout whose last attempt failed with err.
-func (s *backend) unavailable(err error) error {
-	reason := "a majority of its servers must be running"
-	switch e, _ := errors.AsType[*jetstream.APIError](err); {
-	case !s.conn.IsConnected():
-		reason = "no server can be reached"
-	case err == errShorter:
-		reason = err.Error()
-	case e != nil && e.ErrorCode == codeNoPeers:
-		reason = fmt.Sprintf("it cannot place %d replicas (%s); start more servers or use fewer replicas", s.opts.Replicas, e.Description)
-	case e != nil:
-		reason = e.Description + "; " + reason
+// failover moves the connection to the next server. A server that has lost its routes still
+// answers pings, so only the failures of operations show that it is of no use.
+func (s *backend) failover() {
+	last := s.failedOver.Load()
+	if !s.clustered || last != nil && time.Since(*last) < failoverPause || !s.failedOver.CompareAndSwap(last, new(time.Now())) {
+		return
 	}
-	return fmt.Errorf("%w after %v: %s", ErrUnavailable, s.opts.Timeout, reason)
+	if server := s.conn.ConnectedServerName(); server != "" {
+		s.opts.Logger.Warn("no leader answers through this NATS server; trying another", "server", server)
+		_ = s.conn.ForceReconnect() // it fails only on a closed connection, which the next attempt reports
+	}
 }

@@ -60,7 +60,7 @@ func (p *Partition) openStore() (err error) {
 
 // errPayload returns the error for a record that exceeds the limit of its backend.
 func errPayload(maxBytes int) error {
-	return fmt.Errorf("%w: the server's max_payload allows %d bytes", ErrTooLarge, maxBytes)
+	return fmt.Errorf("%w: the server's max_payload, or the stream's max_msg_size, allows %d bytes", ErrTooLarge, maxBytes)
 }
 
 // checkWritable returns a *BatchError if no append can succeed.

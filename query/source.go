@@ -78,7 +78,10 @@ func Open(path string, opts *Options) (*Source, error) {
 	if err := opts.Framing.validate(); err != nil {
 		return nil, err
 	}
-	if topic.IsTopic(path, nil) {
+	loc := store.Resolve(nil, path)
+	if isTopic, err := private.Of(&topic.Options{}).IsTopic(loc); err != nil {
+		return nil, err
+	} else if isTopic {
 		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Logger: opts.Logger}})
 		if err != nil {
 			return nil, err
@@ -87,7 +90,7 @@ func Open(path string, opts *Options) (*Source, error) {
 		s.owned = t
 		return s, nil
 	}
-	if store.Resolve(nil, path).Can(store.Segments) {
+	if loc.Can(store.Segments) {
 		if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
 			return FromReader(path, nil, opts) // opening blocks, so the query does it
 		}

@@ -1,9 +1,13 @@
 package topic
 
 import (
+	"context"
 	"errors"
+	"io/fs"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -43,9 +47,23 @@ func List(root string, opts *Options) ([]Listed, error) {
 	return found, nil
 }
 
-// IsTopic reports whether dir contains a topic.json, even a damaged one.
+// IsTopic reports whether dir contains a topic.json, even a damaged one. It returns false if a
+// cluster is unavailable; [ReadMeta] reports that as an error.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
-	_, err := store.Resolve(o.fs(), dir).Join(filename.Topic).Stat()
-	return err == nil
+	ok, _ := private.Of(&o).IsTopic(store.Resolve(o.fs(), dir))
+	return ok
+}
+
+// IsTopic fails if an outage would make a topic look like a log. Other errors are left to the
+// attempt to open dir as a log.
+func (*privateOptions) IsTopic(dir store.Location) (bool, error) {
+	_, err := dir.Join(filename.Topic).Stat()
+	if err == nil || errors.Is(err, fs.ErrNotExist) || dir.Can(store.Segments) {
+		return err == nil, nil
+	}
+	if _, asLog := dir.OpenLog(context.Background()); errors.Is(asLog, segment.ErrTopic) || errors.Is(asLog, store.ErrUnavailable) {
+		return false, err
+	}
+	return false, nil
 }

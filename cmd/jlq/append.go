@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -290,7 +291,9 @@ func checkAppendArgs(path string, files []string) error {
 func (c *appendCommand) openDestination(path string) (err error) {
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
-	if c.isTopic = topic.IsTopic(path, nil); !c.isTopic {
+	if c.isTopic, err = inspect.IsTopic(c.loc); err != nil {
+		return err
+	} else if !c.isTopic {
 		c.opts.Progress = bar.Set
 	}
 	c.To = ingest.NewDestination(c.loc, ingest.Options{Log: c.opts, Topic: c.isTopic})

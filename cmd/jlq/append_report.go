@@ -85,7 +85,7 @@ func (c *appendCommand) reportFailure(err error) {
 	syntax, ok := errors.AsType[*partition.SyntaxError](err)
 	switch {
 	case !ok && len(invalid.Raw) <= int(c.max) && c.loc.MaxBytes() < int(c.max):
-		c.hint("raise max_payload in the configuration of every server, or use --on-bad to skip such records")
+		c.hint("raise max_payload on every server and any max_msg_size of the stream, or use --on-bad to skip such records")
 	case !ok && !invalid.Reframed && bytes.HasPrefix(invalid.Raw, []byte("[")):
 		c.hint("use --max-record to raise the size limit, or --input array to store each element as a record")
 	case !ok:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -41,6 +43,11 @@ func (f *clusterFlags) add(root *cobra.Command) {
 	flags.StringVar(&o.TLSKey, "tlskey", "", "`FILE` with that certificate's key (default $NATS_KEY)")
 	flags.BoolVar(&o.TLSFirst, "tlsfirst", false, "start TLS before the server's greeting")
 	flags.IntVar(&o.Replicas, "replicas", 0, "keep `N` copies of a new log (default 3, or 1 on a single server)")
+	flags.StringVar(&o.Domain, "js-domain", "", "`NAME` of the JetStream domain that stores the logs (default: the server's)")
+	flags.Var(parsed("BYTES", func(text string) (err error) {
+		o.MaxStreamBytes, err = human.ParseSize(text, 1, math.MaxInt64)
+		return err
+	}), "max-stream-bytes", "let each new partition hold `BYTES` (default: no limit, unless the account requires one)")
 	f.timeout, f.lease = ageFlag(cluster.DefaultTimeout), ageFlag(cluster.DefaultLease)
 	flags.Var(&f.timeout, "cluster-timeout", "fail if the cluster does not respond for this long")
 	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")

@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
-	"example.com/jlq/topic"
 )
 
 const consumeLong = `consume prints the records that a consumer group has not consumed, and commits the
@@ -198,10 +197,11 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 
 	if c.start.Partition != nil {
-		if _, _, err := within(c.path, c.start.Partition); err != nil {
+		log, _, err := within(c.path, c.start.Partition)
+		if err != nil {
 			return err
 		}
-		if topic.IsTopic(c.path, nil) {
+		if log != c.path {
 			return &usageError{
 				err:  fmt.Errorf("consume: -o: %s is in one partition, but a new group starts in all partitions", c.start.text),
 				hint: fmt.Sprintf("run 'jlq group reset --create %s %s %s'", c.path, c.group, c.start.text),

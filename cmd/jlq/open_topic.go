@@ -20,11 +20,11 @@ import (
 // within returns the log that a record ID refers to: path, or one partition of the
 // topic at path. If in is nil, it returns path and whether that is a topic.
 func within(path string, in *topic.ID) (log string, whole bool, err error) {
-	isTopic := topic.IsTopic(path, nil)
-	if in == nil {
-		return path, isTopic, nil
-	}
 	loc := store.Resolve(nil, path)
+	isTopic, err := inspect.IsTopic(loc)
+	if in == nil || err != nil {
+		return path, isTopic, err
+	}
 	place, err := groups.Locate(loc)
 	if err != nil {
 		return path, false, noLog(path, err)
@@ -51,10 +51,13 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 // It reports failures and continues. With anyIsEnough, exitMissing counts only if
 // no partition succeeded.
 func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, do func(path string) error) error {
-	if !topic.IsTopic(path, nil) {
+	loc := store.Resolve(nil, path)
+	if ok, err := inspect.IsTopic(loc); err != nil {
+		return err
+	} else if !ok {
 		return do(path)
 	}
-	m, err := inspect.ReadTopic(store.Resolve(nil, path))
+	m, err := inspect.ReadTopic(loc)
 	if err != nil {
 		return err
 	}

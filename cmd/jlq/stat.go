@@ -187,6 +187,10 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 		return err
 	}
 
+	if s.Bucket != nil && slices.ContainsFunc(s.Partitions, func(p inspect.Partition) bool { return p.Stream.Replicas > s.Bucket.Replicas }) {
+		c.report("%s: the bucket has fewer replicas than the log, so its topic and groups are less safe than its records", path)
+		c.hint("the next append or commit adds replicas, if enough servers are running")
+	}
 	code, repairable, missingHint := exitOK, false, ""
 	for _, err := range s.Errors {
 		c.complain(groupError(err, path))

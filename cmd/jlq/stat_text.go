@@ -87,6 +87,9 @@ func statusText(s *inspect.Status, abridge bool) string {
 			b.WriteString(segmentTable(l, abridge).Text("  "))
 		}
 	}
+	if s.Bucket != nil {
+		line("bucket", "%d of %d replicas current; it stores all topics, groups and settings", s.Bucket.Current, s.Bucket.Replicas)
+	}
 	if len(s.Groups) > 0 {
 		line("groups", "%d", len(inspect.Summarize(s.Groups)))
 		b.WriteString(lagTable(s.Groups).Text("  "))

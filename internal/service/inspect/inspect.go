@@ -41,7 +41,6 @@ func (o *Options) open(loc store.Location) (*reader.Log, error) {
 type gauge interface {
 	// kind is [DirKind].
 	kind(dir store.Location) (string, error)
-	isTopic(loc store.Location) (bool, error)
 	// stat describes one log, without its groups.
 	stat(ctx context.Context, loc store.Location, log *reader.Log) (*Log, error)
 	// extent returns the offsets and size of one log, and the time of its last append. With
@@ -68,9 +67,12 @@ func ReadTopic(dir store.Location) (topic.Meta, error) {
 	return private.Of(&topic.Options{}).ReadMeta(dir)
 }
 
+// IsTopic reports whether loc is a topic. It fails if an outage would make one look like a log.
+func IsTopic(loc store.Location) (bool, error) { return private.Of(&topic.Options{}).IsTopic(loc) }
+
 // topicAt returns the metadata of the topic at loc, or nil if it is not a topic.
-func topicAt(g gauge, loc store.Location) (*topic.Meta, error) {
-	if ok, err := g.isTopic(loc); !ok {
+func topicAt(loc store.Location) (*topic.Meta, error) {
+	if ok, err := IsTopic(loc); !ok {
 		return nil, err
 	}
 	meta, err := ReadTopic(loc)
@@ -81,14 +83,8 @@ func topicAt(g gauge, loc store.Location) (*topic.Meta, error) {
 // a cluster.
 func DirKind(dir store.Location) (string, error) { return gaugeFor(dir).kind(dir) }
 
-// isTopic ignores errors, because opening the path as a log reports them.
-func (fileGauge) isTopic(loc store.Location) (bool, error) {
-	_, err := loc.Join(filename.Topic).Stat()
-	return err == nil, nil
-}
-
-func (g fileGauge) kind(loc store.Location) (string, error) {
-	if ok, err := g.isTopic(loc); ok {
+func (fileGauge) kind(loc store.Location) (string, error) {
+	if ok, err := IsTopic(loc); ok {
 		return KindTopic, err
 	}
 	dir := loc.Path()

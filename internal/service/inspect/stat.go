@@ -37,8 +37,9 @@ type Status struct {
 	Deleted    []int       `json:"deleted,omitempty"`
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
-	Errors     []error     `json:"-"` // why partitions or groups of a topic are omitted
-	Streams    bool        `json:"-"` // each partition has a Stream instead of segments
+	Bucket     *Bucket     `json:"bucket,omitempty"` // nil unless a cluster has one
+	Errors     []error     `json:"-"`                // why partitions or groups of a topic are omitted
+	Streams    bool        `json:"-"`                // each partition has a Stream instead of segments
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -100,6 +101,7 @@ type Log struct {
 	Problems   []Problem     `json:"problems,omitempty"`
 	Audit      *Audit        `json:"audit,omitempty"`  // nil unless this is an audit log
 	Stream     *Stream       `json:"stream,omitempty"` // nil unless the log is on a cluster
+	Bucket     *Bucket       `json:"bucket,omitempty"` // as in Status; nil within the Status of a topic
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -178,7 +180,7 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 		defer log.Close() // read-only
 		return g.stat(ctx, loc, log)
 	}
-	meta, err := topicAt(g, loc)
+	meta, err := topicAt(loc)
 	if err != nil {
 		return nil, err
 	}
@@ -187,13 +189,18 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 	if s.Groups, groupErr = Lag(ctx, loc, o.Logger); errors.Is(groupErr, store.ErrUnavailable) {
 		return nil, groupErr
 	}
+	if replicas, current, err := loc.MetaReplicas(ctx); err != nil {
+		return nil, err
+	} else if replicas > 0 {
+		s.Bucket = &Bucket{replicas, current}
+	}
 	if meta == nil {
 		l, err := statLog(loc)
 		if err != nil {
 			return nil, err
 		}
 		l.addProblems(groupErr)
-		s.Kind, s.Partitions, l.Groups = l.Kind, []Partition{{Log: l}}, s.Groups
+		s.Kind, s.Partitions, l.Groups, l.Bucket = l.Kind, []Partition{{Log: l}}, s.Groups, s.Bucket
 	} else {
 		s.Kind, s.Name, s.Deleted = KindTopic, meta.Name, meta.Deleted
 		for _, n := range meta.All() {

@@ -22,6 +22,12 @@ type Stream struct {
 	LastAppend time.Time `json:"last_append,omitzero"`
 }
 
+// Bucket describes how a cluster stores the topics, groups and settings of all its logs.
+type Bucket struct {
+	Replicas int `json:"replicas"`         // as configured
+	Current  int `json:"current_replicas"` // online and up to date
+}
+
 // stat omits Sizes, because only a scan could measure the records.
 func (streamGauge) stat(ctx context.Context, loc store.Location, log *reader.Log) (*Log, error) {
 	s, err := private.Of(log).Remote().State(ctx)
@@ -42,12 +48,6 @@ func (g streamGauge) extent(ctx context.Context, log *reader.Log) (*Extent, time
 		return nil, time.Time{}, err
 	}
 	return &Extent{Start: l.Start, Next: l.Next, Bytes: l.Bytes}, l.LastAppend, nil
-}
-
-// isTopic reports errors, so that an outage does not make a topic look like a log.
-func (g streamGauge) isTopic(loc store.Location) (bool, error) {
-	kind, err := g.kind(loc)
-	return kind == KindTopic, err
 }
 
 func (streamGauge) kind(loc store.Location) (string, error) {

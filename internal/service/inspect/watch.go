@@ -79,7 +79,7 @@ type Watcher struct {
 // first [Watcher.Sample]. Sample calls notify for each event.
 func Watch(loc store.Location, opts *Options, notify func(path string, e Event)) (*Watcher, error) {
 	w := &Watcher{gauge: gaugeFor(loc), loc: loc, notify: notify, removed: map[string]bool{}}
-	meta, err := topicAt(w.gauge, loc)
+	meta, err := topicAt(loc)
 	if err != nil {
 		return nil, err
 	}

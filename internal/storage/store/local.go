@@ -13,7 +13,7 @@ type local struct{ fs vfs.FS }
 
 func (local) Capabilities() Capability { return Segments | Positions | Signing | Retention }
 
-func (local) MaxBytes() int { return math.MaxInt }
+func (local) MaxBytes(string) int { return math.MaxInt }
 
 func (b local) Stat(name string) (Info, error) {
 	info, err := b.fs.Stat(name)

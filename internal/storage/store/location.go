@@ -111,8 +111,8 @@ func (l Location) Connected() error {
 	return nil
 }
 
-// MaxBytes returns the size of the largest record or small file that the backend accepts.
-func (l Location) MaxBytes() int { return l.backend.MaxBytes() }
+// MaxBytes calls [Backend.MaxBytes].
+func (l Location) MaxBytes() int { return l.backend.MaxBytes(l.name) }
 
 // FS returns the file system of a backend with [Segments]. With any other backend, its
 // operations fail with [ErrNeedsFiles].
@@ -198,6 +198,14 @@ func (l Location) Lock(kind LockKind, perm fs.FileMode, data []byte) (Lock, erro
 func (l Location) Present(reap bool) (bool, error) {
 	present, err := l.backend.Present(l.name, reap)
 	return present, l.wrap("lock", err)
+}
+
+// MetaReplicas calls [Replicated.MetaReplicas]. It returns zeros for any other backend.
+func (l Location) MetaReplicas(ctx context.Context) (configured, current int, err error) {
+	if r, ok := l.backend.(Replicated); ok {
+		configured, current, err = r.MetaReplicas(ctx)
+	}
+	return configured, current, l.Error("stat", err)
 }
 
 // OpenLog opens a log of a backend without [Segments].

@@ -13,6 +13,13 @@ type Logs interface {
 	OpenLog(ctx context.Context, name string) (Log, error)
 }
 
+// Replicated is implemented by a backend with [Replication].
+type Replicated interface {
+	// MetaReplicas returns how many copies of the small files are configured, and how many are
+	// online and up to date. Both are 0 if no such file was ever stored.
+	MetaReplicas(ctx context.Context) (configured, current int, err error)
+}
+
 // MaxBatch is the most records that [Log.Append] accepts.
 const MaxBatch = 1000
 

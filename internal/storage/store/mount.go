@@ -24,7 +24,7 @@ func Mount(address string, b Backend) (unmount func(), ok bool) {
 type unmounted struct{}
 
 func (unmounted) Capabilities() Capability                     { return Replication }
-func (unmounted) MaxBytes() int                                { return math.MaxInt }
+func (unmounted) MaxBytes(string) int                          { return math.MaxInt }
 func (unmounted) Stat(string) (Info, error)                    { return Info{}, ErrNotConnected }
 func (unmounted) Read(string, int64) ([]byte, error)           { return nil, ErrNotConnected }
 func (unmounted) List(string) ([]string, error)                { return nil, ErrNotConnected }

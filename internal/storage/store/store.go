@@ -30,8 +30,9 @@ type Backend interface {
 	Meta
 	Locker
 	Capabilities() Capability
-	// MaxBytes returns the size of the largest record or small file.
-	MaxBytes() int
+	// MaxBytes returns the size of the largest record or small file with a name. It does no I/O,
+	// so it includes the limit of a single log only after that was opened.
+	MaxBytes(name string) int
 }
 
 // Meta stores small files, such as topic.json.

@@ -64,6 +64,7 @@ declare namespace API {
     records: number;
     bytes: number;
     index_bytes: number;
+    bucket?: { replicas: number; current_replicas: number };
     stream?: { name: string; leader?: string; replicas: number; current_replicas: number; last_append?: string };
     sizes?: { p50: number; p99: number; max: number };
     problems?: string[];

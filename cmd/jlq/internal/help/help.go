@@ -50,7 +50,7 @@ var (
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
 		{"Segments and retention", "compress search-index segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age"},
-		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst replicas cluster-timeout lease"},
+		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst js-domain replicas max-stream-bytes cluster-timeout lease"},
 		{"Input and bad records", "input on-bad max-record"},
 		{"Other", ""},
 	}

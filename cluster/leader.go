@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// A leader that is cut off goes on answering for up to 20 seconds, although the other replicas
+// elect a successor. These limits follow from the constants in raft.go of nats-server: a leader
+// sends a heartbeat every one or two seconds, and a replica that hears none starts an election
+// after four to nine.
+const (
+	// loyal is how long after its last reply a replica has certainly not started an election.
+	loyal = 3 * time.Second
+	// gone is the silence after which a replica would have deposed the leader, if it could
+	// reach another one.
+	gone = 12 * time.Second
+)
+
+var (
+	errNoLeader = errors.New("the stream has no leader")
+	errCutOff   = errors.New("the leader of the stream has lost contact with its replicas")
+	errUnsure   = errors.New("a replica has just fallen silent, and may be electing another leader")
+)
+
+// streamInfo is the server's description of a stream.
+type streamInfo struct {
+	jetstream.StreamInfo
+	Domain string
+	Total  int // the subjects that match the filter; State.Subjects has one page of them
+
+	asked time.Time // when the request was sent
+}
+
+// describe returns a description of a stream that may be out of date. If filter is not empty,
+// it lists the subjects that match, after the first skip of them.
+func (s *backend) describe(ctx context.Context, stream, filter string, skip int) (*streamInfo, error) {
+	info := &streamInfo{asked: time.Now()}
+	return info, s.api(ctx, "STREAM.INFO."+stream, map[string]any{"subjects_filter": filter, "offset": skip}, info)
+}
+
+// info is like describe, but includes every write that was acknowledged before the operation began.
+func (s *backend) info(ctx context.Context, stream, filter string) (*streamInfo, error) {
+	info, err := s.describe(ctx, stream, filter, 0)
+	if err == nil {
+		_, err = info.confirm(began(ctx))
+	}
+	return info, err
+}
+
+// confirm returns a transient error unless the description is from a server that was the only
+// leader at some time after since. Nobody else can be elected before until.
+func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
+	if info.Cluster == nil {
+		return info.asked.Add(loyal), nil
+	}
+	leader, peers := info.Cluster.Leader, info.Cluster.Replicas
+	if leader == "" || slices.ContainsFunc(peers, func(p *jetstream.PeerInfo) bool { return p.Name == leader }) {
+		return until, transient{errNoLeader} // during an election, any replica replies
+	}
+	var recent, fresh int
+	var oldest time.Duration
+	for _, peer := range peers {
+		if peer.Active == 0 || peer.Active >= gone { // 0 means never
+			continue
+		}
+		if oldest = max(oldest, peer.Active); peer.Active < loyal {
+			recent++
+		}
+		if peer.Active < info.asked.Sub(since) {
+			fresh++
+		}
+	}
+	switch majority := (len(peers) + 1) / 2; { // besides the leader
+	case recent < majority:
+		return until, transient{errCutOff}
+	case oldest >= loyal && fresh < majority:
+		// A replica votes even while it hears its leader, so only a later reply proves anything.
+		return until, transient{errUnsure}
+	}
+	return info.asked.Add(loyal - oldest), nil
+}
+
+// current returns the number of replicas that are online and up to date.
+func (info *streamInfo) current() int {
+	n := 1
+	if info.Cluster != nil {
+		for _, peer := range info.Cluster.Replicas {
+			if peer.Current && !peer.Offline {
+				n++
+			}
+		}
+	}
+	return n
+}
