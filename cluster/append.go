@@ -84,8 +84,8 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 		err = l.retryFor(ctx, timeout, limit, b.attempt)
 	}
 
-	// The server also refuses a batch after it has stored all but the last record.
-	if _, refused := errors.AsType[refusal](err); b.sent && (refused && len(records) > 1 || err != nil && b.unknown) {
+	// A stream with one replica also refuses a batch after it has stored all but the last record.
+	if _, refused := errors.AsType[refusal](err); b.sent && (refused && l.replicas == 1 && len(records) > 1 || err != nil && b.unknown) {
 		if failed := l.retry(ctx, b.settle); failed != nil && failed != store.ErrConflict {
 			b.unknown = true
 		}

@@ -144,7 +144,7 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	}
 	raise(&s.bucket.needed, uint64(info.Config.Replicas))
 	s.noteLimit(name, int(info.Config.MaxMsgSize))
-	l.created = info.Created
+	l.created, l.replicas = info.Created, info.Config.Replicas
 	l.home, l.inlet = info.Domain, l.subject
 	if own := l.subjectIn(l.home); slices.Contains(info.Config.Subjects, own+".*") {
 		l.inlet = own

@@ -15,24 +15,36 @@
 //   - Any number of processes may append at once. An acknowledged record is stored exactly
 //     once, on a majority of the replicas. Options.Sync has no effect; the servers decide
 //     when to call fsync.
-//   - A batch is stored in parts of up to 1,000 records. If another writer appends
-//     between two parts, AppendBatch and AppendAt stop with a *partition.BatchError.
-//   - A record cannot exceed the server's max_payload.
+//   - A batch is stored in parts of up to 1,000 records, or the server's lower limit. If
+//     another writer appends between two parts, AppendBatch and AppendAt stop with a
+//     *partition.BatchError.
+//   - A record cannot exceed the server's max_payload, or its stream's max_msg_size.
 //   - Records have no byte position, so Record.Position is negative.
-//   - Segments, retention, compression and signing fail with [ErrNeedsFiles].
+//   - Segments, compression and signing fail with [ErrNeedsFiles].
+//   - Full storage causes an error that matches syscall.ENOSPC.
+//   - After a log is deleted, its open handles fail with fs.ErrNotExist. If it is created
+//     again, they fail with partition.ErrReplaced.
 //   - A consumer holds its partitions by a lease; see [Options].
+//
+// # Reads
+//
+// A read takes the end of a log, and each small file, from the leader of its stream. It accepts
+// the reply only if the leader has heard from a majority too recently for another to have been
+// elected. Records come from any replica. Their stream's time of creation is checked afterwards,
+// unless their own time shows that they are from the stream that was opened.
 //
 // # Failures of an append
 //
 // Each batch carries a random ID and a condition that only one write can satisfy: the
 // sequence number of the last message on its subject or, for AppendAt, in its stream. A
-// retry repeats both.
+// retry first looks for a write that satisfied the condition.
 //
 //	failure                             the retry finds              result
-//	the batch was lost or incomplete    the condition is true        the retry is stored
+//	the batch was lost or incomplete    no such write                the batch is sent again
 //	the reply was lost                  a batch with the same ID     its offset is returned
 //	a storage limit split the batch     the first records            the rest are sent
 //	another writer was first            a batch with another ID      a new condition is used
+//	retention dropped newer records     that it cannot tell          BatchError.Unknown is set
 //	no reply until the timeout          nothing                      BatchError.Unknown is set
 //	the process was killed              nothing                      all or none of the part is stored
 //

@@ -6,11 +6,13 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 // The error codes of JetStream, from errors.json of nats-server.
@@ -58,7 +60,7 @@ var transientCodes = map[jetstream.ErrorCode]string{
 // remedies says what to do about a refusal.
 var remedies = map[jetstream.ErrorCode]string{
 	codeAccountFull:     "the storage of the account is full; raise its limit, or free space with 'jlq trim'",
-	codeServerFull:      "the storage of the server is full; raise its max_file_store, or free space with 'jlq trim'",
+	codeServerFull:      "the storage of the server is full; raise its max_file_store",
 	codeTooManyStreams:  "each partition needs a stream; raise the account's max_streams",
 	codeCannotReserve:   "the storage of the account or server is used or reserved; raise its limit, or give the stream a lower size limit",
 	codeMessageTooLarge: "a record exceeds the max_msg_size of the stream",
@@ -85,15 +87,30 @@ type refusal struct{ *jetstream.APIError }
 
 func (e refusal) Unwrap() error { return e.APIError }
 
+// Is makes full storage look like a full disk.
+func (e refusal) Is(target error) bool {
+	return target == syscall.ENOSPC && (e.ErrorCode == codeAccountFull || e.ErrorCode == codeServerFull || e.atStreamLimit())
+}
+
+func (e refusal) atStreamLimit() bool {
+	return e.ErrorCode == codeStoreFailed && strings.HasPrefix(e.Description, "maximum")
+}
+
 func (e refusal) Error() string {
 	text := fmt.Sprintf("the server refused the request: %s (error %d)", e.Description, e.ErrorCode)
 	if remedy, ok := remedies[e.ErrorCode]; ok {
 		return text + "; " + remedy
-	} else if e.ErrorCode == codeStoreFailed && strings.HasPrefix(e.Description, "maximum") {
+	} else if e.atStreamLimit() {
 		return text + "; the stream has reached its limit; raise it with 'nats stream edit', or free space with 'jlq trim'"
 	}
 	return text
 }
+
+// errRecreated is the name of a stream that is not the one that was opened.
+type errRecreated string
+
+func (e errRecreated) Error() string      { return "stream " + string(e) + " was deleted and created again" }
+func (errRecreated) Is(target error) bool { return target == partition.ErrReplaced }
 
 // errClosed reports that the connection has ended permanently.
 type errClosed struct{}
@@ -134,7 +151,7 @@ func isOutage(err error) bool {
 
 // unavailable explains a timeout whose last attempt failed with err, or had not begun.
 func (s *backend) unavailable(err error) error {
-	const majority = "a majority of its servers must be running and reach each other"
+	const majority = "check that a majority of the servers are running, reach each other and have free storage"
 	var reason string
 	switch e, _ := errors.AsType[*jetstream.APIError](err); {
 	case !s.conn.IsConnected():

@@ -30,8 +30,7 @@ var (
 // streamInfo is the server's description of a stream.
 type streamInfo struct {
 	jetstream.StreamInfo
-	Domain string
-	Total  int // the subjects that match the filter; State.Subjects has one page of them
+	Total int // the subjects that match the filter; State.Subjects has one page of them
 
 	asked time.Time // when the request was sent
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 )
 
 const (
@@ -33,6 +31,7 @@ type log struct {
 	home         string    // the JetStream domain of the stream
 	inlet        string    // replaces subject in a message to the stream
 	created      time.Time // identifies the stream
+	replicas     int       // when it was opened
 	appends      chan lane // the lanes that no append is using
 
 	seen     atomic.Uint64 // the end of the log is at least this
@@ -54,7 +53,7 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 		return nil, err
 	}
 	if !info.Created.Equal(l.created) {
-		return nil, fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
+		return nil, errRecreated(l.stream)
 	}
 	raise(&l.seen, info.State.LastSeq)
 	if info.State.Msgs > 0 {

@@ -93,14 +93,15 @@ func (s *backend) retry(ctx context.Context, try func(context.Context) error) er
 // retryFor is retry with a timeout, and a limit for the first attempt.
 func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
 	ctx = context.WithValue(ctx, beganKey{}, began(ctx))
-	var full []error         // the refusals of servers whose storage is full
+	var full error           // the refusal of a server whose storage is full
 	var outage time.Duration // for how long no leader has answered
 	for left, pause := timeout, 2*time.Millisecond; ; pause = min(2*pause, maxPause) {
 		attempt, stop := s.within(ctx, min(limit, left))
 		err := try(attempt)
 		spent := stop()
-		if hasCode(err, codeServerFull) && s.clustered && len(full) < 2 {
-			full, err = append(full, err), transient{err} // it steps down, and its successor may have room
+		if hasCode(err, codeServerFull) && s.clustered {
+			// It steps down at once. Unless a successor has room, there will be no leader.
+			full, err, left = err, transient{err}, min(left, spent+firstAttempt)
 		}
 		again, ok := errors.AsType[transient](err)
 		switch {
@@ -114,7 +115,7 @@ func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, tr
 		sleep := pause/2 + rand.N(pause)
 		if left -= spent + sleep; left <= 0 {
 			s.timedOut.Store(new(time.Now()))
-			return cmp.Or(append(full, s.unavailable(again.error))...)
+			return cmp.Or(full, s.unavailable(again.error))
 		}
 		if outage += spent + sleep; !isOutage(err) {
 			outage = 0
