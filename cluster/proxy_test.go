@@ -1,14 +1,11 @@
 package cluster_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,106 +21,28 @@ import (
 	"example.com/jlq/partition"
 )
 
-// verdict is what a proxy does with one frame of the NATS protocol.
-type verdict int
+type verdict = natstest.Verdict
 
 const (
-	pass verdict = iota
-	drop
-	cut // drop the frame and close the connection
+	pass = natstest.Pass
+	drop = natstest.Drop
+	cut  = natstest.Cut
 )
 
-// proxy relays the frames between clients and a single server.
+// proxy gives short names to the parts of a natstest.Proxy that most tests use.
 type proxy struct {
+	*natstest.Proxy
 	address string
-	rule    atomic.Pointer[func(frame []byte) verdict]
-}
-
-// listen serves each connection to a new loopback port until t ends, and returns its URL.
-// serve must return when its connection is closed.
-func listen(t *testing.T, serve func(net.Conn)) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-			running.Go(func() { serve(conn) })
-		}
-	})
-	t.Cleanup(func() {
-		listener.Close()
-		running.Wait()
-	})
-	return "nats://" + listener.Addr().String()
+	rule    *atomic.Pointer[func(frame []byte) verdict]
+	once    func(text string, v verdict, meanwhile func()) (happened func() bool)
 }
 
 func startProxy(t *testing.T, node *natstest.Node) *proxy {
-	p := &proxy{}
-	p.address = listen(t, func(client net.Conn) {
-		server, err := net.Dial("tcp", strings.TrimPrefix(node.Address, "nats://"))
-		if err != nil {
-			client.Close()
-			return
-		}
-		var both sync.WaitGroup
-		both.Go(func() { p.relay(server, client) })
-		both.Go(func() { p.relay(client, server) })
-		both.Wait()
-	})
-	return p
+	p := natstest.StartProxy(t, node)
+	return &proxy{p, p.Address, &p.Rule, p.Once}
 }
 
-func (p *proxy) relay(to, from net.Conn) {
-	defer to.Close()
-	defer from.Close()
-	for r := bufio.NewReader(from); ; {
-		frame, err := r.ReadBytes('\n')
-		if err != nil {
-			return
-		}
-		// The last word of these operations is the size of the payload that follows.
-		if words := strings.Fields(string(frame)); strings.HasSuffix(words[0], "PUB") || strings.HasSuffix(words[0], "MSG") {
-			size, _ := strconv.Atoi(words[len(words)-1])
-			payload := make([]byte, size+len("\r\n"))
-			if _, err := io.ReadFull(r, payload); err != nil {
-				return
-			}
-			frame = append(frame, payload...)
-		}
-		if rule := p.rule.Load(); rule != nil {
-			switch (*rule)(frame) {
-			case drop:
-				continue
-			case cut:
-				return
-			}
-		}
-		if _, err := to.Write(frame); err != nil {
-			return
-		}
-	}
-}
-
-// once applies v to the next frame that contains text, after it calls meanwhile. It returns
-// a function that reports whether that has happened.
-func (p *proxy) once(text string, v verdict, meanwhile func()) (happened func() bool) {
-	var used, done atomic.Bool
-	p.rule.Store(new(func(frame []byte) verdict {
-		if !bytes.Contains(frame, []byte(text)) || used.Swap(true) {
-			return pass
-		}
-		meanwhile()
-		done.Store(true)
-		return v
-	}))
-	return done.Load
-}
+var listen = natstest.Listen
 
 // recordAck identifies the acknowledgement of an append.
 const recordAck = `{"stream":"jlq~orders~0",`

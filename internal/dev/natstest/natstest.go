@@ -4,7 +4,9 @@
 //	connect(c.Address())
 //	c.Nodes[0].Kill()
 //
-// It imports no NATS library. It reads the state of a server from its monitoring port.
+// A [Proxy] adds network faults between a client and a server, and [StartProxied] between servers.
+//
+// The package imports no NATS library. It reads the state of a server from its monitoring port.
 // The servers are killed when the test ends. On Linux, they also die with the test process.
 package natstest
 
@@ -34,8 +36,9 @@ const patience = 2 * time.Minute
 // Cluster is one server or several that replicate each other. Call its methods and those
 // of its nodes from the goroutine of the test that started it.
 type Cluster struct {
-	Nodes []*Node
-	t     testing.TB
+	Nodes  []*Node
+	t      testing.TB
+	routes map[[2]*Node]*Proxy // by the node that connects and the one that accepts
 }
 
 // Node is one server. It keeps its ports and its data when it restarts.
@@ -43,12 +46,13 @@ type Node struct {
 	Name    string // the server_name, such as n1
 	Address string // nats://127.0.0.1:PORT
 
-	t       testing.TB
-	dir     string
-	monitor string
-	process *os.Process // nil after Kill
-	exited  chan struct{}
-	paused  bool
+	t        testing.TB
+	dir      string
+	monitor  string
+	process  *os.Process // nil after Kill
+	exited   chan struct{}
+	paused   bool
+	isolated bool
 }
 
 // Need skips t if nats-server is not in PATH. With CI=true, it fails t instead.
@@ -66,25 +70,41 @@ func Need(t testing.TB) {
 // of config is added to the configuration file of every server.
 func Start(t testing.TB, nodes int, config ...string) *Cluster {
 	t.Helper()
+	return start(t, nodes, false, config)
+}
+
+func start(t testing.TB, nodes int, proxied bool, config []string) *Cluster {
+	t.Helper()
 	Need(t)
-	clients := Ports(t, 3*nodes)
-	monitors, peers := clients+nodes, clients+2*nodes
-	var routes []string
+	clients := Ports(t, 3*nodes+1)
+	monitors, peers, unused := clients+nodes, clients+2*nodes, clients+3*nodes
+	c := &Cluster{t: t, routes: map[[2]*Node]*Proxy{}}
 	for i := range nodes {
-		routes = append(routes, fmt.Sprintf(`"nats://127.0.0.1:%d"`, peers+i))
-	}
-	c := &Cluster{t: t}
-	for i := range nodes {
-		n := &Node{
+		c.Nodes = append(c.Nodes, &Node{
 			Name:    fmt.Sprintf("n%d", i+1),
 			Address: "nats://" + loopback(clients+i),
 			t:       t,
 			dir:     t.TempDir(),
 			monitor: loopback(monitors + i),
+		})
+	}
+	for i, n := range c.Nodes {
+		var routes []string
+		for j, peer := range c.Nodes {
+			address := "nats://" + loopback(peers+j)
+			if proxied && peer != n {
+				route := startProxy(t, loopback(peers+j), true)
+				c.routes[[2]*Node{n, peer}], address = route, route.Address
+			}
+			routes = append(routes, strconv.Quote(address))
+		}
+		advertise := peers + i
+		if proxied {
+			advertise = unused // a server connects to each address that its peers tell it of
 		}
 		text := fmt.Sprintf("server_name: %s\nlisten: %s\nhttp: %s\n", n.Name, loopback(clients+i), n.monitor)
 		if nodes > 1 {
-			text += fmt.Sprintf("cluster {name: c%d, listen: %s, routes: [%s]}\n", clients, loopback(peers+i), strings.Join(routes, ", "))
+			text += fmt.Sprintf("cluster {name: c%d, listen: %s, advertise: %q, routes: [%s]}\n", clients, loopback(peers+i), loopback(advertise), strings.Join(routes, ", "))
 		}
 		text += strings.Join(config, "\n") + "\n"
 		if err := os.WriteFile(filepath.Join(n.dir, "server.conf"), []byte(text), 0o600); err != nil {
@@ -97,7 +117,6 @@ func Start(t testing.TB, nodes int, config ...string) *Cluster {
 			}
 		})
 		n.launch()
-		c.Nodes = append(c.Nodes, n)
 	}
 	c.Wait()
 	return c
@@ -124,16 +143,11 @@ func (c *Cluster) Node(name string) *Node {
 	return nil
 }
 
-// Wait waits until every node that is neither killed nor paused is healthy and follows
+// Wait waits until every node that is not killed, paused or isolated is healthy and follows
 // the same metadata leader. Those nodes must be a majority.
 func (c *Cluster) Wait() {
 	c.t.Helper()
-	var running []*Node
-	for _, n := range c.Nodes {
-		if n.process != nil && !n.paused {
-			running = append(running, n)
-		}
-	}
+	running := c.running()
 	await(c.t, running, func() error {
 		for _, n := range running {
 			if err := n.get("/healthz", new(struct{})); err != nil {
@@ -146,20 +160,15 @@ func (c *Cluster) Wait() {
 		// The leader places a stream only on the peers that it has heard from.
 		current := 0
 		for _, n := range running {
-			var state struct {
-				Meta struct {
-					Leader   string
-					Replicas []struct{ Current, Offline bool }
-				} `json:"meta_cluster"`
-			}
-			if err := n.get("/jsz", &state); err != nil {
+			meta, err := n.meta()
+			if err != nil {
 				return err
 			}
-			if state.Meta.Leader != n.Name {
+			if meta.Leader != n.Name {
 				continue
 			}
 			current = 1
-			for _, peer := range state.Meta.Replicas {
+			for _, peer := range meta.Replicas {
 				if peer.Current && !peer.Offline {
 					current++
 				}
@@ -170,6 +179,29 @@ func (c *Cluster) Wait() {
 		}
 		return nil
 	})
+}
+
+func (c *Cluster) running() (nodes []*Node) {
+	for _, n := range c.Nodes {
+		if n.process != nil && !n.paused && !n.isolated {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// metaGroup is what one server believes about the servers that replicate the metadata.
+type metaGroup struct {
+	Leader   string
+	Replicas []struct{ Current, Offline bool }
+}
+
+func (n *Node) meta() (metaGroup, error) {
+	var state struct {
+		Meta metaGroup `json:"meta_cluster"`
+	}
+	err := n.get("/jsz", &state)
+	return state.Meta, err
 }
 
 // Kill ends the server with SIGKILL and waits for it. It does nothing to a killed node.
