@@ -6,7 +6,8 @@
 //
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
-// the git history, and skipped if the checkout does not contain it.
+// the git history, and skipped if the checkout does not contain it. A release
+// and the working tree also take turns on one cluster, which needs nats-server.
 //
 // For a quick check, compare only the output with an existing binary, optionally
 // on some fixtures and commands. This reports intended differences too.
@@ -39,6 +40,8 @@ var (
 const (
 	root   = "../../.."
 	latest = "9e84d87" // the newest release, 0.2.0
+
+	beforeClusters = "9dfcf1d" // the only release that has no clusters
 )
 
 // difference is one incompatibility. Release files refer to it by name.
@@ -60,6 +63,9 @@ func TestReleases(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			tree := extract(t, release)
 			old := build(t, tree)
+			if release != beforeClusters {
+				t.Run("cluster", func(t *testing.T) { shareCluster(t, old, current, old, current) })
+			}
 
 			// Each release passed the full comparison with its predecessor, so only
 			// the latest needs it. The others still have files and flags of their own.
