@@ -157,18 +157,24 @@ func TestPauseLeader(t *testing.T) {
 	})
 }
 
-// openHasty opens the existing log orders with a short timeout. A slow machine can reach
-// that timeout without a fault, so openHasty tries again.
-func openHasty(t *testing.T, address string) (p *partition.Partition) {
+// openHasty opens the existing log orders with a short timeout.
+func openHasty(t *testing.T, address string) *partition.Partition {
+	t.Helper()
+	return openWithin(t, address, "orders", 2*time.Second)
+}
+
+// openWithin opens an existing log on a connection with a timeout. A slow machine can reach
+// that timeout without a fault, so openWithin tries again.
+func openWithin(t *testing.T, address, name string, timeout time.Duration) (p *partition.Partition) {
 	t.Helper()
 	var c *cluster.Cluster
 	await(t, "the log", func() bool {
 		var err error
 		if c == nil {
-			c, err = cluster.Connect(address, &cluster.Options{Timeout: 2 * time.Second})
+			c, err = cluster.Connect(address, &cluster.Options{Timeout: timeout})
 		}
 		if err == nil {
-			p, err = c.Open("orders", nil)
+			p, err = c.Open(name, nil)
 		}
 		require.True(t, err == nil || errors.Is(err, cluster.ErrUnavailable), err)
 		return err == nil
@@ -190,8 +196,7 @@ func TestLostQuorum(t *testing.T) {
 	// The leader survives, so it may accept a write that it cannot commit.
 	leader := servers.Node(state(t, path).Leader)
 	p := openHasty(t, leader.Address)
-	others := slices.DeleteFunc(slices.Clone(servers.Nodes), func(n *natstest.Node) bool { return n == leader })
-	for _, node := range others {
+	for _, node := range except(servers, leader) {
 		node.Kill()
 	}
 	n := 0
