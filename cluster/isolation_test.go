@@ -232,6 +232,11 @@ func TestIsolatedLeader(t *testing.T) {
 		require.NoError(t, consumer.Close())
 		require.EqualValues(t, 200, lag(t, openGroup(t, majority.Path("orders"), nil)).Committed)
 	}
+	unlisted := openReader(t, connect(t, old.Address, cluster.Options{}).Path("orders"), nil)
+	tests["failover to an advertised server"] = func(t *testing.T) {
+		appended(t)
+		require.Equal(t, records(0, 200), contents(t, unlisted))
+	}
 	tests["failover at the start"] = func(t *testing.T) {
 		appended(t)
 		requireBounds(t, openReader(t, connectFirstTo(t, servers, old).Path("orders"), nil), 0, 200)

@@ -27,7 +27,7 @@ import (
 func TestNetworkHistory(t *testing.T) {
 	servers := proxiedCluster(t)
 	random := testplan.Rand(t)
-	for round := range testplan.Count(1, 4) {
+	for round := range testplan.Count(1, 3) {
 		w := startWorkload(t, servers, fmt.Sprint("round", round), random)
 		others := slices.Sorted(maps.Keys(networkFaults))
 		random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -74,6 +74,12 @@ var networkFaults = map[string]func(w *workload, leader *natstest.Node){
 	},
 	"hold the route to a follower": func(w *workload, leader *natstest.Node) {
 		w.servers.Hold(leader, except(w.servers, leader)[0])
+		w.awaitCalls(w.length())
+	},
+	"separate the leader from a follower": func(w *workload, leader *natstest.Node) {
+		follower := except(w.servers, leader)[0] // the third server can elect it
+		w.servers.Hold(leader, follower)
+		w.servers.Hold(follower, leader)
 		w.awaitCalls(w.length())
 	},
 	"cut the routes of the leader": func(w *workload, leader *natstest.Node) {
@@ -269,11 +275,12 @@ func readWords(file store.Location) ([]string, error) {
 }
 
 // length returns the number of calls that a hold lasts. In a full run, some outlast an election.
-func (w *workload) length() int64 { return 1 + w.random.Int64N(testplan.Count[int64](1, 6)) }
+func (w *workload) length() int64 { return 1 + w.random.Int64N(testplan.Count[int64](1, 8)) }
 
-// awaitCalls waits until every client has begun and ended n more calls, with any outcome.
+// awaitCalls waits until every pinned client has begun and ended n more calls, with any outcome.
+// The others have a longer timeout, so some of their calls outlast a fault.
 func (w *workload) awaitCalls(n int64) {
-	w.await("more calls", w.clients, func(c *client, current int64) bool { return c.calls.Load() >= current+n })
+	w.await("more calls", w.clients, func(c *client, current int64) bool { return c.pinned == nil || c.calls.Load() >= current+n })
 }
 
 // awaitSuccess waits until each of the clients has begun a call that succeeded.
