@@ -46,7 +46,7 @@ type backend struct {
 	denied   sync.Map                  // the errors of the subjects for which the server refused permission
 }
 
-func (*backend) Capabilities() store.Capability { return store.Replication }
+func (*backend) Capabilities() store.Capability { return store.Replication | store.Retention }
 
 func (s *backend) MaxBytes() int { return s.maxBytes }
 

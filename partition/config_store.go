@@ -41,7 +41,7 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 }
 
 func readConfig(loc store.Location) (c Config, file string, err error) {
-	if !loc.Can(store.Retention) {
+	if !loc.Can(store.Segments) {
 		return Config{}, "", nil
 	}
 	fsys, path := loc.FS(), loc.Path()
@@ -142,7 +142,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	path := loc.Path()
 	p := &Partition{opts: opts, loc: loc, place: segment.Place{Path: path}}
 	o := &p.opts
-	if err := p.loc.Need("configure", store.Retention); err != nil {
+	if err := p.loc.Need("configure", store.Segments); err != nil {
 		return err
 	}
 	switch dir, err := configDir(p.loc); {

@@ -26,7 +26,7 @@ var ErrNoSegments = writer.ErrNoSegments
 // [ErrEmptySegment]. If the new segment cannot be created, Roll returns the error
 // and appends continue in the current one.
 func (p *Partition) Roll() error {
-	if err := p.needWriter("roll", store.Retention); err != nil {
+	if err := p.needWriter("roll", store.Segments); err != nil {
 		return err
 	}
 	err := p.Writer().Roll()

@@ -54,7 +54,7 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 // reports whether segments were dropped. If a file cannot be removed, the next trim
 // or [Open] tries again.
 func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
-	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Retention), policy.check()); err != nil {
+	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Segments), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
 	return p.trim(&policy, true)
@@ -65,7 +65,7 @@ func (p *Partition) checkTrimmable() error {
 	if p.place.Bare {
 		return &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
-	return p.loc.Need("trim", store.Retention)
+	return p.loc.Need("trim", store.Segments)
 }
 
 // trim applies policy. It may drop the active segment only if seal is set.

@@ -18,7 +18,7 @@ import (
 
 // commandNeeds lists the capabilities that a command and its subcommands need of every log.
 var commandNeeds = map[string]store.Capability{
-	"audit": store.Signing, "config": store.Retention, "roll": store.Retention, "trim": store.Retention,
+	"audit": store.Signing, "config": store.Retention, "roll": store.Segments, "trim": store.Retention,
 	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
 	"repair": store.Segments, "topic delete": store.Segments, "verify": store.Segments, "view": store.Segments,
 }

@@ -23,7 +23,7 @@ func Mount(address string, b Backend) (unmount func(), ok bool) {
 // unmounted is the backend of a URL that nothing serves.
 type unmounted struct{}
 
-func (unmounted) Capabilities() Capability                     { return Replication }
+func (unmounted) Capabilities() Capability                     { return Replication | Retention }
 func (unmounted) MaxBytes() int                                { return math.MaxInt }
 func (unmounted) Stat(string) (Info, error)                    { return Info{}, ErrNotConnected }
 func (unmounted) Read(string, int64) ([]byte, error)           { return nil, ErrNotConnected }

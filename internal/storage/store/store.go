@@ -102,13 +102,13 @@ type Capability uint
 
 const (
 	// Segments means that records are in files that [Location.FS] can open. Those can be
-	// verified, repaired, indexed, compressed and deleted. Otherwise use [Location.OpenLog].
+	// rolled, verified, repaired, indexed, compressed and deleted. Otherwise use [Location.OpenLog].
 	Segments Capability = 1 << iota
 	// Positions means that a record has a byte position.
 	Positions
 	// Signing means that a writer can sign the records.
 	Signing
-	// Retention means that a log has stored settings, and can be rolled and trimmed.
+	// Retention means that a log has stored settings, and can be trimmed.
 	Retention
 	// Replication means that the backend keeps copies on other hosts. An append waits for
 	// them, and any number of writers may append.
