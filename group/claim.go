@@ -108,7 +108,7 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 	err = g.updateOffsets(func(f *offsets.File) error {
 		for i := range out {
 			if b := &out[i]; b.err == nil {
-				b.err = b.takeGeneration(f)
+				b.err = b.takeGeneration(f, file.Groups[g.name][b.key].Next)
 			}
 		}
 		if !slices.ContainsFunc(out, good) {
@@ -172,10 +172,14 @@ func (c *claim) validateOffset(e offsets.Entry, start, next uint64) (*LostError,
 	return nil, err
 }
 
-func (c *claim) takeGeneration(f *offsets.File) error {
+// takeGeneration increments the generation of the entry, whose offset was validated at next.
+func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	e, err := c.registered(*f)
 	if err != nil {
 		return err
+	}
+	if e.Next != next { // a mirror takes no claim
+		return fmt.Errorf("%w: group %s, partition %d: the offset moved while the partition was claimed", ErrFenced, c.g.name, c.number)
 	}
 	if c.skippedFile {
 		e = offsets.Entry{Gen: e.Gen}

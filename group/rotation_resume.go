@@ -26,6 +26,8 @@ func (c *claim) openFile(s rotation.Sibling) (err error) {
 func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	g := c.g
 	if !g.src.rotates() {
+		// In the copy of a plain file, new dead letters must not supersede those of earlier files.
+		c.fileState.Rotations = e.File.Rotations
 		if err := c.openLog(); err != nil {
 			return nil, err
 		}

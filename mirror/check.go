@@ -28,21 +28,29 @@ import (
 // for example because a log does not exist or cannot be read. The report then has no verdict.
 func Check(ctx context.Context, from, to string, opts *Options) (Report, error) {
 	j := newJob(opts)
-	if err := j.setEnds(store.Resolve(j.fs, from), store.Resolve(j.fs, to)); err != nil {
-		return Report{}, err
-	}
 	if j.Follow {
 		return Report{}, fmt.Errorf("%w: a check cannot follow", fs.ErrInvalid)
 	}
-	c := &checker{job: j, deadline: time.Now().Add(j.patience)}
-	err := c.note(j.from.String(), c.run(ctx))
-	for _, f := range c.kept {
-		c.Findings = append(c.Findings, *f)
+	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
+	if j.All {
+		if err := j.setDirs(source, dest); err != nil {
+			return Report{}, err
+		}
+		return j.checkAll(ctx)
 	}
-	if c.Verdict = max(c.Verdict, Identical); err != nil {
-		c.Verdict = 0
+	if err := j.setLogs(source, dest); err != nil {
+		return Report{}, err
 	}
-	return c.Report, err
+	return (&checker{job: j, deadline: time.Now().Add(j.patience)}).check(ctx)
+}
+
+// check compares one log or topic.
+func (c *checker) check(ctx context.Context) (Report, error) {
+	err := c.run(ctx)
+	if err == nil && c.Groups {
+		err = c.groups(ctx)
+	}
+	return c.report(c.note(c.from.String(), err))
 }
 
 // checker is one call of Check.

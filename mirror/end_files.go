@@ -78,16 +78,15 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	if err != nil {
 		return err
 	}
-	var mode fs.FileMode
+	opts := l.writer
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
-		if mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
+		if opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
 			return err
 		}
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
-	f.writer, err = private.Of(&partition.Options{
-		MaxRecordBytes: f.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
-	}).OpenMirror(f.Path(), start, c != nil)
+	opts.MaxRecordBytes, opts.TailCache, opts.AllowNetwork, opts.Logger, opts.FS = f.limit, -1, l.AllowNetwork, l.Logger, l.fs
+	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, c != nil)
 	return err
 }
 

@@ -13,8 +13,10 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 const (
@@ -39,6 +41,26 @@ type Options struct {
 	// that are not copied yet. The group remains after Copy returns; see [Result].
 	Follow bool
 
+	// Groups also copies or compares consumer groups, dead letters and stored settings. It
+	// never replaces those that were changed in the destination; see the package comment.
+	// A group that cannot be copied causes an error after all else is copied. With Follow,
+	// it causes a warning to the Logger instead, and is tried again.
+	Groups bool
+
+	// All copies or compares every log of a directory, or of a cluster whose path has no log
+	// name. The destination is one of those too. The copy of a plain file has its name
+	// without the extension. The Logger receives the entries that are not logs.
+	//
+	// A log that fails does not stop the others. The error then joins one error for each such
+	// log, as [errors.Join] does. With Follow, a failed log is reported only to LogDone, and is
+	// tried again every ten seconds. A source without logs is an error, except with Follow.
+	All bool
+
+	// LogDone, if not nil, receives the outcome for each log that [Copy] handles with All. With
+	// Follow, it receives each new error, and the other logs when Copy ends. Calls overlap
+	// neither each other nor those of Progress.
+	LogDone func(from, to string, r Result, err error)
+
 	// AllowNetwork permits a destination on a network file system, where locks and fsync
 	// may be unreliable.
 	AllowNetwork bool
@@ -59,6 +81,8 @@ type Options struct {
 	fs       vfs.FS        // for tests; nil means the operating system
 	batch    int           // for tests; the most records in one append
 	patience time.Duration // for tests; replaces defaultPatience
+
+	following int // for tests; the most partitions that All follows at once
 }
 
 // Result describes one call of [Copy].
@@ -69,8 +93,16 @@ type Result struct {
 
 	// Group is the consumer group that holds records in the source for this destination,
 	// or "". Delete the group when the destination is no longer updated.
+	// With [Options.All], only the result of each log has it.
 	Group string
+
+	Groups      int    // with [Options.Groups], the groups that the destination has as the source had them
+	DeadLetters uint64 // with [Options.Groups], the dead letters that were copied
+	Logs        int    // with [Options.All], the logs that had no error
 }
+
+// ErrManyLogs reports a source that needs [Options.All]. It also matches [partition.ErrNotLog].
+var ErrManyLogs = fmt.Errorf("%w, but a directory or cluster of logs", partition.ErrNotLog)
 
 // DivergedError reports a destination that cannot be continued from the source.
 type DivergedError struct {
@@ -100,28 +132,78 @@ func diverged(from, to end, format string, args ...any) error {
 // an error. Its records are durable, and another call continues after them.
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j := newJob(opts)
-	err := j.setEnds(store.Resolve(j.fs, from), store.Resolve(j.fs, to))
-	if err != nil {
-		return Result{}, err
+	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
+	var err error
+	if !j.All {
+		err = j.copyLog(ctx, source, dest)
+	} else if err = j.setDirs(source, dest); err == nil {
+		err = j.copyAll(ctx)
 	}
-	stop := j.hold()
-	if j.from.isTopic() {
-		err = j.copyTopic(ctx)
-	} else if err = j.checkSource(ctx); err == nil {
-		err = (&link{job: j, from: j.from, to: j.to}).run(ctx)
-	}
-	stop()
 	return j.result, err
 }
 
+// copyLog copies one log or topic.
+func (j *job) copyLog(ctx context.Context, from, to store.Location) error {
+	if err := j.setLogs(from, to); err != nil {
+		return err
+	}
+	if err := j.prepareWriter(); err != nil {
+		return err
+	}
+	defer j.hold()()
+	if j.Groups {
+		return j.withGroups(ctx, j.copyRecords)
+	}
+	return j.copyRecords(ctx)
+}
+
+func (j *job) copyRecords(ctx context.Context) error {
+	if j.from.isTopic() {
+		return j.copyTopic(ctx)
+	}
+	if err := j.checkSource(ctx); err != nil {
+		return err
+	}
+	return (&link{job: j, from: j.from, to: j.to}).run(ctx)
+}
+
+// setLogs is like setEnds, but first refuses the arguments that suit other options.
+func (j *job) setLogs(from, to store.Location) error {
+	if holdsLogs(from) {
+		return from.Error("open", ErrManyLogs)
+	}
+	if j.Groups {
+		// Opening the destination reports any error.
+		if place, err := offsets.Locate(to); err == nil && isPartition(place) {
+			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", to, fs.ErrInvalid)
+		}
+	}
+	return j.setEnds(from, to)
+}
+
 func newJob(opts *Options) *job {
-	j := &job{slots: make(chan struct{}, maxCopying), at: map[int]position{}}
+	j := &job{slots: make(chan struct{}, maxCopying), at: map[int]position{}, warned: new(sync.Map)}
 	if opts != nil {
 		j.Options = *opts
 	}
 	j.fs, j.patience = cmp.Or(j.fs, vfs.OS), cmp.Or(j.patience, defaultPatience)
 	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
 	return j
+}
+
+// child returns a job for other logs, which shares the limits and warnings of j.
+func (j *job) child(from, to store.Location) *job {
+	c := newJob(&j.Options)
+	c.from, c.to, c.slots, c.warned = newEnd(from), newEnd(to), j.slots, j.warned
+	c.All, c.Progress, c.Checking = false, nil, nil
+	return c
+}
+
+// warnOnce logs a condition that a follower meets again and again.
+func (j *job) warnOnce(message string, args ...any) {
+	if _, repeated := j.warned.LoadOrStore(fmt.Sprint(message, args), true); !repeated {
+		j.Logger.Warn(message, args...)
+	}
 }
 
 // setEnds sets the source and the destination, and checks that they differ.
@@ -155,6 +237,10 @@ type job struct {
 	from, to end
 	slots    chan struct{} // has an element for each partition that is being copied
 	started  atomic.Bool   // the destination has passed its checks
+
+	writer      partition.Options // the settings and mode for a local destination
+	warned      *sync.Map         // the messages of warnOnce
+	groupsTried atomic.Bool       // a follower has copied the groups once, or failed to
 
 	mu     sync.Mutex
 	result Result

@@ -23,7 +23,15 @@ local TO is a directory. To resume or update a copy, run the same command again.
 
 Only durable records are copied. If the writer of FROM does not use --sync always, mirror
 syncs the file itself. The checkpoints of an audit log are copied too, without a key.
-Consumer groups, dead letters and stored settings are not copied.
+
+With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
+groups, and the stored settings. A later run updates them. A group that was used or changed
+in TO is left as it is, and the exit code is 4. Settings that were changed in TO stay too.
+mirror itself never applies the retention settings that it copied.
+
+With --all, FROM and TO are directories of logs, or cluster URLs without a log name. The copy
+of a plain file loses its extension. A log that fails is reported, the others are still
+copied, and the exit code is not 0. With -f, mirror adds new logs and retries failed ones.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.
@@ -57,7 +65,8 @@ func (a *app) mirrorCmd() *cobra.Command {
 		Long:       mirrorLong,
 		Example: `  jlq mirror orders orders-backup
   jlq mirror --check orders orders-backup
-  jlq mirror app.jsonl app-backup`,
+  jlq mirror app.jsonl app-backup
+  jlq mirror --groups orders orders-standby`,
 		Args: wantArgs(2, 2, "FROM and TO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -70,6 +79,8 @@ func (a *app) mirrorCmd() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&opts.Follow, "follow", "f", false, "keep copying new records and partitions")
+	cmd.Flags().BoolVar(&opts.Groups, "groups", false, "also copy consumer groups, dead letters and stored settings")
+	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory or cluster")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
 	cmd.Flags().BoolVar(&opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
@@ -104,25 +115,96 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		copied = time.Now()
 		show("copying", r.Bytes, total)
 	}
-	r, err := mirror.Copy(ctx, from, to, &opts)
-	bar.Finish()
-	if err == nil || r.Records > 0 {
-		a.report("%s: %s copied", to, ui.Records(r.Records))
-	}
-	if r.Group != "" {
-		a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellQuote(from))
-	}
-	if err == nil && r.Records > 0 && store.Resolve(nil, to).Can(store.Replication) && !store.Resolve(nil, from).Can(store.Replication) {
-		// An error only loses the hint.
-		had, _ := group.List(from, nil)
-		if has, _ := group.List(to, nil); len(has) == 0 && slices.ContainsFunc(had, func(name string) bool { return !strings.HasPrefix(name, "mirror-") }) {
-			a.hint("consumer groups are not copied; before you move a consumer, set its offsets with 'jlq group reset --create'")
+	failed, hintGroups := 0, false
+	done := func(from, to string, r mirror.Result, err error) {
+		bar.Finish()
+		bar, phase = nil, ""
+		if err == nil || r.Records > 0 {
+			a.report("%s: %s", to, copiedText(r))
 		}
+		if r.Group != "" {
+			a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellQuote(from))
+		}
+		hintGroups = hintGroups || err == nil && r.Records > 0 && !opts.Groups && lostGroups(from, to)
+	}
+	opts.LogDone = func(from, to string, r mirror.Result, err error) {
+		if done(from, to, r, err); err == nil {
+			return
+		}
+		if failed++; opts.Follow {
+			a.report("%v; mirror keeps trying this log", withPath(from, err))
+		}
+	}
+	r, err := mirror.Copy(ctx, from, to, &opts)
+	if !opts.All {
+		done(from, to, r, err)
+	} else if bar.Finish(); r.Logs > 0 {
+		a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
+	}
+	if hintGroups {
+		a.hint("consumer groups are not copied; add --groups before you move a consumer")
+	}
+	switch {
+	case err == nil || quiet(err):
+	case failed > 0 && !opts.Follow:
+		err = a.summarize(err, "the copy is incomplete: %s failed", ui.Count(failed, "log"))
+	case opts.Groups && strings.Contains(err.Error(), "\n"):
+		err = a.summarize(err, "the copy is incomplete")
+	case !opts.All:
+		err = noMirrorLog(from, err)
 	}
 	if errors.As(err, new(*mirror.DivergedError)) {
 		return &codeError{exitInvalid, &usageError{err: err, hint: "check the order of FROM and TO; --check lists the differences; to start over, mirror to a new destination"}}
 	}
-	return noLog(from, err)
+	return err
+}
+
+// copiedText describes the result of a copy.
+func copiedText(r mirror.Result) string {
+	text := ui.Records(r.Records)
+	if r.DeadLetters > 0 {
+		text += ", " + ui.Count(r.DeadLetters, "dead letter")
+	}
+	if r.Groups > 0 {
+		text += " and the offsets of " + ui.Count(r.Groups, "group")
+	}
+	return text + " copied"
+}
+
+// lostGroups reports whether a log has moved to a cluster without its consumer groups.
+func lostGroups(from, to string) bool {
+	if !store.Resolve(nil, to).Can(store.Replication) || store.Resolve(nil, from).Can(store.Replication) {
+		return false
+	}
+	// An error only loses the hint.
+	had, _ := group.List(from, nil)
+	has, _ := group.List(to, nil)
+	return len(has) == 0 && slices.ContainsFunc(had, func(name string) bool { return !strings.HasPrefix(name, "mirror-") })
+}
+
+// summarized is an error whose details were printed. They still decide the exit code.
+type summarized struct {
+	summary string
+	err     error
+}
+
+func (e *summarized) Error() string { return e.summary }
+func (e *summarized) Unwrap() error { return e.err }
+
+// summarize prints the lines of err, one for each log or group, and returns it with a new message.
+func (a *app) summarize(err error, format string, args ...any) error {
+	for line := range strings.Lines(err.Error()) {
+		a.report("%s", strings.TrimSpace(line))
+	}
+	return &summarized{fmt.Sprintf(format, args...), err}
+}
+
+// noMirrorLog is like noLog, but points out --all.
+func noMirrorLog(path string, err error) error {
+	if errors.Is(err, mirror.ErrManyLogs) {
+		return &usageError{err, "add --all for every log, or name one of them"}
+	}
+	return noLog(path, err)
 }
 
 func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Options) error {
@@ -144,8 +226,10 @@ func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Opti
 		a.report("%d more findings are not shown", r.Omitted)
 	}
 	switch compared := ui.Records(r.Compared) + " compared"; {
+	case err != nil && opts.All && !quiet(err):
+		return a.summarize(err, "the check is incomplete: %s", compared)
 	case err != nil:
-		return noLog(to, noLog(from, err))
+		return noLog(to, noMirrorLog(from, err))
 	case r.Verdict == mirror.Identical:
 		a.report("%s is identical to %s: %s", to, from, compared)
 		return nil

@@ -144,6 +144,8 @@ var table = []row{
 	{false, Config, nil, Other, OfSettings, Metadata, 0, 0},
 	{false, Config, isTemp, Other, OfSettings, Transient, 0, 0},
 	{false, Config + LockExt, nil, Other, OfSettings, Transient, 0, 0},
+	{false, Mirror, nil, Other, OfSettings, Metadata, 0, 0},
+	{false, Mirror, isTemp, Other, OfSettings, Transient, 0, 0},
 
 	// A user's backup, such as offsets.json~, does not keep a directory from becoming a log.
 	{false, Offsets, isAny, Other, OfGroups, Unknown, 0, beforePartition},

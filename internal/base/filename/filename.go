@@ -16,6 +16,7 @@ const (
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log
+	Mirror    = "jlq-mirror.json" // the groups and settings that a mirror has stored
 	DirLock   = "lock"            // stands in for its directory where that cannot be locked
 )
 

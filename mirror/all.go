@@ -1,0 +1,307 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
+)
+
+const (
+	// maxLogs is the number of logs that a copy or check that ends by itself handles at once.
+	// They share the limit on partitions.
+	maxLogs = 8
+
+	// Followers keep their partitions open, each with up to about filesPerPartition descriptors.
+	maxFollowing      = 1024
+	filesPerPartition = 16
+
+	// retryLog is how long a follower waits before it tries a failed log again.
+	retryLog = 10 * time.Second
+)
+
+// logJob returns the job for one log. Its progress counts toward that of j.
+func (j *job) logJob(e entry) *job {
+	c := j.child(j.from.Join(e.name), j.to.Join(e.copy))
+	var last Result
+	c.Progress = func(r Result) {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.result.Records += r.Records - last.Records
+		j.result.Bytes += r.Bytes - last.Bytes
+		j.result.Behind += r.Behind - last.Behind
+		if j.Progress != nil && r.Records > last.Records {
+			j.Progress(j.result)
+		}
+		last = r
+	}
+	if j.Checking != nil {
+		c.Checking = j.pass()
+	}
+	return c
+}
+
+// done reports the outcome for one log.
+func (j *job) done(e entry, r Result, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err == nil {
+		j.result.Logs++
+		j.result.Groups += r.Groups
+	}
+	if j.LogDone != nil {
+		j.LogDone(j.from.Join(e.name).String(), j.to.Join(e.copy).String(), r, err)
+	}
+}
+
+// copyEntry copies one log with c, its job.
+func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
+	if e.err != nil {
+		return e.err
+	}
+	err := c.copyLog(ctx, c.from.Location, c.to.Location)
+	c.Progress(c.result)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result.DeadLetters += c.result.DeadLetters
+	return err
+}
+
+// outage returns an error if err shows that a whole cluster is unavailable. Each further log
+// would then wait for the timeout.
+func (j *job) outage(err error) error {
+	if !errors.Is(err, store.ErrUnavailable) {
+		return nil
+	}
+	_, fromErr := j.from.List()
+	_, toErr := j.to.List()
+	return cmp.Or(fromErr, ignore(toErr, fs.ErrNotExist))
+}
+
+// eachLog calls do for every log of the source, and joins the errors.
+func (j *job) eachLog(ctx context.Context, logs []entry, do func(context.Context, int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	errs := make([]error, len(logs))
+	slots := make(chan struct{}, maxLogs)
+	var running sync.WaitGroup
+	for i, e := range logs {
+		if slots <- struct{}{}; ctx.Err() != nil {
+			break
+		}
+		running.Go(func() {
+			defer func() { <-slots }()
+			err := do(ctx, i)
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			if errs[i] = err; !strings.HasPrefix(err.Error(), j.from.Join(e.name).String()+": ") {
+				errs[i] = fmt.Errorf("%s: %w", j.from.Join(e.name), err)
+			}
+			if j.outage(err) != nil {
+				cancel(errs[i])
+			}
+		})
+	}
+	running.Wait()
+	return cmp.Or(context.Cause(ctx), errors.Join(errs...))
+}
+
+// errNoLogs is for a source without logs, which may be a disk that is not mounted.
+func (j *job) errNoLogs() error { return fmt.Errorf("%s: no logs were found", j.from) }
+
+// copyAll copies every log of the source.
+func (j *job) copyAll(ctx context.Context) error {
+	logs, err := j.list()
+	if err != nil {
+		return err
+	}
+	if len(logs) == 0 && !j.Follow {
+		return j.errNoLogs()
+	} else if len(logs) == 0 {
+		j.Logger.Info("waiting for the first log", "path", j.from.String())
+	}
+	if j.to.Can(store.Segments) {
+		err := ignore(j.fs.Mkdir(j.to.Path(), 0o700), fs.ErrExist)
+		if err = cmp.Or(err, ignore(vfs.SyncParent(j.fs, j.to.Path()), fs.ErrPermission)); err != nil {
+			return err
+		}
+	}
+	if j.Follow {
+		return j.followAll(ctx)
+	}
+	return j.eachLog(ctx, logs, func(ctx context.Context, i int) error {
+		c := j.logJob(logs[i])
+		err := j.copyEntry(ctx, logs[i], c)
+		j.done(logs[i], c.result, err)
+		return err
+	})
+}
+
+// follower is one log of followAll. It takes turns with the others if they are too many.
+type follower struct {
+	entry
+	result  Result    // of its finished turns
+	failure error     // of its last turn
+	due     time.Time // when it may have its next turn
+
+	// These fields describe the current turn. job is nil between turns.
+	job        *job
+	partitions int
+	stop       context.CancelFunc
+	ended      chan error
+}
+
+// followAll follows every log, including new ones, until ctx ends or a cluster is unavailable.
+func (j *job) followAll(ctx context.Context) error {
+	followers := map[string]*follower{}
+	free := cmp.Or(j.following, min(maxFollowing, max(1, cmp.Or(vfs.OpenLimit(), maxFollowing*filesPerPartition)/filesPerPartition-maxCopying)))
+	limit := free
+	// finish ends a turn that returned err.
+	finish := func(f *follower, err error) {
+		f.stop()
+		r := f.job.result
+		f.job.Progress(Result{Records: r.Records, Bytes: r.Bytes}) // the next turn counts what is behind
+		r.Records, r.Bytes, r.DeadLetters = r.Records+f.result.Records, r.Bytes+f.result.Bytes, r.DeadLetters+f.result.DeadLetters
+		f.result, f.job, f.due, free = r, nil, time.Now(), free+f.partitions
+		if err = ignore(err, context.Canceled); err != nil && ctx.Err() == nil {
+			if f.due = f.due.Add(retryLog); f.failure == nil || f.failure.Error() != err.Error() {
+				j.done(f.entry, r, err)
+			}
+			f.failure = err
+		}
+	}
+	defer func() {
+		for _, f := range followers {
+			if f.job != nil {
+				f.stop()
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(followers)) {
+			f := followers[name]
+			if f.job != nil {
+				finish(f, <-f.ended)
+			}
+			if f.failure == nil {
+				j.done(f.entry, f.result, nil)
+			}
+		}
+	}()
+
+	for crowded := false; ; {
+		for _, f := range followers {
+			if f.job == nil {
+				continue
+			}
+			select {
+			case err := <-f.ended:
+				if finish(f, err); j.outage(err) != nil {
+					return err
+				}
+			default:
+				if !f.job.caughtUp() {
+					break
+				}
+				if f.failure != nil {
+					j.Logger.Info("the log is copied again", "log", f.job.from.String())
+				}
+				if f.failure = nil; crowded {
+					f.stop()
+					finish(f, <-f.ended)
+				}
+			}
+		}
+
+		logs, err := j.list()
+		if err != nil {
+			return err
+		}
+		var waiting []*follower
+		for _, e := range logs {
+			f := followers[e.name]
+			if f == nil {
+				f = &follower{}
+				followers[e.name] = f
+			}
+			if f.job == nil && time.Now().After(f.due) {
+				f.entry, waiting = e, append(waiting, f)
+			}
+		}
+		slices.SortStableFunc(waiting, func(a, b *follower) int { return a.due.Compare(b.due) })
+		crowded = false
+		for _, f := range waiting {
+			m, _ := newEnd(j.from.Join(f.name)).topicMeta() // the copy reports the error of a topic
+			if f.partitions = min(limit, max(1, len(m.All()))); f.partitions > free {
+				crowded = true
+				j.warnOnce("the logs have too many partitions to follow at once, so they take turns", "limit", limit)
+				break
+			}
+			turn, stop := context.WithCancel(ctx)
+			f.job, f.stop, f.ended, free = j.logJob(f.entry), stop, make(chan error, 1), free-f.partitions
+			go func() { f.ended <- j.copyEntry(turn, f.entry, f.job) }()
+		}
+		if err := sleep(ctx, poll); err != nil {
+			return err
+		}
+	}
+}
+
+// caughtUp reports whether a follower has copied all that it has seen.
+func (j *job) caughtUp() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.started.Load() && j.result.Behind == 0 && (!j.Groups || j.groupsTried.Load())
+}
+
+// checkAll compares every log of the source with its copy.
+func (j *job) checkAll(ctx context.Context) (Report, error) {
+	logs, err := j.list()
+	if err == nil && len(logs) == 0 {
+		err = j.errNoLogs()
+	}
+	if err != nil {
+		return Report{}, err
+	}
+	copies, err := j.to.List()
+	if err != nil {
+		return Report{}, err
+	}
+	reports := make([]Report, len(logs))
+	err = j.eachLog(ctx, logs, func(ctx context.Context, i int) (err error) {
+		c := &checker{job: j.logJob(logs[i]), deadline: time.Now().Add(j.patience)}
+		switch _, exists := slices.BinarySearch(copies, logs[i].copy); {
+		case logs[i].err != nil:
+			return logs[i].err
+		case !exists:
+			reports[i].Findings = []Finding{{Verdict: Behind, Path: c.to.String(), Reason: "the log is not copied yet"}}
+			return nil
+		}
+		if err = c.setLogs(c.from.Location, c.to.Location); err == nil {
+			reports[i], err = c.check(ctx)
+		}
+		return err
+	})
+	var all findings
+	sources := map[string]bool{}
+	for i, r := range reports {
+		all.merge(r)
+		all.Compared += r.Compared
+		sources[logs[i].copy] = true
+	}
+	for _, name := range copies {
+		if !sources[name] && name != filename.LostAndFound {
+			all.add(Finding{Verdict: Identical, Path: j.to.Join(name).String(), Reason: "not compared: it is not in the source"})
+		}
+	}
+	return all.report(err)
+}

@@ -1,0 +1,175 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
+)
+
+// entry is a log of a directory or cluster.
+type entry struct {
+	name, copy string // in the source and in the destination
+	err        error  // why it cannot be copied
+}
+
+// list returns the logs of the source, sorted by name. It warns about the other entries.
+func (j *job) list() (logs []entry, err error) {
+	names, err := j.from.List()
+	if err != nil {
+		return nil, err
+	}
+	var others []string
+	for _, name := range names {
+		e, at := entry{name: name, copy: name}, j.from.Join(name)
+		log, plain := true, false
+		if at.Can(store.Segments) {
+			if log, plain, e.err = isLog(at); errors.Is(e.err, fs.ErrNotExist) {
+				if _, err := j.fs.Lstat(at.Path()); err != nil {
+					continue // it was removed meanwhile, unlike the target of a symbolic link
+				}
+			}
+		}
+		if name == filename.LostAndFound || sameDir(at, j.to.Location) {
+			continue
+		}
+		if !log && e.err == nil {
+			others = append(others, name)
+			continue
+		}
+		// A copy is not a plain file, so it must not have the name of one.
+		if plain || j.to.Can(store.Segments) && foreign.LinesName(name) {
+			e.copy = cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_")
+		}
+		if err := offsets.CheckName(e.copy); err != nil && !j.to.Can(store.Segments) {
+			e.err = fmt.Errorf("%w; rename the log, or mirror it separately", err)
+		}
+		logs = append(logs, e)
+	}
+
+	taken := map[string]int{}
+	isSource := map[string]bool{}
+	for _, e := range logs {
+		taken[e.copy]++
+		isSource[e.name] = true
+	}
+	for i, e := range logs {
+		if taken[e.copy] > 1 && e.copy != e.name {
+			logs[i].err = fmt.Errorf("another log is also copied to %s; rename one, or mirror this one separately", j.to.Join(e.copy))
+		}
+	}
+	for _, name := range others {
+		if !isCompanion(name, isSource) {
+			j.warnOnce("skipped, because it is not a log", "path", j.from.Join(name).String())
+		}
+	}
+	return logs, nil
+}
+
+// isCompanion reports whether jlq keeps a file with this name beside one of the logs.
+func isCompanion(name string, logs map[string]bool) bool {
+	for i := range len(name) {
+		// The index of app.jsonl is app.index or app.jsonl.index.
+		if name[i] != '.' || !logs[name[:i]] && !logs[name[:i]+filename.RecordsExt] {
+			continue
+		}
+		if filename.Classify(name[i+1:]).Owner == filename.OfGroups {
+			return true
+		}
+		if n := filename.Classify(string(filename.AppendBase(nil, 0)) + name[i:]); n.Role != filename.Unknown && n.Role != filename.Data {
+			return true
+		}
+	}
+	return false
+}
+
+// isLog reports whether a local path is a log by the rules of 'jlq serve', and whether it is
+// a plain file. Unlike the server, it follows a symbolic link, and includes damaged topics.
+func isLog(at store.Location) (log, plain bool, err error) {
+	info, err := at.FS().Stat(at.Path())
+	switch {
+	case err != nil:
+		return false, false, err
+	case info.Mode.IsDir():
+		names, err := at.List()
+		return slices.ContainsFunc(names, func(name string) bool {
+			n := filename.Classify(name)
+			return n.IsSegment() || n.Kind == filename.PartitionMeta || n.Kind == filename.TopicMeta || name == filename.TopicLock
+		}), false, err
+	case foreign.LinesName(at.Path()):
+		return true, true, nil
+	case !info.Mode.IsRegular() || filepath.Ext(at.Path()) != ".log":
+		return false, false, nil
+	}
+	f, _, err := vfs.OpenRegular(at.FS(), at.Path())
+	if err != nil {
+		return false, true, err
+	}
+	defer f.Close() // it was only read
+	start, err := io.ReadAll(io.NewSectionReader(f, 0, 512))
+	start = bytes.TrimSpace(jsonl.SkipBOM(start))
+	return len(start) == 0 || start[0] == '{', true, err
+}
+
+// holdsLogs reports whether at is a cluster, or a directory that has logs and is not one.
+func holdsLogs(at store.Location) bool {
+	if !at.Can(store.Segments) {
+		return at.Name() == ""
+	}
+	if log, _, err := isLog(at); log || err != nil {
+		return false // opening the log reports the error
+	}
+	names, _ := at.List() // it fails for a plain file
+	return slices.ContainsFunc(names, func(name string) bool {
+		log, _, _ := isLog(at.Join(name))
+		return log
+	})
+}
+
+// sameDir reports whether a and b are known to be the same directory or cluster.
+func sameDir(a, b store.Location) bool {
+	if !a.Can(store.Segments) || !b.Can(store.Segments) {
+		return a.Path() == b.Path()
+	}
+	x, errA := a.FS().Stat(a.Path())
+	y, errB := b.FS().Stat(b.Path())
+	return errA == nil && errB == nil && x.Same(y)
+}
+
+// setDirs sets the source and the destination of a job for all logs, and checks them.
+func (j *job) setDirs(from, to store.Location) error {
+	j.from, j.to = newEnd(from), newEnd(to)
+	for _, at := range []store.Location{from, to} {
+		single := at.Name() != ""
+		if at.Can(store.Segments) {
+			info, err := at.Stat()
+			if err == nil {
+				single, _, err = isLog(at)
+			} else if errors.Is(err, fs.ErrNotExist) && at.Path() != from.Path() {
+				continue
+			}
+			if single = single || !info.Dir; err != nil {
+				return err
+			}
+		}
+		if single {
+			return fmt.Errorf("%s: %w: it is not a directory of logs or a whole cluster; omit --all to copy one log", at, fs.ErrInvalid)
+		}
+	}
+	if sameDir(from, to) {
+		return fmt.Errorf("%w: %s and %s are the same; specify another destination", fs.ErrInvalid, from, to)
+	}
+	return nil
+}

@@ -1,0 +1,357 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// withGroups calls copyRecords, and copies the groups and settings that the source had before.
+// A follower repeats that beside copyRecords. A group that cannot be copied stops neither the
+// records nor the other groups.
+func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) error) error {
+	if !j.Follow {
+		source, readErr := j.snapshot(ctx, j.from)
+		if err := cmp.Or(copyRecords(ctx), readErr); err != nil {
+			return err
+		}
+		return j.storeGroups(ctx, source)
+	}
+	following, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() {
+		for !j.started.Load() && sleep(following, retry) == nil {
+		}
+		var stored *snapshot
+		for following.Err() == nil {
+			source, err := j.snapshot(following, j.from)
+			if err == nil && !reflect.DeepEqual(source, stored) {
+				if err = j.storeGroups(following, source); err == nil {
+					stored = source
+				}
+			}
+			if err != nil && following.Err() == nil {
+				for line := range strings.Lines(err.Error()) {
+					j.warnOnce(strings.TrimSpace(line))
+				}
+			}
+			j.groupsTried.Store(true)
+			_ = sleep(following, poll) // the loop checks the context
+		}
+	})
+	return copyRecords(ctx)
+}
+
+// storeGroups gives the destination the groups and settings of source. The package comment
+// has its crash table.
+func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
+	refused := map[string]error{}
+	for name, g := range source.groups {
+		if refused[name] = g.err; g.err == nil {
+			refused[name] = j.awaitRecords(ctx, g.entries)
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	dest, err := j.snapshot(ctx, j.to)
+	if err != nil {
+		return err
+	}
+
+	// The ledger first lists the old and the new version of each item, so that both are
+	// replaceable after a crash.
+	saved := dest.ledger
+	ledger := ledger{Format: ledgerFormat, Copied: maps.Clone(saved.Copied), Unused: saved.Unused}
+	save := func() error {
+		if reflect.DeepEqual(ledger, saved) {
+			return nil
+		}
+		saved = ledger
+		saved.Copied = maps.Clone(ledger.Copied)
+		return ledger.write(dest.place)
+	}
+	var changed []string
+	for _, name := range groupNames(source, dest) {
+		var stale bool
+		if refused[name] == nil {
+			stale, refused[name] = j.planGroup(source, dest, name)
+		}
+		if stale && refused[name] == nil {
+			changed = append(changed, name)
+			old := dest.groups[name].digests(name)
+			for item, digest := range source.groups[name].digests(name) {
+				ledger.Copied[item] = []string{old[item], digest}
+			}
+		}
+	}
+	settings := j.planSettings(source, dest)
+	if settings.stale {
+		ledger.Copied[filename.Config] = []string{settingsDigest(dest.settings), settingsDigest(settings.usable)}
+	}
+	if err := save(); err != nil {
+		return err
+	}
+
+	for _, name := range changed {
+		for number, d := range source.groups[name].dead {
+			if refused[name] == nil {
+				refused[name] = j.storeDead(ctx, dest.place, name, number, d, dest.groups[name].dead[number])
+			}
+		}
+	}
+	changed = slices.DeleteFunc(changed, func(name string) bool { return refused[name] != nil })
+	storedOffsets, err := j.storeOffsets(source, dest, changed)
+	if err != nil {
+		return err
+	}
+	// Retention in the destination must find the groups, so the settings come last.
+	errs := []error{j.storeSettings(settings, dest, &ledger)}
+
+	copied := 0
+	for _, name := range groupNames(source, dest) {
+		if err := refused[name]; err != nil {
+			errs = append(errs, fmt.Errorf("group %s is not copied: %w", name, err))
+			continue
+		}
+		digests := source.groups[name].digests(name)
+		if slices.Contains(changed, name) { // a full file drops progress
+			digests[offsetsItem(name)] = offsetsDigest(storedOffsets.Groups[name])
+		}
+		for item, digest := range digests {
+			if ledger.Copied[item] = []string{digest}; digest == "" {
+				delete(ledger.Copied, item)
+			}
+		}
+		if source.groups[name].entries != nil {
+			copied++
+		}
+	}
+	j.mu.Lock()
+	j.result.Groups = copied
+	j.mu.Unlock()
+	return errors.Join(append(errs, save())...)
+}
+
+// groupNames returns the sorted names of the groups of both logs.
+func groupNames(a, b *snapshot) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(a.groups)), maps.Keys(b.groups))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// awaitRecords returns when the destination holds every record that the entries describe.
+func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry) error {
+	for key, e := range entries {
+		topicName, number, err := offsets.ParseKey(key)
+		if err != nil {
+			return err
+		}
+		need := max(e.Next, e.Progress.End())
+		for waited := time.Duration(0); ; waited += retry {
+			j.mu.Lock()
+			next := j.at[number].next
+			j.mu.Unlock()
+			if next >= need {
+				break
+			}
+			if waited%poll == 0 { // the records may never come
+				from := j.from
+				if topicName != "" {
+					m, err := from.topicMeta()
+					if err != nil {
+						return err
+					}
+					if from = from.partition(number); m.Name != topicName || !m.Has(number) {
+						break // no consumer reads this entry
+					}
+				}
+				log, err := j.read(from, false)
+				if err != nil {
+					return err
+				}
+				_, end, err := log.Bounds(ctx)
+				if err = errors.Join(err, log.Close()); err != nil {
+					return err
+				}
+				if end < need || !j.Follow {
+					return fmt.Errorf("%s: the group has reached offset %d, which is past the end of the log; reset it with 'jlq group reset'", from, need)
+				}
+			}
+			if err := sleep(ctx, retry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// planGroup reports whether a group of the destination is to be updated. It fails with a
+// [*DivergedError] if that would undo or disturb the work of others.
+func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err error) {
+	want, have := source.groups[name], dest.groups[name]
+	if _, ok := source.groups[name]; !ok && have.entries == nil {
+		return false, nil
+	}
+	if item := offsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, offsetsDigest(have.entries)) {
+		if dest.ledger.Copied[item] != nil {
+			j.Logger.Warn("keeping a group that was deleted in the source, because it was used in the copy", "log", j.to.String(), "group", name)
+		}
+		return false, nil
+	}
+	if have.err != nil {
+		return false, have.err
+	}
+	advice := fmt.Sprintf("to replace the group, run 'jlq group delete %s %s' first", human.ShellQuote(j.to.String()), name)
+	// That advice must also discard the redrives.
+	anew := want.entries != nil && have.entries == nil
+	old := have.digests(name)
+	for item, digest := range want.digests(name) {
+		if digest == old[item] {
+			continue
+		}
+		if stale = true; old[item] != "" && !anew && !replaceable(source, dest, item, old[item]) {
+			return false, diverged(j.from, j.to, "the group was used or changed there, and is left as it is; %s", advice)
+		}
+	}
+	for number, d := range want.dead {
+		stale = stale || !sameLetters(d, have.dead[number])
+	}
+	if !stale {
+		return false, nil
+	}
+	g, err := group.Open(j.to.Path(), name, &group.Options{FS: j.fs})
+	if err != nil {
+		return false, err
+	}
+	members, err := g.Members()
+	if len(members) > 0 {
+		return false, diverged(j.from, j.to, "the group has a consumer there (%s), and is left as it is", members[0])
+	}
+	return true, err
+}
+
+// storeDead copies the dead letters of one partition, and then their redrive state. have
+// describes those of the destination, which is at place.
+func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, number int, want, have deadState) (err error) {
+	to := place.DeadDir(name, number).Like(place.Model())
+	if !sameLetters(want, have) {
+		dead := j.child(want.at, place.DeadDir(name, number))
+		dead.Follow, dead.writer.Override = false, partition.AllSettings
+		if dead.writer.Mode, err = createDead(ctx, to, place.Model(), want.start); err != nil {
+			return err
+		}
+		// A consumer may be about to publish the last one.
+		for began := time.Now(); err == nil; err = sleep(ctx, poll) {
+			if err = (&link{job: dead, from: dead.from, to: dead.to}).run(ctx); err != nil || dead.at[0].next >= want.next {
+				break
+			}
+			if time.Since(began) > j.patience {
+				return fmt.Errorf("%s: a crash left dead letters without index entries; run 'jlq repair' on it, or start a consumer", want.at)
+			}
+		}
+		j.mu.Lock()
+		j.result.DeadLetters += dead.result.Records
+		j.mu.Unlock()
+		if errors.As(err, new(*DivergedError)) {
+			return fmt.Errorf("%w; to replace these dead letters, delete that log first", err)
+		} else if err != nil {
+			return err
+		}
+	} else if redriveDigest(want.redrive) == redriveDigest(have.redrive) {
+		return nil
+	}
+	// A cluster lists dead letters only if they have this file.
+	data := want.redrive
+	if data == nil {
+		data = noRedrives
+	}
+	return to.Join(filename.Redrive).UpdateShared(0, func(old []byte) ([]byte, error) {
+		if now := redriveDigest(old); now != redriveDigest(have.redrive) && now != redriveDigest(data) {
+			return nil, diverged(j.from, j.to, "its dead letters were redriven or dropped during the copy")
+		}
+		return data, nil
+	})
+}
+
+// createDead prepares a log of dead letters with the first offset start. It returns the
+// permission for its files, which is that of model.
+func createDead(ctx context.Context, dead store.Location, model string, start uint64) (fs.FileMode, error) {
+	if !dead.Can(store.Segments) {
+		_, err := dead.OpenOrCreateLog(ctx, start)
+		return 0, err
+	}
+	for _, dir := range []store.Location{dead.Dir().Dir(), dead.Dir(), dead} {
+		// A directory that exists is synced too, because an earlier call may have been killed.
+		if err := cmp.Or(ignore(dead.FS().Mkdir(dir.Path(), 0), fs.ErrExist), dead.FS().SyncDir(dir.Dir().Path())); err != nil {
+			return 0, err
+		}
+	}
+	return vfs.PermLike(dead.FS(), model, 0)
+}
+
+// storeOffsets replaces the offsets of the named groups at once, and returns the stored file.
+func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offsets.File, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	_, err = offsets.Update(dest.place, 0, func(f *offsets.File) error {
+		stored = f
+		for _, name := range names {
+			want, old := source.groups[name].entries, f.Groups[name]
+			if offsetsDigest(old) == offsetsDigest(want) {
+				continue
+			}
+			if offsetsDigest(old) != offsetsDigest(dest.groups[name].entries) {
+				return diverged(j.from, j.to, "its group %s was used or changed during the copy, so no offsets were stored", name)
+			}
+			if delete(f.Groups, name); want != nil {
+				f.Register(name)
+			}
+			for key, e := range want {
+				e.Gen = old[key].Gen + 1 // as in a reset, this fences a consumer that has just joined
+				f.Set(name, key, e)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		want, old := source.groups[name].entries, dest.groups[name].entries
+		next := map[string]uint64{}
+		back := false
+		for key, e := range old {
+			next[key], back = e.Next, back || want[key].Next < e.Next
+		}
+		log := j.Logger.With("log", j.to.String(), "group", name)
+		switch {
+		case want == nil && old != nil:
+			log.Info("deleted a group, as in the source", "was", fmt.Sprint(next))
+		case back:
+			log.Info("moved a group back, as in the source", "was", fmt.Sprint(next))
+		case want != nil && old == nil && slices.ContainsFunc(dest.ledger.Copied[offsetsItem(name)], func(digest string) bool { return digest != "" }):
+			log.Info("copied a group again that was deleted in the copy")
+		}
+	}
+	return stored, offsets.Settle(dest.place)
+}

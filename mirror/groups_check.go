@@ -1,0 +1,113 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+)
+
+// groups compares the groups, dead letters and settings of both logs.
+func (c *checker) groups(ctx context.Context) error {
+	var firstSource, firstDest, source, dest *snapshot
+	var found []Finding
+	for deadline := time.Now().Add(c.patience); ; {
+		var err error
+		if dest, err = c.snapshot(ctx, c.to); err != nil {
+			return err
+		}
+		if source, err = c.snapshot(ctx, c.from); err != nil {
+			return err
+		}
+		firstSource, firstDest = cmp.Or(firstSource, source), cmp.Or(firstDest, dest)
+		found = nil
+		add := func(v Verdict, format string, args ...any) {
+			found = append(found, Finding{Verdict: v, Path: c.to.String(), Reason: fmt.Sprintf(format, args...)})
+		}
+		for _, name := range groupNames(source, dest) {
+			want, have := source.groups[name], dest.groups[name]
+			if err := cmp.Or(want.err, have.err); err != nil {
+				add(Different, "group %s cannot be compared: %v", name, err)
+				continue
+			}
+			digests, old := want.digests(name), have.digests(name)
+			for _, item := range slices.Sorted(maps.Keys(digests)) {
+				what := "the redrives of group " + name
+				if item == offsetsItem(name) {
+					what = "the offsets of group " + name
+				}
+				switch digest := old[item]; {
+				case digest == digests[item], digest == firstSource.groups[name].digests(name)[item]:
+				case digest == "" || replaceable(source, dest, item, digest):
+					// A busy group never stays equal, so an update during the check is enough.
+					if digest == firstDest.groups[name].digests(name)[item] {
+						add(Behind, "%s lack a change of the source", what)
+					}
+				case want.entries == nil && item == offsetsItem(name):
+					add(Identical, "not compared: group %s is not in the source", name)
+				default:
+					add(Different, "%s were changed in the copy", what)
+				}
+			}
+		}
+		switch p := c.planSettings(source, dest); {
+		case p.err != nil:
+			add(Different, "the settings cannot be compared: %v", p.err)
+		case p.own:
+			add(Identical, "not compared: it has its own %s", filename.Config)
+		case p.stale || p.unused != dest.ledger.Unused:
+			add(Behind, "the settings lack a change of the source")
+		}
+		if !slices.ContainsFunc(found, func(f Finding) bool { return f.Verdict == Behind }) || time.Now().After(deadline) {
+			break
+		}
+		if err := sleep(ctx, 4*retry); err != nil {
+			return err
+		}
+	}
+	for _, f := range found {
+		c.add(f)
+	}
+
+	deadline := time.Now().Add(c.patience)
+	for _, name := range slices.Sorted(maps.Keys(firstSource.groups)) {
+		dead := firstSource.groups[name].dead
+		for _, number := range slices.Sorted(maps.Keys(dead)) {
+			d, to := dead[number], dest.place.DeadDir(name, number)
+			if _, ok := dest.groups[name].dead[number]; !ok {
+				c.addRange(Behind, to.String(), d.start, d.next, "not copied yet")
+				continue
+			}
+			letters := &checker{job: c.child(d.at, to), deadline: deadline}
+			letters.Groups = false
+			report, err := letters.check(ctx)
+			if c.merge(report); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// merge adds the findings of another check.
+func (r *findings) merge(other Report) {
+	for _, f := range other.Findings {
+		r.add(f)
+	}
+	r.Verdict, r.Omitted = max(r.Verdict, other.Verdict), r.Omitted+other.Omitted
+}
+
+// report returns the result of a check that ended with err.
+func (r *findings) report(err error) (Report, error) {
+	for _, f := range r.kept {
+		r.Findings = append(r.Findings, *f)
+	}
+	if r.Verdict = max(r.Verdict, Identical); err != nil {
+		r.Verdict = 0
+	}
+	return r.Report, err
+}

@@ -1,0 +1,136 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// settingsPlan says what becomes of the settings of a source.
+type settingsPlan struct {
+	all            partition.Config // including those that the source does not use itself
+	usable, unused partition.Config // all, divided by whether the destination can use them
+	own            bool             // the destination has other settings that no mirror stored
+	stale          bool             // usable is to be stored
+	err            error            // the settings of one log are unknown
+}
+
+// settingsDigest returns "" if there are no settings.
+func settingsDigest(c partition.Config) string {
+	if c == (partition.Config{}) {
+		return ""
+	}
+	return offsets.Check(settings.Encode(settings.Values(c)))
+}
+
+// stored returns the settings that c has.
+func stored(c partition.Config) (set partition.Setting) {
+	for s := partition.Setting(1); s != 0; s <<= 1 {
+		if settings.Values(c).Has(s) {
+			set |= s
+		}
+	}
+	return set
+}
+
+func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
+	if p.err = cmp.Or(source.settingsErr, dest.settingsErr); p.err != nil {
+		return p
+	}
+	p.all = source.settings
+	if u := source.ledger.Unused; !j.from.Can(store.Segments) {
+		a := &p.all
+		a.SegmentBytes, a.SegmentRecords, a.SegmentAge, a.MaxSegments, a.Compress, a.SearchIndex = u.SegmentBytes, u.SegmentRecords, u.SegmentAge, u.MaxSegments, u.Compress, u.SearchIndex
+	}
+	if p.usable = p.all; !j.to.Can(store.Segments) {
+		a := p.all
+		p.usable = partition.Config{MaxBytes: a.MaxBytes, MaxRecords: a.MaxRecords, MaxAge: a.MaxAge, MaxHeldBytes: a.MaxHeldBytes, MaxHeldAge: a.MaxHeldAge}
+		p.unused = partition.Config{SegmentBytes: a.SegmentBytes, SegmentRecords: a.SegmentRecords, SegmentAge: a.SegmentAge, MaxSegments: a.MaxSegments, Compress: a.Compress, SearchIndex: a.SearchIndex}
+	}
+	if p.usable != dest.settings {
+		// Settings that were removed from a copy stay removed, because they delete records.
+		digest := settingsDigest(dest.settings)
+		p.stale = digest == "" && dest.ledger.Copied[filename.Config] == nil || replaceable(source, dest, filename.Config, digest)
+		p.own = !p.stale
+	}
+	return p
+}
+
+// storeSettings carries out p, and enters the result in l.
+func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
+	if p.stale {
+		p.err = partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {
+			if *c != dest.settings && *c != p.usable {
+				return errors.New("they were changed during the copy")
+			}
+			*c = p.usable
+			return nil
+		})
+	}
+	if p.err != nil {
+		return fmt.Errorf("%s: the settings are not copied: %w", j.to, p.err)
+	}
+	if p.unused != l.Unused && p.unused != (partition.Config{}) {
+		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "settings", stored(p.unused).String())
+	}
+	l.Unused = p.unused
+	switch {
+	case p.own && p.all != partition.Config{}:
+		j.warnOnce("the settings are not copied, because the copy has its own; change them with 'jlq config'", "log", j.to.String())
+	case p.own:
+	case p.all == partition.Config{}:
+		delete(l.Copied, filename.Config)
+	case p.all == p.usable:
+		l.Copied[filename.Config] = []string{settingsDigest(p.all)}
+	default: // a copy in the other direction finds all
+		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
+	}
+	if p.stale {
+		j.Logger.Info("copied the settings", "log", j.to.String(), "settings", cmp.Or(stored(p.usable).String(), "none"))
+	}
+	return nil
+}
+
+// prepareWriter chooses the settings with which a local destination is written. Copied
+// segment limits apply from the first record on. Copied retention limits never apply: they
+// could drop records that the source still has, or that a group needs before it is copied.
+//
+// It ignores a log that it cannot read. The steps that need that log report the error.
+func (j *job) prepareWriter() error {
+	if !j.to.Can(store.Segments) {
+		return nil
+	}
+	read := func(log end) (s snapshot, err error) {
+		if s.place, err = offsets.Locate(log.Location); err != nil {
+			return s, nil
+		}
+		s.settings, _, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+		s.ledger, err = readLedger(s.place)
+		return s, err
+	}
+	dest, err := read(j.to)
+	if err != nil {
+		return err
+	}
+	if dest.ledger.has(filename.Config, settingsDigest(dest.settings)) {
+		j.writer.Override = partition.RetentionLimits
+	}
+	if !j.Groups {
+		return nil
+	}
+	source, err := read(j.from)
+	if p := j.planSettings(&source, &dest); err == nil && p.err == nil && !p.own {
+		c := p.usable
+		j.writer = partition.Options{
+			Override: partition.AllSettings, SegmentBytes: c.SegmentBytes, SegmentRecords: c.SegmentRecords, SegmentAge: c.SegmentAge,
+			Compress: c.Compress, SearchIndex: c.SearchIndex,
+		}
+	}
+	return err
+}
