@@ -60,6 +60,12 @@ func (archivedLog) Since(context.Context, time.Time) (uint64, error) { return 0,
 func (archivedLog) Trim(context.Context, uint64) error               { return errReadOnly }
 func (archivedLog) Watch(func()) (func(), error)                     { return func() {}, nil }
 
+func (archivedLog) Now(context.Context) (time.Time, error) { return time.Time{}, errors.ErrUnsupported }
+
+func (archivedLog) StoredAt(context.Context, uint64) (time.Time, error) {
+	return time.Time{}, errors.ErrUnsupported
+}
+
 // A new backend needs no change above package store.
 func TestReadOnlyBackend(t *testing.T) {
 	t.Parallel()

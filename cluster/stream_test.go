@@ -246,10 +246,9 @@ func TestMaxPayload(t *testing.T) {
 func TestNeedsFiles(t *testing.T) {
 	c, p, _ := singleLog(t, 10)
 	require.ErrorIs(t, p.Roll(), cluster.ErrNeedsFiles)
-	require.ErrorIs(t, p.Trim(5), cluster.ErrNeedsFiles)
 	key, err := audit.GenerateKey("example.com/shop", filepath.Join(t.TempDir(), "key"))
 	require.NoError(t, err)
-	for _, opts := range []partition.Options{{SegmentBytes: 1 << 20}, {Retention: partition.Retention{MaxRecords: 1}}, {Compress: true}, {SigningKey: key}} {
+	for _, opts := range []partition.Options{{SegmentBytes: 1 << 20}, {Retention: partition.Retention{MaxSegments: 1}}, {Compress: true}, {SigningKey: key}} {
 		_, err := c.Open("new", &opts)
 		require.ErrorIs(t, err, cluster.ErrNeedsFiles)
 	}

@@ -57,12 +57,16 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 	if err != nil {
 		return nil, err
 	}
-	if _, err := g.readRegistered(); err != nil { // before the claims create directories for it
+	before, err := g.readRegistered() // before the claims create directories for it
+	if err != nil {
 		return nil, err
 	}
 	err = g.withClaims(ctx, numbers, func(claims []*claim) error {
 		for _, c := range claims {
 			if err := c.openLog(); err != nil {
+				return err
+			}
+			if err := awaitTrim(ctx, c.log, before.Trims[c.key]); err != nil {
 				return err
 			}
 		}
@@ -85,12 +89,15 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 				if err != nil {
 					return err
 				}
-				var kept offsets.Progress
-				if forwardOnly {
-					kept = e.Progress.From(moved[i].To)
-				}
 				// The new generation keeps an earlier holder from undoing this.
-				f.Set(g.name, c.key, offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, Progress: kept, File: e.File})
+				next := offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, File: e.File}
+				if forwardOnly {
+					next.Progress = e.Progress.From(next.Next)
+				} else if err := to.avoidTrim(&next, before.Trims[c.key], f.Trims[c.key]); err != nil {
+					return &PartitionError{Partition: c.number, Err: err}
+				}
+				moved[i].To, checks[i] = next.Next, next.Check
+				f.Set(g.name, c.key, next)
 			}
 			return nil
 		})

@@ -71,7 +71,7 @@ func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number
 		if file.Groups[g.name] != nil {
 			to = ToStart()
 		}
-		e, err = g.startEntry(ctx, number, to)
+		e, err = g.startEntry(ctx, number, to, 0)
 	}
 	if err == nil {
 		lost, err = c.resume(ctx, e)

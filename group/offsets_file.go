@@ -88,7 +88,7 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 		if _, ok := entries[g.src.key(n)]; ok {
 			continue
 		}
-		e, err := g.startEntry(ctx, n, start)
+		e, err := g.startEntry(ctx, n, start, file.Trims[g.src.key(n)])
 		if err != nil {
 			return err
 		}
@@ -101,22 +101,29 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 		f.Register(g.name)
 		for key, e := range fresh {
 			// Another member may have registered the partition first.
-			if _, ok := f.Lookup(g.name, key); !ok {
-				f.Set(g.name, key, e)
+			if _, ok := f.Lookup(g.name, key); ok {
+				continue
 			}
+			if err := start.avoidTrim(&e, file.Trims[key], f.Trims[key]); err != nil {
+				return err
+			}
+			f.Set(g.name, key, e)
 		}
 		return nil
 	})
 }
 
-// startEntry returns the group's initial entry for a partition.
-func (g *Group) startEntry(ctx context.Context, number int, to To) (e offsets.Entry, err error) {
+// startEntry returns the group's initial entry for a partition. announced is as for awaitTrim.
+func (g *Group) startEntry(ctx context.Context, number int, to To, announced uint64) (e offsets.Entry, err error) {
 	log, own, err := g.src.open(number, &g.opts)
 	if err != nil {
 		return e, err
 	}
 	if own {
 		defer func() { err = errors.Join(err, log.Close()) }()
+	}
+	if err := awaitTrim(ctx, log, announced); err != nil {
+		return e, err
 	}
 	if e.Next, err = to.resolve(ctx, log, 0); err != nil {
 		return e, err

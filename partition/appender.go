@@ -67,9 +67,9 @@ func (readOnly) append(_ context.Context, expect *uint64, _ [][]byte, _ bool) (r
 	return run{}, nil, &BatchError{Err: ErrReadOnly}
 }
 
-// needWriter returns nil if p has a Writer, and a backend with the capability c.
+// needWriter returns nil if p is open for writing, and has a backend with the capability c.
 func (p *Partition) needWriter(op string, c store.Capability) error {
-	if err := p.loc.Need(op, c); err != nil || p.Writer() != nil {
+	if err := p.loc.Need(op, c); err != nil || p.appender != (readOnly{}) {
 		return err
 	}
 	return ErrReadOnly

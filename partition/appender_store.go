@@ -32,8 +32,13 @@ const maxPartBytes = 32 << 20
 // openStore opens or creates the log of a backend without segments.
 func (p *Partition) openStore() (err error) {
 	o := &p.opts
-	if o.hasSegmentLimit() || o.Retention.any() || o.Compress || o.SearchIndex || o.SigningKey != nil {
-		return p.loc.Error("open", fmt.Errorf("segments, retention, compression, search indexes and signing are %w", store.ErrNeedsFiles))
+	if o.hasSegmentLimit() || o.Retention.MaxSegments > 0 || o.Compress || o.SearchIndex || o.SigningKey != nil {
+		return p.loc.Error("open", fmt.Errorf("segments, compression, search indexes and signing are %w", store.ErrNeedsFiles))
+	}
+	if o.Retention.any() {
+		if err := p.loc.Need("trim", store.Retention); err != nil {
+			return err
+		}
 	}
 	p.log, err = reader.Open(p.loc.Path(), o.reader())
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
@@ -53,6 +58,9 @@ func (p *Partition) openStore() (err error) {
 	// The records of a mirrored audit log are signed at their source.
 	_, err = p.loc.Join(filename.Checkpoint).Stat()
 	if p.audited.Store(err == nil); ignoreMissing(err) != nil {
+		return errors.Join(err, p.log.Close())
+	}
+	if err := p.startStoreRetention(); err != nil {
 		return errors.Join(err, p.log.Close())
 	}
 	return nil
@@ -163,6 +171,7 @@ func (a *storeAppender) count(first uint64, records [][]byte) {
 	}
 	a.records += uint64(len(records))
 	a.next = max(a.next, first+uint64(len(records)))
+	a.p.retention.wake()
 }
 
 func (a *storeAppender) Durable() uint64 {

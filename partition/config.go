@@ -16,6 +16,9 @@ import (
 // If a writer uses stored retention or compression, both start only after it has
 // stored a record or has been open for a minute. A program that opens a log, fails
 // to append and closes it therefore drops nothing.
+//
+// A log on a cluster accepts only MaxBytes, MaxRecords, MaxAge, MaxHeldBytes and MaxHeldAge.
+// There, a writer that was opened with a retention limit follows later changes of the settings.
 type Config struct {
 	SegmentBytes   int64         `json:"segment_bytes"`
 	SegmentRecords uint64        `json:"segment_records"`
@@ -114,7 +117,7 @@ func (p *Partition) awaitUse(quit <-chan struct{}) bool {
 			return true
 		case <-quit:
 			// Buffered records count once they are flushed. Close reports a failure.
-			return used() || p.opts.Sync == SyncBuffered && p.Writer().Sync() == nil && used()
+			return used() || p.opts.Sync == SyncBuffered && p.appender.Sync() == nil && used()
 		}
 	}
 	return true

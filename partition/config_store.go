@@ -1,11 +1,13 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
@@ -37,12 +39,21 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // no such file, as for a plain file, both results are zero. An invalid file is a
 // [*ConfigError]. ReadConfig takes no lock. opts may be nil.
 func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
-	return readConfig(store.Resolve(opts.withDefaults().FS, path))
+	loc := store.Resolve(opts.withDefaults().FS, path)
+	if c, file, err = readConfig(loc); err == nil && file == "" && !loc.Can(store.Segments) {
+		_, err = loc.Stat() // the log may not exist
+	}
+	return c, file, err
 }
 
 func readConfig(loc store.Location) (c Config, file string, err error) {
-	if !loc.Can(store.Segments) {
+	if !loc.Can(store.Retention) {
 		return Config{}, "", nil
+	}
+	if !loc.Can(store.Segments) {
+		file := settingsOwner(loc).Join(filename.Config)
+		data, err := file.Read(maxConfigBytes)
+		return parseConfig(file.String(), data, err)
 	}
 	fsys, path := loc.FS(), loc.Path()
 	dir, err := configDir(loc)
@@ -62,8 +73,13 @@ func readConfig(loc store.Location) (c Config, file string, err error) {
 			return Config{}, "", err
 		}
 	}
-	var values settings.Values
 	data, err := vfs.ReadFile(fsys, file, maxConfigBytes)
+	return parseConfig(file, data, err)
+}
+
+// parseConfig returns the results of ReadConfig for the outcome of reading file.
+func parseConfig(file string, data []byte, err error) (Config, string, error) {
+	var values settings.Values
 	if err == nil {
 		values, err = settings.Parse(data)
 	} else if !errors.Is(err, vfs.ErrTooLarge) {
@@ -76,6 +92,15 @@ func readConfig(loc store.Location) (c Config, file string, err error) {
 		return Config{}, "", &fs.PathError{Op: "read", Path: file, Err: err}
 	}
 	return Config{}, "", &ConfigError{Path: file, Err: err}
+}
+
+// settingsOwner is configDir for a backend without segments. It needs no I/O, because only the
+// partition of a topic has a name of two elements there.
+func settingsOwner(loc store.Location) store.Location {
+	if strings.Count(loc.Name(), "/") == 1 {
+		return loc.Dir()
+	}
+	return loc
 }
 
 // configDir returns the directory of the topic that loc is a partition of, or else its own path.
@@ -118,6 +143,9 @@ func configDir(loc store.Location) (string, error) {
 // The error is a [*ConfigError] if the stored settings are invalid. It matches
 // [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value or
 // for one partition of a topic.
+//
+// On a cluster, change is called again if another update was first. A setting that needs
+// segments is refused with an error that matches cluster.ErrNeedsFiles.
 func UpdateConfig(path string, opts *Options, change func(*Config) error) error {
 	o := opts.withDefaults()
 	return storeConfig(store.Resolve(o.FS, path), o, false, change)
@@ -142,8 +170,11 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	path := loc.Path()
 	p := &Partition{opts: opts, loc: loc, place: segment.Place{Path: path}}
 	o := &p.opts
-	if err := p.loc.Need("configure", store.Segments); err != nil {
+	if err := p.loc.Need("configure", store.Retention); err != nil {
 		return err
+	}
+	if !loc.Can(store.Segments) {
+		return swapConfig(loc, o, replace, change)
 	}
 	switch dir, err := configDir(p.loc); {
 	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
@@ -153,7 +184,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	case err != nil:
 		return err
 	case dir != path:
-		return fmt.Errorf("%s: %w: the partitions of a topic share their settings; configure the topic %s instead", path, fs.ErrInvalid, dir)
+		return errSharedSettings(path, dir)
 	}
 	if err := p.refuseNetwork(); err != nil {
 		return err
@@ -190,15 +221,62 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	}
 
 	c, _, err := readConfig(p.loc)
-	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
+	data, err := changeConfig(loc, c, err, replace, change)
+	if err != nil {
 		return err
 	}
-	if err := change(&c); err != nil {
+	return vfs.ReplaceFile(like, file, data, 0)
+}
+
+// swapConfig is storeConfig for a backend that protects its small files itself. A crash
+// between its two steps leaves a new log without settings.
+func swapConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
+	_, err := loc.Stat()
+	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
+		if _, err := changeConfig(loc, Config{}, nil, replace, change); err != nil {
+			return err // refused settings must not leave a log behind
+		}
+		_, err = loc.OpenOrCreateLog(context.Background(), 0)
+	}
+	if err != nil {
 		return err
+	}
+	if owner := settingsOwner(loc); owner.Name() != loc.Name() {
+		return errSharedSettings(loc.String(), owner.String())
+	}
+	file := loc.Join(filename.Config)
+	return file.Update(0, func(old []byte) ([]byte, error) {
+		var c Config
+		var err error
+		if old != nil {
+			c, _, err = parseConfig(file.String(), old, nil)
+		}
+		return changeConfig(loc, c, err, replace, change)
+	})
+}
+
+// changeConfig returns the new content of jlq-config.json. c and err are the result of reading it.
+func changeConfig(loc store.Location, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
+	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
+		return nil, err
+	}
+	if err := change(&c); err != nil {
+		return nil, err
+	}
+	if refused := settings.Values(c).Among(settings.NeedSegments); refused != 0 && !loc.Can(store.Segments) {
+		return nil, loc.Error("configure", errNeedsSegments(refused))
 	}
 	data := settings.Encode(settings.Values(c))
 	if _, err := settings.Parse(data); err != nil {
-		return fmt.Errorf("%s: %w: %w", path, fs.ErrInvalid, err)
+		return nil, fmt.Errorf("%s: %w: %w", loc, fs.ErrInvalid, err)
 	}
-	return vfs.ReplaceFile(like, file, data, 0)
+	return data, nil
+}
+
+func errSharedSettings(path, topic string) error {
+	return fmt.Errorf("%s: %w: the partitions of a topic share their settings; configure the topic %s instead", path, fs.ErrInvalid, topic)
+}
+
+func errNeedsSegments(s Setting) error {
+	return fmt.Errorf("%v: %w, or use only keep-bytes, keep-records, max-age and the max-held limits", s, store.ErrNeedsFiles)
 }

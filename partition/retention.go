@@ -1,10 +1,13 @@
 package partition
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"slices"
 	"time"
+
+	"example.com/jlq/internal/base/private"
 )
 
 // Retention limits how much a log keeps. The zero value keeps everything.
@@ -17,6 +20,11 @@ import (
 // The writer runs a round of retention in the background after Open, after each
 // roll, periodically if MaxAge is set, and during Close. Dropped records cannot
 // be recovered, and reading them returns a [*RangeError].
+//
+// A log on a cluster has no segments, so the limits apply to single records, and MaxSegments
+// is refused. Ages come from the servers' clocks. A round runs at most five seconds after an
+// append, periodically if MaxAge is set, and during Close. It can keep about 3% more than
+// MaxBytes. A size limit reads each record back once, to measure it.
 type Retention struct {
 	// MaxBytes is the number of bytes of records to keep. It excludes the index,
 	// which takes 8 bytes per record. 0 means no limit.
@@ -90,6 +98,8 @@ func (r *Retention) check() error {
 // TrimPolicy selects the segments that [Partition.ApplyTrim] drops: those below
 // Before, and those that exceed a limit of Retention.
 type TrimPolicy struct {
+	policyKey //lint:ignore U1000 private.Of uses it
+
 	// Before drops the segments whose records are all below this offset. 0 drops
 	// nothing, and math.MaxUint64 drops everything.
 	Before uint64
@@ -99,8 +109,20 @@ type TrimPolicy struct {
 	// Force ignores holds, and proceeds even if they cannot be read.
 	Force bool
 
-	brief bool // omit the reasons of segments that are within the limits
+	brief      bool            // omit the reasons of segments that are within the limits
+	background bool            // it is the policy of a round, which may drop less to save work
+	ctx        context.Context // may be nil
 }
+
+type (
+	policyKey     = private.Key[*privatePolicy]
+	privatePolicy TrimPolicy
+)
+
+func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolicy)(p) }
+
+// SetContext lets ctx interrupt the trim of a log without segments, which may read many records.
+func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
 
 // Values of [TrimSegment.Action].
 const (
@@ -120,6 +142,9 @@ type TrimPlan struct {
 	Lost     []Loss        `json:"lost,omitempty"` // held records that are dropped
 	// HoldsUnknown is the error from reading the holds, if Force ignored one.
 	HoldsUnknown string `json:"holds_unknown,omitempty"`
+	// Ranges reports that the log has no segments, as on a cluster. Segments then lists ranges
+	// of records. Their Bytes are estimates, which include the servers' overhead.
+	Ranges bool `json:"ranges,omitempty"`
 
 	misdated bool // the first segment that is kept is newer than one that has expired
 }

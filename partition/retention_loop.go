@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/jlq/internal/storage/settings"
 )
 
 const (
@@ -15,15 +17,20 @@ const (
 
 	// maxAgeRound is the longest time between two checks of segment ages.
 	maxAgeRound = time.Minute
+
+	// storeRound is how long a writer of a log without segments collects appends for one round.
+	// minStoreRound is the shortest time between its checks of ages.
+	storeRound    = 5 * time.Second
+	minStoreRound = 250 * time.Millisecond
 )
 
 // RetentionStats counts the work of [Options.Retention] and of explicit trims since
 // the partition was opened.
 type RetentionStats struct {
 	Rounds   uint64 `json:"rounds"`          // retention checks and trims
-	Segments uint64 `json:"segments"`        // segments dropped
+	Segments uint64 `json:"segments"`        // segments dropped; 0 on a cluster
 	Records  uint64 `json:"records"`         // records dropped
-	Bytes    int64  `json:"bytes"`           // bytes of records dropped
+	Bytes    int64  `json:"bytes"`           // bytes of records dropped; see TrimPlan.Ranges
 	Held     []Hold `json:"held,omitempty"`  // holds that kept segments in the last round
 	Lost     uint64 `json:"lost,omitempty"`  // records dropped despite a hold
 	Error    string `json:"error,omitempty"` // error of the last round, if any
@@ -45,7 +52,7 @@ type retentionState struct {
 	loggedMisdated             bool
 }
 
-// wake requests a round, because the log has rolled.
+// wake requests a round, because the log has rolled or, without segments, has grown.
 func (r *retentionState) wake() {
 	select {
 	case r.rolled <- struct{}{}:
@@ -93,6 +100,69 @@ func (p *Partition) retentionLoop(ctx context.Context) {
 	}
 }
 
+// startStoreRetention starts the background retention of a log without segments, if it has limits.
+func (p *Partition) startStoreRetention() error {
+	limits, configured, err := p.storeLimits()
+	if err != nil || !limits.any() {
+		return err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	p.configured, p.retention.stop, p.retention.rolled = configured, stop, make(chan struct{}, 1)
+	p.retention.running.Go(func() { p.storeRetentionLoop(ctx, limits) })
+	return nil
+}
+
+// storeLimits returns Options.Retention with the settings that are stored now, and which those are.
+func (p *Partition) storeLimits() (Retention, Setting, error) {
+	o := p.opts
+	if o.Override == AllSettings {
+		return o.Retention, 0, nil
+	}
+	c, _, err := readConfig(p.loc)
+	o.Override |= settings.NeedSegments
+	configured := c.apply(&o)
+	return o.Retention, configured, err
+}
+
+// storeRetentionLoop is retentionLoop for a log without segments. It waits before its first
+// round, so a short-lived writer runs only the one in Close. Each round reads the stored
+// settings again, because a log can have too many writers to restart after a limit is raised.
+func (p *Partition) storeRetentionLoop(ctx context.Context, limits Retention) {
+	if !p.awaitUse(ctx.Done()) {
+		return
+	}
+	for wait := storeRound; ; {
+		if limits.MaxAge > 0 {
+			wait = min(wait, max(limits.MaxAge/8, minStoreRound), maxAgeRound)
+		}
+		due := time.After(wait)
+		select {
+		case <-due:
+		case <-ctx.Done():
+		case <-p.retention.rolled:
+			select {
+			case <-due:
+			case <-ctx.Done():
+			case <-time.After(storeRound):
+			}
+		}
+		last := ctx.Err() != nil
+		var plan TrimPlan
+		current, _, err := p.storeLimits()
+		if err != nil {
+			p.retention.count(&plan, err)
+		} else if limits = current; limits.any() {
+			plan, err = p.trim(&TrimPolicy{Retention: limits, brief: true, background: true}, false)
+		}
+		if p.logTrim(&plan, err); last {
+			return
+		}
+		if wait = math.MaxInt64; err != nil || len(plan.Held) > 0 {
+			wait = retryRetention
+		}
+	}
+}
+
 // count adds a trim to the statistics.
 func (r *retentionState) count(plan *TrimPlan, err error) {
 	r.mu.Lock()
@@ -103,7 +173,9 @@ func (r *retentionState) count(plan *TrimPlan, err error) {
 		return
 	}
 	segments, records, bytes := plan.Dropped()
-	r.stats.Segments += uint64(segments)
+	if !plan.Ranges {
+		r.stats.Segments += uint64(segments)
+	}
 	r.stats.Records += records
 	r.stats.Bytes += bytes
 	lost := uint64(0)

@@ -44,6 +44,9 @@ func (d *trimPlanner) plan() TrimPlan {
 		if !c.last.IsZero() && !c.last.After(d.now) {
 			c.appended = c.last
 		}
+		if d.log.ranges {
+			c.newerBytes = d.log.sizes.after(c.end)
+		}
 		candidates[i] = c
 		c.newerRecords += c.end - c.from
 		c.newerBytes += c.bytes
@@ -52,7 +55,7 @@ func (d *trimPlanner) plan() TrimPlan {
 		}
 	}
 
-	plan := TrimPlan{Start: d.log.start, NewStart: d.log.start, Next: d.log.next, Segments: make([]TrimSegment, len(candidates))}
+	plan := TrimPlan{Start: d.log.start, NewStart: d.log.start, Next: d.log.next, Ranges: d.log.ranges, Segments: make([]TrimSegment, len(candidates))}
 	for i, c := range candidates {
 		oldest := i == 0 || plan.Segments[i-1].Action == TrimDrop
 		action := TrimKeep

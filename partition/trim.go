@@ -18,7 +18,8 @@ import (
 // Trim drops every segment whose records are all below offset before, so the log
 // may still start below that offset. The remaining records keep their offsets. If
 // before is the next offset, Trim seals and drops the active segment too. If it is
-// greater, Trim drops nothing and returns a [*RangeError].
+// greater, Trim drops nothing and returns a [*RangeError]. A log on a cluster has
+// no segments, so there Trim drops exactly the records below before.
 //
 // Trim keeps held records: by default, those that a registered consumer group has
 // not consumed. See [Retention.Hold]. Its errors are those of [Partition.ApplyTrim].
@@ -33,7 +34,12 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 	if err := cmp.Or(p.checkTrimmable(), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
-	preview := func(holds []Hold) (TrimPlan, error) { return p.planTrim(&policy, holds, true) }
+	preview := func(holds []Hold) (TrimPlan, error) {
+		if !p.loc.Can(store.Segments) {
+			return p.planStore(&policy, holds, false)
+		}
+		return p.planTrim(&policy, holds, true)
+	}
 	if p.Writer() == nil {
 		return p.withHolds(&policy, false, preview)
 	}
@@ -54,18 +60,18 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 // reports whether segments were dropped. If a file cannot be removed, the next trim
 // or [Open] tries again.
 func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
-	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Segments), policy.check()); err != nil {
+	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Retention), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
 	return p.trim(&policy, true)
 }
 
-// checkTrimmable returns an error unless the log has segments that a trim could drop.
+// checkTrimmable returns an error unless the log can be trimmed.
 func (p *Partition) checkTrimmable() error {
 	if p.place.Bare {
 		return &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
 	}
-	return p.loc.Need("trim", store.Segments)
+	return p.loc.Need("trim", store.Retention)
 }
 
 // trim applies policy. It may drop the active segment only if seal is set.
@@ -80,6 +86,11 @@ func (p *Partition) checkTrimmable() error {
 func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
+	if !p.loc.Can(store.Segments) {
+		plan, err := p.trimStore(policy)
+		p.retention.count(&plan, err)
+		return plan, err
+	}
 	if err := p.Writer().Err(); err != nil {
 		return TrimPlan{}, err
 	}

@@ -16,6 +16,10 @@ import (
 type trimLog struct {
 	start, next uint64
 	segs        []trimSeg // in order; the last is the active one
+
+	// In a log without segments, segs are ranges whose bytes are estimates, and none is active.
+	ranges bool
+	sizes  sizes
 }
 
 // trimSeg is one segment of a trimLog.

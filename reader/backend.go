@@ -166,8 +166,8 @@ func (r *backendCursor) backward() error {
 		}
 		count := min(max(r.backStep, 1), r.next-start)
 		records, err := r.read(r.next-count, r.next, backendBlockBytes)
-		switch _, trimmed := errors.AsType[*segment.RangeError](err); {
-		case trimmed && r.source.start.Load() > start:
+		switch gone, trimmed := errors.AsType[*segment.RangeError](err); {
+		case trimmed && gone.Start > start:
 		case err != nil && (count == 1 || !r.bad.set):
 			return err
 		case uint64(len(records)) < count:

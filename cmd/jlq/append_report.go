@@ -169,6 +169,8 @@ func (c *appendCommand) reportResult(path string) {
 		r := p.Stats().Retention
 		if r.Segments > 0 {
 			c.report("%s: retention dropped %s with %s (%s)", p.Path(), ui.Count(r.Segments, "segment"), ui.Records(r.Records), ui.Bytes(r.Bytes))
+		} else if r.Records > 0 {
+			c.report("%s: retention dropped %s", p.Path(), ui.Records(r.Records))
 		}
 		for _, h := range r.Held {
 			c.report("%s: retention limit exceeded: group %s still needs offset %d", p.Path(), h.Name, h.Offset)

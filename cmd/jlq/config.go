@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -13,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -39,7 +40,11 @@ A topic has one set of settings. The limits apply to each of its partitions sepa
 including those that are added later.
 
 The settings are in LOG/jlq-config.json, which you can edit. If it is invalid, writers
-refuse to start and readers are unaffected. Correct the file, or replace it with --reset.`
+refuse to start and readers are unaffected. Correct the file, or replace it with --reset.
+
+A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,
+--max-held-bytes and --max-held-age. Its writers follow changes of these limits without a
+restart, unless they were started without any limit.`
 
 type configCommand struct {
 	*app
@@ -114,8 +119,11 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 		}{path, file, stored})
 	} else {
 		t := ui.NewTable("ll")
+		segments := store.Resolve(nil, path).Can(store.Segments)
 		for _, s := range settingUsage {
-			t.Add(s.String(), cmp.Or(config.Get(s.Setting), "not set"))
+			if segments || s.Setting&settings.NeedSegments == 0 || config.Has(s.Setting) {
+				t.Add(s.String(), cmp.Or(config.Get(s.Setting), "not set"))
+			}
 		}
 		err = c.out.WriteText(t.Text(""))
 	}
@@ -131,7 +139,8 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	if err = cmp.Or(err, checkNewName(path)); err != nil {
 		return err
 	}
-	_, err = os.Stat(path)
+	loc := store.Resolve(nil, path)
+	_, err = loc.Stat()
 	isNew := errors.Is(err, fs.ErrNotExist)
 	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
 	if c.reset {
@@ -146,15 +155,18 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return err
 	}
-	if isNew {
+	switch {
+	case isNew:
 		c.report("%s: created an empty partition with these settings", path)
-	} else {
+	case loc.Can(store.Segments):
 		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
+	default:
+		c.report("%s: settings stored; running writers follow them, but one that started without a retention limit needs a restart", path)
 	}
 	if c.settings.values.SearchIndex && !isNew {
 		c.hint("run 'jlq index --search " + human.ShellQuote(path) + "' to index the existing records now")
 	}
-	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) {
+	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) && loc.Can(store.Segments) {
 		c.report("%s: retention and compression apply only to sealed segments, and no segment limit is stored", path)
 		c.hint("run 'jlq config --segment-bytes 64M " + human.ShellQuote(path) + "' to store one")
 	}
@@ -171,10 +183,14 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), path, false, func(path string) error {
 		var plan partition.TrimPlan
-		p, err := partition.OpenReader(path, nil)
+		bar := c.ui.Progress("measure " + path)
+		defer bar.Finish()
+		p, err := partition.OpenReader(path, &partition.Options{Progress: bar.Set})
 		if err == nil {
 			defer p.Close()
-			plan, err = p.PlanTrim(partition.TrimPolicy{Retention: retentionOf(config)})
+			policy := partition.TrimPolicy{Retention: retentionOf(config)}
+			private.Of(&policy).SetContext(cmd.Context())
+			plan, err = p.PlanTrim(policy)
 		}
 		if err != nil { // The settings are stored, so the command has not failed.
 			c.report("%s: cannot determine which records exceed the limits: %v", path, err)
@@ -188,7 +204,11 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	})
 	if excess > 0 {
 		c.report("%s: with these limits, the next writer can drop %s", path, ui.Records(excess))
-		c.hint("run 'jlq trim " + human.ShellQuote(path) + "' to list the segments")
+		what := "them"
+		if loc.Can(store.Segments) {
+			what = "the segments"
+		}
+		c.hint("run 'jlq trim " + human.ShellQuote(path) + "' to list " + what)
 	}
 	return err
 }

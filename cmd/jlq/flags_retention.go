@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -93,7 +94,7 @@ func (f *settingFlags) configure(command, path string, o *partition.Options) err
 		return err
 	case !all.Has(partition.RetentionLimits):
 		return &usageError{err: fmt.Errorf("%s: --max-held-bytes and --max-held-age require a retention limit", command), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
-	case !all.Has(partition.SegmentLimits):
+	case !all.Has(partition.SegmentLimits) && store.Resolve(nil, path).Can(store.Segments):
 		return &usageError{err: fmt.Errorf("%s: retention drops whole segments, so it requires a segment limit", command), hint: "add --segment-bytes, --segment-records or --segment-age"}
 	}
 	return nil

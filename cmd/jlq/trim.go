@@ -56,6 +56,11 @@ trimmed segments that were restored from a backup keep their copies of dropped r
 names them, with a command that deletes them, also if there is nothing more to drop. With
 --json, the key "copies" lists them.
 
+A log on a cluster has no segments, so trim drops exactly the records that exceed the
+limits, also while writers are running. --keep-segments does not apply. --max-age counts
+from when a server stored each record. --keep-bytes reads the records to keep, unless an
+earlier trim or writer has measured them. The sizes in the output are estimates.
+
 The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 
 type trimCommand struct {
@@ -116,13 +121,22 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 }
 
 func (c *trimCommand) trim(ctx context.Context, path string) error {
-	plan, policy, err := c.plan(ctx, path)
+	bar := c.ui.Progress("measure " + path)
+	defer bar.Finish()
+	// The dry run spares a local log its lock. Elsewhere it would only measure the records twice.
+	direct := c.execute && !store.Resolve(nil, path).Can(store.Segments)
+	plan, policy, err := c.plan(ctx, path, !direct, bar.Set)
 	if err != nil {
 		return named(path, err)
 	}
-	if n, _, _ := plan.Dropped(); c.execute && n > 0 {
+	if n, _, _ := plan.Dropped(); direct || c.execute && n > 0 {
 		var p *partition.Partition
-		if p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network}).Reopen(path); err == nil {
+		if direct {
+			p, err = partition.Open(path, &partition.Options{Override: partition.AllSettings, NoCreate: true, Logger: c.logger(), Progress: bar.Set})
+		} else {
+			p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network}).Reopen(path)
+		}
+		if err == nil {
 			plan, err = p.ApplyTrim(policy)
 			err = cmp.Or(err, p.Close())
 		}
@@ -130,9 +144,10 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 			return &usageError{err, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
 		}
 		if err != nil && !plan.Done {
-			return damaged(path, err)
+			return damaged(path, named(path, err))
 		}
 	}
+	bar.Finish()
 	if err := c.printPlan(ctx, path, &plan); err != nil {
 		return err
 	}
@@ -142,9 +157,9 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 	return err // If set, the segments are dropped but some of their files remain.
 }
 
-// plan is the dry run. It does not take the writer lock.
-func (c *trimCommand) plan(ctx context.Context, path string) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
-	p, err := c.openReadOnly(path, c.readFlags, nil)
+// plan returns the policy and, with dryRun, its outcome. It does not take the writer lock.
+func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progress func(done, total int64)) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
+	p, err := c.openReadOnly(path, c.readFlags, progress)
 	if err != nil {
 		return plan, policy, err
 	}
@@ -156,7 +171,9 @@ func (c *trimCommand) plan(ctx context.Context, path string) (plan partition.Tri
 	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
 		policy.Before = math.MaxUint64
 	}
-	plan, err = p.PlanTrim(policy)
+	if private.Of(&policy).SetContext(ctx); dryRun {
+		plan, err = p.PlanTrim(policy)
+	}
 	return plan, policy, err
 }
 
@@ -179,7 +196,7 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 			CopiesUnknown string         `json:"copies_unknown,omitempty"`
 		}{path, n, records, bytes, plan, copies, copiesUnknown})
 	} else {
-		err = cmp.Or(c.out.WriteText(trimTable(plan.Segments)), c.out.Flush())
+		err = cmp.Or(c.out.WriteText(trimTable(plan)), c.out.Flush())
 	}
 	if err != nil {
 		return err
@@ -224,7 +241,14 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 		size += ", " + ui.Bytes(onDisk) + " on disk"
 	}
 	dropped := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), size)
+	if plan.Ranges {
+		dropped = fmt.Sprintf("%s (about %s on each replica)", ui.Records(records), size)
+	}
 	switch {
+	case plan.Ranges && len(plan.Segments) == 0:
+		c.report("%s: nothing to drop: there are no records", path)
+	case plan.Ranges && n == 0:
+		c.report("%s: nothing to drop: the range from offset %d %s", path, plan.Start, plan.Segments[0].Reason)
 	case len(plan.Segments) == 0:
 		c.report("%s: nothing to drop: there are no segments", path)
 	case n == 0:
@@ -238,10 +262,14 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 }
 
 // trimTable lists segments. It omits the middle of a long run with the same action.
-func trimTable(segments []partition.TrimSegment) string {
+func trimTable(plan *partition.TrimPlan) string {
 	const shown = 10
+	segments, first, about := plan.Segments, "segment", ""
+	if plan.Ranges {
+		first, about = "offset", "~"
+	}
 	t := ui.NewTable("llllll")
-	t.Add("segment", "records", "bytes", "last append", "action", "reason")
+	t.Add(first, "records", "bytes", "last append", "action", "reason")
 	for len(segments) > 0 {
 		run := 1
 		for run < len(segments) && segments[run].Action == segments[0].Action {
@@ -249,7 +277,7 @@ func trimTable(segments []partition.TrimSegment) string {
 		}
 		for i := 0; i < run; i++ {
 			s := &segments[i]
-			size, last := ui.Bytes(s.Bytes), "-"
+			size, last := about+ui.Bytes(s.Bytes), "-"
 			if s.Away {
 				size = "missing"
 			} else if s.CompressedBytes > 0 {

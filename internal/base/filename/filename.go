@@ -16,6 +16,7 @@ const (
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log
+	Sizes     = "sizes.json"      // caches the sizes of records; only a log without segments has it
 	DirLock   = "lock"            // stands in for its directory where that cannot be locked
 )
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
+	"time"
 	"syscall"
 
 	"example.com/jlq/audit"
@@ -38,6 +40,7 @@ type Destination struct {
 	opening func() error // opens it once for all calls that are waiting; nil if none is
 
 	counts counts
+	recent atomic.Pointer[recentConfig] // see settings
 }
 
 // session is a target from its opening until it is closed.
@@ -135,7 +138,7 @@ func (d *Destination) use(f func(target) error) (err error) {
 		var config partition.Config
 		if d.opts.Resident {
 			// A writer keeps its settings, so it would still drop records after a limit is removed.
-			if config, _, err = partition.ReadConfig(d.loc.Path(), nil); err != nil {
+			if config, err = d.settings(); err != nil {
 				return err
 			}
 		}
@@ -166,6 +169,25 @@ func (d *Destination) use(f func(target) error) (err error) {
 			return err
 		}
 	}
+}
+
+// recentConfig is stored settings, and when they were read.
+type recentConfig struct {
+	partition.Config
+	read time.Time
+}
+
+// settings returns the stored settings. From a cluster it reads them at most once a second, so
+// that an append pays no round trip. A writer there reads them itself before it drops records.
+func (d *Destination) settings() (partition.Config, error) {
+	if r := d.recent.Load(); r != nil && time.Since(r.read) < time.Second {
+		return r.Config, nil
+	}
+	config, _, err := partition.ReadConfig(d.loc.Path(), nil)
+	if err == nil && d.loc.Can(store.Replication) {
+		d.recent.Store(&recentConfig{config, time.Now()})
+	}
+	return config, err
 }
 
 // needsReopen reports whether a new writer might succeed. A key is missing if the log became

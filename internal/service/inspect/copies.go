@@ -41,16 +41,18 @@ func Copies(ctx context.Context, loc store.Location, start uint64) (copies []Cop
 	if start == 0 {
 		return nil, nil
 	}
-	path := loc.Path()
-	names, listErr := loc.List()
-	for _, name := range names {
-		if n := filename.Classify(name); n.Kind == filename.Quarantine && n.Base < start {
-			file := filepath.Join(path, name)
-			copies = append(copies, Copy{Kind: CopyQuarantine, Path: file, Remove: "rm " + human.ShellQuote(file)})
+	var listErr error
+	if loc.Can(store.Segments) {
+		names, err := loc.List()
+		for _, name := range names {
+			if n := filename.Classify(name); n.Kind == filename.Quarantine && n.Base < start {
+				file := filepath.Join(loc.Path(), name)
+				copies = append(copies, Copy{Kind: CopyQuarantine, Path: file, Remove: "rm " + human.ShellQuote(file)})
+			}
 		}
+		restored, restoredErr := restoredSegments(loc.Path(), names)
+		copies, listErr = append(copies, restored...), errors.Join(err, restoredErr)
 	}
-	restored, err := restoredSegments(path, names)
-	copies, listErr = append(copies, restored...), errors.Join(listErr, err)
 	place, err := offsets.Locate(loc)
 	if err != nil {
 		return copies, errors.Join(listErr, err)

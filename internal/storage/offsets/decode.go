@@ -81,6 +81,12 @@ func (f *File) decode(d decoder) error {
 			f.Format, err = number[int](d, 1, Format)
 		case "groups":
 			f.Groups, err = d.groups()
+		case "trims":
+			f.Trims = map[string]uint64{}
+			err = d.object(func(key string) (err error) {
+				f.Trims[key], err = number[uint64](d, 0, MaxNext)
+				return err
+			})
 		default:
 			err = d.skip()
 		}

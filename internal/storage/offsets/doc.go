@@ -32,7 +32,8 @@
 // # Updates
 //
 // A backend without segments replaces the file by compare-and-swap, and has no lock or
-// previous version. The rest of this comment is about local files.
+// previous version. There, [Announce] adds "trims":{"orders-0":89000} to the file. The rest
+// of this comment is about local files.
 //
 // [Update] waits a bounded time for offsets.json.lock, which is created on first
 // use and never removed. It replaces the file atomically and keeps the previous

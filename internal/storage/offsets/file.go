@@ -18,6 +18,8 @@ type File struct {
 	Format int `json:"format"`
 	// Groups holds the entries by group name and [Place.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
+	// Trims holds the start offset that the latest trim has announced, by [Place.Key]. See [Announce].
+	Trims map[string]uint64 `json:"trims,omitempty"`
 }
 
 func emptyFile() File { return File{Format: Format, Groups: map[string]map[string]Entry{}} }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 
@@ -51,7 +52,7 @@ var lastPeek atomic.Pointer[state]
 
 // Peek is like [Holds] but takes no lock, so the result may be stale.
 func Peek(p Place, partition int) ([]Hold, error) {
-	data, err := vfs.ReadFile(p.Dir.FS(), p.File, maxFileBytes)
+	data, err := p.Dir.Join(filepath.Base(p.File)).Read(maxFileBytes)
 	if err == nil {
 		if last := lastPeek.Load(); last != nil && bytes.Equal(last.data, data) {
 			return last.file.Holds(p.Key(partition)), nil
@@ -68,6 +69,51 @@ func Peek(p Place, partition int) ([]Hold, error) {
 		return nil, err
 	}
 	return f.Holds(p.Key(partition)), nil
+}
+
+// ErrNewHold reports that a group was registered or moved back while a trim was planned.
+var ErrNewHold = errors.New("a consumer group needs records that the trim would drop")
+
+// Announce replaces the lock of [Holds] in a backend with compare-and-swap. It records that the
+// partition at p, which ends at next, is about to be trimmed to offset start. known holds the
+// offset of each group when that was planned. If a group now needs other records below start,
+// Announce changes nothing and returns [ErrNewHold].
+//
+// Every later change of the file sees the announcement in [File.Trims], so it can avoid the
+// offsets below start. An announcement does not prove that the records are gone.
+func Announce(p Place, start, next uint64, known map[string]uint64) error {
+	key := p.Key(p.Partition)
+	check := func(f *File) error {
+		for _, h := range f.Holds(key) {
+			if planned, ok := known[h.Group]; h.Next < start && (!ok || h.Next < planned) {
+				return ErrNewHold
+			}
+		}
+		return nil
+	}
+	_, err := Update(p, 0, func(f *File) error {
+		if err := check(f); err != nil {
+			return err
+		}
+		if f.Trims == nil {
+			f.Trims = map[string]uint64{}
+		}
+		// A concurrent trim may go further. One past the end was for an earlier log of this name.
+		if old := f.Trims[key]; old < start || old > next {
+			f.Trims[key] = start
+		}
+		return nil
+	})
+	if err == nil || errors.Is(err, ErrNewHold) {
+		return err
+	}
+	// Full storage must not stop the trim that frees it. A group that is reset during such a
+	// trim reports the records that it has lost.
+	f, _, err := Read(p)
+	if err != nil {
+		return err
+	}
+	return check(&f)
 }
 
 // Holds returns the hold of each group on the partition with that key.

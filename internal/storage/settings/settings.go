@@ -32,6 +32,10 @@ type Mask uint32
 
 const all = ^Mask(0)
 
+// NeedSegments is the settings that have no meaning in a log without segments: the three segment
+// limits, keep-segments, compress and search-index.
+const NeedSegments Mask = 1<<0 | 1<<1 | 1<<2 | 1<<5 | 1<<9 | 1<<10
+
 // field is a setting's flag name and a pointer to its value.
 type field struct {
 	name  string
@@ -117,6 +121,16 @@ func (c Values) Get(s Mask) string {
 		}
 	}
 	return ""
+}
+
+// Among returns the settings in s that are nonzero.
+func (c Values) Among(s Mask) (set Mask) {
+	for one := range c.fields(s) {
+		if c.Has(one) {
+			set |= one
+		}
+	}
+	return set
 }
 
 // Has reports whether any setting in s is nonzero.

@@ -30,6 +30,11 @@ type Log interface {
 	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
 	// appended after some of the records.
 	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
+	// Now returns the time by the backend's clock.
+	Now(ctx context.Context) (time.Time, error)
+	// StoredAt returns when a record was stored, by the backend's clock. If the log does not
+	// hold it, the error matches ErrMissing.
+	StoredAt(ctx context.Context, offset uint64) (time.Time, error)
 	// Since returns the offset of the first record that was stored at or after t, by the
 	// backend's clock. If there is none, it returns the end of the log.
 	Since(ctx context.Context, t time.Time) (uint64, error)

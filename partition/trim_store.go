@@ -1,0 +1,171 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
+)
+
+// trimStore is trim for a [store.Log]. Any number of processes may run it at once.
+//
+// The effect of a crash before each step:
+//
+//	save the measured sizes                 nothing has changed
+//	announce the new start in offsets.json  nothing has changed
+//	drop the records                        the log is whole; a new or reset group waits briefly for the drop
+func (p *Partition) trimStore(policy *TrimPolicy) (TrimPlan, error) {
+	ctx := cmp.Or(policy.ctx, context.Background())
+	for {
+		plan, err := p.withHolds(policy, false, func(holds []Hold) (TrimPlan, error) {
+			plan, err := p.planStore(policy, holds, true)
+			if err != nil || plan.NewStart == plan.Start {
+				return plan, err
+			}
+			if policy.Hold == nil && p.opts.Retention.Hold == nil {
+				// Force proceeds without offsets.json, but still reports what a new hold loses.
+				if err := p.announce(&plan, holds); err != nil && (!policy.Force || errors.Is(err, offsets.ErrNewHold)) {
+					return plan, fmt.Errorf("nothing was dropped: %w", err)
+				}
+			}
+			err = private.Of(p.log).Remote().Trim(ctx, plan.NewStart)
+			plan.Done = err == nil
+			return plan, p.loc.Error("trim", err)
+		})
+		if !errors.Is(err, offsets.ErrNewHold) {
+			return plan, err
+		}
+	}
+}
+
+// announce tells the consumer groups about a trim that was planned with holds.
+func (p *Partition) announce(plan *TrimPlan, holds []Hold) error {
+	place, err := offsets.Locate(p.loc)
+	if err != nil {
+		return err
+	}
+	known := make(map[string]uint64, len(holds))
+	for _, h := range holds {
+		known[h.Name] = h.Offset
+	}
+	return offsets.Announce(place, plan.NewStart, plan.Next, known)
+}
+
+// planStore is planTrim for a [store.Log]. It cuts the log at each offset where the decision
+// can change, and gives the planner these ranges as segments. With save, it stores the sizes
+// that it has measured.
+func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPlan, error) {
+	ctx, log := cmp.Or(policy.ctx, context.Background()), private.Of(p.log).Remote()
+	if policy.MaxSegments > 0 {
+		return TrimPlan{}, p.loc.Error("trim", errNeedsSegments(SettingMaxSegments))
+	}
+	state, err := log.State(ctx)
+	if err != nil {
+		return TrimPlan{}, p.loc.Error("trim", err)
+	}
+	if policy.Before > state.Next && policy.Before != math.MaxUint64 {
+		return TrimPlan{}, &RangeError{Offset: policy.Before, Start: state.Start, Next: state.Next}
+	}
+	d := trimPlanner{policy: policy, holds: holds, log: trimLog{start: state.Start, next: state.Next, ranges: true}}
+	dated := !policy.brief || policy.MaxAge > 0 || policy.MaxHeldAge > 0
+	if dated { // a client whose clock is wrong must not expire records
+		if d.now, err = log.Now(ctx); err != nil {
+			return TrimPlan{}, p.loc.Error("trim", err)
+		}
+	}
+
+	// The limits select the records below limit, and the limits of holds those below override.
+	if d.log.sizes, err = p.measure(ctx, state, policy, save); err != nil {
+		return TrimPlan{}, err
+	}
+	below := func(maxBytes int64, maxAge time.Duration) (offset uint64, err error) {
+		if maxAge > 0 {
+			offset, err = log.Since(ctx, d.now.Add(-maxAge))
+		}
+		return max(offset, d.log.sizes.cut(maxBytes)), p.loc.Error("trim", err)
+	}
+	limit, err := below(policy.MaxBytes, policy.MaxAge)
+	if err != nil {
+		return TrimPlan{}, err
+	}
+	if limit = max(limit, policy.Before); policy.MaxRecords > 0 {
+		limit = max(limit, state.Next-min(state.Next, policy.MaxRecords))
+	}
+	limit = min(limit, state.Next)
+	cuts, held := []uint64{limit, state.Next}, limit
+	for _, h := range holds {
+		held = min(held, h.Offset)
+	}
+	if held < limit && !policy.Force {
+		override, err := below(policy.MaxHeldBytes, policy.MaxHeldAge)
+		if err != nil {
+			return TrimPlan{}, err
+		}
+		cuts = append(cuts, min(max(held, override), limit), held)
+	}
+	if limit > state.Start {
+		if d.signed, err = p.storedCheckpoint(); err != nil {
+			return TrimPlan{}, err
+		} else if d.signed != nil {
+			cuts = append(cuts, min(d.signed.Next(), limit))
+		}
+	}
+
+	slices.Sort(cuts)
+	from := state.Start
+	for _, end := range cuts {
+		if end <= from {
+			continue
+		}
+		share := float64(end-from) / float64(state.Next-state.Start)
+		s := trimSeg{base: from, from: from, end: end, bytes: int64(share * float64(state.Bytes))}
+		if dated {
+			// If the record is gone, the planner uses the time of the next range.
+			if s.last, err = log.StoredAt(ctx, end-1); err != nil && !errors.Is(err, store.ErrMissing) {
+				return TrimPlan{}, p.loc.Error("trim", err)
+			}
+			if s.last.After(d.now) { // it was appended while the state was read
+				s.last = d.now
+			}
+		}
+		d.log.segs, from = append(d.log.segs, s), end
+	}
+	plan := d.plan()
+	if d.signed != nil && plan.NewStart > plan.Start {
+		if stored, err := hashesStored(p.loc, d.signed, plan.NewStart); err != nil {
+			return TrimPlan{}, err
+		} else if !stored {
+			return TrimPlan{}, p.loc.Error("trim", fmt.Errorf("nothing was dropped, because the cluster lacks the hashes of the records below offset %d, "+
+				"and this audit log could not be restored without them; trim its source and mirror that to a new log", plan.NewStart))
+		}
+	}
+	return plan, nil
+}
+
+// storedCheckpoint is checkpoint for a [store.Log].
+func (p *Partition) storedCheckpoint() (*merkle.Checkpoint, error) {
+	c, err := merkle.CheckpointAt(p.loc)
+	if !errors.Is(err, ErrNotAudit) {
+		return c, err
+	}
+	place, err := offsets.Locate(p.loc)
+	if err != nil || !place.Audit {
+		return nil, err
+	}
+	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet
+}
+
+// hashesStored reports whether the backend holds the hashes of the records below offset before,
+// for the audit log at loc whose checkpoint is c. A mirror stores only the hashes of records
+// that its source had already dropped, so the answer is no.
+func hashesStored(loc store.Location, c *merkle.Checkpoint, before uint64) (bool, error) {
+	return false, nil
+}
