@@ -66,8 +66,8 @@ func (j *job) done(e entry, r Result, err error) {
 
 // copyEntry copies one log with c, its job.
 func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
-	if e.err != nil {
-		return e.err
+	if err := cmp.Or(e.err, checkNotPlain(c.to.Location)); err != nil {
+		return err
 	}
 	err := c.copyLog(ctx, c.from.Location, c.to.Location)
 	c.Progress(c.result)

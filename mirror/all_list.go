@@ -42,7 +42,7 @@ func (j *job) list() (logs []entry, err error) {
 				}
 			}
 		}
-		if name == filename.LostAndFound || sameDir(at, j.to.Location) {
+		if name == filename.LostAndFound {
 			continue
 		}
 		if !log && e.err == nil {
@@ -71,11 +71,33 @@ func (j *job) list() (logs []entry, err error) {
 		}
 	}
 	for _, name := range others {
-		if !isCompanion(name, isSource) {
-			j.warnOnce("skipped, because it is not a log", "path", j.from.Join(name).String())
+		if !isCompanion(name, isSource) && !sameDir(j.from.Join(name), j.to.Location) {
+			at, reason := j.from.Join(name), "it is not a log"
+			if holdsLogs(at) {
+				reason = "it is a directory of logs; mirror it separately"
+			}
+			j.warnOnce("skipped, because "+reason, "path", at.String())
 		}
 	}
 	return logs, nil
+}
+
+// checkNotPlain refuses to create the local log to beside a plain file that would be copied to
+// it. A restore would otherwise leave that file stale, and its consumers on it.
+func checkNotPlain(to store.Location) error {
+	if !to.Can(store.Segments) {
+		return nil
+	}
+	if _, err := to.Stat(); !errors.Is(err, fs.ErrNotExist) {
+		return nil // opening the log reports any error
+	}
+	for _, ext := range []string{filename.RecordsExt, ".ndjson", filename.LegacyRecordsExt, ".log"} {
+		file := store.Local(to.FS(), to.Path()+ext)
+		if log, _, err := isLog(file); log && err == nil {
+			return fmt.Errorf("%s: %w: mirror cannot update a plain file; move it away to get the log as the directory %s", file, fs.ErrInvalid, to)
+		}
+	}
+	return nil
 }
 
 // isCompanion reports whether jlq keeps a file with this name beside one of the logs.

@@ -44,6 +44,18 @@
 //	audit.checkpoint   as in a partition
 //	audit.frontier     the right edge of the checkpoint's tree; a cache that the root confirms
 //
+// # Groups and settings
+//
+// With Options.Groups, Copy reads the offsets, the redrive states and the settings of the
+// source before its records, and stores them afterward. It takes no claim. Instead it leaves
+// a group alone that has members in the destination, and raises the generation of each entry
+// that it stores.
+//
+// Offsets and settings can change in any direction, so a comparison cannot tell a stale copy
+// from one that is in use. The destination's jlq-mirror.json therefore has a digest of each
+// version that Copy stored. Copy replaces only a version that this file lists, in the
+// destination or in the source. The latter lets a migration be reversed.
+//
 // # Crashes
 //
 // The next call continues from each of these states:
@@ -59,5 +71,11 @@
 //	replace the history          the same, with hashes that are ignored and later overwritten
 //	replace the checkpoint       the same, with events that are ignored
 //	replace the frontier         a stale frontier; the next update hashes the whole stream once
+//	list the new digests         records that no group has consumed yet
+//	copy the dead letters        the old and the new versions, both replaceable
+//	replace redrive.json         dead letters that are pending, though the source may have settled them
+//	replace offsets.json         dead letters of records that are delivered again
+//	replace the settings         current groups with the old settings
+//	drop the old digests         a complete copy
 //	advance the hold             a hold that keeps more records than necessary
 package mirror

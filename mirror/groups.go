@@ -220,7 +220,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if have.err != nil {
 		return false, have.err
 	}
-	advice := fmt.Sprintf("to replace the group, run 'jlq group delete %s %s' first", human.ShellQuote(j.to.String()), name)
+	advice := fmt.Sprintf("if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellQuote(j.to.String()), name)
 	// That advice must also discard the redrives.
 	anew := want.entries != nil && have.entries == nil
 	old := have.digests(name)
@@ -229,7 +229,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 			continue
 		}
 		if stale = true; old[item] != "" && !anew && !replaceable(source, dest, item, old[item]) {
-			return false, diverged(j.from, j.to, "the group was used or changed there, and is left as it is; %s", advice)
+			return false, diverged(j.from, j.to, "the group was used or changed in the copy, and is left as it is; %s", advice)
 		}
 	}
 	for number, d := range want.dead {
@@ -244,7 +244,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	}
 	members, err := g.Members()
 	if len(members) > 0 {
-		return false, diverged(j.from, j.to, "the group has a consumer there (%s), and is left as it is", members[0])
+		return false, diverged(j.from, j.to, "the group has a consumer in the copy (%s), and is left as it is", members[0])
 	}
 	return true, err
 }
@@ -338,17 +338,17 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 	}
 	for _, name := range names {
 		want, old := source.groups[name].entries, dest.groups[name].entries
-		next := map[string]uint64{}
+		var was []string
 		back := false
-		for key, e := range old {
-			next[key], back = e.Next, back || want[key].Next < e.Next
+		for _, key := range slices.Sorted(maps.Keys(old)) {
+			was, back = append(was, fmt.Sprintf("%s@%d", key, old[key].Next)), back || want[key].Next < old[key].Next
 		}
 		log := j.Logger.With("log", j.to.String(), "group", name)
 		switch {
 		case want == nil && old != nil:
-			log.Info("deleted a group, as in the source", "was", fmt.Sprint(next))
+			log.Info("deleted a group, as in the source", "was at", strings.Join(was, " "))
 		case back:
-			log.Info("moved a group back, as in the source", "was", fmt.Sprint(next))
+			log.Info("moved a group back, as in the source", "was at", strings.Join(was, " "))
 		case want != nil && old == nil && slices.ContainsFunc(dest.ledger.Copied[offsetsItem(name)], func(digest string) bool { return digest != "" }):
 			log.Info("copied a group again that was deleted in the copy")
 		}

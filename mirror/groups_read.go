@@ -26,8 +26,8 @@ const maxRedriveBytes = 256 << 20
 // noRedrives is the content of a redrive.json that means the same as a missing file.
 var noRedrives = []byte(`{"format":1}` + "\n")
 
-// holdName matches the groups of mirrors, which describe other destinations.
-var holdName = regexp.MustCompile(`^mirror-[0-9a-f]{8}$`)
+// holdPattern matches the groups of mirrors, which describe other destinations.
+var holdPattern = regexp.MustCompile(`^mirror-[0-9a-f]{8}$`)
 
 // snapshot is what [Options.Groups] copies, as one log had it at one time.
 type snapshot struct {
@@ -127,7 +127,7 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		j.warnOnce(fallback.String())
 	}
 	for name, entries := range file.Groups {
-		if holdName.MatchString(name) {
+		if holdPattern.MatchString(name) {
 			continue
 		}
 		if isPartition(s.place) {

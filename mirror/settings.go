@@ -29,29 +29,25 @@ func settingsDigest(c partition.Config) string {
 	return offsets.Check(settings.Encode(settings.Values(c)))
 }
 
-// stored returns the settings that c has.
-func stored(c partition.Config) (set partition.Setting) {
-	for s := partition.Setting(1); s != 0; s <<= 1 {
-		if settings.Values(c).Has(s) {
-			set |= s
-		}
-	}
-	return set
+// settingNames returns the flag names of the settings that c has.
+func settingNames(c partition.Config) string {
+	return cmp.Or(settings.Values(c).Among(partition.AllSettings).String(), "none")
+}
+
+// withSegments returns c with the settings that need segments taken from other.
+func withSegments(c, other partition.Config) partition.Config {
+	return partition.Config(settings.Values(c).With(settings.NeedSegments, settings.Values(other)))
 }
 
 func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	if p.err = cmp.Or(source.settingsErr, dest.settingsErr); p.err != nil {
 		return p
 	}
-	p.all = source.settings
-	if u := source.ledger.Unused; !j.from.Can(store.Segments) {
-		a := &p.all
-		a.SegmentBytes, a.SegmentRecords, a.SegmentAge, a.MaxSegments, a.Compress, a.SearchIndex = u.SegmentBytes, u.SegmentRecords, u.SegmentAge, u.MaxSegments, u.Compress, u.SearchIndex
+	if p.all = source.settings; !j.from.Can(store.Segments) {
+		p.all = withSegments(p.all, source.ledger.Unused)
 	}
 	if p.usable = p.all; !j.to.Can(store.Segments) {
-		a := p.all
-		p.usable = partition.Config{MaxBytes: a.MaxBytes, MaxRecords: a.MaxRecords, MaxAge: a.MaxAge, MaxHeldBytes: a.MaxHeldBytes, MaxHeldAge: a.MaxHeldAge}
-		p.unused = partition.Config{SegmentBytes: a.SegmentBytes, SegmentRecords: a.SegmentRecords, SegmentAge: a.SegmentAge, MaxSegments: a.MaxSegments, Compress: a.Compress, SearchIndex: a.SearchIndex}
+		p.usable, p.unused = withSegments(p.all, partition.Config{}), withSegments(partition.Config{}, p.all)
 	}
 	if p.usable != dest.settings {
 		// Settings that were removed from a copy stay removed, because they delete records.
@@ -77,7 +73,7 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 		return fmt.Errorf("%s: the settings are not copied: %w", j.to, p.err)
 	}
 	if p.unused != l.Unused && p.unused != (partition.Config{}) {
-		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "settings", stored(p.unused).String())
+		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "names", settingNames(p.unused))
 	}
 	l.Unused = p.unused
 	switch {
@@ -92,7 +88,7 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {
-		j.Logger.Info("copied the settings", "log", j.to.String(), "settings", cmp.Or(stored(p.usable).String(), "none"))
+		j.Logger.Info("copied the settings", "log", j.to.String(), "names", settingNames(p.usable))
 	}
 	return nil
 }

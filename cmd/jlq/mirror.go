@@ -138,7 +138,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	r, err := mirror.Copy(ctx, from, to, &opts)
 	if !opts.All {
 		done(from, to, r, err)
-	} else if bar.Finish(); r.Logs > 0 {
+	} else if bar.Finish(); r.Logs > 1 && failed == 0 {
 		a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
 	}
 	if hintGroups {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -131,6 +132,17 @@ func (c Values) Among(s Mask) (set Mask) {
 		}
 	}
 	return set
+}
+
+// With returns c with the settings in s taken from other.
+func (c Values) With(s Mask, other Values) Values {
+	to, from := reflect.ValueOf(&c).Elem(), reflect.ValueOf(other)
+	for i := range to.NumField() {
+		if s&(1<<i) != 0 {
+			to.Field(i).Set(from.Field(i))
+		}
+	}
+	return c
 }
 
 // Has reports whether any setting in s is nonzero.
