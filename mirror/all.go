@@ -89,9 +89,9 @@ func (j *job) outage(err error) error {
 }
 
 // eachLog calls do for every log of the source, and joins the errors.
-func (j *job) eachLog(ctx context.Context, logs []entry, do func(context.Context, int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Context, int) error) error {
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
 	errs := make([]error, len(logs))
 	slots := make(chan struct{}, maxLogs)
 	var running sync.WaitGroup
@@ -109,12 +109,15 @@ func (j *job) eachLog(ctx context.Context, logs []entry, do func(context.Context
 				errs[i] = fmt.Errorf("%s: %w", j.from.Join(e.name), err)
 			}
 			if j.outage(err) != nil {
-				cancel(errs[i])
+				cancel()
 			}
 		})
 	}
 	running.Wait()
-	return cmp.Or(context.Cause(ctx), errors.Join(errs...))
+	if ctx.Err() != nil {
+		errs = append(errs, errors.New("the remaining logs were left out, because the cluster is unavailable"))
+	}
+	return cmp.Or(context.Cause(parent), errors.Join(errs...))
 }
 
 // errNoLogs is for a source without logs, which may be a disk that is not mounted.
@@ -143,7 +146,9 @@ func (j *job) copyAll(ctx context.Context) error {
 	return j.eachLog(ctx, logs, func(ctx context.Context, i int) error {
 		c := j.logJob(logs[i])
 		err := j.copyEntry(ctx, logs[i], c)
-		j.done(logs[i], c.result, err)
+		if err == nil || ctx.Err() == nil {
+			j.done(logs[i], c.result, err)
+		}
 		return err
 	})
 }
