@@ -89,8 +89,10 @@ func (c *checker) note(path string, err error) error {
 func (c *checker) run(ctx context.Context) error {
 	links := []*link{{job: c.job, from: c.from, to: c.to}}
 	var m, old topic.Meta
-	var err error
-	switch from, to := c.from.isTopic(), c.to.isTopic(); {
+	to, err := c.to.isTopic()
+	switch from := c.ofTopic; {
+	case err != nil:
+		return err
 	case from && to:
 		// The destination is read first, so that a running mirror cannot make it the later one.
 		if old, err = c.to.topicMeta(); err == nil {
@@ -218,8 +220,15 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	}
 
 	c.addRange(Identical, l.to.String(), l.start, min(start, l.next), trimmedSource)
-	c.addRange(Different, l.to.String(), l.next, start, "missing, and trimmed from the source, so the copy cannot be continued")
-	c.addRange(Different, l.to.String(), start, min(l.start, end), trimmedCopy)
+	// A running mirror may have copied the records after the goal, and let them be trimmed.
+	if lost := min(start, g.next); l.empty() {
+		c.addRange(Identical, l.to.String(), l.next, lost, trimmedSource)
+	} else {
+		c.addRange(Different, l.to.String(), l.next, lost, "missing, and trimmed from the source, so the copy cannot be continued")
+	}
+	if err := c.noteTrimmedCopy(ctx, l, start, min(l.start, end)); err != nil {
+		return err
+	}
 	if err := c.records(ctx, l, dest, start, end); err != nil {
 		return err
 	}
@@ -259,6 +268,26 @@ const (
 	trimmedSource = "not compared: trimmed from the source"
 	trimmedCopy   = "not compared: trimmed from the copy, but still in the source"
 )
+
+// noteTrimmedCopy reports the records [first, next), which the copy has dropped, unless the
+// source has dropped them too. Two streams with the same max_age do that at slightly different times.
+func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint64) error {
+	for began := time.Now(); first < next; {
+		start, _, err := l.source.Bounds(ctx)
+		if err != nil {
+			return err
+		}
+		if start >= next || l.from.Can(store.Segments) || c.Verdict == Different || time.Since(began) > c.patience {
+			c.addRange(Identical, l.to.String(), first, min(start, next), trimmedSource)
+			c.addRange(Different, l.to.String(), max(first, start), next, trimmedCopy)
+			break
+		}
+		if err := sleep(ctx, retry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // records reads all records of both logs, and compares those that both hold. start and end
 // are the bounds of the source.
@@ -303,7 +332,9 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 		}
 		switch {
 		case trimmed(b) && !trimmed(a):
-			c.addRange(Different, l.to.String(), a.first, a.next, trimmedCopy)
+			if err := c.noteTrimmedCopy(ctx, l, a.first, a.next); err != nil {
+				return err
+			}
 		case trimmed(a):
 			c.addRange(Identical, l.to.String(), a.first, a.next, trimmedSource)
 		case a.lines != nil && b.lines != nil:

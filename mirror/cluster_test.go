@@ -31,7 +31,7 @@ func TestCluster(t *testing.T) {
 
 	t.Run("audit topic", func(t *testing.T) {
 		from, to := paths(t)
-		opts := auditTopic(t, from, partHashes*merkle.TileWidth+300) // two parts of audit.tiles1
+		opts := auditTopic(t, from, merkle.PartHashes*merkle.TileWidth+300) // two parts of audit.tiles1
 		_, err := topic.Hide(from, 2, topic.Producers, nil)
 		require.NoError(t, err)
 		first, second := c.Path("first"), c.Path("second")

@@ -33,7 +33,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			return err
 		}
 		if !recovered {
-			if lines, _, err := dest.Behind(); err != nil || lines > 0 || l.next == l.start {
+			if lines, _, err := dest.Behind(); err != nil || lines > 0 || l.empty() {
 				return err
 			}
 		}
@@ -43,10 +43,10 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		}
 		first := max(start, l.start, l.next-min(l.next, overlap))
 		until := max(first, min(end, l.next))
-		want, err := digests(l.source, first, until)
+		want, err := digests(ctx, l.source, first, until)
 		var got [][sha256.Size]byte
 		if err == nil {
-			got, err = digests(dest, first, until)
+			got, err = digests(ctx, dest, first, until)
 		}
 		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > first {
 			continue // retention trimmed one of the logs
@@ -69,7 +69,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 }
 
 // digests returns the SHA-256 of each record in [from, to).
-func digests(log *openLog, from, to uint64) (sums [][sha256.Size]byte, err error) {
+func digests(ctx context.Context, log *openLog, from, to uint64) (sums [][sha256.Size]byte, err error) {
 	if from == to {
 		return nil, nil
 	}
@@ -82,7 +82,7 @@ func digests(log *openLog, from, to uint64) (sums [][sha256.Size]byte, err error
 		}
 	}
 	if uint64(len(sums)) != to-from {
-		return nil, changed(log, from)
+		return nil, log.omitted(ctx, from)
 	}
 	return sums, nil
 }
@@ -113,12 +113,13 @@ func (l *link) gap(start uint64) error {
 	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
 }
 
-// bounds returns the bounds of the source, and checks that they contain l.next.
+// bounds returns the bounds of the source, and checks that they contain l.next. An empty
+// destination may also be before them.
 func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 	if start, end, err = l.source.Bounds(ctx); err != nil {
 		return 0, 0, err
 	}
-	if l.next < start {
+	if l.next < start && !l.empty() {
 		return 0, 0, l.gap(start)
 	}
 	if l.next <= end {
@@ -129,13 +130,17 @@ func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
 	}
 	if l.source.plain {
 		// A copy that did not follow may have taken a last line that still lacks its newline.
-		if all, err := l.read(l.from, false); err == nil {
-			defer all.Close() // it was only read
-			if _, next, err := all.Bounds(ctx); err == nil && next >= l.next {
-				return start, end, nil
-			}
+		all, err := l.read(l.from, false)
+		if err != nil {
+			return 0, 0, err
 		}
-	} else if lines, _, err := l.source.Behind(); err == nil && end+lines >= l.next {
+		defer all.Close() // it was only read
+		if _, next, err := all.Bounds(ctx); err != nil || next >= l.next {
+			return start, end, err
+		}
+	} else if lines, _, err := l.source.Behind(); err != nil {
+		return 0, 0, err
+	} else if end+lines >= l.next {
 		return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
 	}
 	return 0, 0, diverged(l.from, l.to, "its next offset is %d, but that of the source is only %d", l.next, end)
@@ -146,7 +151,7 @@ func (l *link) compareLast(ctx context.Context) error {
 	if l.last == nil {
 		return l.compare(ctx, true)
 	}
-	sums, err := digests(l.source, l.next-1, l.next)
+	sums, err := digests(ctx, l.source, l.next-1, l.next)
 	if _, trimmed := errors.AsType[*partition.RangeError](err); trimmed {
 		return nil
 	}

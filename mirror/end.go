@@ -2,13 +2,17 @@ package mirror
 
 import (
 	"context"
+	"fmt"
+	"io/fs"
 	"math"
 	"strconv"
+	"syscall"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -23,7 +27,7 @@ type end struct {
 // write to a destination, and their l is its link. Only open acquires resources.
 type backend interface {
 	// identity returns a comparable value that is the same for every name of a log, and
-	// changes if its files are replaced.
+	// changes if its files or its stream are replaced.
 	identity() (any, error)
 	// hashes returns the stored hashes of the tree of c.
 	hashes(c *merkle.Checkpoint) (merkle.HashSource, error)
@@ -33,6 +37,10 @@ type backend interface {
 
 	// open opens the log for appending. If it is missing, it is created at the offset start.
 	open(ctx context.Context, l *link, start uint64) error
+	// check returns an error if the open log was deleted or replaced.
+	check(ctx context.Context) error
+	// moveStart makes start the next offset of a log without records. It exceeds l.next.
+	moveStart(ctx context.Context, l *link, start uint64) error
 	// maxBatch returns the most records that append accepts.
 	maxBatch() int
 	// append stores records at l.next. stored counts them, also after an error.
@@ -64,9 +72,25 @@ func newEnd(loc store.Location) end {
 
 func (e end) partition(i int) end { return newEnd(e.Join(strconv.Itoa(i))) }
 
-func (e end) isTopic() bool {
+func (e end) isTopic() (bool, error) {
 	_, err := e.Join(filename.Topic).Stat()
-	return err == nil
+	return err == nil, ignore(ignore(err, fs.ErrNotExist), syscall.ENOTDIR)
+}
+
+// pin returns a function that fails if the stream of e was deleted or created again after
+// this call. Files pass: an editor replaces those, and they are compared again.
+func (e end) pin() (check func() error, err error) {
+	if e.Can(store.Segments) {
+		return func() error { return nil }, nil
+	}
+	pinned, err := e.identity()
+	return func() error {
+		now, err := e.identity()
+		if err == nil && now != pinned {
+			return e.Error("open", fmt.Errorf("%w: it was deleted and created again", partition.ErrReplaced))
+		}
+		return err
+	}, err
 }
 
 func (e end) topicMeta() (topic.Meta, error) {

@@ -91,6 +91,47 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	return err
 }
 
+// check does nothing, because the writer holds the lock, and checks its files at each append.
+func (*files) check(context.Context) error { return nil }
+
+// moveStart renames the empty records file. Without a partition.json, a log starts at its
+// first records file, so a crash leaves an empty log at the old or the new offset.
+func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
+	fsys, dir := f.FS(), f.Path()
+	set, old := segment.Place{Path: dir}.Segments(fsys), segment.PairAt(dir, l.next)
+	move := func() error {
+		// Another writer may have had the lock in between.
+		found, err := set.List()
+		if err != nil {
+			return err
+		}
+		if info, err := fsys.Stat(old.Records); err != nil {
+			return err
+		} else if len(found) > 1 || info.Size > 0 {
+			return diverged(l.from, l.to, "it has records besides those that were copied")
+		}
+		if err := fsys.Remove(f.Join(filename.Partition).Path()); err != nil {
+			return err
+		}
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		if err := cmp.Or(set.RemoveOptional(old), fsys.Remove(old.Index), fsys.SyncDir(dir)); err != nil {
+			return err
+		}
+		return cmp.Or(fsys.Rename(old.Records, set.Pair(start).Records), fsys.SyncDir(dir))
+	}
+	var locks segment.Locks
+	err := cmp.Or(f.close(), locks.Take(fsys, dir))
+	if err == nil {
+		err = move()
+	}
+	if err = errors.Join(err, locks.Release()); err != nil {
+		return err
+	}
+	return f.openWriter(l, start, f.limit)
+}
+
 func (*files) maxBatch() int { return batchRecords }
 
 func (f *files) append(l *link, records [][]byte) (stored int, err error) {
@@ -130,7 +171,7 @@ func (f *files) signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, err
 func (f *files) storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error {
 	name := fmt.Sprint(filename.TilesPrefix, level)
 	if level == 0 {
-		name, _ = partName(c, level, first)
+		name = fmt.Sprint(filename.EdgePrefix, c.First+uint64(first))
 	}
 	like := vfs.Like(f.FS(), f.Join(filename.Partition).Path())
 	return vfs.Replace(like, f.Join(name).Path(), 0, func(w io.Writer) error {

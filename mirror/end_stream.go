@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io/fs"
 	"strings"
 
@@ -21,29 +22,36 @@ type stream struct {
 	log store.Log // nil until it is opened
 }
 
-func (s *stream) identity() (any, error) { return s.Path(), nil }
-func (*stream) maxBatch() int            { return store.MaxBatch }
-func (*stream) addPartition() error      { return nil }
-func (*stream) close() error             { return nil }
+func (*stream) maxBatch() int       { return store.MaxBatch }
+func (*stream) addPartition() error { return nil }
+func (*stream) close() error        { return nil }
 
-// hashes returns a source in which one read must stay within one file.
+// identity identifies a topic by its partition 0, which exists even if it is listed as deleted.
+func (s *stream) identity() (any, error) {
+	ctx := context.Background()
+	log, err := s.OpenLog(ctx)
+	isTopic := errors.Is(err, segment.ErrTopic)
+	if isTopic {
+		log, err = s.Join("0").OpenLog(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	state, err := log.State(ctx)
+	return [2]any{state.ID, isTopic}, s.Error("open", err)
+}
+
 func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
-	return func(level int, index int64, dst []byte) error {
-		name, position := partName(c, level, index)
-		data, err := s.Join(name).Read(partHashes * tlog.HashSize)
-		if err := ignore(err, fs.ErrNotExist); err != nil {
-			return err
-		}
-		if int64(len(data)) < position+int64(len(dst)) {
-			return &merkle.MismatchError{Path: s.Join(name).String(), Reason: "the file is missing or too short; records were removed from the stream"}
-		}
-		copy(dst, data[position:])
-		return nil
-	}, nil
+	return merkle.Parts{Dir: s.Location, First: c.First}.Read, nil
 }
 
 func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) error {
 	path := s.String()
+	// A checkpoint is stored after its records, and before a trim drops them.
+	start, _, err := log.Bounds(ctx)
+	if err != nil {
+		return err
+	}
 	signed, err := log.at.checkpoint()
 	if signed == nil {
 		return c.note(path, err)
@@ -51,7 +59,7 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 	if _, err := merkle.HistoryText(s.Location, signed); c.note(path, err) != nil {
 		return err
 	}
-	start, next, err := log.Bounds(ctx)
+	_, next, err := log.Bounds(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,10 +67,9 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 		c.add(Finding{Verdict: Different, Path: path, Reason: "it does not hold the records that its checkpoint signs"})
 		return nil
 	}
-	tree, err := trimmedTree(log.at, signed, start)
-	if err == nil {
-		err = c.hashRecords(ctx, log.at, tree, signed.Next())
-	}
+	tree, err := c.hashRecords(ctx, log.at, start, signed.Next(), nil, func(offset uint64) (*merkle.Frontier, error) {
+		return trimmedTree(log.at, signed, offset)
+	})
 	if err == nil && !tree.Matches(signed) {
 		c.add(Finding{Different, path, start, signed.Next() - start, "the signed root does not match the records, or the hashes of trimmed ones"})
 	}
@@ -78,6 +85,22 @@ func (s *stream) open(_ context.Context, l *link, start uint64) (err error) {
 	return err
 }
 
+func (s *stream) check(ctx context.Context) error {
+	_, err := s.log.State(ctx)
+	return cmp.Or(context.Cause(ctx), s.Error("append", err))
+}
+
+func (s *stream) moveStart(ctx context.Context, l *link, start uint64) error {
+	// A trim has no condition, and must not drop the records of another writer.
+	state, err := s.log.State(ctx)
+	if err == nil && state.Next != l.next {
+		return diverged(l.from, l.to, "another writer appended to it at offset %d", l.next)
+	} else if err == nil {
+		err = s.log.Trim(ctx, start)
+	}
+	return s.Error("trim", err)
+}
+
 func (s *stream) append(l *link, records [][]byte) (stored int, err error) {
 	expect := l.next
 	_, stored, err = s.log.Append(&expect, records)
@@ -85,14 +108,16 @@ func (s *stream) append(l *link, records [][]byte) (stored int, err error) {
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {
-	data, err := s.Join(filename.Frontier).Read(partHashes * tlog.HashSize)
+	if l.next < l.signed.Next() { // the checkpoint has outlived an earlier stream
+		return nil, nil
+	}
+	data, err := s.Join(filename.Frontier).Read(merkle.PartHashes * tlog.HashSize)
 	return merkle.ParseFrontier(data, l.signed), ignore(err, fs.ErrNotExist)
 }
 
 func (s *stream) storeHashes(c *merkle.Checkpoint, level int, _ int64, parts hashParts) error {
 	return parts(func(index int64, hashes []byte) error {
-		name, _ := partName(c, level, index)
-		return s.put(name, hashes)
+		return merkle.Parts{Dir: s.Location, First: c.First}.Write(level, index, hashes)
 	})
 }
 

@@ -3,11 +3,14 @@ package mirror
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
@@ -16,6 +19,26 @@ import (
 	"example.com/jlq/topic"
 )
 
+// maxHoldPause is the longest time between two attempts to write a hold.
+const maxHoldPause = 5 * time.Minute
+
+// holdName returns the name of the consumer group for the destination.
+func (j *job) holdName() (string, error) {
+	to := j.to.Join().String()
+	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
+		to = abs
+	}
+	if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
+		host, err := os.Hostname()
+		if err != nil {
+			return "", err
+		}
+		to = host + ":" + to
+	}
+	sum := sha256.Sum256([]byte(to))
+	return fmt.Sprintf("mirror-%x", sum[:4]), nil
+}
+
 // hold keeps a consumer group of the source at the position of the destination, until
 // stop is called. Only a follower registers the group. Any copy advances an existing one.
 //
@@ -23,28 +46,37 @@ import (
 // is hidden from consumers.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
-	if !j.from.Can(store.Retention) {
+	warned := false
+	warn := func(err error) {
+		if !warned {
+			j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from.String(), "error", err)
+		}
+		warned = true
+	}
+	var place offsets.Place
+	var sameSource func() error
+	name, err := j.holdName()
+	if err == nil {
+		place, err = offsets.Locate(j.from.Location)
+	}
+	if err == nil {
+		sameSource, err = j.from.pin()
+	}
+	if err != nil {
+		if j.Follow {
+			warn(err)
+		}
 		return stop
 	}
-	to := j.to.Join().String()
-	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
-		to = abs
-	}
-	sum := sha256.Sum256([]byte(to))
-	name := fmt.Sprintf("mirror-%x", sum[:4])
-	place, err := offsets.Locate(j.from.Location)
-	if err != nil {
-		return stop // opening the source reports it
-	}
-	file, _, _ := offsets.Read(place) // an update reports the error
+	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
 	if !existed && !j.Follow {
 		return stop
 	}
+	existed = existed || failed != nil // it must not be released
 
 	var saved map[int]position // nil until an update succeeds
-	warned := false
-	update := func(last bool) {
+	update := func(last bool) error {
 		j.mu.Lock()
 		at := maps.Clone(j.at)
 		j.mu.Unlock()
@@ -55,7 +87,10 @@ func (j *job) hold() (stop func()) {
 		// A mirror that could not start must not block retention.
 		release := last && !existed && !j.started.Load()
 		if saved != nil && maps.Equal(at, saved) && !release {
-			return
+			return nil
+		}
+		if err := sameSource(); err != nil { // the positions mean nothing in another log
+			return err
 		}
 		_, err := offsets.Update(place, 0, func(f *offsets.File) error {
 			if release {
@@ -71,11 +106,7 @@ func (j *job) hold() (stop func()) {
 			return nil
 		})
 		if err != nil {
-			if !warned {
-				j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from.String(), "error", err)
-			}
-			warned = true
-			return
+			return err
 		}
 		saved = at
 		j.mu.Lock()
@@ -83,20 +114,38 @@ func (j *job) hold() (stop func()) {
 		if j.result.Group = name; release {
 			j.result.Group = ""
 		}
+		return nil
+	}
+	attempt := func(last bool) {
+		if failed = update(last); failed != nil {
+			warn(failed)
+		}
 	}
 
-	update(false) // before the start of the source is read
+	// A failure can take the whole timeout of a cluster or a lock. So the copy waits for
+	// only one, and the attempts in the background become rare.
+	if failed == nil {
+		attempt(false) // before the start of the source is read
+	} else {
+		warn(failed)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for sleep(ctx, poll) == nil {
-			update(false)
+		for pause := poll; ; attempt(false) {
+			if pause = min(4*pause, maxHoldPause); failed == nil {
+				pause = poll
+			}
+			if sleep(ctx, pause) != nil {
+				return
+			}
 		}
 	})
 	return func() {
 		cancel()
-		running.Wait()
-		update(true)
+		if running.Wait(); failed == nil {
+			attempt(true)
+		}
 	}
 }
 
@@ -112,11 +161,16 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 		if i == place.Partition {
 			continue
 		}
-		if log, err := reader.Open(place.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs}); err == nil {
-			if _, next, err := log.Bounds(context.Background()); err == nil {
+		log, err := reader.Open(place.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs})
+		if err == nil {
+			var next uint64
+			if _, next, err = log.Bounds(context.Background()); err == nil {
 				at[i] = position{next, next}
 			}
 			_ = log.Close() // it was only read
+		}
+		if errors.Is(err, store.ErrUnavailable) {
+			break // each of the others would wait as long
 		}
 	}
 	return at

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"runtime"
@@ -12,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -29,6 +31,7 @@ type link struct {
 	last        []byte             // the SHA-256 of its last record; nil if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
 	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
+	hashless    bool               // it needs stored hashes, but some are lost, so no more are added
 
 	end      uint64    // the next offset of the source, as of the last catchUp
 	waiting  time.Time // since when the record at next has awaited its signature; zero if it has not
@@ -41,6 +44,9 @@ func (l *link) run(ctx context.Context) error {
 		err := l.open(ctx)
 		if err == nil {
 			l.started.Store(true)
+			err = l.fillHashes(ctx)
+		}
+		if err == nil {
 			err = l.catchUp(ctx)
 		}
 		// catchUp leaves the records that are not signed yet.
@@ -70,8 +76,11 @@ func (l *link) run(ctx context.Context) error {
 func (l *link) follow(ctx context.Context) error {
 	var waiter reader.Waiter
 	defer waiter.Close() // it only watches
-	for {
+	for checked := time.Now(); ; {
 		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source.Log, Next: l.next})
+		if err == nil && time.Since(checked) >= poll { // an idle link has no append that could fail
+			err, checked = l.to.check(ctx), time.Now()
+		}
 		if err == nil {
 			err = l.reopenReplaced(ctx)
 		}
@@ -87,6 +96,9 @@ func (l *link) follow(ctx context.Context) error {
 // reopenReplaced fails if the source was moved or deleted, and compares the logs again
 // if it was replaced. Otherwise the reader would keep the old files open and stay idle.
 func (l *link) reopenReplaced(ctx context.Context) error {
+	if !l.from.Can(store.Segments) {
+		return nil // every read checks the stream
+	}
 	identity, err := l.from.identity()
 	for began := time.Now(); errors.Is(err, fs.ErrNotExist) && time.Since(began) < l.patience; {
 		if err := sleep(ctx, retry); err != nil {
@@ -138,7 +150,32 @@ func (l *link) open(ctx context.Context) error {
 }
 
 // catchUp copies the records and the checkpoint that the source has now.
+//
+// Until a record is stored, a trim of the source is no loss. But it can remove the hashes or
+// the records that an audit log's first pass needs, so catchUp then begins again.
 func (l *link) catchUp(ctx context.Context) error {
+	const attempts = 10
+	for attempt, start := 1, l.next; ; attempt++ {
+		err := l.copyNew(ctx)
+		gone, ok := errors.AsType[*partition.RangeError](err)
+		switch ok = ok && gone.Start > l.next; {
+		case ok && !l.empty():
+			return l.gap(gone.Start)
+		case ok && attempt == attempts:
+			return fmt.Errorf("%s: retention drops its records faster than they are read; keep them longer, and run the mirror again", l.from)
+		case !ok && !errors.Is(err, merkle.ErrMismatch), !l.empty(), attempt == attempts:
+			return err
+		}
+		now, _, boundsErr := l.source.Bounds(ctx)
+		if boundsErr != nil || now == start {
+			return cmp.Or(boundsErr, err)
+		}
+		start = now
+	}
+}
+
+// copyNew is one attempt of catchUp.
+func (l *link) copyNew(ctx context.Context) error {
 	// The checkpoint is read first, so that the bounds include its records.
 	c, history, err := l.sourceCheckpoint()
 	if err != nil {
@@ -150,8 +187,8 @@ func (l *link) catchUp(ctx context.Context) error {
 	}
 	l.end = max(end, l.next)
 	l.advance(l.number, position{l.next, l.end}, 0, 0)
-	if end > l.next {
-		if l.next > start && l.next > l.start {
+	if end > max(l.next, start) {
+		if l.next > start && !l.empty() {
 			// The source may have been replaced by a longer log.
 			if err := l.compareLast(ctx); err != nil {
 				return err
@@ -166,11 +203,9 @@ func (l *link) catchUp(ctx context.Context) error {
 		err = l.copySigned(ctx, c, history)
 	}
 	if err == nil && (l.signed == nil || l.giveUpOnSignature(l.next > before)) {
-		err = l.batches(ctx, l.source, l.next, end, l.store)
+		err = l.copyRecords(ctx, end)
 	}
-	if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > l.next {
-		return l.gap(gone.Start)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return l.source.damaged(l.source.CheckEnd())

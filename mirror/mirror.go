@@ -105,7 +105,7 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 		return Result{}, err
 	}
 	stop := j.hold()
-	if j.from.isTopic() {
+	if j.ofTopic {
 		err = j.copyTopic(ctx)
 	} else if err = j.checkSource(ctx); err == nil {
 		err = (&link{job: j, from: j.from, to: j.to}).run(ctx)
@@ -131,10 +131,13 @@ func (j *job) setEnds(from, to store.Location) error {
 	if err != nil {
 		return err
 	}
-	if dest, err := j.to.identity(); err == nil && dest == source {
+	if dest, err := j.to.identity(); ignore(err, fs.ErrNotExist) != nil {
+		return err
+	} else if err == nil && dest == source {
 		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
 	}
-	return nil
+	j.ofTopic, err = j.from.isTopic()
+	return err
 }
 
 // checkSource refuses a local source whose lines are not records, such as a compressed file.
@@ -153,6 +156,7 @@ func (j *job) checkSource(ctx context.Context) error {
 type job struct {
 	Options
 	from, to end
+	ofTopic  bool          // the source is a topic
 	slots    chan struct{} // has an element for each partition that is being copied
 	started  atomic.Bool   // the destination has passed its checks
 

@@ -7,6 +7,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
@@ -21,16 +23,23 @@ const (
 
 // batch holds consecutive records. The same records always make the same batches.
 type batch struct {
+	first   uint64   // the offset of the first record
 	lines   []byte   // the records, each with its newline
 	ends    []int    // the end of each line
 	records [][]byte // slices of lines, for store
 	cut     error    // the read error that ended the batch early, if any
 }
 
-// batches passes the records of log in [from, end) to do, after they have passed their
-// checksums. It reads one batch while do handles the previous one. After a read error, do
-// still receives every record before the error.
-func (l *link) batches(ctx context.Context, log *openLog, from, end uint64, do func(*batch) error) error {
+func (b *batch) next() uint64 { return b.first + uint64(len(b.ends)) }
+
+// batches passes the records of the source from l.next to end to do, after they have passed
+// their checksums. It reads one batch while do handles the previous one. After a read error, do
+// still receives every record before the error. A batch also ends at each of marks.
+//
+// If the destination is empty, the first batch starts after the records that retention has
+// dropped. There is no batch if it has dropped all of them.
+func (l *link) batches(ctx context.Context, end uint64, marks []mark, do func(*batch) error) error {
+	from, skip := l.next, l.empty()
 	if from >= end {
 		return nil
 	}
@@ -42,7 +51,7 @@ func (l *link) batches(ctx context.Context, log *openLog, from, end uint64, do f
 	var readErr, err error
 	go func() {
 		defer close(full)
-		readErr = l.readBatches(ctx, log, from, end, free, full)
+		readErr = l.readBatches(ctx, from, end, skip, marks, free, full)
 	}()
 	for b := range full {
 		if err = cmp.Or(err, context.Cause(ctx)); err == nil {
@@ -56,18 +65,26 @@ func (l *link) batches(ctx context.Context, log *openLog, from, end uint64, do f
 }
 
 // readBatches fills batches from free with the records in [from, end), and sends them to full.
-func (l *link) readBatches(ctx context.Context, log *openLog, from, end uint64, free <-chan *batch, full chan<- *batch) (err error) {
-	most, limit := cmp.Or(l.batch, l.to.maxBatch()), l.to.MaxBytes()
+// With skip, it passes over trimmed records until it has sent a batch.
+func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, marks []mark, free <-chan *batch, full chan<- *batch) (err error) {
+	log, most, limit := l.source, cmp.Or(l.batch, batchRecords), l.to.MaxBytes()
 	var b *batch
 	send := func() {
-		if b != nil {
+		if b != nil && len(b.ends) > 0 {
 			b.cut = err
 			full <- b
-			b = nil
+			b, skip = nil, false
 		}
 	}
 	defer send()
 	for c := range l.scan(ctx, log, from, end) {
+		if skip && trimmed(c) {
+			if from = c.next; b != nil {
+				b.first, b.lines, b.ends = from, b.lines[:0], b.ends[:0]
+				marks = marksAfter(marks, from)
+			}
+			continue
+		}
 		if c.err != nil {
 			return log.damaged(c.err)
 		}
@@ -84,11 +101,12 @@ func (l *link) readBatches(ctx context.Context, log *openLog, from, end uint64, 
 			}
 			if b == nil {
 				b = <-free
-				b.lines, b.ends = b.lines[:0], b.ends[:0]
+				b.first, b.lines, b.ends = from, b.lines[:0], b.ends[:0]
+				marks = marksAfter(marks, from)
 			}
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
-			if from++; len(b.ends) == most || len(b.lines) >= batchBytes {
+			if from++; len(b.ends) == most || len(b.lines) >= batchBytes || len(marks) > 0 && from == marks[0].next {
 				send()
 			}
 		}
@@ -96,23 +114,66 @@ func (l *link) readBatches(ctx context.Context, log *openLog, from, end uint64, 
 	return nil
 }
 
+// empty reports whether the destination holds no records. Its start can then still move.
+func (l *link) empty() bool { return l.start == l.next }
+
+// skipTo moves the start of an empty destination to offset, because the source has dropped the
+// records before it. It does nothing if the destination has reached offset.
+func (l *link) skipTo(ctx context.Context, offset uint64) error {
+	if offset <= l.next {
+		return nil
+	}
+	if err := l.to.moveStart(ctx, l, offset); err != nil {
+		return err
+	}
+	l.Logger.Warn("records were trimmed before they were copied, so the copy starts after them", "log", l.from.String(), "offset", l.next, "records", offset-l.next)
+	l.start, l.next, l.last = offset, offset, nil
+	l.advance(l.number, position{l.next, l.end}, 0, 0)
+	return nil
+}
+
+// copyRecords copies the records below end.
+func (l *link) copyRecords(ctx context.Context, end uint64) error {
+	err := l.batches(ctx, end, nil, func(b *batch) error {
+		if err := l.skipTo(ctx, b.first); err != nil {
+			return err
+		}
+		return l.store(ctx, b)
+	})
+	if err == nil && l.empty() {
+		err = l.skipTo(ctx, end)
+	}
+	return err
+}
+
 // store appends a batch at l.next.
-func (l *link) store(b *batch) error {
+func (l *link) store(ctx context.Context, b *batch) error {
 	b.records = b.records[:0]
 	begin := 0
 	for _, end := range b.ends {
 		b.records, begin = append(b.records, b.lines[begin:end-1]), end
 	}
-	stored, err := l.to.append(l, b.records)
-	if stored > 0 {
-		sum := sha256.Sum256(b.records[stored-1])
-		l.next, l.last = l.next+uint64(stored), sum[:]
-		l.advance(l.number, position{l.next, l.end}, stored, b.ends[stored-1])
-	}
-	if _, conflict := errors.AsType[*partition.ConflictError](err); conflict || errors.Is(err, store.ErrConflict) {
-		return diverged(l.from, l.to, "another writer appended to it at offset %d", l.next)
-	} else if err != nil {
-		return fmt.Errorf("%s: cannot store the records from offset %d: %w; the earlier records are stored; run the mirror again to resume", l.to, l.next, err)
+	for records := range slices.Chunk(b.records, l.to.maxBatch()) {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		stored, err := l.to.append(l, records)
+		if stored > 0 {
+			sum, size := sha256.Sum256(records[stored-1]), stored
+			for _, record := range records[:stored] {
+				size += len(record)
+			}
+			l.next, l.last = l.next+uint64(stored), sum[:]
+			l.advance(l.number, position{l.next, l.end}, stored, size)
+		}
+		switch _, conflict := errors.AsType[*partition.ConflictError](err); {
+		case conflict, errors.Is(err, store.ErrConflict):
+			return cmp.Or(l.to.check(ctx), diverged(l.from, l.to, "another writer appended to it at offset %d", l.next))
+		case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("%s: cannot store the records from offset %d: %w", l.to, l.next, err)
+		case err != nil:
+			return fmt.Errorf("%s: cannot store the records from offset %d: %w; the earlier records are stored; run the mirror again to resume", l.to, l.next, err)
+		}
 	}
 	return nil
 }

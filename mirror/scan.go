@@ -134,7 +134,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 		s.buf, c.next = append(s.buf, block.Data...), c.next+uint64(block.Count)
 	}
 	if c.err == nil && c.next < end && int64(len(s.buf)) <= sum.Len() {
-		c.err = s.omitted()
+		c.err = s.log.omitted(s.ctx, s.next)
 	}
 	if c.err == nil && c.next < pair.Base+sum.Next && int64(len(s.buf)) < sum.Len() {
 		c.err = s.appendUnpublished(pair, sum)
@@ -182,7 +182,7 @@ func (s *scanner) unchecked(end uint64) bool {
 			break
 		}
 		if failure == nil {
-			failure = s.omitted()
+			failure = s.log.omitted(s.ctx, s.next)
 		}
 		resume := end
 		if e, ok := errors.AsType[*segment.CorruptError](failure); ok && e.Offset < end && e.Offset+e.Records > s.next && e.Records > 0 {
@@ -197,16 +197,16 @@ func (s *scanner) unchecked(end uint64) bool {
 	return true
 }
 
-// omitted returns the reason why the reader omitted records from s.next on.
-func (s *scanner) omitted() error {
-	if !s.log.plain {
-		start, next, err := s.log.Bounds(s.ctx)
+// omitted returns the reason why the reader omitted records from offset on.
+func (log *openLog) omitted(ctx context.Context, offset uint64) error {
+	if !log.plain {
+		start, next, err := log.Bounds(ctx)
 		if err != nil {
 			return err
 		}
-		if start > s.next {
-			return &segment.RangeError{Offset: s.next, Start: start, Next: next}
+		if start > offset {
+			return &segment.RangeError{Offset: offset, Start: start, Next: next}
 		}
 	}
-	return changed(s.log, s.next)
+	return changed(log, offset)
 }

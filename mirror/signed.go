@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -14,53 +13,96 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
+// mark is what the first pass over signed records keeps of a batch.
+type mark struct {
+	next        uint64            // the offset after the batch
+	lines, tree [sha256.Size]byte // the digests of the batch, and of the frontier at next
+}
+
+func marksAfter(marks []mark, offset uint64) []mark {
+	for len(marks) > 0 && marks[0].next <= offset {
+		marks = marks[1:]
+	}
+	return marks
+}
+
 // copySigned copies the records that c covers, and then c. It reads them twice. The first
-// pass stores nothing, and checks that they extend the destination's tree to the root of c.
+// pass stores no record, and checks that they extend the destination's tree to the root of c.
 // The second stores only batches that have the digests of the first.
 func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	switch {
 	case c.Next() > l.end:
 		return auditError(l.from, "the signed records from offset %d on are missing", l.end)
-	case c.Next() < l.start && l.signed == nil:
+	case c.Next() < l.start:
 		return auditError(l.from, "the copy starts at offset %d, after the signed records", l.start)
 	case l.partitions > 0 && c.Member.Partitions > l.partitions:
 		// Usually partitions were just added. Then copyTopic updates topic.json and starts again.
 		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
 	}
-	tree, err := l.destinationTree(ctx, c)
-	if err != nil {
+	// The trees are loaded after the first batch is read, because retention can drop the
+	// source's first records at any time.
+	var stored, tree *merkle.Frontier // of the destination, and of the first pass
+	var first uint64                  // the records before it are signed or trimmed
+	begin := func(offset uint64) (err error) {
+		if stored, first, err = l.destinationTree(ctx, c, offset); err == nil {
+			tree = stored.Clone()
+		}
 		return err
 	}
-	first := tree.Next() // the records before it are signed or trimmed
-	if err := l.hashRecords(ctx, l.to, tree, min(l.next, c.Next())); err != nil {
-		return err
-	}
-	var digests [][sha256.Size]byte
-	progress := l.meter(c.Next() - tree.Next())
-	err = l.batches(ctx, l.source, l.next, c.Next(), func(b *batch) error {
+	var marks []mark
+	progress := l.meter(c.Next() - min(l.next, c.Next()))
+	err := l.batches(ctx, c.Next(), nil, func(b *batch) error {
+		if tree == nil {
+			if err := begin(b.first); err != nil {
+				return err
+			}
+		}
 		tree.Add(b.lines)
-		digests = append(digests, sha256.Sum256(b.lines))
+		marks = append(marks, mark{b.next(), sha256.Sum256(b.lines), sha256.Sum256(tree.Bytes())})
 		progress(uint64(len(b.ends)), len(b.lines))
 		return nil
 	})
+	if err == nil && tree == nil {
+		err = begin(c.Next())
+	}
 	if err != nil {
 		return err
 	}
 	if !tree.Matches(c) {
 		return l.wrongRoot(ctx, c, first)
 	}
-	err = l.batches(ctx, l.source, l.next, c.Next(), func(b *batch) error {
-		if sha256.Sum256(b.lines) != digests[0] {
+
+	signed := tree
+	err = l.batches(ctx, c.Next(), marks, func(b *batch) error {
+		marks = marksAfter(marks, b.first)
+		same := sha256.Sum256(b.lines) == marks[0].lines
+		if b.first > l.next { // a trim since the first pass; hashes stand in for the start of the batch
+			if err := begin(b.first); err != nil {
+				return err
+			}
+			tree.Add(b.lines)
+			same = sha256.Sum256(tree.Bytes()) == marks[0].tree
+		}
+		if !same {
 			return cmp.Or(b.cut, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
 		}
-		digests = digests[1:]
-		return l.store(b)
+		if parts := l.parts(c); parts != nil { // first, because the records can be dropped once they are stored
+			if err := parts.Add(stored, b.lines); err != nil {
+				return err
+			}
+		}
+		return l.store(ctx, b)
 	})
-	if err == nil {
-		err = l.to.storeCheckpoint(ctx, l, c, history, tree)
+	if err == nil && l.next < c.Next() { // that trim dropped every record
+		if err = begin(c.Next()); err == nil && !tree.Matches(c) {
+			err = l.wrongRoot(ctx, c, first)
+		}
 	}
 	if err == nil {
-		l.signed, l.frontier = c, tree
+		err = l.to.storeCheckpoint(ctx, l, c, history, signed)
+	}
+	if err == nil {
+		l.signed, l.frontier = c, signed
 	}
 	return err
 }
@@ -72,65 +114,6 @@ func auditError(e end, format string, args ...any) error {
 		remedy = "use another copy of the log"
 	}
 	return &merkle.MismatchError{Path: e.String(), Reason: fmt.Sprintf(format, args...) + "; " + remedy}
-}
-
-// destinationTree returns the tree of a prefix of the destination, for the checkpoint c of
-// the source. It never needs the source's hashes of records that the destination holds.
-func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint) (*merkle.Frontier, error) {
-	if l.frontier != nil {
-		return l.frontier, nil
-	}
-	if l.signed != nil {
-		if tree, err := l.to.signedTree(l, c); tree != nil || err != nil {
-			return tree, err
-		}
-	}
-	if err := l.copyTrimmed(ctx, c); err != nil {
-		return nil, err
-	}
-	tree, err := trimmedTree(l.to, c, l.start)
-	if isDamage(err) { // they were just copied
-		err = auditError(l.from, "the hashes of the trimmed records below offset %d are damaged", l.start)
-	}
-	return tree, err
-}
-
-// trimmedTree returns the tree of the records below start, the first offset of the log at
-// e. It checks that all levels of stored hashes agree, so that the root confirms each.
-func trimmedTree(e end, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
-	stored, err := e.hashes(c)
-	if err != nil {
-		return nil, err
-	}
-	tree, err := merkle.LoadFrontier(stored, c, start, 1)
-	for level := 2; err == nil && level <= merkle.TopLevel(start-c.First); level++ {
-		var other *merkle.Frontier
-		if other, err = merkle.LoadFrontier(stored, c, start, level); err == nil && !bytes.Equal(other.Bytes(), tree.Bytes()) {
-			err = auditError(e, "the hashes of the trimmed records below offset %d are damaged", start)
-		}
-	}
-	return tree, err
-}
-
-// hashRecords adds the records of the log at e to tree, up to offset end.
-func (j *job) hashRecords(ctx context.Context, e end, tree *merkle.Frontier, end uint64) error {
-	if tree.Next() >= end {
-		return nil
-	}
-	log, err := j.read(e, false)
-	if err != nil {
-		return err
-	}
-	defer log.Close() // it was only read
-	progress := j.meter(end - tree.Next())
-	for c := range j.scan(ctx, log, tree.Next(), end) {
-		if c.err != nil {
-			return log.damaged(c.err)
-		}
-		tree.Add(c.lines)
-		progress(c.next-c.first, len(c.lines))
-	}
-	return nil
 }
 
 // wrongRoot returns the error for records from offset first on that do not have the root

@@ -11,13 +11,26 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
 // copyTopic copies every partition. It starts again whenever topic.json changes.
 func (j *job) copyTopic(ctx context.Context) error {
+	// Each pass opens the partitions again, and must not continue with another topic.
+	sameSource, err := j.from.pin()
+	if err != nil {
+		return err
+	}
+	var sameDestination func() error // nil until the destination exists
 	for {
 		m, err := j.from.topicMeta()
+		if err == nil {
+			err = sameSource()
+		}
+		if err == nil && sameDestination != nil {
+			err = sameDestination()
+		}
 		if err != nil {
 			return err
 		}
@@ -25,7 +38,12 @@ func (j *job) copyTopic(ctx context.Context) error {
 			now, err := j.from.topicMeta()
 			return err == nil && reflect.DeepEqual(now, m)
 		}
-		if err = j.prepareTopic(ctx, &m); err == nil {
+		if err = j.prepareTopic(ctx, &m); err == nil && sameDestination == nil {
+			if sameDestination, err = j.to.pin(); err != nil {
+				return err
+			}
+		}
+		if err == nil {
 			pass, cancel := context.WithCancel(ctx)
 			var watching sync.WaitGroup
 			if j.Follow {
@@ -102,7 +120,7 @@ func (j *job) compareTopics(old, m *topic.Meta) error {
 func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	old, err := j.to.topicMeta()
 	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost)
-	if err != nil && !missing {
+	if err != nil && !missing && j.to.Can(store.Segments) {
 		info, statErr := j.to.Stat()
 		missing = statErr == nil && !info.Dir
 	}

@@ -80,7 +80,7 @@ func (t *Tree) isTile(base uint64, leaves []byte) (bool, error) {
 		return false, err
 	}
 	for leaf := range slices.Chunk(leaves, tlog.HashSize) {
-		f.push(tlog.Hash(leaf), 0)
+		f.push(tlog.Hash(leaf), 0, nil)
 	}
 	return f.Matches(t.head), nil
 }

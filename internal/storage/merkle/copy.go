@@ -25,10 +25,11 @@ func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
 
 // LoadCopy returns a Signer without a key for a copy of the log that has the checkpoint c.
 // Add the records up to the end of c, and call [Signer.Accept]. old is the checkpoint of
-// the copy. If it is nil, the copy must hold the hashes of the records below start.
+// the copy. If it is nil or ends before start, the copy must hold the hashes of the
+// records below start.
 func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, start uint64) (*Signer, error) {
 	head := old
-	if head == nil {
+	if head == nil || head.Next() < start {
 		if start < c.First || start > c.Next() {
 			return nil, mismatch(dir, "the log starts at offset %d, outside the signed records", start)
 		}

@@ -34,7 +34,7 @@ func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Fronti
 				return nil, err
 			}
 			for hash := range slices.Chunk(hashes, tlog.HashSize) {
-				f.push(tlog.Hash(hash), height)
+				f.push(tlog.Hash(hash), height, nil)
 			}
 		}
 	}
@@ -71,17 +71,32 @@ func (f *Frontier) Bytes() (data []byte) {
 // Next returns the offset of the next record to add.
 func (f *Frontier) Next() uint64 { return f.next }
 
+// Clone returns an independent copy of f.
+func (f *Frontier) Clone() *Frontier { return &Frontier{f.next, f.size, slices.Clone(f.roots)} }
+
 // Add hashes the next records. Each line ends in a newline.
-func (f *Frontier) Add(lines []byte) {
+func (f *Frontier) Add(lines []byte) { f.add(lines, nil) }
+
+// levels holds consecutive hashes of each tile level.
+type levels [64 / TileHeight][]byte
+
+// add is Add. It appends the new hashes to added, unless that is nil.
+func (f *Frontier) add(lines []byte, added *levels) {
 	for line := range bytes.Lines(lines) {
-		f.push(tlog.RecordHash(line[:len(line)-1]), 0)
+		f.push(tlog.RecordHash(line[:len(line)-1]), 0, added)
 		f.next++
 	}
 }
 
 // push adds a subtree of 2^height leaves. The size must be a multiple of that.
-func (f *Frontier) push(hash tlog.Hash, height int) {
-	for n := f.size >> height; n&1 == 1; n >>= 1 {
+func (f *Frontier) push(hash tlog.Hash, height int, added *levels) {
+	for h := height; ; h++ {
+		if added != nil && h%TileHeight == 0 {
+			added[h/TileHeight] = append(added[h/TileHeight], hash[:]...)
+		}
+		if f.size>>h&1 == 0 {
+			break
+		}
 		last := len(f.roots) - 1
 		hash, f.roots = tlog.NodeHash(f.roots[last], hash), f.roots[:last]
 	}

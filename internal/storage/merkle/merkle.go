@@ -12,7 +12,8 @@
 //	000…0.checkpoint   a spare copy of the checkpoint, for backups
 //
 // Replacing the checkpoint commits a change. Anything in the other files that the
-// checkpoint does not cover is ignored, and later overwritten.
+// checkpoint does not cover is ignored, and later overwritten. A log without segments
+// stores its hashes as [Parts].
 package merkle
 
 import (

@@ -44,7 +44,7 @@ type Signer struct {
 	flushed int64  // number of leaves on disk
 	// levels holds each level's hashes, from the start of the tile that was incomplete
 	// at the last flush.
-	levels [64 / TileHeight][]byte
+	levels levels
 }
 
 // Create returns the Signer of a new tree whose first leaf has offset first. The log

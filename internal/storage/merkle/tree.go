@@ -176,31 +176,42 @@ func (r *tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 // CheckTrim authenticates the stored hashes that will represent the records [from, start) once
 // those are trimmed. They cannot be rebuilt after that. It writes nothing.
 func (t *Tree) CheckTrim(from, start uint64) error {
-	if start <= t.head.First {
+	return CheckTrim(t.Read, t.dir, t.head, from, start)
+}
+
+// CheckRoot authenticates the incomplete tile of each level with the root of c. path names
+// the log in errors.
+func CheckRoot(read HashSource, path string, c *Checkpoint) error {
+	f, err := LoadFrontier(read, c, c.Next(), TopLevel(uint64(c.Size)))
+	if err == nil && !f.Matches(c) {
+		return wrongHashes(path)
+	}
+	return err
+}
+
+// CheckTrim is [Tree.CheckTrim] for any source of the hashes of c. path names the log in errors.
+func CheckTrim(read HashSource, path string, c *Checkpoint, from, start uint64) error {
+	if start <= c.First {
 		return nil
 	}
 	// The root confirms the incomplete tile of each level, and each full tile has a parent.
-	top := TopLevel(uint64(t.head.Size))
-	f, err := LoadFrontier(t.Read, t.head, t.head.Next(), top)
-	if err != nil {
+	if err := CheckRoot(read, path, c); err != nil {
 		return err
-	} else if !f.Matches(t.head) {
-		return wrongHashes(t.dir)
 	}
-	first, last := int64(max(from, t.head.First)-t.head.First), int64(start-1-t.head.First)
+	first, last := int64(max(from, c.First)-c.First), int64(start-1-c.First)
 	tile := make([]byte, tileBytes)
-	for level := range top {
+	for level := range TopLevel(uint64(c.Size)) {
 		height := (level + 1) * TileHeight
 		n := first >> height
 		if level == 0 {
 			n = (last + 1) >> height // only the leaves of the edge are kept
 		}
-		for ; n <= last>>height && n < t.head.Size>>height; n++ {
+		for ; n <= last>>height && n < c.Size>>height; n++ {
 			var root tlog.Hash
-			if err := cmp.Or(t.Read(level, n*TileWidth, tile), t.Read(level+1, n, root[:])); err != nil {
+			if err := cmp.Or(read(level, n*TileWidth, tile), read(level+1, n, root[:])); err != nil {
 				return err
 			} else if TileRoot(tile) != root {
-				return wrongHashes(t.dir)
+				return wrongHashes(path)
 			}
 		}
 	}

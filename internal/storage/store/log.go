@@ -33,8 +33,8 @@ type Log interface {
 	// Since returns the offset of the first record that was stored at or after t, by the
 	// backend's clock. If there is none, it returns the end of the log.
 	Since(ctx context.Context, t time.Time) (uint64, error)
-	// Trim drops the records below offset before, which must not exceed the end of the log.
-	// It does not consult consumer groups.
+	// Trim drops the records below offset before. If that exceeds the end of the log, it
+	// becomes the offset of the next record. Trim does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)

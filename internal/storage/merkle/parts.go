@@ -1,0 +1,134 @@
+package merkle
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/store"
+)
+
+// PartHashes is the most hashes in one file of [Parts]. They take 64 KiB, which is far below
+// the default max_payload of NATS.
+const PartHashes = 2048
+
+// maxWrites is the number of files that [Parts.Write] replaces at once.
+const maxWrites = 16
+
+// Parts is the stored hashes of a log without segments. Its backend can drop any number of the
+// oldest records without notice, so the hashes of all records are kept:
+//
+//	audit.edge-OFFSET  the leaves of the tile at OFFSET
+//	audit.tilesN.K     the hashes of level N, from number 2,048*K on
+//
+// Each file is replaced whole. A new record rewrites only its tile's file of at most 8 KiB,
+// unless it completes the tile. Parts is safe for concurrent use.
+type Parts struct {
+	Dir   store.Location
+	First uint64 // the offset of leaf 0
+}
+
+// file returns the file that holds a hash, the hash's position in it, and its full size in bytes.
+func (p Parts) file(level int, index int64) (file store.Location, position, size int) {
+	if level == 0 {
+		within := index % TileWidth
+		return p.Dir.Join(fmt.Sprint(filename.EdgePrefix, p.First+uint64(index-within))), int(within) * tlog.HashSize, tileBytes
+	}
+	file = p.Dir.Join(fmt.Sprintf("%s%d.%d", filename.TilesPrefix, level, index/PartHashes))
+	return file, int(index%PartHashes) * tlog.HashSize, PartHashes * tlog.HashSize
+}
+
+// lost returns the error for hashes that should be stored.
+func (p Parts) lost() error {
+	return mismatch(p.Dir.String(), "the hashes of the dropped records are lost, so the other records cannot be verified; "+
+		"'jlq mirror ORIGINAL %s' stores the hashes again if the original has them; 'jlq cat %[1]s' prints the records without verifying them",
+		human.ShellQuote(p.Dir.String()))
+}
+
+// Read is a [HashSource] in which one read must stay within one file. If the hashes are not
+// stored, the error matches [ErrMismatch].
+func (p Parts) Read(level int, index int64, dst []byte) error {
+	file, position, size := p.file(level, index)
+	data, err := file.Read(int64(size))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if len(data) < position+len(dst) {
+		return p.lost()
+	}
+	copy(dst, data[position:])
+	return nil
+}
+
+// Write durably stores consecutive hashes of a level from number index on, and keeps all
+// others. After an error, each file is old or new. If the first file lacks the hashes before
+// index, the error matches [ErrMismatch].
+func (p Parts) Write(level int, index int64, hashes []byte) error {
+	for len(hashes) > 0 {
+		var errs [maxWrites]error
+		var running sync.WaitGroup
+		for i := 0; i < maxWrites && len(hashes) > 0; i++ {
+			file, position, size := p.file(level, index)
+			part := hashes[:min(len(hashes), size-position)]
+			index, hashes = index+int64(len(part)/tlog.HashSize), hashes[len(part):]
+			running.Go(func() {
+				errs[i] = file.Update(0, func(old []byte) ([]byte, error) {
+					if len(old) < position {
+						return nil, p.lost()
+					}
+					data := make([]byte, max(len(old), position+len(part)))
+					copy(data, old)
+					copy(data[position:], part)
+					return data, nil
+				})
+			})
+		}
+		running.Wait()
+		if err := cmp.Or(errs[:]...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Add is like [Frontier.Add], and durably stores the new hashes. It writes the lowest level
+// first, so a stored hash shows that those beneath it are stored too. Discard f after an error.
+func (p Parts) Add(f *Frontier, lines []byte) error {
+	size := f.size
+	var added levels
+	f.add(lines, &added)
+	for level, hashes := range added {
+		if err := p.Write(level, size>>(level*TileHeight), hashes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckTrimAt is [Tree.CheckTrim] for the log at dir, which has no segments. from is its
+// current start. It returns nil if the records below offset start can be dropped, or if the log is
+// not an audit log. If the others could then not be verified, the error matches [ErrMismatch]
+// and names the remedy.
+func CheckTrimAt(dir store.Location, from, start uint64) error {
+	c, err := CheckpointAt(dir)
+	switch {
+	case errors.Is(err, ErrNotAudit), err == nil && start <= from:
+		return nil
+	case err != nil:
+		return err
+	case start > c.Next():
+		return mismatch(dir.String(), "the records from offset %d on are not signed yet; run the mirror that copies this log", c.Next())
+	}
+	err = CheckTrim(Parts{dir, c.First}.Read, dir.String(), c, from, start)
+	if errors.Is(err, ErrMismatch) {
+		return mismatch(dir.String(), "the hashes of the records below offset %d are missing or damaged; run 'jlq mirror ORIGINAL %s' to store them",
+			start, human.ShellQuote(dir.String()))
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+)
+
+// hashParts passes one level of hashes to put, at most [merkle.PartHashes] at a time. index
+// is the number of the first.
+type hashParts func(put func(index int64, hashes []byte) error) error
+
+// parts returns where to store the hashes of the copied records, or nil. A local destination
+// computes its own.
+func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
+	if l.to.Can(store.Segments) || l.hashless {
+		return nil
+	}
+	return &merkle.Parts{Dir: l.to.Location, First: c.First}
+}
+
+// destinationTree returns the tree of the destination's records that c, the checkpoint of the
+// source, covers. It has read the records from offset first on. An empty destination skips to
+// offset before that.
+func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset uint64) (tree *merkle.Frontier, first uint64, err error) {
+	if old := l.signed; old != nil && offset > max(l.next, old.Next()) && old.Size >= merkle.TileWidth {
+		// The source's hashes will replace those of the destination, so they must continue them.
+		tiles := merkle.Checkpoint{First: old.First, Size: old.Size - old.Size%merkle.TileWidth, Root: old.TileRoot}
+		if tree, err := trimmedTree(l.from, c, tiles.Next()); err != nil {
+			return nil, 0, err
+		} else if !tree.Matches(&tiles) {
+			return nil, 0, diverged(l.from, l.to, "the checkpoints sign different records below offset %d", tiles.Next())
+		}
+	}
+	if err := l.skipTo(ctx, offset); err != nil {
+		return nil, 0, err
+	}
+	first = l.start
+	if l.signed != nil && l.signed.Next() >= l.start {
+		if tree = l.frontier; tree != nil {
+			tree = tree.Clone()
+		} else if tree, err = l.to.signedTree(l, c); err != nil {
+			return nil, 0, err
+		}
+	}
+	if tree != nil {
+		first = tree.Next()
+	}
+	tree, err = l.hashRecords(ctx, l.to, first, min(l.next, c.Next()), l.parts(c), func(offset uint64) (*merkle.Frontier, error) {
+		if tree != nil && tree.Next() == offset {
+			return tree, nil
+		}
+		return l.copyTrimmed(ctx, c, offset)
+	})
+	return tree, first, err
+}
+
+// fillHashes stores the hashes of the signed records on a cluster, where earlier releases kept
+// only those of trimmed records. If some are lost, the copy continues without hashes.
+func (l *link) fillHashes(ctx context.Context) error {
+	signed := l.signed
+	if signed == nil || l.parts(signed) == nil || l.next < signed.Next() {
+		return nil
+	}
+	// The hashes are stored in order, so the last ones show that none is missing.
+	if err := merkle.CheckRoot(l.parts(signed).Read, l.to.String(), signed); !isDamage(err) {
+		return err
+	}
+	c, err := l.from.checkpoint()
+	if c == nil {
+		return err // catchUp reports that it is not an audit log
+	}
+	source, err := l.from.hashes(c)
+	if err != nil {
+		return err
+	}
+	load := func(offset uint64) (*merkle.Frontier, error) {
+		if tree, err := trimmedTree(l.to, signed, offset); !isDamage(err) {
+			return tree, err
+		}
+		// The destination has dropped records. It may hold the only intact hashes of earlier ones.
+		err := merkle.CheckTrim(source, l.from.String(), c, c.First, offset)
+		if rest := -(offset - c.First) % merkle.TileWidth; isDamage(err) && rest > 0 && offset+rest <= signed.Next() {
+			// The source has dropped them too, but it keeps the root of their tile.
+			offset += rest
+			if err = merkle.CheckTrim(source, l.from.String(), c, c.First, offset); err == nil {
+				l.Logger.Warn("the hashes of some dropped records are lost, so the copy cannot be restored until it is trimmed to this offset", "log", l.to.String(), "offset", offset)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return l.copyTrimmed(ctx, c, offset)
+	}
+	tree, err := l.hashRecords(ctx, l.to, min(l.start, signed.Next()), signed.Next(), l.parts(signed), load)
+	if err == nil && !tree.Matches(signed) {
+		err = auditError(l.to, "the signed root does not match the records, or the hashes of trimmed ones")
+	}
+	if l.hashless = isDamage(err); !l.hashless {
+		return err
+	}
+	l.Logger.Warn("cannot store the hashes of the copy, which a restore needs; mirror to a new destination", "log", l.to.String(), "error", err)
+	return nil
+}
+
+// copyTrimmed gives the destination the hashes of the signed records below offset start, and
+// returns their tree.
+func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
+	if start < c.First {
+		return nil, diverged(l.from, l.to, "it starts at offset %d, but the source became an audit log that starts at %d", start, c.First)
+	}
+	source, err := l.from.hashes(c)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := l.to.hashes(c)
+	if err != nil {
+		return nil, err
+	}
+	size, confirmed := int64(start-c.First), l.signed != nil && l.signed.Next() >= start
+	buf := make([]byte, merkle.PartHashes*tlog.HashSize)
+	for level := 0; size>>(level*merkle.TileHeight) > 0; level++ {
+		first, end := int64(0), size>>(level*merkle.TileHeight)
+		if level == 0 {
+			first = end - end%merkle.TileWidth // the level above stands in for the full tiles
+		}
+		if first == end {
+			continue
+		}
+		// Files are stored whole and in order, so the last hash shows that a level is complete.
+		// Until a checkpoint confirms them, they are copied again if the source still has them.
+		last := buf[:tlog.HashSize]
+		err := stored(level, end-1, last)
+		complete := err == nil
+		if complete && !confirmed {
+			err = source(level, end-1, last)
+			complete = err != nil
+		}
+		if err != nil && !isDamage(err) {
+			return nil, err
+		} else if complete {
+			continue
+		}
+		err = l.to.storeHashes(c, level, first, func(put func(index int64, hashes []byte) error) error {
+			for index := first; index < end; index += merkle.PartHashes {
+				hashes := buf[:min(end-index, merkle.PartHashes)*tlog.HashSize]
+				if err := cmp.Or(context.Cause(ctx), source(level, index, hashes)); err != nil {
+					return err
+				}
+				if err := put(index, hashes); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("cannot copy the hashes of the trimmed records below offset %d: %w", start, err)
+		}
+	}
+	tree, err := trimmedTree(l.to, c, start)
+	if isDamage(err) { // they were just copied
+		err = auditError(l.from, "the hashes of the trimmed records below offset %d are damaged", start)
+	}
+	return tree, err
+}
+
+// trimmedTree returns the tree of the records below start, the first offset of the log at
+// e. It checks that all levels of stored hashes agree, so that the root confirms each.
+func trimmedTree(e end, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
+	stored, err := e.hashes(c)
+	if err != nil {
+		return nil, err
+	}
+	tree, err := merkle.LoadFrontier(stored, c, start, 1)
+	for level := 2; err == nil && level <= merkle.TopLevel(start-c.First); level++ {
+		var other *merkle.Frontier
+		if other, err = merkle.LoadFrontier(stored, c, start, level); err == nil && !bytes.Equal(other.Bytes(), tree.Bytes()) {
+			err = auditError(e, "the hashes of the trimmed records below offset %d are damaged", start)
+		}
+	}
+	return tree, err
+}
+
+// hashRecords reads the records [from, end) of the log at e, and returns the tree that ends
+// with them. It stores their hashes in parts, unless that is nil. load returns the tree of the
+// records below an offset, or of a few more. It is called for the first record, and again after
+// any that retention drops meanwhile.
+func (j *job) hashRecords(ctx context.Context, e end, from, end uint64, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
+	if from >= end {
+		return load(end)
+	}
+	log, err := j.read(e, false)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // it was only read
+	var tree *merkle.Frontier
+	progress := j.meter(end - from)
+	for c := range j.scan(ctx, log, from, end) {
+		if trimmed(c) {
+			continue
+		} else if c.err != nil {
+			return nil, log.damaged(c.err)
+		}
+		progress(c.next-c.first, len(c.lines))
+		if tree == nil || tree.Next() < c.first {
+			if tree, err = load(c.first); err != nil {
+				return nil, err
+			}
+		}
+		if c.cut(tree.Next()); parts == nil {
+			tree.Add(c.lines)
+		} else if err := parts.Add(tree, c.lines); err != nil {
+			return nil, err
+		}
+	}
+	if tree == nil || tree.Next() < end {
+		return load(end)
+	}
+	return tree, nil
+}
