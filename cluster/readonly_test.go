@@ -80,3 +80,5 @@ func TestReadOnlyBackend(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, records(0, 3000), contents(t, openReader(t, copied, nil)))
 }
+
+func (archivedLog) Skip(context.Context, uint64, uint64) error { return errors.ErrUnsupported }

@@ -16,10 +16,10 @@
 // # Divergence
 //
 // The destination's next offset is the only record of progress. Before it appends, Copy
-// requires that offset to be within the source, and compares the last 1,000 records that
-// both logs hold. It does not compare earlier records. While it follows, it compares the
-// last copied record again before it copies more. Every append is conditional on the
-// next offset, so a second writer causes an error instead of a duplicate.
+// requires that offset to be within the source, unless the destination is empty and before
+// it. It compares the last 1,000 records that both logs hold, and no earlier ones. While it
+// follows, it compares the last copied record again before it copies more. Every append is
+// conditional on the next offset, so a second writer causes an error instead of a duplicate.
 //
 // # Durability
 //
@@ -35,14 +35,24 @@
 // batch. The second pass stores the batches that still have their digests. The source's hashes
 // are needed only for records that were trimmed before the first copy.
 //
-// A local destination computes its hash files from its own records. A cluster stores these
-// files with the log:
+// A local destination computes its hash files from its own records. A cluster can drop its
+// oldest records at any time, so it gets the hashes of each batch before the batch. It stores
+// these files with the log:
 //
-//	audit.tilesN.K     the hashes of audit.tilesN from number 2,048*K on, for trimmed records only
-//	audit.edge-OFFSET  as in a partition
+//	audit.tilesN.K     the hashes of audit.tilesN from number 2,048*K on
+//	audit.edge-OFFSET  the hashes of up to 256 records from OFFSET on
 //	audit.history      as in a partition
 //	audit.checkpoint   as in a partition
 //	audit.frontier     the right edge of the checkpoint's tree; a cache that the root confirms
+//
+// If the stored hashes do not lead to the destination's root, as in a copy by release 0.2.0,
+// Copy first derives them from its records. The source supplies those of dropped records.
+//
+// # Retention
+//
+// Retention can move the start of the source at any time. So Copy reads the first batch before
+// it decides where the copy starts, and then moves an empty destination to that offset. Once the
+// destination holds a record, records that are trimmed before they are read are a divergence.
 //
 // # Crashes
 //
@@ -52,9 +62,14 @@
 //	register the hold            nothing
 //	create each log              a hold on all records; an empty directory, or some empty logs
 //	write topic.json             empty logs that the topic does not list, or no topic yet
+//	fill in missing hashes       hashes that do not lead to the root; the next call starts over
+//	move the start               an empty log at the old or the new offset; recovery recreates
+//	                             its index and partition.json
 //	store the trimmed hashes     an empty log; each file of hashes is absent or whole
 //	check the root               unconfirmed hashes, which the next call copies again
-//	append a batch               a checked prefix of the source; recovery removes a torn record
+//	store a batch's hashes       on a cluster, the hashes of all stored records that were signed
+//	append a batch               a checked prefix of the source; recovery removes a torn record,
+//	                             and hashes without records are ignored and later overwritten
 //	hash the records             records that no checkpoint covers yet; the next root includes them
 //	replace the history          the same, with hashes that are ignored and later overwritten
 //	replace the checkpoint       the same, with events that are ignored

@@ -91,14 +91,11 @@ func (s *stream) check(ctx context.Context) error {
 }
 
 func (s *stream) moveStart(ctx context.Context, l *link, start uint64) error {
-	// A trim has no condition, and must not drop the records of another writer.
-	state, err := s.log.State(ctx)
-	if err == nil && state.Next != l.next {
+	err := s.log.Skip(ctx, l.next, start)
+	if errors.Is(err, store.ErrConflict) {
 		return diverged(l.from, l.to, "another writer appended to it at offset %d", l.next)
-	} else if err == nil {
-		err = s.log.Trim(ctx, start)
 	}
-	return s.Error("trim", err)
+	return s.Error("append", err)
 }
 
 func (s *stream) append(l *link, records [][]byte) (stored int, err error) {

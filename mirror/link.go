@@ -31,7 +31,7 @@ type link struct {
 	last        []byte             // the SHA-256 of its last record; nil if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
 	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
-	hashless    bool               // it needs stored hashes, but some are lost, so no more are added
+	hashless    bool               // some of its hashes are lost, so no more are stored
 
 	end      uint64    // the next offset of the source, as of the last catchUp
 	waiting  time.Time // since when the record at next has awaited its signature; zero if it has not
@@ -203,7 +203,7 @@ func (l *link) copyNew(ctx context.Context) error {
 		err = l.copySigned(ctx, c, history)
 	}
 	if err == nil && (l.signed == nil || l.giveUpOnSignature(l.next > before)) {
-		err = l.copyRecords(ctx, end)
+		err = l.copyUnsigned(ctx, end)
 	}
 	if err != nil {
 		return err

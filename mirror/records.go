@@ -132,8 +132,8 @@ func (l *link) skipTo(ctx context.Context, offset uint64) error {
 	return nil
 }
 
-// copyRecords copies the records below end.
-func (l *link) copyRecords(ctx context.Context, end uint64) error {
+// copyUnsigned copies the records below end, without checking them against a checkpoint.
+func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 	err := l.batches(ctx, end, nil, func(b *batch) error {
 		if err := l.skipTo(ctx, b.first); err != nil {
 			return err

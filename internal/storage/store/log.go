@@ -33,9 +33,13 @@ type Log interface {
 	// Since returns the offset of the first record that was stored at or after t, by the
 	// backend's clock. If there is none, it returns the end of the log.
 	Since(ctx context.Context, t time.Time) (uint64, error)
-	// Trim drops the records below offset before. If that exceeds the end of the log, it
-	// becomes the offset of the next record. Trim does not consult consumer groups.
+	// Trim drops the records below offset before, which must not exceed the end of the log.
+	// It does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
+	// Skip raises the next offset of a log without records from from to to. The error matches
+	// ErrConflict if the log has records or another next offset. That check is not atomic, so
+	// the log must have no other writer.
+	Skip(ctx context.Context, from, to uint64) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
