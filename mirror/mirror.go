@@ -158,7 +158,7 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) error {
 }
 
 func (j *job) copyRecords(ctx context.Context) error {
-	if j.from.isTopic() {
+	if j.ofTopic {
 		return j.copyTopic(ctx)
 	}
 	if err := j.checkSource(ctx); err != nil {
@@ -213,10 +213,13 @@ func (j *job) setEnds(from, to store.Location) error {
 	if err != nil {
 		return err
 	}
-	if dest, err := j.to.identity(); err == nil && dest == source {
+	if dest, err := j.to.identity(); ignore(err, fs.ErrNotExist) != nil {
+		return err
+	} else if err == nil && dest == source {
 		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
 	}
-	return nil
+	j.ofTopic, err = j.from.isTopic()
+	return err
 }
 
 // checkSource refuses a local source whose lines are not records, such as a compressed file.
@@ -235,6 +238,7 @@ func (j *job) checkSource(ctx context.Context) error {
 type job struct {
 	Options
 	from, to end
+	ofTopic  bool          // the source is a topic
 	slots    chan struct{} // has an element for each partition that is being copied
 	started  atomic.Bool   // the destination has passed its checks
 

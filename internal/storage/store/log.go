@@ -41,6 +41,10 @@ type Log interface {
 	// Trim drops the records below offset before, which must not exceed the end of the log.
 	// It does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
+	// Skip raises the next offset of a log without records from from to to. The error matches
+	// ErrConflict if the log has records or another next offset. That check is not atomic, so
+	// the log must have no other writer.
+	Skip(ctx context.Context, from, to uint64) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
