@@ -49,6 +49,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 			continue
 		}
 		c := m.g.newClaim(n)
+		c.floating = m.floating
 		switch err := c.acquire(m.Info().ID); {
 		case errors.Is(err, fs.ErrExist):
 			m.mu.Lock()

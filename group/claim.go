@@ -41,6 +41,11 @@ type claim struct {
 	attempts int
 	suspect  bool
 
+	// floating is the result of Group.floats. backlog is then the records that the log held at
+	// the claim. Until the first is read, the group loses nothing if they are trimmed.
+	floating bool
+	backlog  reader.Span
+
 	// These fields mirror the claim's entry in the offsets file; marked is its
 	// Held. Member.commitMu guards them.
 	committed uint64
@@ -142,6 +147,10 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 	if e.Next > next && c.inCopy() {
 		c.next = next
 		return nil, nil
+	}
+	if c.floating && e.Gen == 0 && e.Next <= next {
+		e.Next = max(e.Next, start)
+		c.backlog = reader.Span{From: e.Next, To: next}
 	}
 	lost, err := c.validateOffset(e, start, next)
 	if err != nil {

@@ -51,6 +51,7 @@ type Member struct {
 	roster        *roster
 	lastError     [taskCount]string // of each task
 	registered    []int             // partitions known to be in the offsets file
+	floating      bool              // during Join, the result of Group.floats
 	limitReported bool              // a CrowdedError was reported
 	missing       int               // partitions of its share that it does not hold
 	pollDelay     time.Duration     // before it tries to claim them again
@@ -98,7 +99,13 @@ func (m *Member) join(ctx context.Context) error {
 	if n, ok := m.g.src.pinned(); ok && len(numbers) == 0 {
 		return &PartitionError{Partition: n, Err: ErrHidden}
 	}
-	if err := m.g.register(ctx, numbers); err != nil {
+	file, err := m.g.readOffsets()
+	if err != nil {
+		return err
+	}
+	m.floating = m.g.floats(file)
+	defer func() { m.floating = false }()
+	if err := m.g.registerIn(ctx, file, numbers); err != nil {
 		return err
 	}
 	m.registered = numbers

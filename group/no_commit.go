@@ -63,6 +63,7 @@ func (m *Member) dropDeleted() error {
 // begins at Options.Start.
 func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number int) {
 	g, c := m.g, m.g.newClaim(number)
+	c.floating = g.floats(file)
 	var lost *LostError
 	var err error
 	e, ok := file.Lookup(g.name, c.key)

@@ -78,6 +78,11 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 	if err != nil {
 		return err
 	}
+	return g.registerIn(ctx, file, numbers)
+}
+
+// registerIn is register for a caller that has just read the offsets file.
+func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int) error {
 	entries, known := file.Groups[g.name]
 	start := g.opts.Start
 	if known {

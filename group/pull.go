@@ -296,6 +296,10 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
 		s.w.pass(e.Start)
 		s.cursor.seek(e.Start)
+		if b := &s.claim.backlog; e.Offset == b.From && e.Start <= b.To {
+			b.From = e.Start
+			return nil, errYield
+		}
 		return nil, &PartitionError{Partition: s.claim.number, Err: &LostError{
 			Group: s.m.g.name, Path: s.claim.path, Partition: s.claim.number, From: e.Offset, To: e.Start}}
 	}

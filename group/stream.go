@@ -123,7 +123,7 @@ func (s *stream) seek(offset uint64) {
 	clear(s.retry.nacks)
 	s.cursor.seek(offset)
 	s.w = newWindow(offset)
-	s.retry.isolateTo = 0
+	s.retry.isolateTo, s.claim.backlog = 0, reader.Span{}
 	s.errs.reset()
 	s.mu.Unlock()
 	notify(s.m.wake)

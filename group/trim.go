@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -30,6 +31,13 @@ func awaitTrim(ctx context.Context, log *reader.Log, announced uint64) error {
 		}
 	}
 	return nil
+}
+
+// floats reports whether a new member begins at the first record that it can read, instead of
+// reporting the records that are trimmed while it starts. That applies to a group that is not in
+// file yet, on a cluster, whose servers can expire records several times a second.
+func (g *Group) floats(file offsets.File) bool {
+	return file.Groups[g.name] == nil && g.opts.Start.kind == toStart && g.src.loc.Can(store.Replication)
 }
 
 // avoidTrim treats e, which to has selected, as if the trim to offset announced had come first.

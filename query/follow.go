@@ -60,13 +60,13 @@ func (r *run) followStart(in *input) (records, error) {
 		if errors.Is(err, reader.ErrNoTime) {
 			err = nil // later records may have timestamps
 		}
-		return in.log.Follow(r.ctx, in.firstOffset()), err
+		return in.log.Follow(r.ctx, in.floating(in.firstOffset())), err
 	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
 		offset, err := in.offset(from)
 		if r.source.plain {
 			_, _, _, _ = in.log.Locate(offset) // counts the lines before it; Follow repeats any error
 		}
-		return in.log.Follow(r.ctx, offset), err
+		return in.log.Follow(r.ctx, in.floating(offset)), err
 	}
 
 	// Start some records before the end or, so that context continues into the new
@@ -97,7 +97,7 @@ func (r *run) followStart(in *input) (records, error) {
 		}
 		return in.log.FollowAt(r.ctx, position), err
 	case search:
-		return in.log.Follow(r.ctx, offset-min(before, offset-in.start)), nil
+		return in.log.Follow(r.ctx, in.floating(offset-min(before, offset-in.start))), nil
 	}
 	return in.log.FollowTail(r.ctx, before), nil
 }
@@ -109,6 +109,15 @@ func (in *input) firstOffset() uint64 {
 		return in.next
 	}
 	return in.spans[0].From
+}
+
+// floating returns Earliest in place of the first offset of the log, unless the caller named
+// that offset. A trim that comes before the first read is then no loss.
+func (in *input) floating(offset uint64) uint64 {
+	if from, _ := in.bounds(); offset != in.start || in.start == in.next || in.source.plain || from.Kind == AtOffset || in.run.Spans != nil {
+		return offset
+	}
+	return reader.Earliest
 }
 
 // followTopic follows all partitions of a topic, including those added later.
@@ -130,8 +139,12 @@ func (r *run) followTopic(emit func(*row) error) error {
 	}
 	for _, in := range r.inputs {
 		i := in.id.Partition
-		if from[i] = max(from[i], in.firstOffset()); caughtUp {
+		if offset, begun := from[i]; caughtUp {
 			from[i] = in.next
+		} else if begun {
+			from[i] = max(offset, in.firstOffset())
+		} else {
+			from[i] = in.floating(in.firstOffset())
 		}
 	}
 	return r.selected(r.follow(r.topicArrivals(0, from)))(emit)
