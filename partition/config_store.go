@@ -134,7 +134,7 @@ func configDir(loc store.Location) (string, error) {
 
 // UpdateConfig calls change with the settings of the partition or topic at path,
 // and stores the result atomically and durably unless change fails. It drops no
-// records and works beside a running writer, which keeps its old settings.
+// records and works beside a running writer, which keeps its old settings; see [Config].
 // Concurrent updates take turns, and each waits for up to [Options.LockWait].
 //
 // If there is no log at path, UpdateConfig first creates an empty partition, unless

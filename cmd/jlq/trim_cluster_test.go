@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
+)
+
+func TestTrimOnCluster(t *testing.T) {
+	testplan.Slow(t)
+	t.Parallel()
+	root := natstest.Start(t, 1).Address()
+	// A line has the exit code, the arguments and, after =>, a part of the output. Each append
+	// stores 100 records of three bytes.
+	for line := range strings.Lines(strings.TrimSpace(`
+		2 trim --keep-records 1 --execute $C/log => no such log
+		2 config --compress $C/log => compress: not supported on a cluster
+		0 config --keep-records 60 $C/log => created an empty partition
+		1 trim $C/log => there are no records
+		0 append $C/log => retention dropped 40 records
+		0 consume -g billing -n 5 $C/log => 54
+		0 trim --keep-records 10 $C/log => would drop 5 records
+		0 trim --keep-records 10 --execute --json $C/log => "new_start":45
+		1 trim --keep-records 10 --execute $C/log => group billing still needs offset 45
+		1 trim --before 101 --execute $C/log => $C/log: offset 101 does not exist yet
+		2 trim --keep-segments 1 $C/log => keep-segments: not supported on a cluster
+		0 trim --keep-bytes 30 --force --execute $C/log => group billing lost 45 records
+		0 append --keep-records 1 --max-held-bytes 30 $C/log => dropped 100 records that a group had not consumed
+		2 roll $C/log => only on local files
+		0 topic create -p 2 $C/shop => created
+		0 append $C/shop => 100 records stored
+		0 config --keep-records 10 $C/shop => the next writer can drop 80 records
+		0 trim --before shop-1@45 --execute $C/shop => shop/1: dropped 45 records
+		0 trim --execute $C/shop => shop/0: dropped 40 records
+		0 count $C/shop => 15
+	`)) {
+		command, want, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(line), "$C", root), " => ")
+		words := strings.Fields(command)
+		cmd := exec.Command("jlq", words[1:]...)
+		var input strings.Builder
+		for n := range 100 {
+			fmt.Fprintf(&input, "%d\n", 10+n%90)
+		}
+		cmd.Stdin = strings.NewReader(input.String())
+		output, err := cmd.CombinedOutput()
+		require.NotNil(t, cmd.ProcessState, err)
+		require.Equal(t, words[0], fmt.Sprint(cmd.ProcessState.ExitCode()), "%s: %s", command, output)
+		require.Contains(t, string(output), want, command)
+	}
+}
