@@ -331,6 +331,46 @@ func TestGroupsAreReadFirst(t *testing.T) {
 	require.EqualValues(t, 2, readOffsets(t, nil, to).Groups["g"]["0"].Next)
 }
 
+// A consumer has read its offset, and has not claimed the generation yet.
+func TestGroupMovedWhileJoining(t *testing.T) {
+	mem := vfstest.NewMem()
+	add(t, "/log", &partition.Options{FS: mem}, 3, 0)
+	require.NoError(t, openGroup(t, mem, "/log", "g").Register(t.Context()))
+	place, err := offsets.Locate(store.Resolve(mem, "/log"))
+	require.NoError(t, err)
+	var moved atomic.Bool
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) (err error) {
+		if op.Path == place.Lock && !moved.Swap(true) {
+			_, err = offsets.Update(place, 0, func(f *offsets.File) error { f.Set("g", "0", offsets.Entry{Next: 2, Gen: 1}); return nil })
+		}
+		return err
+	})
+	m, err := openGroup(t, fault, "/log", "g").Join(t.Context())
+	if err == nil {
+		defer m.Close()
+		for _, err = range m.Messages(t.Context()) {
+			break
+		}
+	}
+	require.ErrorIs(t, err, group.ErrFenced)
+}
+
+// A power loss took the index entry of a dead letter, but not the commit after it.
+func TestUnpublishedDeadLetter(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 3, 0)
+	g := openGroup(t, nil, from, "g")
+	consume(t, g, 1, 0)
+	files, err := filepath.Glob(g.DeadPath(0) + "/*" + filename.RecordsExt)
+	require.NoError(t, err)
+	letter, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(files[0], append(letter, letter...), 0o600))
+	_, err = Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond})
+	require.ErrorContains(t, err, "dead letters without index entries")
+	require.Empty(t, readOffsets(t, nil, to).Groups)
+}
+
 // TestGroupsCrash stops a first copy and an update before each change to the files.
 func TestGroupsCrash(t *testing.T) {
 	testplan.Slow(t)
@@ -351,7 +391,8 @@ func TestGroupsCrash(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, partition.WriteConfig("/from", opts, partition.Config{MaxAge: 2 * time.Hour}))
 
-		for step, done := int64(1), false; !done; step++ {
+		stride := int64(testplan.Count(3, 1))
+		for step, done := 1+int64(testplan.Seed(t)%10)%stride, false; !done; step += stride {
 			mem := base.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 			var changes atomic.Int64
 			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
