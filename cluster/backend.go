@@ -59,7 +59,7 @@ type backend struct {
 	denied     sync.Map                  // the errors of the subjects for which the server refused permission
 }
 
-func (*backend) Capabilities() store.Capability { return store.Replication }
+func (*backend) Capabilities() store.Capability { return store.Replication | store.Retention }
 
 // MaxBytes returns the lowest limit of its partitions for a topic.
 func (s *backend) MaxBytes(name string) int {

@@ -41,6 +41,11 @@ type claim struct {
 	attempts int
 	suspect  bool
 
+	// floating is the result of Group.floats. backlog is then the records that the log held at
+	// the claim. Until the first is read, the group loses nothing if they are trimmed.
+	floating bool
+	backlog  reader.Span
+
 	// These fields mirror the claim's entry in the offsets file; marked is its
 	// Held. Member.commitMu guards them.
 	committed uint64
@@ -108,7 +113,7 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 	err = g.updateOffsets(func(f *offsets.File) error {
 		for i := range out {
 			if b := &out[i]; b.err == nil {
-				b.err = b.takeGeneration(f)
+				b.err = b.takeGeneration(f, file.Groups[g.name][b.key].Next)
 			}
 		}
 		if !slices.ContainsFunc(out, good) {
@@ -143,6 +148,10 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		c.next = next
 		return nil, nil
 	}
+	if c.floating && e.Gen == 0 && e.Next <= next {
+		e.Next = max(e.Next, start)
+		c.backlog = reader.Span{From: e.Next, To: next}
+	}
 	lost, err := c.validateOffset(e, start, next)
 	if err != nil {
 		return nil, err
@@ -172,10 +181,14 @@ func (c *claim) validateOffset(e offsets.Entry, start, next uint64) (*LostError,
 	return nil, err
 }
 
-func (c *claim) takeGeneration(f *offsets.File) error {
+// takeGeneration increments the generation of the entry, whose offset was validated at next.
+func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	e, err := c.registered(*f)
 	if err != nil {
 		return err
+	}
+	if e.Next != next { // a mirror takes no claim
+		return fmt.Errorf("%w: group %s, partition %d: the offset moved while the partition was claimed", ErrFenced, c.g.name, c.number)
 	}
 	if c.skippedFile {
 		e = offsets.Entry{Gen: e.Gen}

@@ -63,6 +63,7 @@ func (m *Member) dropDeleted() error {
 // begins at Options.Start.
 func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number int) {
 	g, c := m.g, m.g.newClaim(number)
+	c.floating = g.floats(file)
 	var lost *LostError
 	var err error
 	e, ok := file.Lookup(g.name, c.key)
@@ -71,7 +72,7 @@ func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number
 		if file.Groups[g.name] != nil {
 			to = ToStart()
 		}
-		e, err = g.startEntry(ctx, number, to)
+		e, err = g.startEntry(ctx, number, to, 0)
 	}
 	if err == nil {
 		lost, err = c.resume(ctx, e)

@@ -78,17 +78,57 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	if err != nil {
 		return err
 	}
-	var mode fs.FileMode
+	opts := l.writer
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
-		if mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
+		if opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
 			return err
 		}
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
-	f.writer, err = private.Of(&partition.Options{
-		MaxRecordBytes: f.limit, TailCache: -1, Mode: mode, AllowNetwork: l.AllowNetwork, Logger: l.Logger, FS: l.fs,
-	}).OpenMirror(f.Path(), start, c != nil)
+	opts.MaxRecordBytes, opts.TailCache, opts.AllowNetwork, opts.Logger, opts.FS = f.limit, -1, l.AllowNetwork, l.Logger, l.fs
+	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, c != nil)
 	return err
+}
+
+// check does nothing, because the writer holds the lock, and checks its files at each append.
+func (*files) check(context.Context) error { return nil }
+
+// moveStart renames the empty records file. Without a partition.json, a log starts at its
+// first records file, so a crash leaves an empty log at the old or the new offset.
+func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
+	fsys, dir := f.FS(), f.Path()
+	set, old := segment.Place{Path: dir}.Segments(fsys), segment.PairAt(dir, l.next)
+	move := func() error {
+		// Another writer may have had the lock in between.
+		found, err := set.List()
+		if err != nil {
+			return err
+		}
+		if info, err := fsys.Stat(old.Records); err != nil {
+			return err
+		} else if len(found) > 1 || info.Size > 0 {
+			return diverged(l.from, l.to, "it has records besides those that were copied")
+		}
+		if err := fsys.Remove(f.Join(filename.Partition).Path()); err != nil {
+			return err
+		}
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		if err := cmp.Or(set.RemoveOptional(old), fsys.Remove(old.Index), fsys.SyncDir(dir)); err != nil {
+			return err
+		}
+		return cmp.Or(fsys.Rename(old.Records, set.Pair(start).Records), fsys.SyncDir(dir))
+	}
+	var locks segment.Locks
+	err := cmp.Or(f.close(), locks.Take(fsys, dir))
+	if err == nil {
+		err = move()
+	}
+	if err = errors.Join(err, locks.Release()); err != nil {
+		return err
+	}
+	return f.openWriter(l, start, f.limit)
 }
 
 func (*files) maxBatch() int { return batchRecords }
@@ -130,7 +170,7 @@ func (f *files) signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, err
 func (f *files) storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error {
 	name := fmt.Sprint(filename.TilesPrefix, level)
 	if level == 0 {
-		name, _ = partName(c, level, first)
+		name = fmt.Sprint(filename.EdgePrefix, c.First+uint64(first))
 	}
 	like := vfs.Like(f.FS(), f.Join(filename.Partition).Path())
 	return vfs.Replace(like, f.Join(name).Path(), 0, func(w io.Writer) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,10 @@ type Values struct {
 type Mask uint32
 
 const all = ^Mask(0)
+
+// NeedSegments is the settings that have no meaning in a log without segments: the three segment
+// limits, keep-segments, compress and search-index.
+const NeedSegments Mask = 1<<0 | 1<<1 | 1<<2 | 1<<5 | 1<<9 | 1<<10
 
 // field is a setting's flag name and a pointer to its value.
 type field struct {
@@ -117,6 +122,27 @@ func (c Values) Get(s Mask) string {
 		}
 	}
 	return ""
+}
+
+// Among returns the settings in s that are nonzero.
+func (c Values) Among(s Mask) (set Mask) {
+	for one := range c.fields(s) {
+		if c.Has(one) {
+			set |= one
+		}
+	}
+	return set
+}
+
+// With returns c with the settings in s taken from other.
+func (c Values) With(s Mask, other Values) Values {
+	to, from := reflect.ValueOf(&c).Elem(), reflect.ValueOf(other)
+	for i := range to.NumField() {
+		if s&(1<<i) != 0 {
+			to.Field(i).Set(from.Field(i))
+		}
+	}
+	return c
 }
 
 // Has reports whether any setting in s is nonzero.

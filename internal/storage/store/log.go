@@ -37,12 +37,21 @@ type Log interface {
 	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
 	// appended after some of the records.
 	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
+	// Now returns the time by the backend's clock.
+	Now(ctx context.Context) (time.Time, error)
+	// StoredAt returns when a record was stored, by the backend's clock. If the log does not
+	// hold it, the error matches ErrMissing.
+	StoredAt(ctx context.Context, offset uint64) (time.Time, error)
 	// Since returns the offset of the first record that was stored at or after t, by the
 	// backend's clock. If there is none, it returns the end of the log.
 	Since(ctx context.Context, t time.Time) (uint64, error)
 	// Trim drops the records below offset before, which must not exceed the end of the log.
 	// It does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
+	// Skip raises the next offset of a log without records from from to to. The error matches
+	// ErrConflict if the log has records or another next offset. That check is not atomic, so
+	// the log must have no other writer.
+	Skip(ctx context.Context, from, to uint64) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
