@@ -6,8 +6,8 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 	"syscall"
+	"time"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/private"
