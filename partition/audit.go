@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -85,12 +86,16 @@ func (p *Partition) checkAuditOptions() error {
 // refuseNewMember prevents the creation of a partition that its topic would not list or
 // could not verify. Package topic creates the directories of its own partitions.
 func (p *Partition) refuseNewMember() error {
-	if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); !numbered {
+	number, numbered := offsets.ParsePartition(filepath.Base(p.place.Path))
+	if !numbered {
 		return nil
 	}
 	parent, err := offsets.Locate(store.Local(p.opts.FS, vfs.Parent(p.place.Path)))
 	if err == nil && parent.Partition < 0 && (parent.Audit || p.signing != nil) { // a damaged topic.json does not block a partition
 		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", p.place.Path, parent.Topic)
+	}
+	if err == nil && parent.Partition < 0 && slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
+		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", p.place.Path, number, parent.Topic)
 	}
 	return nil
 }

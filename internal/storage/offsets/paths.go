@@ -32,6 +32,7 @@ type Place struct {
 	Topic      string // the topic's name; "" outside a topic
 	Partition  int    // the selected partition; -1 for a whole topic
 	Partitions int    // the count in topic.json; 0 outside a topic
+	Deleted    []int  // the partitions that topic.json lists as deleted
 	Audit      bool   // topic.json requires a signing key
 	Bare       bool   // the log is a plain file
 
@@ -112,6 +113,16 @@ func Locate(log store.Location) (Place, error) {
 	return locateDir(log, partitionByAnyName)
 }
 
+// In returns the place of a topic with the given name, or of a standalone partition if topic
+// is "". Unlike [Locate] it reads nothing, so the log may be damaged or missing.
+func In(dir store.Location, topic string) Place {
+	place := dirAt(dir, topicMeta{Name: topic}, 0)
+	if !dir.Can(store.Segments) {
+		place.protocol = compareAndSwap{}
+	}
+	return place
+}
+
 // locateDir locates a topic or a partition. inTopic finds the topic of a partition.
 func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, error)) (Place, error) {
 	topic, ok, err := readTopic(dir)
@@ -159,7 +170,7 @@ func dirAt(dir store.Location, topic topicMeta, partition int) Place {
 	return Place{
 		Dir: dir, Groups: dir.Join(filename.Groups), Dead: dir.Join(filename.Dead),
 		Path: dir.Path(), File: file, Lock: file + filename.LockExt, protocol: lockAndRename{},
-		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Audit: topic.Audit,
+		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Deleted: topic.Deleted, Audit: topic.Audit,
 	}
 }
 
@@ -224,6 +235,7 @@ func partitionOf(log store.Location) (Place, bool, error) {
 type topicMeta struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
+	Deleted    []int  `json:"deleted"`
 	Audit      bool   `json:"audit"`
 }
 
