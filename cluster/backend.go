@@ -137,6 +137,8 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 		return nil, fmt.Errorf("%w: stream %s has no %s in its metadata", partition.ErrNotLog, l.stream, formatKey)
 	case version > format:
 		return nil, fmt.Errorf("%w: format %d; the highest supported format is %d", partition.ErrNewerFormat, version, format)
+	case l.deleted(info.Config):
+		return nil, errDeleted{}
 	case info.Config.Metadata[nameKey] == name+"/0":
 		return nil, partition.ErrTopic
 	case info.Config.Metadata[nameKey] != name:
@@ -184,14 +186,23 @@ func (s *backend) List(dir string) (names []string, err error) {
 }
 
 // listLogs returns the names that have a partition 0.
-func (s *backend) listLogs() (names []string, err error) {
+func (s *backend) listLogs() ([]string, error) {
+	names, err := s.streamNames("jlq.*.0.*")
+	for i, stream := range names {
+		names[i] = unescape(strings.TrimSuffix(strings.TrimPrefix(stream, streamPrefix), "~0"))
+	}
+	return names, err
+}
+
+// streamNames returns the streams whose subjects overlap filter.
+func (s *backend) streamNames(filter string) (names []string, err error) {
 	for {
 		var page struct {
 			Total   int
 			Streams []string
 		}
 		err := s.retry(context.Background(), func(ctx context.Context) error {
-			if err := s.api(ctx, "STREAM.NAMES", map[string]any{"subject": "jlq.*.0.*", "offset": len(names)}, &page); err != nil {
+			if err := s.api(ctx, "STREAM.NAMES", map[string]any{"subject": filter, "offset": len(names)}, &page); err != nil {
 				return err
 			}
 			return s.confirmNames(ctx)
@@ -199,9 +210,7 @@ func (s *backend) listLogs() (names []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, stream := range page.Streams {
-			names = append(names, unescape(strings.TrimSuffix(strings.TrimPrefix(stream, streamPrefix), "~0")))
-		}
+		names = append(names, page.Streams...)
 		if len(page.Streams) == 0 || len(names) >= page.Total {
 			return names, nil
 		}

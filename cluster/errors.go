@@ -85,6 +85,10 @@ type refusal struct{ *jetstream.APIError }
 
 func (e refusal) Unwrap() error { return e.APIError }
 
+func (e refusal) Is(target error) bool {
+	return target == store.ErrFull && (e.ErrorCode == codeAccountFull || e.ErrorCode == codeServerFull)
+}
+
 func (e refusal) Error() string {
 	text := fmt.Sprintf("the server refused the request: %s (error %d)", e.Description, e.ErrorCode)
 	if remedy, ok := remedies[e.ErrorCode]; ok {

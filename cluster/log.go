@@ -56,6 +56,9 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 	if !info.Created.Equal(l.created) {
 		return nil, fmt.Errorf("%w: stream %s was deleted and created again", partition.ErrReplaced, l.stream)
 	}
+	if l.deleted(info.Config) {
+		return nil, errDeleted{}
+	}
 	raise(&l.seen, info.State.LastSeq)
 	if info.State.Msgs > 0 {
 		raise(&l.seenTime, uint64(info.State.LastTime.UnixNano()))

@@ -27,6 +27,8 @@ func (archive) Read(string, int64) ([]byte, error)                             {
 func (archive) List(string) ([]string, error)                                  { return nil, fs.ErrNotExist }
 func (archive) Present(string, bool) (bool, error)                             { return false, nil }
 func (archive) CreateLog(string, uint64) error                                 { return errReadOnly }
+func (archive) ListLogs(string) ([]string, error)                              { return nil, nil }
+func (archive) Remove(string) error                                            { return errReadOnly }
 func (archive) Update(string, fs.FileMode, func([]byte) ([]byte, error)) error { return errReadOnly }
 
 func (archive) Lock(string, store.LockKind, fs.FileMode, []byte) (store.Lock, error) {

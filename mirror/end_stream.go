@@ -132,7 +132,7 @@ func (s *stream) storeTopic(data []byte) error {
 		return nil
 	}
 	// A cluster finds a topic by its partition 0, even if that is deleted.
-	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); err != nil {
+	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); ignore(err, fs.ErrNotExist) != nil {
 		return err
 	}
 	return s.put(filename.Topic, data)

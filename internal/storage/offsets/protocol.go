@@ -62,6 +62,11 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 	file := p.Dir.Join(filename.Offsets)
 	limit := file.MaxBytes()
 	return nil, file.Update(perm, func(old []byte) ([]byte, error) {
+		if old == nil { // a later log must not inherit the groups of one that was just deleted
+			if _, err := p.Dir.Stat(); err != nil {
+				return nil, err
+			}
+		}
 		f, err := decodeOnlyVersion(old)
 		if err != nil {
 			return nil, file.Error("read", err)

@@ -232,3 +232,22 @@ func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error
 	}
 	return log, l.Error("create", err)
 }
+
+// ListLogs calls [Logs.ListLogs].
+func (l Location) ListLogs() ([]string, error) {
+	logs, ok := l.backend.(Logs)
+	if !ok {
+		return nil, l.Error("list", errors.ErrUnsupported)
+	}
+	names, err := logs.ListLogs(l.name)
+	return names, l.Error("list", err)
+}
+
+// Remove calls [Logs.Remove].
+func (l Location) Remove() error {
+	logs, ok := l.backend.(Logs)
+	if !ok {
+		return l.Error("delete", errors.ErrUnsupported)
+	}
+	return l.Error("delete", logs.Remove(l.name))
+}

@@ -11,6 +11,14 @@ type Logs interface {
 	// nothing if the name is taken.
 	CreateLog(name string, first uint64) error
 	OpenLog(ctx context.Context, name string) (Log, error)
+	// ListLogs returns the logs beneath a name, relative to it, such as "1" and "dead/billing/1".
+	// A log outside a topic is listed as its own "0". A log can be listed although it cannot be
+	// opened: until its removal is complete, and a partition 0 until its topic is removed.
+	ListLogs(name string) ([]string, error)
+	// Remove removes a log, topic or partition, with the logs, small files and locks beneath its
+	// name. It consults nobody, and succeeds if there is nothing to remove. After an interruption,
+	// a call completes it, and until then the name of a log or topic cannot be created again.
+	Remove(name string) error
 }
 
 // Replicated is implemented by a backend with [Replication].

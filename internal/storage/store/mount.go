@@ -31,6 +31,8 @@ func (unmounted) List(string) ([]string, error)                { return nil, Err
 func (unmounted) Present(string, bool) (bool, error)           { return false, ErrNotConnected }
 func (unmounted) CreateLog(string, uint64) error               { return ErrNotConnected }
 func (unmounted) OpenLog(context.Context, string) (Log, error) { return nil, ErrNotConnected }
+func (unmounted) ListLogs(string) ([]string, error)            { return nil, ErrNotConnected }
+func (unmounted) Remove(string) error                          { return ErrNotConnected }
 func (unmounted) Update(string, fs.FileMode, func([]byte) ([]byte, error)) error {
 	return ErrNotConnected
 }

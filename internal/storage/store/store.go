@@ -131,6 +131,8 @@ var (
 	ErrConflict = errors.New("another writer was first")
 	// ErrTooLarge reports a file or record that exceeds [Backend.MaxBytes].
 	ErrTooLarge = errors.New("too large for the server's max_payload")
+	// ErrFull reports that a backend without [Segments] refused a write for lack of space.
+	ErrFull = errors.New("the storage is full")
 	// ErrMissing reports that a log does not hold a record below its end.
 	ErrMissing = errors.New("the record was deleted from its stream")
 )

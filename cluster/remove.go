@@ -1,0 +1,166 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// deletedKey marks, in its metadata, the stream of a partition 0 that stays only to keep its name.
+// The value is the name that was deleted: that of the partition, or of its whole log.
+const deletedKey = "jlq.deleted"
+
+// errDeleted reports a name that has this mark.
+type errDeleted struct{}
+
+func (errDeleted) Error() string {
+	return "it was deleted; if that was interrupted, repeat the deletion"
+}
+func (errDeleted) Is(target error) bool { return target == fs.ErrNotExist }
+
+func (s *backend) ListLogs(name string) (names []string, err error) {
+	escaped, err := escape(name, "~")
+	if err != nil {
+		return nil, err
+	}
+	prefix := streamPrefix + escaped + "~"
+	streams, err := s.streamNames(strings.ReplaceAll(prefix, "~", ".") + ">")
+	for _, stream := range streams {
+		// The subjects of another program's stream can match too.
+		if rest, ok := strings.CutPrefix(stream, prefix); ok {
+			names = append(names, unescape(strings.ReplaceAll(rest, "~", "/")))
+		}
+	}
+	return names, err
+}
+
+// Remove removes the stream of partition 0 last, because no new log can take the name while
+// that exists. Every step can be repeated. An interruption leaves one of these states:
+//
+//	before this step                  state
+//	close the stream of partition 0   unchanged
+//	delete the other streams          the log cannot be opened, appended to or created
+//	purge the small files             likewise; the other streams are gone
+//	delete the stream of partition 0  likewise; a new log will inherit nothing
+//
+// If name is a partition, its small files are purged first, so that [backend.ListLogs] finds
+// it until nothing is left. The stream of partition 0 is then emptied instead of deleted,
+// because listLogs and Stat find the topic by it.
+func (s *backend) Remove(name string) error {
+	l, err := s.newLog(name)
+	if err != nil {
+		return err
+	}
+	info, err := s.ownStream(l.stream)
+	if err != nil {
+		return err
+	}
+	_, partition, inTopic := strings.Cut(name, "/")
+	if !inTopic || partition == "0" {
+		if err := s.whileExists(info, l.close); err != nil {
+			return err
+		}
+	}
+	if !inTopic {
+		others, err := s.ListLogs(name)
+		if err != nil {
+			return err
+		}
+		for _, other := range others {
+			if other == "0" {
+				continue
+			}
+			if err := s.Remove(name + "/" + other); err != nil {
+				return err
+			}
+		}
+	}
+	subject, err := subjectOf(name)
+	if err != nil {
+		return err
+	}
+	// A purge with a filter keeps the bucket's last sequence number, so no revision is reused.
+	err = s.retry(context.Background(), func(ctx context.Context) error {
+		return s.api(ctx, "STREAM.PURGE."+bucketStream, map[string]string{"filter": subject + ".>"}, &struct{}{})
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if partition == "0" {
+		return s.whileExists(info, l.emptyAndSeal)
+	}
+	return s.whileExists(info, func(ctx context.Context, _ *streamInfo) error {
+		return s.api(ctx, "STREAM.DELETE."+l.stream, struct{}{}, &struct{}{})
+	})
+}
+
+// ownStream describes a stream. It returns nil if there is none, or jlq did not create it.
+func (s *backend) ownStream(stream string) (info *streamInfo, err error) {
+	err = s.retry(context.Background(), func(ctx context.Context) error {
+		info, err = s.info(ctx, stream, "")
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Config.Metadata[formatKey] == "" {
+		return nil, nil
+	}
+	return info, err
+}
+
+// whileExists retries step with the current state of the stream that was, which may be nil.
+// The server's operations have no condition, and a retry must not reach a new log of that name.
+func (s *backend) whileExists(was *streamInfo, step func(context.Context, *streamInfo) error) error {
+	if was == nil {
+		return nil
+	}
+	err := s.retry(context.Background(), func(ctx context.Context) error {
+		now, err := s.info(ctx, was.Config.Name, "")
+		if err != nil || !now.Created.Equal(was.Created) {
+			return err
+		}
+		return step(ctx, now)
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// deleted reports whether l, or the topic that contains it, is marked as deleted.
+func (l *log) deleted(config jetstream.StreamConfig) bool {
+	name := config.Metadata[deletedKey]
+	return name == l.name || name+"/0" == l.name
+}
+
+// close marks l as deleted, and moves its stream to a subject that no producer uses. Sealing
+// would stop producers too, but a sealed stream cannot be purged.
+func (l *log) close(ctx context.Context, info *streamInfo) error {
+	config := info.Config
+	if l.deleted(config) {
+		return nil
+	}
+	config.Metadata[deletedKey], config.Subjects = l.name, []string{l.subject + ".deleted"}
+	return l.api(ctx, "STREAM.UPDATE."+l.stream, config, &struct{}{})
+}
+
+// emptyAndSeal drops the records of a closed stream. The stream then gets its subjects back,
+// so that a producer is refused at once instead of waiting for a reply.
+func (l *log) emptyAndSeal(ctx context.Context, info *streamInfo) (err error) {
+	for info.State.Msgs > 0 { // a purge misses the appends that are not committed yet
+		if err := l.api(ctx, "STREAM.PURGE."+l.stream, struct{}{}, &struct{}{}); err != nil {
+			return err
+		}
+		if info, err = l.info(ctx, l.stream, ""); err != nil {
+			return err
+		}
+	}
+	config := info.Config
+	if config.Sealed {
+		return nil
+	}
+	config.Sealed, config.Subjects = true, l.config(0).Subjects
+	config.MaxBytes = min(config.MaxBytes, 1) // returns the storage that a limit reserves
+	return l.api(ctx, "STREAM.UPDATE."+l.stream, config, &struct{}{})
+}
