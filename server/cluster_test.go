@@ -86,7 +86,6 @@ func TestCluster(t *testing.T) {
 	require.JSONEq(t, `{"count":1,"partitions":[{"partition":2,"first":0,"count":1}]}`, f.post("orders/records?partition=2", records(10, 11)))
 	require.Equal(t, records(0, 11), other.get("orders/records"))
 	f.post("orders/partitions/2/hide", "")
-	f.expect(http.StatusUnprocessableEntity, "DELETE orders/partitions/2?force=true", "")
 	var listed []string
 	for _, l := range decode[map[string][]logStatus](t, other.get("/v1/logs"))["logs"] {
 		require.True(t, l.Cluster && l.Bytes > 0 && !l.LastAppend.IsZero())
@@ -97,6 +96,7 @@ func TestCluster(t *testing.T) {
 	// One log.
 	only := serve(t, c.Path("orders/2"))
 	require.Equal(t, records(10, 11), only.get("2/records"))
+	require.Contains(t, f.expect(http.StatusOK, "DELETE orders/partitions/2?force=true", ""), `"done":true`)
 	only = serve(t, c.Path("app/"))
 	only.post("app/records", "1")
 	only.expect(http.StatusNotFound, "GET orders", "")

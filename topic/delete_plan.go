@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -22,17 +25,28 @@ type Deletion struct {
 	Partitions []int
 	// Force overrides the objections listed by [DeletePlan.Against].
 	Force bool
+	// Log deletes the whole log at the path, so Partitions must be nil. Besides a topic, that can
+	// be a standalone partition, a topic without a usable topic.json, or what remains of a log on
+	// a cluster. Partitions need not be hidden, and files that jlq did not create are kept, even
+	// with Force. A plain file and a single partition of a topic are refused.
+	Log bool
 }
 
 // DeletePlan describes the data that a deletion removes and any reasons to refuse
 // it. Its JSON keys are stable.
 type DeletePlan struct {
 	Done       bool          `json:"done"`  // the deletion took effect
-	Topic      string        `json:"topic"` // topic name
+	Topic      string        `json:"topic"` // topic name; "" if there is no usable topic.json
 	Whole      bool          `json:"whole"` // the whole topic is deleted
 	Partitions []DeletedPart `json:"partitions"`
-	Dead       []DeletedDead `json:"dead,omitempty"`    // dead letters deleted with the topic
+	Dead       []DeletedDead `json:"dead,omitempty"`    // pending dead letters deleted with the topic
 	Unknown    []string      `json:"unknown,omitempty"` // paths of files that jlq did not create
+
+	Objections []string `json:"against,omitempty"` // reasons to refuse that concern no single partition
+
+	// These are set only with [Deletion.Log].
+	Groups []string `json:"groups,omitempty"` // the registered groups, including those of mirrors
+	Kept   []string `json:"kept,omitempty"`   // paths that jlq did not create, and does not remove
 }
 
 // DeletedPart is one partition in a [DeletePlan].
@@ -41,11 +55,12 @@ type DeletedPart struct {
 	Start     uint64   `json:"start"` // first retained offset
 	Next      uint64   `json:"next"`  // offset after the last record
 	Records   uint64   `json:"records"`
-	Bytes     int64    `json:"bytes"`             // total size of the partition's files
+	Bytes     int64    `json:"bytes"`             // total size of the partition's files, or of one replica
 	Against   []string `json:"against,omitempty"` // reasons to refuse the deletion
 }
 
-// DeletedDead counts the dead letters of one group for one partition.
+// DeletedDead counts the pending dead letters of one group for one partition: those that
+// were neither redriven successfully nor dropped.
 type DeletedDead struct {
 	Group     string `json:"group"`
 	Partition int    `json:"partition"`
@@ -54,6 +69,7 @@ type DeletedDead struct {
 
 // Against returns the reasons why [Delete] refuses this deletion without Force.
 func (p *DeletePlan) Against() (reasons []string) {
+	reasons = slices.Clone(p.Objections)
 	for i := range p.Partitions {
 		for _, why := range p.Partitions[i].Against {
 			reasons = append(reasons, fmt.Sprintf("partition %d %s", p.Partitions[i].Partition, why))
@@ -91,11 +107,10 @@ func (e *RefusedError) Error() string {
 // PlanDelete is a dry run of [Delete]. It takes no lock and changes nothing.
 func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
 	o := opts.withDefaults()
-	loc := store.Resolve(o.fs(), dir)
-	if err := loc.Need("delete", store.Segments); err != nil {
-		return DeletePlan{}, err
+	d, err := newDeletion(store.Resolve(o.fs(), dir), what, &o)
+	if err == nil {
+		err = d.load()
 	}
-	d, err := newDeletion(loc, what, &o)
 	if err != nil {
 		return DeletePlan{}, err
 	}
@@ -105,28 +120,82 @@ func PlanDelete(dir string, what Deletion, opts *Options) (DeletePlan, error) {
 // deletion is one call of Delete or PlanDelete.
 type deletion struct {
 	o       *Options
-	dir     string
+	dir     store.Location
+	backend backend
 	what    Deletion
-	meta    Meta
+
+	// load sets these fields.
+	meta    Meta  // without a usable topic.json, only Partitions is set
 	numbers []int // the partitions to delete, in ascending order
 	place   offsets.Place
+	remains
+}
+
+// remains describes a log without a usable topic.json.
+type remains struct {
+	standalone  bool   // it is a partition outside a topic, which counts as partition 0
+	partitions  []int  // otherwise the partitions that exist, in ascending order
+	objection   string // why deleting it needs Force, or ""
+	interrupted bool   // a deletion has removed everything except the name
+}
+
+// onlyCopy returns the objection to deleting the partitions of a topic without topic.json.
+func onlyCopy(partitions int) string {
+	return fmt.Sprintf("%s is missing or damaged, so it is unknown whether the records of its %s are still needed; they may be the only copy",
+		filename.Topic, segment.Plural(uint64(partitions), "partition"))
 }
 
 func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, err error) {
-	d := &deletion{o: o, dir: dir.Path(), what: what, numbers: slices.Compact(slices.Sorted(slices.Values(what.Partitions)))}
-	if d.meta, err = readMeta(dir); err != nil {
-		return nil, err
-	}
-	if what.Partitions == nil {
-		d.numbers = d.meta.All()
-	}
-	for _, i := range d.numbers {
-		if err := d.meta.need(dir, i); err != nil {
+	if what.Log {
+		if what.Partitions != nil {
+			return nil, dir.Error("delete", errors.New("Deletion.Log deletes a whole log, so Partitions must be nil"))
+		}
+		if dir, err = wholeLog(dir); err != nil {
 			return nil, err
 		}
 	}
-	d.place, err = offsets.Locate(dir)
-	return d, err
+	return &deletion{o: o, dir: dir, backend: backendOf(dir, o), what: what}, nil
+}
+
+// unlisted reports whether err means that topic.json is missing or damaged.
+func unlisted(err error) bool {
+	return errors.Is(err, ErrNotTopic) || errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*partition.CorruptError))
+}
+
+// load finds the partitions to delete.
+func (d *deletion) load() (err error) {
+	d.meta, err = readMeta(d.dir)
+	d.place = offsets.In(d.dir, d.meta.Name)
+	if unlisted(err) && d.what.Partitions == nil {
+		found, surveyErr := d.backend.survey(err)
+		if !d.what.Log && !found.interrupted {
+			return err
+		}
+		if d.remains, d.numbers = found, found.partitions; d.standalone {
+			d.numbers = []int{0}
+		}
+		d.meta.Partitions = slices.Max(append([]int{0}, d.numbers...)) + 1
+		return surveyErr
+	} else if err != nil {
+		return err
+	}
+	if d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions))); d.what.Partitions == nil {
+		d.numbers = d.meta.All()
+	}
+	for _, i := range d.numbers {
+		if err := d.meta.need(d.dir, i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partition returns the location of partition i.
+func (d *deletion) partition(i int) store.Location {
+	if d.standalone {
+		return d.dir
+	}
+	return d.dir.Join(strconv.Itoa(i))
 }
 
 func (d *deletion) plan() (plan DeletePlan, err error) {
@@ -135,28 +204,27 @@ func (d *deletion) plan() (plan DeletePlan, err error) {
 	if unreadable != nil && !unusable(unreadable) {
 		return plan, unreadable
 	}
+	if d.what.Log {
+		plan.Groups = slices.Sorted(maps.Keys(groups.Groups))
+	}
+	if d.objection != "" {
+		plan.Objections = []string{d.objection}
+		groups = offsets.File{} // its keys depend on the name in topic.json
+	}
 	for _, i := range d.numbers {
 		part, err := d.part(i, &groups, unreadable)
 		if err != nil {
 			return plan, err
 		}
 		plan.Partitions = append(plan.Partitions, part)
-		if plan.Whole {
-			continue // unknownInTopic covers the partitions
-		}
-		unknown, err := unknownInPartition(d.o.fs(), PartitionPath(d.dir, i))
-		if err != nil {
-			return plan, err
-		}
-		plan.Unknown = append(plan.Unknown, unknown...)
 	}
-	if !plan.Whole {
-		return plan, nil
-	}
-	if plan.Unknown, err = unknownInTopic(d.o.fs(), d.dir, &d.meta); err != nil {
+	if err := d.backend.findUnknown(d, &plan); err != nil {
 		return plan, err
 	}
-	plan.Dead, err = d.dead()
+	// An interrupted deletion may have removed the record of which dead letters are settled.
+	if plan.Whole && (d.meta.Name != deletedName || len(d.numbers) > 0) {
+		err = d.findDead(&plan)
+	}
 	return plan, err
 }
 
@@ -165,15 +233,14 @@ func (d *deletion) plan() (plan DeletePlan, err error) {
 func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedPart, error) {
 	part := DeletedPart{Partition: i}
 	against := func(format string, args ...any) { part.Against = append(part.Against, fmt.Sprintf(format, args...)) }
-	if !slices.Contains(d.meta.Hidden.Producers, i) {
+	if !d.what.Log && !slices.Contains(d.meta.Hidden.Producers, i) {
 		against("is not hidden from producers")
 	}
-	if !slices.Contains(d.meta.Hidden.Consumers, i) {
+	if !d.what.Log && !slices.Contains(d.meta.Hidden.Consumers, i) {
 		against("is not hidden from consumers")
 	}
 	lines, err := d.measure(&part)
-	if errors.As(err, new(*partition.CorruptError)) || errors.As(err, new(*partition.SegmentAwayError)) ||
-		errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNewerFormat) {
+	if damaged(err) {
 		against("cannot be read: %v", err)
 	} else if err != nil {
 		return part, err
@@ -192,6 +259,13 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 	return part, nil
 }
 
+// damaged reports whether err is about the state of a partition, and not about the access to it.
+func damaged(err error) bool {
+	return errors.As(err, new(*partition.CorruptError)) || errors.As(err, new(*partition.SegmentAwayError)) ||
+		errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNewerFormat) ||
+		errors.Is(err, partition.ErrNotLog) || errors.Is(err, partition.ErrIndexMismatch)
+}
+
 // unusable reports whether err is about the content of the offsets file.
 func unusable(err error) bool {
 	return errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat)
@@ -200,20 +274,11 @@ func unusable(err error) bool {
 // measure sets the bounds and size of part. It returns the number of complete lines after
 // the end of the index.
 func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
-	path := PartitionPath(d.dir, part.Partition)
-	names, err := d.o.fs().List(path)
-	if err != nil {
+	at := d.partition(part.Partition)
+	if part.Bytes, err = d.backend.size(at); err != nil {
 		return 0, err
 	}
-	for _, name := range names {
-		info, err := d.o.fs().Lstat(filepath.Join(path, name))
-		if err == nil {
-			part.Bytes += info.Size
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return 0, err
-		}
-	}
-	p, err := partition.OpenReader(path, &d.o.Partition)
+	p, err := partition.OpenReader(at.Path(), &d.o.Partition)
 	if err != nil {
 		return 0, err
 	}
@@ -226,46 +291,38 @@ func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 	return lines, err
 }
 
-// dead counts the dead letters of the topic.
-func (d *deletion) dead() (found []DeletedDead, err error) {
-	groups, err := listIfExists(d.place.Dead)
-	for _, group := range groups {
-		var numbers []string
-		if numbers, err = listIfExists(d.place.Dead.Join(group)); err != nil {
-			return nil, err
-		}
-		for _, name := range numbers {
-			n, ok := offsets.ParsePartition(name)
-			if !ok {
-				continue
-			}
-			records, err := d.count(d.place.DeadDir(group, n).Path())
-			if err != nil {
-				return nil, err
-			}
-			if records > 0 {
-				found = append(found, DeletedDead{group, n, records})
-			}
+// partitionNumbers returns the names that are partition numbers, in ascending order.
+func partitionNumbers(names []string) (numbers []int) {
+	for _, name := range names {
+		if n, ok := offsets.ParsePartition(name); ok && n < MaxPartitions {
+			numbers = append(numbers, n)
 		}
 	}
-	return found, err
+	slices.Sort(numbers)
+	return numbers
 }
 
+// listGroups returns the groups that have a directory in dir.
+func listGroups(dir store.Location) (groups []string, _ error) {
+	names, err := listIfExists(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
+}
+
+// listIfExists lists a directory. It returns no names if dir is missing or is a file.
 func listIfExists(dir store.Location) ([]string, error) {
 	names, err := dir.List()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	if err != nil && dir.Can(store.Segments) {
+		if info, statErr := dir.Stat(); statErr == nil && !info.Dir || errors.Is(statErr, syscall.ENOTDIR) {
+			return nil, nil
+		}
 	}
-	return names, err
+	return names, ifExists(err)
 }
 
-// count returns the number of records in a partition.
-func (d *deletion) count(path string) (uint64, error) {
-	p, err := partition.OpenReader(path, &d.o.Partition)
-	if err != nil {
-		return 0, err
+// ifExists returns err, or nil if err matches fs.ErrNotExist.
+func ifExists(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	defer p.Close() // it was only read
-	start, next, err := p.Log().Bounds(context.Background())
-	return next - start, err
+	return err
 }

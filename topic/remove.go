@@ -1,10 +1,12 @@
 package topic
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -46,8 +48,11 @@ func removeIfUnused(fsys vfs.FS, path string) error {
 }
 
 // removeTree removes path recursively, without following symbolic links. It ignores
-// missing files.
-func removeTree(fsys vfs.FS, path string) error {
+// missing files. The paths in keep stay, with the directories that contain them.
+func removeTree(fsys vfs.FS, path string, keep ...string) error {
+	if slices.Contains(keep, path) {
+		return nil
+	}
 	info, err := fsys.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -61,9 +66,12 @@ func removeTree(fsys vfs.FS, path string) error {
 			return err
 		}
 		for _, name := range names {
-			if err := removeTree(fsys, filepath.Join(path, name)); err != nil {
+			if err := removeTree(fsys, filepath.Join(path, name), keep...); err != nil {
 				return err
 			}
+		}
+		if slices.ContainsFunc(keep, func(kept string) bool { return strings.HasPrefix(kept, path+string(filepath.Separator)) }) {
+			return fsys.SyncDir(path)
 		}
 	}
 	if err := fsys.Remove(path); !errors.Is(err, fs.ErrNotExist) {
@@ -103,10 +111,53 @@ func unknownInTopic(fsys vfs.FS, dir string, m *Meta) (unknown []string, err err
 	return unknown, nil
 }
 
+// unknownInLog returns the paths at any depth of a log that jlq did not create. The log's own
+// partitions have numbers below partitions. jlq creates no symbolic links.
+func unknownInLog(fsys vfs.FS, dir string, partitions int) (unknown []string, err error) {
+	// scan passes the entries of a directory to own, which reports whether they are jlq's.
+	scan := func(dir string, own func(path, name string, isDir bool) bool) bool {
+		names, listErr := listIfExists(store.Local(fsys, dir))
+		err = cmp.Or(err, listErr)
+		for _, name := range names {
+			path := filepath.Join(dir, name)
+			info, statErr := fsys.Lstat(path)
+			if statErr != nil {
+				err = cmp.Or(err, ifExists(statErr))
+			} else if info.Mode&fs.ModeSymlink != 0 || !own(path, name, info.Mode.IsDir()) {
+				unknown = append(unknown, path)
+			}
+		}
+		return true
+	}
+	var scanLog func(dir string, partitions int) bool
+	scanLog = func(dir string, partitions int) bool {
+		return scan(dir, func(path, name string, isDir bool) bool {
+			if n, ok := offsets.ParsePartition(name); ok {
+				return isDir && n < partitions && scanLog(path, 0)
+			}
+			if name != filename.Dead && name != filename.Groups {
+				return !isDir && filename.InLog(name)
+			}
+			ofGroup := func(path, entry string, isDir bool) bool {
+				_, isNumber := offsets.ParsePartition(entry)
+				if name == filename.Dead {
+					return isDir && isNumber && scanLog(path, 0)
+				}
+				return isDir && (isNumber || entry == filename.Members) // these hold only locks
+			}
+			return isDir && scan(path, func(path, group string, isDir bool) bool {
+				return isDir && offsets.CheckName(group) == nil && scan(path, ofGroup)
+			})
+		})
+	}
+	scanLog(dir, partitions)
+	return unknown, err
+}
+
 // removeTopicFiles removes a topic whose partitions are already removed. topic.json and then
 // the locks go last. Until topic.json is removed, Delete can be repeated. After that, Create
-// can reuse what remains.
-func removeTopicFiles(fsys vfs.FS, dir string) error {
+// can reuse what remains. The paths in keep stay, and so does dir if there are any.
+func removeTopicFiles(fsys vfs.FS, dir string, keep []string) error {
 	names, err := fsys.List(dir)
 	if err != nil {
 		return err
@@ -114,7 +165,7 @@ func removeTopicFiles(fsys vfs.FS, dir string) error {
 	late := filename.LastInTopic()
 	for _, name := range names {
 		if !slices.Contains(late, name) {
-			if err := removeTree(fsys, filepath.Join(dir, name)); err != nil {
+			if err := removeTree(fsys, filepath.Join(dir, name), keep...); err != nil {
 				return err
 			}
 		}
@@ -123,9 +174,12 @@ func removeTopicFiles(fsys vfs.FS, dir string) error {
 		return err
 	}
 	for _, name := range late {
-		if err := removeTree(fsys, filepath.Join(dir, name)); err != nil {
+		if err := removeTree(fsys, filepath.Join(dir, name), keep...); err != nil {
 			return err
 		}
+	}
+	if len(keep) > 0 {
+		return fsys.SyncDir(dir)
 	}
 	if err := fsys.Remove(dir); err != nil {
 		return err

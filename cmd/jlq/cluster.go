@@ -22,7 +22,7 @@ import (
 var commandNeeds = map[string]store.Capability{
 	"audit": store.Signing, "config": store.Retention, "roll": store.Retention, "trim": store.Retention,
 	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
-	"repair": store.Segments, "topic delete": store.Segments, "verify": store.Segments, "view": store.Segments,
+	"repair": store.Segments, "verify": store.Segments, "view": store.Segments,
 }
 
 // clusterFlags holds the flags that every command has for logs on a cluster.

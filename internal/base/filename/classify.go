@@ -234,6 +234,16 @@ func (n Name) InTopic() bool {
 	return n.created() && (n.Owner == OfTopic || n.Owner == OfGroups || n.Owner == OfSettings)
 }
 
+// InLog reports whether the deletion of a whole log removes a file with this name from the
+// directory of a topic, a partition or dead letters.
+func InLog(name string) bool {
+	if tail, ok := strings.CutPrefix(name, Redrive); ok {
+		return tail == "" || tail == LockExt || isTemp(tail)
+	}
+	n := Classify(name)
+	return n.InPartition() || n.InTopic()
+}
+
 // Reserved reports whether a plain log with this name would collide with a partition's files.
 func (n Name) Reserved() bool { return n.rules&reserved != 0 }
 

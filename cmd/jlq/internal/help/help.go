@@ -29,7 +29,7 @@ var (
 		{"Writing", "append import mirror roll topic"},
 		{"Consumer groups", "consume group dead"},
 		{"Console and HTTP API", "serve"},
-		{"Maintenance", "index config compress trim"},
+		{"Maintenance", "index config compress trim delete"},
 		{"Integrity", "verify repair audit"},
 		{"Other", ""},
 	}

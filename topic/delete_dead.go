@@ -1,0 +1,81 @@
+package topic
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"sort"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// findDead adds the pending dead letters of the log to plan.
+func (d *deletion) findDead(plan *DeletePlan) error {
+	groups, err := listGroups(d.place.Dead)
+	if err != nil {
+		return err
+	}
+	for _, group := range groups {
+		names, err := listIfExists(d.place.Dead.Join(group))
+		if err != nil {
+			return err
+		}
+		for _, n := range partitionNumbers(names) {
+			switch records, err := d.countPending(d.place.DeadDir(group, n)); {
+			case damaged(err):
+				plan.Objections = append(plan.Objections, fmt.Sprintf("the dead letters of group %s from partition %d cannot be read: %v", group, n, err))
+			case err != nil:
+				return err
+			case records > 0:
+				plan.Dead = append(plan.Dead, DeletedDead{group, n, records})
+			}
+		}
+	}
+	return nil
+}
+
+// countPending counts the dead letters in dir that group.Group.DeadLetters would yield. That
+// package imports this one.
+func (d *deletion) countPending(dir store.Location) (uint64, error) {
+	var state struct{ Settled [][2]uint64 } // ascending ranges [from, to)
+	file := dir.Join(filename.Redrive)
+	if data, err := file.Read(math.MaxInt32); ifExists(err) != nil {
+		return 0, err
+	} else if err == nil {
+		if err := json.Unmarshal(data, &state); err != nil {
+			return 0, corrupt(file.String(), err)
+		}
+	}
+	// A dead letter can be larger than the records of its log.
+	p, err := partition.OpenReader(dir.Path(), &partition.Options{MaxRecordBytes: math.MaxInt32, FS: d.o.fs()})
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
+		return 0, nil // its writer crashed before the first dead letter
+	} else if err != nil {
+		return 0, err
+	}
+	defer p.Close() // it was only read
+
+	// Only the last dead letter of a record counts.
+	type origin struct{ Rotation, Offset uint64 }
+	pending := map[origin]struct{}{}
+	for rec, err := range p.Records(partition.Earliest) {
+		if err != nil {
+			return 0, err
+		}
+		var from origin
+		if err := rec.Decode(&from); err != nil {
+			return 0, &partition.CorruptError{Path: dir.String(), Offset: rec.Offset, Err: err}
+		}
+		i := sort.Search(len(state.Settled), func(i int) bool { return state.Settled[i][1] > rec.Offset })
+		if i < len(state.Settled) && state.Settled[i][0] <= rec.Offset {
+			delete(pending, from)
+		} else {
+			pending[from] = struct{}{}
+		}
+	}
+	return uint64(len(pending)), nil
+}
