@@ -20,7 +20,8 @@
 //     *partition.BatchError.
 //   - A record cannot exceed the server's max_payload, or its stream's max_msg_size.
 //   - Records have no byte position, so Record.Position is negative.
-//   - Segments, compression and signing fail with [ErrNeedsFiles].
+//   - Segments, compression, search indexes and signing fail with [ErrNeedsFiles]. Retention
+//     drops single records.
 //   - Full storage causes an error that matches syscall.ENOSPC.
 //   - After a log is deleted, its open handles fail with fs.ErrNotExist. If it is created
 //     again, they fail with partition.ErrReplaced.

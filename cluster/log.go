@@ -55,6 +55,9 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 	if !info.Created.Equal(l.created) {
 		return nil, errRecreated(l.stream)
 	}
+	if l.deleted(info.Config) {
+		return nil, errDeleted{}
+	}
 	raise(&l.seen, info.State.LastSeq)
 	if info.State.Msgs > 0 {
 		raise(&l.seenTime, uint64(info.State.LastTime.UnixNano()))

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
@@ -325,9 +326,18 @@ func testTrimAudit(r *trimRig) {
 	_, err = mirror.Copy(deadline(r.T), source.Path(), r.path+"-copy", nil)
 	require.NoError(r, err)
 	p := open(r.T, r.path+"-copy", nil)
+	require.NoError(r, p.Trim(3))
+	restored := filepath.Join(dir, "restored")
+	_, err = mirror.Copy(deadline(r.T), p.Path(), restored, nil)
+	require.NoError(r, err)
+	require.Equal(r, records(3, 10), contents(r.T, openReader(r.T, restored, nil)))
+
+	// Release 9e84d87 stored no hashes of records that it copied.
+	bucket := plainStream(r.T, plainClient(r.T, r.servers), "KV_jlq")
+	require.NoError(r, bucket.Purge(deadline(r.T), jetstream.WithPurgeSubject("$KV.jlq."+r.name+"-copy.audit=edge-0")))
 	_, err = p.ApplyTrim(partition.TrimPolicy{Before: 5, Force: true})
-	require.ErrorContains(r, err, "lacks the hashes")
-	requireBounds(r.T, p, 0, 10)
+	require.ErrorContains(r, err, "are missing or damaged")
+	requireBounds(r.T, p, 3, 10)
 }
 
 func testResetBeforeAnnouncement(r *trimRig) {

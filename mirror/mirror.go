@@ -37,7 +37,7 @@ const (
 // Options configure [Copy] and [Check]. A nil *Options selects the defaults.
 type Options struct {
 	// Follow continues with new records and partitions until the context ends. It
-	// registers a consumer group with a local source, so that retention keeps the records
+	// registers a consumer group with the source, so that retention keeps the records
 	// that are not copied yet. The group remains after Copy returns; see [Result].
 	Follow bool
 

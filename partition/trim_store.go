@@ -140,11 +140,9 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 	}
 	plan := d.plan()
 	if d.signed != nil && plan.NewStart > plan.Start {
-		if stored, err := hashesStored(p.loc, d.signed, plan.NewStart); err != nil {
+		// Without their hashes, the rest of an audit log could not be restored.
+		if err := merkle.CheckTrimAt(p.loc, plan.Start, plan.NewStart); err != nil {
 			return TrimPlan{}, err
-		} else if !stored {
-			return TrimPlan{}, p.loc.Error("trim", fmt.Errorf("nothing was dropped, because the cluster lacks the hashes of the records below offset %d, "+
-				"and this audit log could not be restored without them; trim its source and mirror that to a new log", plan.NewStart))
 		}
 	}
 	return plan, nil
@@ -161,11 +159,4 @@ func (p *Partition) storedCheckpoint() (*merkle.Checkpoint, error) {
 		return nil, err
 	}
 	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet
-}
-
-// hashesStored reports whether the backend holds the hashes of the records below offset before,
-// for the audit log at loc whose checkpoint is c. A mirror stores only the hashes of records
-// that its source had already dropped, so the answer is no.
-func hashesStored(loc store.Location, c *merkle.Checkpoint, before uint64) (bool, error) {
-	return false, nil
 }

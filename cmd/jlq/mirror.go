@@ -49,7 +49,7 @@ differs, is damaged or is missing. Writers and another mirror may be running. Th
   4  different: records differ, TO has others or lacks earlier ones, or a log is damaged
 
 With -f, mirror also copies new records and partitions until it is interrupted. It registers
-a consumer group named mirror-ID with a local FROM, so that retention keeps the records that
+a consumer group named mirror-ID with FROM, so that retention keeps the records that
 are not copied yet. The group outlives the command. Run 'jlq group delete' to remove it.`
 
 // longCheck is the size in bytes from which a check interrupts the progress bar of a copy.
