@@ -193,7 +193,7 @@ func (b *batch) settle(ctx context.Context) error {
 	case found:
 		b.lane, b.sent, b.unknown = lane{}, false, false
 	case b.exact && info.State.LastSeq < b.last:
-		if _, err := info.confirm(began(ctx)); err != nil {
+		if _, err := b.confirm(ctx, info); err != nil {
 			return err
 		}
 		b.unknown = false

@@ -56,6 +56,7 @@ type backend struct {
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
 	failedOver atomic.Pointer[time.Time] // when the server was last changed on purpose
+	cutOff     sync.Map                  // the time when each leadership was last seen without a majority
 	denied     sync.Map                  // the errors of the subjects for which the server refused permission
 }
 

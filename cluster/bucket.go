@@ -59,7 +59,7 @@ func (s *backend) confirmBucket(ctx context.Context) (*bucketState, error) {
 	if err != nil {
 		return nil, err
 	}
-	until, err := info.confirm(began(ctx))
+	until, err := s.confirm(ctx, info)
 	if err != nil {
 		return nil, err
 	}

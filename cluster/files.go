@@ -138,7 +138,7 @@ func (s *backend) listFiles(dir string) (names []string, err error) {
 		err = s.retry(context.Background(), func(ctx context.Context) error {
 			info, err := s.describe(ctx, bucketStream, prefix+".>", len(names))
 			if err == nil {
-				_, err = info.confirm(began(ctx))
+				_, err = s.confirm(ctx, info)
 			}
 			if err != nil {
 				return err

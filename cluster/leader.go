@@ -24,7 +24,7 @@ const (
 var (
 	errNoLeader = errors.New("the stream has no leader")
 	errCutOff   = errors.New("the leader of the stream has lost contact with its replicas")
-	errUnsure   = errors.New("a replica has just fallen silent, and may be electing another leader")
+	errUnsure   = errors.New("the replicas of the stream may be electing another leader")
 )
 
 // streamInfo is the server's description of a stream.
@@ -46,13 +46,32 @@ func (s *backend) describe(ctx context.Context, stream, filter string, skip int)
 func (s *backend) info(ctx context.Context, stream, filter string) (*streamInfo, error) {
 	info, err := s.describe(ctx, stream, filter, 0)
 	if err == nil {
-		_, err = info.confirm(began(ctx))
+		_, err = s.confirm(ctx, info)
 	}
 	return info, err
 }
 
-// confirm returns a transient error unless the description is from a server that was the only
-// leader at some time after since. Nobody else can be elected before until.
+// leadership names one server's lead of one stream.
+type leadership struct{ stream, server string }
+
+// confirm returns a transient error unless info is from a server that was the only leader at
+// some time after the operation began. Nobody else can be elected before until.
+func (s *backend) confirm(ctx context.Context, info *streamInfo) (until time.Time, err error) {
+	if until, err = info.confirm(began(ctx)); info.Cluster == nil {
+		return until, err
+	}
+	// When a partition heals, a deposed leader receives old replies before the news of its successor.
+	// The operations that were waiting for it would all be answered at that moment.
+	lead := leadership{info.Config.Name, info.Cluster.Leader}
+	if errors.Is(err, errCutOff) {
+		s.cutOff.Store(lead, time.Now())
+	} else if at, ok := s.cutOff.Load(lead); ok && err == nil && info.asked.Sub(at.(time.Time)) < loyal {
+		err = transient{errUnsure}
+	}
+	return until, err
+}
+
+// confirm is [backend.confirm] for an operation that began at since, without earlier replies.
 func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
 	if info.Cluster == nil {
 		return info.asked.Add(loyal), nil

@@ -74,7 +74,7 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 		if info, err = l.identify(ctx); err != nil {
 			return err
 		}
-		if _, err = info.confirm(began(ctx)); err == nil && info.State.LastSeq < seen {
+		if _, err = l.confirm(ctx, info); err == nil && info.State.LastSeq < seen {
 			return transient{errShorter}
 		}
 		return err
@@ -97,7 +97,7 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	return state, nil
 }
 
-// Read asks the nearest replica, which needs no consumer on the server. A replica holds only
+// Read asks any replica, which needs no consumer on the server. A replica holds only
 // committed records, but may lack the latest ones. The leader decides whether one is missing.
 func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records [][]byte, err error) {
 	slot, timeout, err := take(ctx, l.backend, l.reads, l.timeout())
@@ -143,7 +143,7 @@ func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
 	if offset+1 < info.State.FirstSeq {
 		return store.ErrMissing
 	}
-	if _, err := info.confirm(began(ctx)); err != nil {
+	if _, err := l.confirm(ctx, info); err != nil {
 		return err
 	}
 	if offset < info.State.LastSeq && info.State.NumDeleted == 0 {

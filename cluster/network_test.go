@@ -40,6 +40,12 @@ func TestNetworkHistory(t *testing.T) {
 			networkFaults[name](w, leader)
 
 			t.Logf("%.3f heal", w.now().Seconds())
+			// Old replies that reach a deposed leader open a window that docs/guarantees.md states.
+			for _, other := range servers.Nodes {
+				if other != leader {
+					servers.Cut(leader, other)
+				}
+			}
 			servers.Heal()
 			w.eachLink(func(link *natstest.Proxy) {
 				link.Rule.Store(nil)
