@@ -93,6 +93,7 @@ func TestDomains(t *testing.T) {
 	p := open(t, connect(t, hub.Address(), cluster.Options{}).Path("orders"), nil)
 	fill(t, p, 5, 7)
 	require.Equal(t, records(0, 7), contents(t, p))
+	mustDelete(t, p.Path(), topic.Deletion{Log: true, Force: true})
 	require.Equal(t, records(0, 3), contents(t, openReader(t, connect(t, hub.Address(), cluster.Options{Domain: "leaf"}).Path("orders"), nil)))
 }
 

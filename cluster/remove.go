@@ -142,6 +142,7 @@ func (l *log) close(ctx context.Context, info *streamInfo) error {
 		return nil
 	}
 	config.Metadata[deletedKey], config.Subjects = l.name, []string{l.subject + ".deleted"}
+	config.SubjectTransform = nil // its source is no longer among the subjects
 	return l.api(ctx, "STREAM.UPDATE."+l.stream, config, &struct{}{})
 }
 

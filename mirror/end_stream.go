@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -26,13 +27,25 @@ func (*stream) maxBatch() int       { return store.MaxBatch }
 func (*stream) addPartition() error { return nil }
 func (*stream) close() error        { return nil }
 
-// identity identifies a topic by its partition 0, which exists even if it is listed as deleted.
+// identity identifies a topic by its first partition that is not deleted.
 func (s *stream) identity() (any, error) {
 	ctx := context.Background()
 	log, err := s.OpenLog(ctx)
 	isTopic := errors.Is(err, segment.ErrTopic)
 	if isTopic {
-		log, err = s.Join("0").OpenLog(ctx)
+		var names []string
+		if names, err = s.ListLogs(); err != nil {
+			return nil, err
+		}
+		slices.Sort(names)
+		for _, name := range names {
+			if log, err = s.Join(name).OpenLog(ctx); !errors.Is(err, fs.ErrNotExist) {
+				break
+			}
+		}
+		if log == nil && ignore(err, fs.ErrNotExist) == nil {
+			return s.Path(), nil // it has no records to copy onto themselves
+		}
 	}
 	if err != nil {
 		return nil, err
