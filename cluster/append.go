@@ -61,7 +61,7 @@ type batch struct {
 	verbose  bool           // ask for a reply to each record, to learn which one the server refuses
 }
 
-var errUntraceable = errors.New("retention dropped records before a lost reply could be replaced by reading them")
+var errUntraceable = errors.New("the reply was lost, and retention has dropped the records that would show whether the batch was stored")
 
 func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int, err error) {
 	l.protectBucket()
@@ -182,22 +182,19 @@ func (b *batch) settle(ctx context.Context) error {
 	}
 	found := err == nil
 	info, err := b.identify(ctx)
+	if err == nil && !found && (b.unknown || b.exact && info.State.LastSeq < b.last) {
+		_, err = b.confirm(ctx, info) // a leader that is cut off could hide the records, and a trim
+	}
 	switch {
 	case err != nil:
 		return err
 	case b.unknown && info.State.FirstSeq > b.floor+1:
 		return errUntraceable
-	case b.exact && (found || info.State.FirstSeq > b.last+1):
+	case b.exact && (found || info.State.FirstSeq > b.last+1 || info.State.LastSeq < b.last):
 		b.unknown = false
 		return store.ErrConflict
 	case found:
 		b.lane, b.sent, b.unknown = lane{}, false, false
-	case b.exact && info.State.LastSeq < b.last:
-		if _, err := b.confirm(ctx, info); err != nil {
-			return err
-		}
-		b.unknown = false
-		return store.ErrConflict
 	case !b.exact:
 		// Retention may have emptied the lane, or another writer used it up to the floor. Records that
 		// are still on their way arrive above the floor, and make this condition false too.

@@ -159,6 +159,21 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	return l, nil
 }
 
+// RootID uses the stream of partition 0, which exists as long as its topic does.
+func (s *backend) RootID(name string) (id string, err error) {
+	root, _, _ := strings.Cut(name, "/")
+	l, err := s.newLog(root)
+	if err != nil {
+		return "", err
+	}
+	err = s.retry(context.Background(), func(ctx context.Context) error {
+		info, err := s.info(ctx, l.stream, "")
+		id = info.id()
+		return err
+	})
+	return id, err
+}
+
 // Stat describes a log or topic as a directory. It cannot describe a lease, or the
 // directories of a group.
 func (s *backend) Stat(name string) (store.Info, error) {

@@ -45,7 +45,7 @@
 //	the reply was lost                  a batch with the same ID     its offset is returned
 //	a storage limit split the batch     the first records            the rest are sent
 //	another writer was first            a batch with another ID      a new condition is used
-//	retention dropped newer records     that it cannot tell          BatchError.Unknown is set
+//	retention dropped its offsets       no evidence                  BatchError.Unknown is set
 //	no reply until the timeout          nothing                      BatchError.Unknown is set
 //	the process was killed              nothing                      all or none of the part is stored
 //

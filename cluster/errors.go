@@ -12,7 +12,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 )
 
 // The error codes of JetStream, from errors.json of nats-server.
@@ -101,16 +100,10 @@ func (e refusal) Error() string {
 	if remedy, ok := remedies[e.ErrorCode]; ok {
 		return text + "; " + remedy
 	} else if e.atStreamLimit() {
-		return text + "; the stream has reached its limit; raise it with 'nats stream edit', or free space with 'jlq trim'"
+		return text + "; the stream has reached its limit, or has too little room for this batch; raise it with 'nats stream edit', or free space with 'jlq trim'"
 	}
 	return text
 }
-
-// errRecreated is the name of a stream that is not the one that was opened.
-type errRecreated string
-
-func (e errRecreated) Error() string      { return "stream " + string(e) + " was deleted and created again" }
-func (errRecreated) Is(target error) bool { return target == partition.ErrReplaced }
 
 // errClosed reports that the connection has ended permanently.
 type errClosed struct{}

@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"bytes"
 	"io/fs"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
@@ -10,7 +12,10 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/topic"
 )
 
 // The new stream has as many records as the old one, so no offset gives it away.
@@ -53,6 +58,72 @@ func TestRecreatedStreamIsNoticed(t *testing.T) {
 			require.Equal(t, records(0, n), contents(t, successor))
 		})
 	}
+}
+
+func TestRecreatedTopicIsNoticed(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1)
+	path, js := connect(t, servers.Address(), cluster.Options{}).Path("orders"), plainClient(t, servers)
+	require.NoError(t, topic.Create(path, 1, nil))
+	old, err := topic.OpenReader(path, nil)
+	require.NoError(t, err)
+	defer old.Close()
+	g := openGroup(t, path, nil)
+
+	require.NoError(t, js.DeleteStream(deadline(t), "jlq~orders~0"))
+	require.NoError(t, plainStream(t, js, "KV_jlq").Purge(deadline(t)))
+	require.NoError(t, topic.Create(path, 4, nil))
+	require.ErrorIs(t, old.Refresh(), partition.ErrReplaced)
+	require.NoError(t, openGroup(t, path, nil).Register(deadline(t)))
+	lags, err := g.Lag(deadline(t))
+	require.NoError(t, err)
+	require.ErrorIs(t, lags[3].Err, partition.ErrReplaced)
+}
+
+// The new log has the same records, so the check of the last committed one would pass.
+func TestGroupsOfDeletedStream(t *testing.T) {
+	c, p, js := singleLog(t, 5)
+	m := join(t, openGroup(t, p.Path(), nil))
+	require.Equal(t, span(0, 5), take(t, m, 5))
+	require.NoError(t, m.Close())
+	require.NoError(t, js.DeleteStream(deadline(t), "jlq~orders~0"))
+	fill(t, open(t, c.Path("orders"), nil), 0, 7)
+	require.Equal(t, span(0, 2), take(t, join(t, openGroup(t, p.Path(), nil)), 2))
+}
+
+func TestBackupOutlivesBucket(t *testing.T) {
+	_, p, js := singleLog(t, 5)
+	require.NoError(t, openGroup(t, p.Path(), nil).Register(deadline(t)))
+	settings := partition.Config{MaxRecords: 1000}
+	require.NoError(t, partition.WriteConfig(p.Path(), nil, settings))
+	backup := t.TempDir()
+	_, err := mirror.Copy(deadline(t), p.Path(), backup, &mirror.Options{Groups: true})
+	require.NoError(t, err)
+
+	require.NoError(t, js.DeleteStream(deadline(t), "KV_jlq"))
+	_, err = mirror.Copy(deadline(t), p.Path(), backup, &mirror.Options{Groups: true})
+	require.ErrorContains(t, err, "lost its offsets")
+	require.ErrorContains(t, err, "lost its settings")
+	require.EqualValues(t, 5, lag(t, openGroup(t, backup, nil)).Lag)
+	kept, _, err := partition.ReadConfig(backup, nil)
+	require.NoError(t, err)
+	require.Equal(t, settings, kept)
+}
+
+func TestOutageDoesNotHideTopic(t *testing.T) {
+	testplan.Slow(t)
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	require.NoError(t, topic.Create(connect(t, node.Address, cluster.Options{}).Path("orders"), 2, nil))
+	network := startProxy(t, node)
+	network.rule.Store(new(func(frame []byte) verdict {
+		if bytes.Contains(frame, []byte("MSG.GET.KV_jlq")) {
+			return drop
+		}
+		return pass
+	}))
+	_, err := query.Open(connect(t, network.address, cluster.Options{Timeout: time.Second}).Path("orders"), nil)
+	require.ErrorIs(t, err, cluster.ErrUnavailable)
 }
 
 // With a subscriber, the server no longer reports that a request has nobody to answer it.

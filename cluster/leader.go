@@ -103,6 +103,11 @@ func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
 	return info.asked.Add(loyal - oldest), nil
 }
 
+// id tells a stream from an earlier or later one of the same name.
+func (info *streamInfo) id() string {
+	return info.Config.Name + "@" + info.Created.Format(time.RFC3339Nano)
+}
+
 // current returns the number of replicas that are online and up to date.
 func (info *streamInfo) current() int {
 	n := 1

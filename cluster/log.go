@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -53,7 +54,7 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 		return nil, err
 	}
 	if !info.Created.Equal(l.created) {
-		return nil, errRecreated(l.stream)
+		return nil, segment.ErrRecreated
 	}
 	if l.deleted(info.Config) {
 		return nil, errDeleted{}
@@ -84,7 +85,7 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	}
 	s := info.State
 	state := store.State{
-		ID:    l.stream + "@" + l.created.Format(time.RFC3339Nano),
+		ID:    info.id(),
 		Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes),
 		Stream: l.stream, Replicas: info.Config.Replicas, Current: info.current(),
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"example.com/jlq/internal/storage/segment"
 )
 
 // deletedKey marks, in its metadata, the stream of a partition 0 that stays only to keep its name.
@@ -73,6 +75,9 @@ func (s *backend) Remove(name string) error {
 			if other == "0" {
 				continue
 			}
+			if err := s.checkNotRecreated(l.stream, info); err != nil {
+				return err
+			}
 			if err := s.Remove(name + "/" + other); err != nil {
 				return err
 			}
@@ -84,6 +89,9 @@ func (s *backend) Remove(name string) error {
 	}
 	// A purge with a filter keeps the bucket's last sequence number, so no revision is reused.
 	err = s.retry(context.Background(), func(ctx context.Context) error {
+		if err := s.checkNotRecreated(l.stream, info); err != nil {
+			return err
+		}
 		return s.api(ctx, "STREAM.PURGE."+bucketStream, map[string]string{"filter": subject + ".>"}, &struct{}{})
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -107,6 +115,16 @@ func (s *backend) ownStream(stream string) (info *streamInfo, err error) {
 		return nil, nil
 	}
 	return info, err
+}
+
+// checkNotRecreated stops a deletion that another one has overtaken, if the name is in use again.
+// was describes the stream at the start, and is nil if there was none.
+func (s *backend) checkNotRecreated(stream string, was *streamInfo) error {
+	now, err := s.ownStream(stream)
+	if err == nil && now != nil && (was == nil || now.id() != was.id()) {
+		return segment.ErrRecreated
+	}
+	return err
 }
 
 // whileExists retries step with the current state of the stream that was, which may be nil.

@@ -107,6 +107,8 @@ func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, tr
 		switch {
 		case !ok:
 			return err
+		case context.Cause(ctx) == errNoReply: // this is part of an attempt, which is repeated
+			return transient{errNoReply}
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case s.conn.IsClosed():

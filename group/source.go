@@ -1,12 +1,15 @@
 package group
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 	"strconv"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -17,12 +20,19 @@ type source struct {
 	loc    store.Location // as the caller named it
 	fs     vfs.FS         // of loc
 	place  offsets.Place
+	id     string      // see [store.Location.RootID]; "" if it is not checked
 	shared *reader.Log // the log of a partition that is open in this process, or nil
 }
 
 func newSource(loc store.Location) (source, error) {
 	place, err := offsets.Locate(loc)
-	return source{loc: loc, fs: loc.FS(), place: place}, err
+	s := source{loc: loc, fs: loc.FS(), place: place}
+	if err == nil {
+		if s.id, err = loc.RootID(); errors.Is(err, fs.ErrNotExist) { // the other partitions can still be used
+			s.id, err = "", nil
+		}
+	}
+	return s, err
 }
 
 // pinned returns the partition of a topic on which the group was opened, if any.
@@ -68,7 +78,18 @@ func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err er
 		return s.shared, false, nil
 	}
 	log, err = reader.Open(s.log(number).Path(), o.forReader(s.fs))
-	return log, true, err
+	if err != nil || s.id == "" {
+		return log, true, err
+	}
+	// A member whose lease has expired opens its partitions again, and may have missed a deletion.
+	id, err := s.loc.RootID()
+	if err == nil && id != s.id {
+		err = s.loc.Error("open", segment.ErrRecreated)
+	}
+	if err != nil {
+		return nil, true, errors.Join(err, log.Close())
+	}
+	return log, true, nil
 }
 
 func (o *Options) forReader(fsys vfs.FS) *reader.Options {

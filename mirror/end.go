@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
 	"math"
 	"strconv"
@@ -11,8 +10,8 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -87,7 +86,7 @@ func (e end) pin() (check func() error, err error) {
 	return func() error {
 		now, err := e.identity()
 		if err == nil && now != pinned {
-			return e.Error("open", fmt.Errorf("%w: it was deleted and created again", partition.ErrReplaced))
+			return e.Error("open", segment.ErrRecreated)
 		}
 		return err
 	}, err

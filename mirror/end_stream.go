@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -27,31 +26,17 @@ func (*stream) maxBatch() int       { return store.MaxBatch }
 func (*stream) addPartition() error { return nil }
 func (*stream) close() error        { return nil }
 
-// identity identifies a topic by its first partition that is not deleted.
 func (s *stream) identity() (any, error) {
 	ctx := context.Background()
 	log, err := s.OpenLog(ctx)
-	isTopic := errors.Is(err, segment.ErrTopic)
-	if isTopic {
-		var names []string
-		if names, err = s.ListLogs(); err != nil {
-			return nil, err
-		}
-		slices.Sort(names)
-		for _, name := range names {
-			if log, err = s.Join(name).OpenLog(ctx); !errors.Is(err, fs.ErrNotExist) {
-				break
-			}
-		}
-		if log == nil && ignore(err, fs.ErrNotExist) == nil {
-			return s.Path(), nil // it has no records to copy onto themselves
-		}
-	}
-	if err != nil {
+	if errors.Is(err, segment.ErrTopic) {
+		id, err := s.RootID()
+		return "topic " + id, err
+	} else if err != nil {
 		return nil, err
 	}
 	state, err := log.State(ctx)
-	return [2]any{state.ID, isTopic}, s.Error("open", err)
+	return state.ID, s.Error("open", err)
 }
 
 func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {

@@ -211,6 +211,9 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if _, ok := source.groups[name]; !ok && have.entries == nil {
 		return false, nil
 	}
+	if !source.hasOffsets && want.entries == nil && have.entries != nil && dest.ledger.Copied[offsetsItem(name)] != nil {
+		return false, diverged(j.from, j.to, "the source has lost its offsets, so the copy keeps the group; restore the source, or delete the group in the copy")
+	}
 	if item := offsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, offsetsDigest(have.entries)) {
 		if dest.ledger.Copied[item] != nil {
 			j.Logger.Warn("keeping a group that was deleted in the source, because it was used in the copy", "log", j.to.String(), "group", name)
@@ -272,7 +275,7 @@ func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, n
 		j.result.DeadLetters += dead.result.Records
 		j.mu.Unlock()
 		if errors.As(err, new(*DivergedError)) {
-			return fmt.Errorf("%w; to replace these dead letters, delete that log first", err)
+			return fmt.Errorf("%w; to replace these dead letters, first run 'jlq trim --keep-records 0 --execute %s'", err, human.ShellQuote(to.String()))
 		} else if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -36,6 +37,9 @@ type snapshot struct {
 	settings    partition.Config
 	settingsErr error // why the settings are unknown
 	ledger      ledger
+
+	// Removing the last group or setting leaves its file. A missing file is new, or was lost.
+	hasOffsets, hasSettings bool
 }
 
 // groupState is one group in the form that a copy has. A partition of a topic becomes a log of
@@ -102,7 +106,7 @@ func (g groupState) digests(name string) map[string]string {
 }
 
 // replaceable reports whether a version of an item in the destination holds nobody's work.
-// It does not if a mirror stored it there, or copied it from there to the source, as before
+// That is so if a mirror stored it there, or copied it from there to the source, as before
 // a migration that is now reversed.
 func replaceable(source, dest *snapshot, item, digest string) bool {
 	return dest.ledger.has(item, digest) || source.ledger.has(item, digest)
@@ -118,12 +122,19 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 	if s.ledger, err = readLedger(s.place); err != nil {
 		return nil, err
 	}
-	s.settings, _, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+	var settingsFile string
+	s.settings, settingsFile, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+	_, err = s.place.Dir.Join(filepath.Base(s.place.File)).Stat()
+	if ignore(err, fs.ErrNotExist) != nil {
+		return nil, err
+	}
+	s.hasOffsets, s.hasSettings = err == nil, settingsFile != ""
 	file, fallback, err := offsets.Read(s.place)
 	if err != nil {
 		return nil, err
 	}
 	if fallback != nil {
+		s.hasOffsets = true
 		j.warnOnce(fallback.String())
 	}
 	for name, entries := range file.Groups {

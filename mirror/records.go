@@ -96,7 +96,7 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}
 			if len(record) > limit {
-				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload and run the mirror again",
+				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload or the stream's max_msg_size and run the mirror again",
 					log.at, from, partition.ErrTooLarge, len(record), limit)
 			}
 			if b == nil {

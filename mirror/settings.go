@@ -39,8 +39,18 @@ func withSegments(c, other partition.Config) partition.Config {
 	return partition.Config(settings.Values(c).With(settings.NeedSegments, settings.Values(other)))
 }
 
+// lostSettings reports whether s lacks the file from which the settings of dest were copied.
+func (s *snapshot) lostSettings(dest *snapshot) bool {
+	none := partition.Config{}
+	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.has(filename.Config, settingsDigest(dest.settings))
+}
+
 func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	if p.err = cmp.Or(source.settingsErr, dest.settingsErr); p.err != nil {
+		return p
+	}
+	if source.lostSettings(dest) {
+		p.err = errors.New("the source has lost its settings, so the copy keeps them; restore the source, or run 'jlq config --reset' on the copy")
 		return p
 	}
 	if p.all = source.settings; !j.from.Can(store.Segments) {
@@ -88,7 +98,7 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {
-		j.Logger.Info("copied the settings", "log", j.to.String(), "names", settingNames(p.usable))
+		j.Logger.Info("copied the settings", "log", j.to.String(), "settings", settingNames(p.usable))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
@@ -42,6 +43,11 @@ func (p *Partition) openStore() (err error) {
 	}
 	p.log, err = reader.Open(p.loc.Path(), o.reader())
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
+		if groups, err := offsets.ForgetOrphans(p.loc); err != nil {
+			return err
+		} else if len(groups) > 0 {
+			o.Logger.Warn("removed the groups of an earlier log of this name, whose stream is gone", "log", p.loc.String(), "groups", strings.Join(groups, " "))
+		}
 		if _, err := p.loc.OpenOrCreateLog(context.Background(), 0); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -52,7 +53,13 @@ func (t *Topic) Refresh() error {
 		return nil // it was neither replaced nor edited
 	}
 	info, m, err := t.read()
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) {
+	if err == nil && t.id != "" {
+		var id string
+		if id, err = t.dir.RootID(); err == nil && id != t.id {
+			err = t.dir.Error("open", segment.ErrRecreated)
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) || errors.Is(err, partition.ErrReplaced) {
 		c := newView(v.meta)
 		c.gone = &GoneError{Path: t.dir.String(), Err: err}
 		t.current.Store(c)

@@ -23,6 +23,7 @@ type Topic struct {
 	dir    store.Location
 	opts   Options
 	writes bool
+	id     string // see [store.Location.RootID]
 
 	current    atomic.Pointer[view]
 	roundRobin atomic.Uint64 // selects the target of the next record without a key
@@ -112,6 +113,12 @@ func OpenReader(dir string, opts *Options) (*Topic, error) {
 	t := &Topic{dir: store.Resolve(o.fs(), dir), opts: o, stop: make(chan struct{})}
 	info, m, err := t.read()
 	if err != nil {
+		return nil, err
+	}
+	// If partition 0 is missing, the others can still be used.
+	if t.id, err = t.dir.RootID(); errors.Is(err, fs.ErrNotExist) {
+		t.id = ""
+	} else if err != nil {
 		return nil, err
 	}
 	t.info = info

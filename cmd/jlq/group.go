@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -96,6 +97,9 @@ func (a *app) openGroup(path, name string, opts group.Options) (*group.Group, er
 // lag returns the progress of the named group, or of all groups.
 func (a *app) lag(ctx context.Context, path string, name ...string) ([]inspect.GroupLag, error) {
 	rows, err := inspect.Lag(ctx, store.Resolve(nil, path), a.warner(), name...)
+	if i := slices.IndexFunc(rows, func(l inspect.GroupLag) bool { return errors.Is(l.Err, store.ErrUnavailable) }); i >= 0 {
+		return nil, rows[i].Err // the totals would omit that partition
+	}
 	return rows, groupError(err, path, name...)
 }
 

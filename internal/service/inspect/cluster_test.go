@@ -51,11 +51,12 @@ func TestCluster(t *testing.T) {
 		s, err := Stat(t.Context(), store.Resolve(nil, c.Path(name)), nil)
 		require.NoError(t, err)
 		require.Empty(t, s.Errors)
+		require.Equal(t, &Bucket{Replicas: 1, Current: 1}, s.Bucket)
 		require.EqualValues(t, 2, Summarize(s.Groups)[0].Lag)
 		l := s.Partitions[len(s.Partitions)-1].Log
 		require.Equal(t, &Log{
 			Path: c.Path(partition), Kind: KindPartition, Next: *rows[0].Next, Records: *rows[0].Next, Bytes: rows[0].Size,
-			Index: "none", Segments: []Segment{}, Groups: l.Groups, LastAppend: l.LastAppend,
+			Index: "none", Segments: []Segment{}, Groups: l.Groups, LastAppend: l.LastAppend, Bucket: l.Bucket,
 			Stream: &Stream{Name: l.Stream.Name, Replicas: 1, Current: 1, LastAppend: l.LastAppend},
 		}, l)
 		require.NotZero(t, l.LastAppend)

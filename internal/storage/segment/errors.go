@@ -114,3 +114,11 @@ type SegmentAwayError struct {
 func (e *SegmentAwayError) Error() string {
 	return fmt.Sprintf("%s: segment %d is missing; restore its .jsonl and .index files", e.Path, e.Base)
 }
+
+// ErrRecreated reports a log or topic that is not the one that was opened. It matches [ErrReplaced].
+var ErrRecreated error = recreated{}
+
+type recreated struct{}
+
+func (recreated) Error() string        { return "it was deleted and created again" }
+func (recreated) Is(target error) bool { return target == ErrReplaced }

@@ -208,6 +208,14 @@ func (l Location) MetaReplicas(ctx context.Context) (configured, current int, er
 	return configured, current, l.Error("stat", err)
 }
 
+// RootID calls [Replicated.RootID]. It returns "" for any other backend.
+func (l Location) RootID() (id string, err error) {
+	if r, ok := l.backend.(Replicated); ok {
+		id, err = r.RootID(l.name)
+	}
+	return id, l.Error("open", err)
+}
+
 // OpenLog opens a log of a backend without [Segments].
 func (l Location) OpenLog(ctx context.Context) (Log, error) {
 	logs, ok := l.backend.(Logs)

@@ -26,6 +26,9 @@ type Replicated interface {
 	// MetaReplicas returns how many copies of the small files are configured, and how many are
 	// online and up to date. Both are 0 if no such file was ever stored.
 	MetaReplicas(ctx context.Context) (configured, current int, err error)
+	// RootID identifies the log or topic that is or contains name. A new one of the same name
+	// has another ID.
+	RootID(name string) (string, error)
 }
 
 // MaxBatch is the most records that [Log.Append] accepts.

@@ -1,0 +1,40 @@
+package offsets
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/store"
+)
+
+// ForgetOrphans unregisters the groups of a [store.Log] that no longer exists, and returns their
+// names. Call it before creating the log anew: their offsets would skip its first records.
+func ForgetOrphans(log store.Location) (groups []string, err error) {
+	file := log.Join(filename.Offsets)
+	orphaned, err := file.Read(maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	f, err := decode(orphaned)
+	if err != nil {
+		return nil, nil // no group can use it, and each reports that
+	}
+	// If the log is missing after that read, the version cannot belong to a new one.
+	if _, err := log.OpenLog(context.Background()); !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	err = file.Update(0, func(old []byte) ([]byte, error) {
+		if !bytes.Equal(old, orphaned) {
+			return old, nil // another writer has created the log
+		}
+		return []byte(`{"format":1,"groups":{}}` + "\n"), nil
+	})
+	return slices.Sorted(maps.Keys(f.Groups)), err
+}
