@@ -61,7 +61,8 @@ func (compareAndSwap) read(p Place) (File, *Fallback, error) {
 func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	file := p.Dir.Join(filename.Offsets)
 	limit := file.MaxBytes()
-	return nil, file.Update(perm, func(old []byte) ([]byte, error) {
+	errEmpty := errors.New("nothing to store")
+	err := file.Update(perm, func(old []byte) ([]byte, error) {
 		if old == nil { // a later log must not inherit the groups of one that was just deleted
 			if _, err := p.Dir.Stat(); err != nil {
 				return nil, err
@@ -74,6 +75,9 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 		if err := change(&f); err != nil {
 			return nil, err
 		}
+		if old == nil && len(f.Groups) == 0 && len(f.Trims) == 0 { // a mirror must see that the file was lost
+			return nil, errEmpty
+		}
 		// Progress must not make a commit fail. A pair has up to 42 bytes.
 		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
 			f.limitProgress(pairs)
@@ -82,6 +86,10 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 			}
 		}
 	})
+	if err == errEmpty {
+		err = nil
+	}
+	return nil, err
 }
 
 // decodeOnlyVersion decodes a file that has no fallback. data is nil if it does not exist.
