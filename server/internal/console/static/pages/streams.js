@@ -5,7 +5,8 @@ import { bytes, number, time } from "../format.js";
 import { badge, card, notice, polled, table } from "../ui.js";
 
 /** @param {{replicas: number, current_replicas: number}} s */
-const replicas = (s) => badge(`${s.current_replicas} of ${s.replicas} current`, s.current_replicas < s.replicas ? "warn" : "good");
+const replicas = (s) =>
+  badge(`${s.current_replicas} of ${s.replicas} current`, s.current_replicas < s.replicas ? "warn" : "good");
 
 /** @param {API.Log} log @param {AbortSignal} signal */
 export function streamsTab(log, signal) {
@@ -24,7 +25,9 @@ export function streamsTab(log, signal) {
       ">Last append (UTC)": (s) => time(s.last_append),
     });
     const problems = partitions.flatMap((p) => p.problems ?? []).map((problem) => notice(problem, "bad"));
-    const bucket = stat.bucket ? [h("p", {}, "Replicas of the bucket that stores all topics and groups: ", replicas(stat.bucket))] : [];
+    const bucket = stat.bucket
+      ? [h("p", {}, "Replicas of the bucket that stores all topics and groups: ", replicas(stat.bucket))]
+      : [];
     return card("Streams", null, problems, rows, bucket);
   });
   return h("div", "page", content);
