@@ -31,9 +31,10 @@ type bucket struct {
 
 // bucketState is a confirmed description of the bucket.
 type bucketState struct {
-	replicas int
-	socket   *socket   // another server may reach another leader
-	until    time.Time // no other leader can be elected before this
+	replicas  int
+	contested bool      // see [streamInfo.contested]
+	socket    *socket   // another server may reach another leader
+	until     time.Time // no other leader can be elected before this
 }
 
 func (s *backend) bucketConfig() jetstream.StreamConfig {
@@ -63,7 +64,7 @@ func (s *backend) confirmBucket(ctx context.Context) (*bucketState, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := &bucketState{info.Config.Replicas, socket, until}
+	known := &bucketState{info.Config.Replicas, info.contested(), socket, until}
 	s.bucket.known.Store(known)
 	return known, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,7 +34,11 @@ func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 	var m message
 	confirmed, err := s.confirmBucket(ctx)
 	if err == nil {
-		m, err = s.get(ctx, bucketStream, query{LastOn: subject})
+		if confirmed.contested {
+			m, err = s.newest(ctx, subject)
+		} else {
+			m, err = s.get(ctx, bucketStream, query{LastOn: subject})
+		}
 		if confirmed.socket != s.link.socket.Load() {
 			err = transient{errors.New("the connection moved to another server")}
 		}
@@ -44,6 +49,49 @@ func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 		return entry{m, m.header("KV-Operation") == ""}, err
 	}
 	return entry{}, nil
+}
+
+// newest reads the last message on a subject of the bucket while two servers may answer as its
+// leader. A reply does not name its server. So newest asks the true leader a second question, and
+// takes the latest version among the replies that arrive before that answer.
+func (s *backend) newest(ctx context.Context, subject string) (newest message, err error) {
+	request, err := json.Marshal(query{LastOn: subject})
+	if err != nil {
+		return newest, err
+	}
+	api := s.apiPrefix() + "STREAM.MSG.GET." + bucketStream
+	replies := make(chan *nats.Msg, 8) // each of five replicas and the metadata leader may reply
+	sub, err := s.conn.ChanSubscribe(s.conn.NewInbox(), replies)
+	if err != nil {
+		return newest, s.sendError(api, err)
+	}
+	defer unsubscribe(sub)
+	if err := s.conn.PublishRequest(api, sub.Subject, request); err != nil {
+		return newest, s.sendError(api, err)
+	}
+	var all []*nats.Msg
+	select {
+	case <-ctx.Done():
+		return newest, s.sendError(api, context.Cause(ctx))
+	case m := <-replies:
+		all = append(all, m)
+	}
+	if _, err := s.info(ctx, bucketStream, ""); err != nil {
+		return newest, err
+	}
+	for len(replies) > 0 {
+		all = append(all, <-replies)
+	}
+	missing := errNoMessage
+	for _, m := range all {
+		var reply struct{ Message message }
+		if err := decode(m.Data, &reply); err != nil && err != errNoMessage {
+			return message{}, err // it may be the true leader that failed
+		} else if reply.Message.Sequence > newest.Sequence {
+			newest, missing = reply.Message, nil
+		}
+	}
+	return newest, missing
 }
 
 // put tries once to store msg in the bucket, if the last message on its subject has the

@@ -103,6 +103,14 @@ func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
 	return info.asked.Add(loyal - oldest), nil
 }
 
+// contested reports whether a deposed leader may become reachable before it has stepped down.
+func (info *streamInfo) contested() bool {
+	return info.Cluster != nil && slices.ContainsFunc(info.Cluster.Replicas, func(p *jetstream.PeerInfo) bool {
+		since := info.Cluster.LeaderSince
+		return p.Active == 0 || p.Active >= loyal || since != nil && info.TimeStamp.Sub(*since) < 2*gone
+	})
+}
+
 // id tells a stream from an earlier or later one of the same name.
 func (info *streamInfo) id() string {
 	return info.Config.Name + "@" + info.Created.Format(time.RFC3339Nano)

@@ -225,13 +225,13 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	}
 	advice := fmt.Sprintf("if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellQuote(j.to.String()), name)
 	// That advice must also discard the redrives.
-	anew := want.entries != nil && have.entries == nil
+	recopied := want.entries != nil && have.entries == nil
 	old := have.digests(name)
 	for item, digest := range want.digests(name) {
 		if digest == old[item] {
 			continue
 		}
-		if stale = true; old[item] != "" && !anew && !replaceable(source, dest, item, old[item]) {
+		if stale = true; old[item] != "" && !recopied && !replaceable(source, dest, item, old[item]) {
 			return false, diverged(j.from, j.to, "the group was used or changed in the copy, and is left as it is; %s", advice)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // ForgetOrphans unregisters the groups of a [store.Log] that no longer exists, and returns their
-// names. Call it before creating the log anew: their offsets would skip its first records.
+// names. Call it before creating the log again: their offsets would skip its first records.
 func ForgetOrphans(log store.Location) (groups []string, err error) {
 	file := log.Join(filename.Offsets)
 	orphaned, err := file.Read(maxFileBytes)
