@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -18,6 +19,10 @@ type ledger struct {
 	ended bool
 	lives []uint64 // where the records of each life begin; the first has number 1
 	at    [followers]position
+
+	// spawned is at as it was when the writer was started. A follower in another process can report
+	// that writer's records before its own report of the open arrives.
+	spawned *[followers]position
 }
 
 // opened: a writer opened the log and found [start, next).
@@ -29,7 +34,7 @@ func (l *ledger) opened(start, next uint64) error {
 	if start < l.start || start > next {
 		errs = append(errs, fmt.Errorf("the log begins at %d, it began at %d and ends at %d", start, l.start, next))
 	}
-	for k, at := range l.at {
+	for k, at := range cmp.Or(l.spawned, &l.at) {
 		if at.Next > next {
 			errs = append(errs, fmt.Errorf("follower %d read up to %d, the log ends at %d", k, at.Next, next))
 		}

@@ -65,7 +65,7 @@ func (r *run) startWriter() (err error) {
 	}
 	c := r.config
 	c.Duration -= time.Since(r.began)
-	r.killAt = r.nextKill(life)
+	r.killAt, r.ledger.spawned = r.nextKill(life), new(r.ledger.at)
 	r.writer, err = start(role{config: c, Name: "writer", Life: life, At: r.ledger.at}, r.events)
 	return err
 }
