@@ -254,6 +254,7 @@ func (b *batch) send(ctx context.Context) error {
 		writeHeader: {b.id + "." + strconv.Itoa(b.stored)},
 		condition:   {strconv.FormatUint(b.last, 10)},
 	}}
+	var awaited int // the records that have asked for a reply and have none yet
 	publish := func(inbox string) error {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
 		id, sequence := rand.Text()[:13], []string{""}
@@ -268,6 +269,7 @@ func (b *batch) send(ctx context.Context) error {
 			}
 			if unanswered += len(record) + headerBytes/2; unanswered >= receiptBytes || b.verbose || i == len(part)-1 {
 				msg.Reply, unanswered = inbox, 0
+				awaited++
 			}
 			b.link.upload(len(record), b.opts.Timeout)
 			if err := b.conn.PublishMsg(msg); err != nil {
@@ -286,12 +288,15 @@ func (b *batch) send(ctx context.Context) error {
 		err = b.request(ctx, msg, &ack)
 	} else {
 		err = b.exchange(ctx, msg.Subject, len(part), publish, func(m *nats.Msg) (done bool, _ error) {
-			if m.Header.Get("Status") == "503" {
-				return true, transient{nats.ErrNoResponders}
-			} else if len(m.Data) == 0 { // a receipt
-				return false, nil
+			if len(m.Data) > 0 {
+				return true, decode(m.Data, &ack)
 			}
-			return true, decode(m.Data, &ack)
+			// This is a receipt, or the notice that nobody received a record. When a full server steps
+			// down, those notices can overtake its refusal, so only the last reply ends the wait.
+			if awaited--; awaited == 0 {
+				return true, transient{nats.ErrNoResponders}
+			}
+			return false, nil
 		})
 	}
 	if err != nil {
