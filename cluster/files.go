@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -52,46 +51,22 @@ func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 }
 
 // newest reads the last message on a subject of the bucket while two servers may answer as its
-// leader. A reply does not name its server. So newest asks the true leader a second question, and
-// takes the latest version among the replies that arrive before that answer.
-func (s *backend) newest(ctx context.Context, subject string) (newest message, err error) {
-	request, err := json.Marshal(query{LastOn: subject})
-	if err != nil {
-		return newest, err
-	}
-	api := s.apiPrefix() + "STREAM.MSG.GET." + bucketStream
-	replies := make(chan *nats.Msg, 8) // each of five replicas and the metadata leader may reply
-	sub, err := s.conn.ChanSubscribe(s.conn.NewInbox(), replies)
-	if err != nil {
-		return newest, s.sendError(api, err)
-	}
-	defer unsubscribe(sub)
-	if err := s.conn.PublishRequest(api, sub.Subject, request); err != nil {
-		return newest, s.sendError(api, err)
-	}
-	var all []*nats.Msg
-	select {
-	case <-ctx.Done():
-		return newest, s.sendError(api, context.Cause(ctx))
-	case m := <-replies:
-		all = append(all, m)
+// leader. Only the first reply reaches a client, and it does not name its server. So newest reads
+// twice, around a question whose reply does: a deposed leader would have to be the first to reply
+// both times, but not in between.
+func (s *backend) newest(ctx context.Context, subject string) (message, error) {
+	first, err := s.get(ctx, bucketStream, query{LastOn: subject})
+	if err != nil && err != errNoMessage {
+		return message{}, err
 	}
 	if _, err := s.info(ctx, bucketStream, ""); err != nil {
-		return newest, err
+		return message{}, err
 	}
-	for len(replies) > 0 {
-		all = append(all, <-replies)
+	second, err := s.get(ctx, bucketStream, query{LastOn: subject})
+	if (err == nil || err == errNoMessage) && first.Sequence > second.Sequence {
+		return first, nil
 	}
-	missing := errNoMessage
-	for _, m := range all {
-		var reply struct{ Message message }
-		if err := decode(m.Data, &reply); err != nil && err != errNoMessage {
-			return message{}, err // it may be the true leader that failed
-		} else if reply.Message.Sequence > newest.Sequence {
-			newest, missing = reply.Message, nil
-		}
-	}
-	return newest, missing
+	return second, err
 }
 
 // put tries once to store msg in the bucket, if the last message on its subject has the
@@ -151,12 +126,18 @@ func (s *backend) Update(name string, _ fs.FileMode, change func(old []byte) ([]
 		return err
 	}
 	id := rand.Text()
+	var seen uint64         // the latest version that change was given
 	defer s.protectBucket() // by then the bucket is known
 	return s.retry(context.Background(), func(ctx context.Context) error {
 		e, err := s.entry(ctx, subject)
 		if err != nil || e.header(writeHeader) == id {
 			return err
 		}
+		// An earlier attempt may have been stored. If so, the last call of change must be the one that counts.
+		if e.Sequence > 0 && e.Sequence < seen {
+			return transient{errors.New("a server answers with an old version of the file")}
+		}
+		seen = max(seen, e.Sequence)
 		var old []byte
 		if e.exists {
 			old = append([]byte{}, e.Data...)

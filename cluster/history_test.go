@@ -26,6 +26,7 @@ type event struct {
 
 	sawEnd bool // it was told that the log ends at offset next
 	next   int
+	mayLag bool // the log may have been longer
 }
 
 func (e event) String() string {
@@ -81,7 +82,7 @@ func checkHistory(history []event, final []string) error {
 			case e.write:
 				return e.at == length, length + 1
 			case e.sawEnd:
-				return e.next == length, length
+				return e.next == length || e.mayLag && e.next < length, length
 			default:
 				return e.at+len(e.records) <= length, length
 			}
@@ -125,7 +126,9 @@ func TestCheckHistory(t *testing.T) {
 		"read during a write": {[]event{writeA, {begin: 1, end: 4, sawEnd: true}}, a, ""},
 		"write that is lost":  {[]event{writeA, doubtB}, a, ""},
 		"write that is late":  {[]event{writeA, doubtB, {begin: 5, end: 6, sawEnd: true, next: 1}}, ab, ""},
+		"read that may lag":   {[]event{writeA, {begin: 3, end: 4, sawEnd: true, mayLag: true}}, a, ""},
 
+		"end that is ahead": {[]event{writeA, {end: 0, sawEnd: true, next: 1, mayLag: true}}, a, "no order"},
 		"stale read":        {[]event{writeA, {call: "stale", begin: 3, end: 4, sawEnd: true}}, a, "explains\n0.000-0.000 : stale"},
 		"end that recedes":  {[]event{writeA, doubtB, {begin: 5, end: 6, at: 1, records: b}, {begin: 7, end: 8, sawEnd: true, next: 1}}, ab, "no order"},
 		"read before write": {[]event{writeA, {end: 0, records: a}}, a, "no order"},

@@ -24,6 +24,9 @@ import (
 
 // TestNetworkHistory checks that a log and a small file are linearizable under network
 // faults. Any call may fail with ErrUnavailable, so a slow machine only changes the history.
+//
+// While the network heals, a deposed leader can answer a read, as docs/guarantees.md states.
+// Only those reads may lack the latest writes. Writes have no such exception.
 func TestNetworkHistory(t *testing.T) {
 	servers := proxiedCluster(t)
 	random := testplan.Rand(t)
@@ -39,19 +42,16 @@ func TestNetworkHistory(t *testing.T) {
 			t.Logf("%.3f %s; %s leads", w.now().Seconds(), name, leader.Name)
 			networkFaults[name](w, leader)
 
-			t.Logf("%.3f heal", w.now().Seconds())
-			// Old replies that reach a deposed leader open a window that docs/guarantees.md states.
-			for _, other := range servers.Nodes {
-				if other != leader {
-					servers.Cut(leader, other)
-				}
-			}
+			healing := w.now()
+			t.Logf("%.3f heal", healing.Seconds())
 			servers.Heal()
 			w.eachLink(func(link *natstest.Proxy) {
 				link.Rule.Store(nil)
 				link.Release()
 			})
 			w.awaitSuccess(w.clients)
+			servers.Agree()
+			w.heals = append(w.heals, [2]time.Duration{healing, w.now()})
 		}
 		w.check()
 	}
@@ -119,7 +119,8 @@ type workload struct {
 	start   time.Time
 	ctx     context.Context // its cause is the first error other than ErrUnavailable
 	stop    func()
-	seen    atomic.Int64 // the highest end of the log that any client was told
+	seen    atomic.Int64       // the highest end of the log that any client was told
+	heals   [][2]time.Duration // from the end of each fault until the servers agreed on the leaders
 
 	mu        sync.Mutex
 	log, file []event
@@ -337,6 +338,11 @@ func (w *workload) check() {
 	t := w.t
 	w.stop()
 	require.Equal(t, context.Canceled, context.Cause(w.ctx))
+	for _, history := range [][]event{w.log, w.file} {
+		for i, e := range history {
+			history[i].mayLag = slices.ContainsFunc(w.heals, func(heal [2]time.Duration) bool { return e.end >= heal[0] && e.begin <= heal[1] })
+		}
+	}
 	path := connect(t, w.servers.Address(), cluster.Options{}).Path(w.name)
 	words, err := readWords(wordFile(path))
 	require.NoError(t, err)

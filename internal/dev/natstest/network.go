@@ -2,6 +2,7 @@ package natstest
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 )
 
@@ -43,6 +44,38 @@ func (c *Cluster) Heal() {
 		route.Release()
 		ends[0].isolated = false
 	}
+}
+
+// Agree waits until the nodes that are not killed, paused or isolated name the same leader for
+// each stream. From then on, no leader that was deposed earlier answers a request.
+func (c *Cluster) Agree() {
+	c.t.Helper()
+	running := c.running()
+	await(c.t, running, func() error {
+		leaders := map[string]string{}
+		for _, n := range running {
+			var state struct {
+				Accounts []struct {
+					Streams []struct {
+						Name    string
+						Cluster struct{ Leader string }
+					} `json:"stream_detail"`
+				} `json:"account_details"`
+			}
+			if err := n.get("/jsz?streams=true", &state); err != nil {
+				return err
+			}
+			for _, account := range state.Accounts {
+				for _, s := range account.Streams {
+					if other, ok := leaders[s.Name]; s.Cluster.Leader == "" || ok && other != s.Cluster.Leader {
+						return fmt.Errorf("%s takes %q for the leader of %s", n.Name, s.Cluster.Leader, s.Name)
+					}
+					leaders[s.Name] = s.Cluster.Leader
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // Leader waits until a node that is not killed, paused or isolated leads the metadata of a
