@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -42,8 +43,7 @@ func editStream(t *testing.T, js jetstream.JetStream, name string, change func(*
 	t.Helper()
 	config := plainStream(t, js, name).CachedInfo().Config
 	change(&config)
-	_, err := js.UpdateStream(deadline(t), config)
-	require.NoError(t, err)
+	answered(t, func(ctx context.Context) (jetstream.Stream, error) { return js.UpdateStream(ctx, config) })
 }
 
 func TestManagedAccount(t *testing.T) {

@@ -2,9 +2,12 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -37,11 +40,25 @@ func plainClient(t *testing.T, servers *natstest.Cluster) jetstream.JetStream {
 	return js
 }
 
+// answered repeats a request of a plain client until it gets a reply, which must not be an error.
+// Replicated servers drop some requests, especially about a stream that is new.
+func answered[T any](t *testing.T, request func(context.Context) (T, error)) (result T) {
+	t.Helper()
+	var err error
+	await(t, "a reply to the plain client", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		result, err = request(ctx)
+		refusal, ok := errors.AsType[*jetstream.APIError](err)
+		return !errors.Is(err, context.DeadlineExceeded) && !(ok && refusal.Code == http.StatusServiceUnavailable)
+	})
+	require.NoError(t, err)
+	return result
+}
+
 func plainStream(t *testing.T, js jetstream.JetStream, name string) jetstream.Stream {
 	t.Helper()
-	stream, err := js.Stream(deadline(t), name)
-	require.NoError(t, err)
-	return stream
+	return answered(t, func(ctx context.Context) (jetstream.Stream, error) { return js.Stream(ctx, name) })
 }
 
 // singleLog starts a server with the log orders, which has the records in [0, n).
@@ -75,8 +92,9 @@ func TestPlainClientReadsStreams(t *testing.T) {
 			for name, data := range want {
 				stream := plainStream(t, js, name)
 				require.Equal(t, nodes, stream.CachedInfo().Config.Replicas)
-				consumer, err := stream.OrderedConsumer(deadline(t), jetstream.OrderedConsumerConfig{})
-				require.NoError(t, err)
+				consumer := answered(t, func(ctx context.Context) (jetstream.Consumer, error) {
+					return stream.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
+				})
 				messages, err := consumer.Messages(jetstream.PullExpiry(2*time.Second), jetstream.PullHeartbeat(500*time.Millisecond))
 				require.NoError(t, err)
 				for offset := range data {
