@@ -221,7 +221,7 @@ func (c *Counts) Row(i int) []string {
 func (c *Counts) AppendJSON(dst []byte, i int) []byte {
 	separator := byte('{')
 	for column, value := range c.Row(i) {
-		dst = recordfmt.AppendQuoted(append(dst, separator), c.Columns[column])
+		dst = jsonl.AppendQuoted(append(dst, separator), c.Columns[column])
 		dst, separator = append(append(dst, ':'), value...), ','
 	}
 	return append(dst, '}')

@@ -238,6 +238,18 @@ type Record struct {
 	Gap bool
 	// Source is the index of the member of a [Union] that holds the record, or else 0.
 	Source int
+	// Origin is what the record's prefix, envelope or file says about it.
+	Origin Origin
+}
+
+// Origin describes where a record came from.
+type Origin struct {
+	// Name is the value of source(): the pod or service that the record's prefix or envelope
+	// names, or else the name of its file, partition or topic.
+	Name string
+	// Time is the time in the prefix or envelope, in UTC, or zero if there is none. A query
+	// uses it for a record that has no time of its own.
+	Time time.Time
 }
 
 // Stats counts the work of a query, including one that failed.

@@ -68,9 +68,6 @@ type use struct {
 	negated bool
 }
 
-// LevelField names the detected level of a record where a field is expected.
-const LevelField = "level()"
-
 // always reports whether every condition on the field satisfies ok.
 func (f *field) always(ok func(*expr) bool) bool {
 	return !slices.ContainsFunc(f.uses, func(u use) bool { return !ok(u.in) })

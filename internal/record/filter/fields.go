@@ -9,6 +9,9 @@ import (
 // Fields extracts several fields of a record in one pass. It is not safe for
 // concurrent use.
 type Fields struct {
+	// Origin describes the record of the next call of Find.
+	Origin jsonl.Origin
+
 	paths [][]step
 	tree  node
 	doc   doc
@@ -22,16 +25,47 @@ type Fields struct {
 }
 
 // take holds the slots of a field read as a key and as a path, or -1. The key wins.
-type take struct{ literal, path int }
+// A function has neither.
+type take struct {
+	literal, path int
+	function      function
+	computed      []byte // the function's latest value
+}
+
+// function appends the JSON value that it computes from a valid record to dst. It
+// appends nothing if the record has no such value.
+type function func(dst, rec []byte, origin *jsonl.Origin) []byte
+
+// The names of the functions, which can stand wherever a field is expected.
+const (
+	LevelField  = "level()"  // the detected level, such as "warn"
+	SourceField = "source()" // the name in the record's [jsonl.Origin]
+)
+
+var fieldFunctions = map[string]function{
+	LevelField: func(dst, rec []byte, _ *jsonl.Origin) []byte {
+		if level, ok := jsonl.LevelOf(rec); ok {
+			return jsonl.AppendQuoted(dst, level.String())
+		}
+		return dst
+	},
+	SourceField: func(dst, _ []byte, origin *jsonl.Origin) []byte {
+		if origin.Name == "" {
+			return dst
+		}
+		return jsonl.AppendQuoted(dst, origin.Name)
+	},
+}
 
 // Add adds a field and returns its index. If text begins with a dot, it is a
 // filter path: .user.id, ."odd key", .a[0]. Otherwise it is a key or, in records
-// without that key, a dotted path such as user.id or user-info.id. An invalid
-// path is an [*Error].
+// without that key, a dotted path such as user.id or user-info.id. It may also be
+// a function, such as [LevelField]. An invalid path is an [*Error].
 func (f *Fields) Add(text string) (int, error) {
-	t := take{literal: -1, path: -1}
+	t := take{literal: -1, path: -1, function: fieldFunctions[text]}
 	path, err := ParsePath(text)
 	switch {
+	case t.function != nil:
 	case strings.HasPrefix(text, "."):
 		if err != nil {
 			return 0, err
@@ -72,15 +106,17 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 	default:
 		f.structure.Reset() // the skipping scanner can stop after the one key
 	}
-	if len(f.paths) == 0 {
-		return nil, nil
-	}
 	clear(f.doc.slots)
-	if !f.doc.read(&f.tree, rec, &f.structure) {
+	if len(f.paths) > 0 && !f.doc.read(&f.tree, rec, &f.structure) {
 		return nil, broken(rec)
 	}
-	for i, t := range f.takes {
-		f.found[i] = nil
+	for i := range f.takes {
+		t := &f.takes[i]
+		if f.found[i] = nil; t.function != nil {
+			if t.computed = t.function(t.computed[:0], rec, &f.Origin); len(t.computed) > 0 {
+				f.found[i] = t.computed
+			}
+		}
 		if t.literal >= 0 {
 			f.found[i] = f.doc.slots[t.literal]
 		}

@@ -39,6 +39,7 @@ func (l *crLines) convert(dst, data []byte, _ bool) ([]byte, int, error) {
 // prefixedLines removes the text before each line's JSON object. Other lines keep their
 // prefix, which shows where they came from.
 type prefixedLines struct {
+	mark    marker
 	anyText bool   // not only known prefixes
 	midLine bool   // in a line longer than the window
 	last    []byte // the latest known prefix with the start of its object, to avoid the regexp

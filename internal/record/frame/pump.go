@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"io"
 	"time"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // window is the most input, in bytes, that any decision depends on. Longer lines and
@@ -29,8 +31,18 @@ type pump struct {
 	err     error           // follows in
 	pending chan readResult // a read that outlasted its deadline
 
-	out  []byte
-	sent int // bytes of out
+	out    []byte
+	sent   int   // bytes of out
+	before int64 // bytes that were converted before out
+
+	marks []Mark // not yet taken by Reader.Marks
+}
+
+// marker gives an origin to the line that a converter is about to append to dst.
+type marker func(dst []byte, origin jsonl.Origin)
+
+func (p *pump) mark(dst []byte, origin jsonl.Origin) {
+	p.marks = append(p.marks, Mark{p.before + int64(len(dst)), origin})
 }
 
 type readResult struct {
@@ -40,7 +52,7 @@ type readResult struct {
 
 func (p *pump) Read(b []byte) (int, error) {
 	for p.sent == len(p.out) && len(b) > 0 {
-		p.out, p.sent = p.out[:0], 0
+		p.out, p.sent, p.before = p.out[:0], 0, p.before+int64(p.sent)
 		if p.convert == nil && len(p.in) == 0 && p.err == nil && p.pending == nil {
 			return p.src.Read(b)
 		}

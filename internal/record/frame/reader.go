@@ -22,6 +22,13 @@ type Options struct {
 	Detected     bool // Kind comes from Detect, so Prefixed strips only the prefixes that Auto would
 	Stored       bool // the input never pauses, so a slow read must not cut detection short
 	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
+	Origins      bool // the caller takes [Reader.Marks] after each Read
+}
+
+// Mark is the origin of one line of the output.
+type Mark struct {
+	Position int64 // of the start of the line
+	jsonl.Origin
 }
 
 // Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
@@ -56,6 +63,14 @@ func (r *Reader) Format() Format {
 	}
 	f.Encoding = r.encoding
 	return f
+}
+
+// Marks moves the origins that were found since the last call to dst, in ascending order.
+// They include those of all lines that Read has begun to return. A line without a prefix or
+// envelope has none. Marks requires Options.Origins.
+func (r *Reader) Marks(dst []Mark) []Mark {
+	dst, r.pump.marks = append(dst, r.pump.marks...), r.pump.marks[:0]
+	return dst
 }
 
 // Read returns an error of the source unchanged, after all complete records. An incomplete
@@ -124,6 +139,10 @@ func (r *Reader) begin() {
 			p.in = p.in[1:]
 		}
 	}
+	mark := marker(func([]byte, jsonl.Origin) {})
+	if r.opts.Origins {
+		mark = p.mark
+	}
 	switch f.Kind {
 	case Auto:
 		p.in, p.err = nil, fmt.Errorf("%w: the data is %v; extract or convert it to JSON first", ErrMalformed, f)
@@ -132,7 +151,7 @@ func (r *Reader) begin() {
 	case Values, Array:
 		p.convert = (&values{unwrap: f.Kind == Array}).convert
 	case Prefixed:
-		p.convert = (&prefixedLines{anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
+		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
 	case CRI:
 		p.convert = new(criLines).convert
 	}

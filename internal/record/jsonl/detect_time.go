@@ -57,6 +57,18 @@ func FindTime(rec []byte, field string) (time.Time, []byte) {
 	return time.Time{}, nil
 }
 
+// HasUnusedTime reports whether rec, in which [Time] finds no time, still appears to state
+// one: in a spelling that cannot be read, or in several fields of which none is known.
+func HasUnusedTime(rec []byte, field string) bool {
+	obj, _ := soleValue(SkipBOM(rec))
+	if field != "" {
+		_, raw, _ := namedTime(obj, field)
+		return raw != nil && raw[0] != 'n'
+	}
+	var d timeDetector
+	return d.walk(obj, timeFields()) && (d.unreadable != nil || d.guesses > 1)
+}
+
 // refineTime handles the time fields whose meaning depends on another member of obj.
 func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 	switch {

@@ -92,7 +92,7 @@ func newObject(o *Options, fields []string, style style) (*object, error) {
 		if _, err := f.fields.Add(text); err != nil {
 			return nil, err
 		}
-		f.keys = append(f.keys, append(AppendQuoted(nil, name), ':'))
+		f.keys = append(f.keys, append(jsonl.AppendQuoted(nil, name), ':'))
 	}
 	return f, nil
 }
@@ -121,21 +121,4 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 		f.shaped = jsonl.AppendCompact(f.shaped[:0], f.buf)
 	}
 	return f.opts.appendJSON(dst, f.shaped), nil
-}
-
-// AppendQuoted appends text, which is UTF-8, as a JSON string.
-func AppendQuoted(dst []byte, text string) []byte {
-	dst = append(dst, '"')
-	for i := range len(text) {
-		switch c := text[i]; {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-		case c < 0x20:
-			const hex = "0123456789abcdef"
-			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		default:
-			dst = append(dst, c)
-		}
-	}
-	return append(dst, '"')
 }

@@ -17,14 +17,12 @@ import (
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/record/recordfmt"
 )
 
 // ErrTooManyGroups reports that a table exceeded MaxGroups or MaxBytes.
 var ErrTooManyGroups = errors.New("too many groups")
 
 // Options describes the groups of a [Table]. Fields are named as for [filter.Fields].
-// By may also contain [filter.LevelField].
 type Options struct {
 	By        []string
 	Clock     Clock // the zero value means no time buckets
@@ -46,7 +44,6 @@ type Table struct {
 	clock  Clock
 	names  []string // By, then Stats
 	fields filter.Fields
-	level  int // the position of filter.LevelField in By, or -1
 	bytes  int64
 	failed bool
 
@@ -56,10 +53,9 @@ type Table struct {
 	digits  []byte // of the pending numbers
 
 	// Scratch space.
-	levelName []byte
-	key       []byte
-	number    decimal
-	merged    []int // the position here of each group of another table
+	key    []byte
+	number decimal
+	merged []int // the position here of each group of another table
 }
 
 type pendingNumber struct {
@@ -101,7 +97,7 @@ const (
 
 // New returns an empty table, which keeps opts. It calls Abort if a field is invalid.
 func New(opts *Options) *Table {
-	t := &Table{opts: opts, names: slices.Clip(opts.By), clock: opts.Clock, level: slices.Index(opts.By, filter.LevelField)}
+	t := &Table{opts: opts, names: slices.Clip(opts.By), clock: opts.Clock}
 	if opts.Stats != "" {
 		t.names = append(t.names, opts.Stats)
 	}
@@ -132,13 +128,6 @@ func (t *Table) Add(record []byte) {
 	if err != nil {
 		t.fail(fmt.Errorf("a record is not valid JSON: %w", err))
 		return
-	}
-	if t.level >= 0 {
-		values[t.level] = nil
-		if level, ok := jsonl.LevelOf(record); ok {
-			t.levelName = recordfmt.AppendQuoted(t.levelName[:0], level.String())
-			values[t.level] = t.levelName
-		}
 	}
 	incomplete := false
 	for i, value := range values {

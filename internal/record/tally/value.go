@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/record/recordfmt"
 )
 
 // appendCanonical appends a JSON value in the spelling that all equal values share.
@@ -23,7 +22,7 @@ func appendCanonical(dst, raw []byte, scratch *decimal) []byte {
 	case raw[0] == '"':
 		if bytes.IndexByte(raw, '\\') >= 0 {
 			var buf [256]byte
-			return recordfmt.AppendQuoted(dst, string(jsonl.AppendUnescaped(buf[:0], raw[1:len(raw)-1])))
+			return jsonl.AppendQuoted(dst, string(jsonl.AppendUnescaped(buf[:0], raw[1:len(raw)-1])))
 		}
 	case raw[0] == '{' || raw[0] == '[':
 		// Decoding takes linear time, whereas skipping to each nested value does not.
@@ -55,7 +54,7 @@ func appendDecoded(dst []byte, value any, scratch *decimal) []byte {
 	case map[string]any:
 		dst = append(dst, '{')
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			dst = append(recordfmt.AppendQuoted(dst, key), ':')
+			dst = append(jsonl.AppendQuoted(dst, key), ':')
 			dst = append(appendDecoded(dst, v[key], scratch), ',')
 		}
 		return append(bytes.TrimSuffix(dst, []byte(",")), '}')
@@ -66,7 +65,7 @@ func appendDecoded(dst []byte, value any, scratch *decimal) []byte {
 		}
 		return append(bytes.TrimSuffix(dst, []byte(",")), ']')
 	case string:
-		return recordfmt.AppendQuoted(dst, v)
+		return jsonl.AppendQuoted(dst, v)
 	case json.Number:
 		return appendCanonical(dst, []byte(v), scratch)
 	case bool:
