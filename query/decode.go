@@ -27,7 +27,8 @@ const (
 type chunk struct {
 	reader.Lines
 	position int64 // in the decoded text
-	caughtUp bool  // instead of lines: a followed file was read to its current end
+	marks    marks
+	caughtUp bool // instead of lines: a followed file was read to its current end
 }
 
 // decoder turns a stream into chunks of whole lines. It has its own goroutine, so that
@@ -40,7 +41,7 @@ type decoder struct {
 	follow    bool // wait at the end of the file
 	warn      func(error)
 	rotating  *atomic.Int32 // of the run
-	next      chunk
+	next      chunk         // its marks are those that were not sent yet
 
 	chunks chan chunk // closed after err and format are set
 	err    error
@@ -70,7 +71,7 @@ func (d *decoder) decode(raw io.Reader) error {
 	if s.pipe() && s.consumed.Swap(true) {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
-	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe()}
+	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true}
 	if d.follow {
 		// Detection could hold back records until the file grows.
 		opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
@@ -100,7 +101,9 @@ func (d *decoder) decode(raw io.Reader) error {
 }
 
 // split sends the lines of r as soon as they are complete.
-func (d *decoder) split(r io.Reader) error {
+func (d *decoder) split(r *frame.Reader) error {
+	base := d.next.position // not 0 after a rotation
+	d.next.marks = nil
 	var buf, spare []byte // the receiver may still use spare
 	complete := 0         // buf[:complete] is whole lines
 	discarding := false   // inside an oversized line
@@ -108,6 +111,7 @@ func (d *decoder) split(r io.Reader) error {
 		old := len(buf)
 		buf = slices.Grow(buf, chunkBytes)
 		n, err := r.Read(buf[old : old+chunkBytes])
+		d.next.marks = r.Marks(d.next.marks, base)
 		if buf = buf[:old+n]; discarding {
 			_, rest, ended := bytes.Cut(buf, newline)
 			d.next.position += int64(len(buf) - len(rest))
@@ -157,6 +161,8 @@ func (d *decoder) sendLines(data []byte) {
 			err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", d.source.path, c.First, jsonl.ErrTooLarge, d.limit)
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
 		}
+		c.marks = d.next.marks
+		d.next.marks.at(c.position + int64(n))
 		d.send(c)
 		d.next.First += uint64(max(c.Count, 1))
 		d.next.position += int64(n)

@@ -20,6 +20,7 @@ import (
 type arrival struct {
 	topic.Record
 	member int
+	marked *jsonl.Origin // from a prefix or envelope
 }
 
 // arrivals is a sequence of new records that ends at its first error.
@@ -35,7 +36,7 @@ func (in *input) arrivals(live records) arrivals {
 				if gone := trimmed(err); gone != nil {
 					in.run.notifyTrimmed(in.path, in.id, gone)
 					live, resume = in.log.Follow(in.ctx, gone.Start), true
-				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member}, err) {
+				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.marks.at(rec.Position)}, err) {
 					return
 				}
 			}
@@ -162,7 +163,7 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 		Dropped:     func(i int, gone *partition.RangeError) { r.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
 	})
 	return func(yield func(arrival, error) bool) {
-		live(func(rec topic.Record, err error) bool { return yield(arrival{rec, member}, err) })
+		live(func(rec topic.Record, err error) bool { return yield(arrival{rec, member, nil}, err) })
 	}
 }
 
@@ -191,12 +192,13 @@ func (r *run) follow(live arrivals) stream {
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
-				if at, ok := jsonl.Time(rec.Data, r.Times.Field); ok {
+				if at, ok := rec.marked.TimeOf(rec.Data, r.Times.Field); ok {
 					tooEarly[log] = !r.Times.Holds(at)
 				}
 			}
 			// Each new line of a file is its last, so a blank one counts as trailing.
 			trailing := r.trimsBlankLines() && r.OnBad != Skip && r.source.plain && isBlank(rec.Data)
+			out.Origin = originOf(rec.marked, r.names[rec.member])
 			if out.Source = rec.member; !tooEarly[log] && !trailing {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err

@@ -23,6 +23,8 @@ type input struct {
 	member int // the index of source in a union
 	path   string
 	id     topic.ID
+	name   string // see Origin.Name
+	marks  marks  // of the records that sequentialRecords is yielding
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
 	// ascending ranges of bytes. At most one of the two is set.
@@ -50,9 +52,12 @@ type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
+	// A spooled stream has its origins by position.
+	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return s.origins != nil })
+	r.names = r.source.names()
 	logs, err := r.source.Inputs()
 	for _, l := range logs {
-		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID}
+		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID, name: r.names[l.Source]}
 		if r.inputs = append(r.inputs, in); in.source.streamed {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue

@@ -30,6 +30,7 @@ type Filter struct {
 //	startswith(.path, "/api") && contains(.tags[0], "x")
 //	number(.status) >= 500 && .items[].name == "lamp"
 //	level() >= "warn"
+//	source() == "web-1" && pattern() == "user <n> logged in"
 //
 // Values compare as in jq, but numbers compare exactly. A missing field is null.
 // Relative times count from now, and a time without a zone is in now's location.
@@ -43,6 +44,7 @@ func CompileFilter(expr string, now time.Time) (*Filter, error) {
 }
 
 // Match reports whether one record matches. It fails if the record is not valid JSON.
+// source() is null, because only a query knows it.
 func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(record) }
 
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
@@ -85,14 +87,14 @@ func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 
 // classify matches one line. valid reports that the line is known to be JSON. A worker
 // passes notes, to defer filter warnings. An error is the reason to call skipInvalid.
-func (r *run) classify(line []byte, valid bool, notes *filter.Notes) (rowKind, error) {
+func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.filler(line); err != nil {
 		return excluded, err
 	}
 	var err error
 	ok := true
 	if r.Filter != nil {
-		ok, err = r.Filter.match(line, valid, notes)
+		ok, err = r.Filter.from(source).match(line, valid, notes)
 	}
 	switch {
 	case ok && (r.Grep == nil || r.Grep.matcher.Selects(line)):
@@ -134,6 +136,17 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 			watch.Finish(complete)
 		}
 	}
+}
+
+// from returns the filter for the records whose source() is name.
+func (f *Filter) from(name string) *Filter {
+	switch {
+	case !f.compiled.UsesSource():
+		return f
+	case f.watch != nil:
+		return &Filter{f.compiled, f.watch.From(name)}
+	}
+	return &Filter{compiled: f.compiled.From(name)}
 }
 
 // match matches one line. valid reports that the line is known to be JSON.

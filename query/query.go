@@ -242,16 +242,6 @@ type Record struct {
 	Origin Origin
 }
 
-// Origin describes where a record came from.
-type Origin struct {
-	// Name is the value of source(): the pod or service that the record's prefix or envelope
-	// names, or else the name of its file, partition or topic.
-	Name string
-	// Time is the time in the prefix or envelope, in UTC, or zero if there is none. A query
-	// uses it for a record that has no time of its own.
-	Time time.Time
-}
-
 // Stats counts the work of a query, including one that failed.
 type Stats struct {
 	Matched uint64 // records selected, excluding context; may run ahead of JQ

@@ -80,7 +80,7 @@ func (in *input) rows(from records) stream {
 			if in.scattered() && !in.run.merged && in.betweenSpans(rec.Offset) {
 				continue
 			}
-			if err := in.run.emitRecord(&out, in.id, rec, emit); err != nil {
+			if err := in.emitRecord(&out, rec, emit); err != nil {
 				return err
 			}
 		}
@@ -88,14 +88,22 @@ func (in *input) rows(from records) stream {
 	}
 }
 
-// emitRecord classifies a record of the partition id and emits it in out.
+// emitRecord classifies a record and emits it in out.
+func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) (err error) {
+	if out.Origin, err = in.originAt(rec.Position); err != nil {
+		return err
+	}
+	return in.run.emitRecord(out, in.id, rec, emit)
+}
+
+// emitRecord classifies a record of the partition id and emits it in out, which has its origin.
 func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*row) error) error {
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
 	}
 	id.Offset = rec.Offset
 	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
-	out.kind, out.err = r.classify(rec.Data, false, nil)
+	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, nil)
 	return emit(out)
 }
 

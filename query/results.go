@@ -134,6 +134,7 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 	total := empty()
 	stats, err := r.execute(ctx, s, func(row *row) error {
 		if row.count == 0 {
+			setOrigin(total, row.Origin)
 			total.Add(row.Data)
 		} else if row.partial != nil {
 			total.Merge(row.partial.(A))
@@ -195,7 +196,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 		}
 		defer func() { err = cmp.Or(err, s.Close()) }()
 	}
-	rec = Record{ID: s.log.ID, Position: -1}
+	rec = Record{ID: s.log.ID, Position: -1, Origin: Origin{Name: s.names()[0]}}
 	rec.ID.Offset = reader.UnknownOffset
 	log, at := s.log.Log, position.From
 	if s.plain {
@@ -203,7 +204,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	r := resolver{ctx: ctx, log: log, times: q.Times}
 	var available uint64
-	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && !log.Info().HasIndex {
+	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && s.origins == nil && !log.Info().HasIndex {
 		for stored, err := range log.Tail(at.N).Records() {
 			if err != nil {
 				return rec, err
@@ -223,8 +224,11 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	if at.Kind == BeforeEnd && at.N > available {
 		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", s.path, at.N, ErrTooFew, available)
 	}
-	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && q.Positions {
+	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && (q.Positions || s.origins != nil) {
 		_, rec.Position, _, err = log.Locate(rec.ID.Offset)
+	}
+	if err == nil {
+		rec.Origin, err = (&input{source: s, name: rec.Origin.Name}).originAt(rec.Position)
 	}
 	return rec, err
 }

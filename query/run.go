@@ -16,7 +16,6 @@ import (
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/merge"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 )
 
@@ -62,6 +61,7 @@ type run struct {
 	cancel context.CancelCauseFunc
 	source *Source
 	inputs []*input
+	names  []string           // of the members of source; see Origin.Name
 	words  func() *words.Need // neededWords, computed once
 
 	sequential bool           // some input is sequential; set by resolve
@@ -271,7 +271,7 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case !c.row.key.IsZero():
 			*at = c.row.key
 		default:
-			if t, ok := jsonl.Time(c.row.Data, r.Times.Field); ok {
+			if t, ok := r.timeOf(&c.row.Record); ok {
 				*at = t
 			}
 		}

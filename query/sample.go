@@ -79,7 +79,7 @@ func (r *run) draw(emit func(*row) error) error {
 	for _, p := range picks {
 		found, err := p.in.get(&rec, p.offset)
 		if out.Source = p.in.member; found {
-			err = r.emitRecord(&out, p.in.id, rec, emit)
+			err = p.in.emitRecord(&out, rec, emit)
 		}
 		if err != nil {
 			return err

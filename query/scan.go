@@ -19,6 +19,7 @@ import (
 // and input.scan turns it into rows.
 type task struct {
 	run     *run
+	in      *input
 	data    []byte // the Data of all entries
 	entries []entry
 	partial partial
@@ -41,6 +42,11 @@ type task struct {
 	rec     Record
 	valid   bool // the matches in block are valid JSON
 	first   bool // block starts the file, although its offset is unknown
+
+	// In a stream, block is at position, and marks has the origins of its remaining lines.
+	position int64
+	marks    marks
+	marked   *jsonl.Origin // the element of marks in rec.Origin, or nil
 }
 
 // entry is a row in compact form.
@@ -51,6 +57,7 @@ type entry struct {
 	offset, count uint64
 	key           time.Time
 	err           error
+	marked        *jsonl.Origin
 }
 
 // scan emits the rows of tasks.
@@ -75,6 +82,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				e := &t.entries[i]
 				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
+				out.Origin = originOf(e.marked, in.name)
 				if out.valid, out.Position = e.valid, -1; e.first {
 					out.Position = 0
 				}
@@ -183,11 +191,24 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, in: in, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
 		t.partial = t.run.newPartial()
+	}
+	t.setOrigin(nil)
+}
+
+func (t *task) setOrigin(marked *jsonl.Origin) {
+	t.marked, t.rec.Origin = marked, originOf(marked, t.in.name)
+	setOrigin(t.partial, t.rec.Origin)
+}
+
+// seekOrigin sets the origin to that of the line at block[start:].
+func (t *task) seekOrigin(start int) {
+	if len(t.marks) > 0 || t.marked != nil {
+		t.setOrigin(t.marks.at(t.position + int64(start)))
 	}
 }
 
@@ -224,7 +245,7 @@ func (t *task) add(lines reader.Lines) {
 		t.format = r.format()
 	}
 	onlyGrep := !r.merged && r.Grep != nil && r.Filter == nil && r.OnBad != Skip
-	onlyFilter := !r.merged && r.Filter != nil && r.Grep == nil && r.Context == nil
+	onlyFilter := !r.merged && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.marks) == 0 || !r.Filter.compiled.UsesSource())
 
 	switch {
 	case r.bulk && r.everyRecord():
@@ -249,7 +270,7 @@ func (t *task) add(lines reader.Lines) {
 		}
 		t.addCandidates(previous, len(block))
 	case onlyFilter:
-		r.Filter.scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
+		r.Filter.from(t.in.name).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
 			kind := match
 			if err != nil {
 				kind = excluded
@@ -260,12 +281,12 @@ func (t *task) add(lines reader.Lines) {
 	default:
 		for start := 0; start < len(block) && !t.full(); {
 			end := start + bytes.IndexByte(block[start:], '\n')
-			if r.merged {
-				if at, ok := jsonl.Time(block[start:end], r.Times.Field); ok && at.After(t.key) {
+			if t.seekOrigin(start); r.merged {
+				if at, ok := t.marked.TimeOf(block[start:end], r.Times.Field); ok && at.After(t.key) {
 					t.key = at
 				}
 			}
-			if kind, err := r.classify(block[start:end:end], lines.Valid, &t.notes); kind != excluded || err != nil {
+			if kind, err := r.classify(block[start:end:end], t.rec.Origin.Name, lines.Valid, &t.notes); kind != excluded || err != nil {
 				t.addLine(start, end, kind, err)
 			}
 			start = end + 1
@@ -327,6 +348,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.counted = end
 	}
 	t.rec.Data = t.block[start:end:end]
+	t.seekOrigin(start)
 	if r.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
 		// Growing step by step would leave garbage of several times the final size.
 		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
@@ -354,7 +376,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		return
 	}
 	t.data = append(t.data, t.rec.Data...)
-	t.push(entry{kind: kind, valid: valid, first: first, offset: t.rec.ID.Offset, err: err})
+	t.push(entry{kind: kind, valid: valid, first: first, offset: t.rec.ID.Offset, err: err, marked: t.marked})
 	if kind == match {
 		t.matches++
 	}

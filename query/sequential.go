@@ -33,9 +33,9 @@ func newWindow(in *input) *window {
 }
 
 // keeps reports whether the next record is selected. line is empty if it is oversized.
-func (w *window) keeps(offset uint64, line []byte) bool {
+func (w *window) keeps(offset uint64, line []byte, marked *jsonl.Origin) bool {
 	if w.timed {
-		if t, ok := jsonl.Time(line, w.times.Field); ok {
+		if t, ok := marked.TimeOf(line, w.times.Field); ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
 			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
@@ -68,14 +68,14 @@ func (w *window) done() bool {
 // appendSelected appends the runs of selected lines of c to parts.
 func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 	all := w.started && w.to.Kind == AtEnd && !w.timed && w.sampled == nil
-	if all || c.Large != nil && w.keeps(c.First, nil) {
+	if all || c.Large != nil && w.keeps(c.First, nil, c.marks.at(c.position)) {
 		return append(parts, c)
 	}
 	offset, start, adjacent := c.First, 0, false
 	for line := range bytes.Lines(c.Data) {
-		keep := w.keeps(offset, bytes.TrimSuffix(line, newline))
+		keep := w.keeps(offset, bytes.TrimSuffix(line, newline), c.marks.at(c.position+int64(start)))
 		if keep && !adjacent {
-			parts = append(parts, chunk{Lines: reader.Lines{First: offset, Data: c.Data[start:start], Valid: c.Valid}, position: c.position + int64(start)})
+			parts = append(parts, chunk{Lines: reader.Lines{First: offset, Data: c.Data[start:start], Valid: c.Valid}, position: c.position + int64(start), marks: c.marks})
 		}
 		if keep {
 			part := &parts[len(parts)-1]
@@ -123,6 +123,7 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 	for parts, err := range in.selectedParts {
 		t.reset(in)
 		for _, part := range parts {
+			t.marks, t.position = part.marks, part.position
 			t.add(part.Lines)
 		}
 		if in.run.merged {
@@ -142,6 +143,7 @@ func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
 			if part.Large != nil {
 				err = in.skipDamage(*part.Large)
 			}
+			in.marks = part.marks
 			rec := reader.Record{Offset: part.First, Position: part.position}
 			for line := range bytes.Lines(part.Data) {
 				if rec.Data = bytes.TrimSuffix(line, newline); !yield(rec, nil) {

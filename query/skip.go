@@ -88,7 +88,7 @@ func (in *input) endsEarly() bool {
 		}
 		ok := r.Grep == nil || r.Grep.matcher.Selects(rec.Data)
 		if ok && r.Filter != nil {
-			ok, err = r.Filter.Match(rec.Data)
+			ok, err = r.Filter.compiled.From(in.name).Match(rec.Data)
 		}
 		if ok && err == nil {
 			matches++

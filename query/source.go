@@ -14,7 +14,6 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -55,6 +54,8 @@ type Source struct {
 	log     Input
 	plain   bool         // the log, or any member, is not a partition
 	format  frame.Format // of a regular file
+
+	origins *originFile // of a spooled stream that had prefixes or envelopes
 
 	streamed bool
 	reader   io.Reader    // nil for a FIFO, which the query opens
@@ -231,7 +232,7 @@ func (r *run) sortOldestFirst() {
 		var last time.Time
 		trend := 0 // rising steps minus falling ones
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok && begins[s].Equal(never) {
+			if t, ok := r.timeOf(rec); ok && begins[s].Equal(never) {
 				begins[s], last = t, t
 			} else if ok {
 				trend, last = trend+t.Compare(last), t

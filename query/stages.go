@@ -137,7 +137,7 @@ func withContext(rows stream, size Context, n uint64, likeGrep bool) stream {
 					ring = append(ring, Record{})
 				}
 				slot := &ring[held%size.Before]
-				*slot = Record{Data: append(slot.Data[:0], row.Data...), ID: row.ID, Position: row.Position, Source: row.Source}
+				*slot = Record{Data: append(slot.Data[:0], row.Data...), ID: row.ID, Position: row.Position, Source: row.Source, Origin: row.Origin}
 				held++
 			}
 			if err == nil && n == 0 && after == 0 {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -128,8 +129,9 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 		if err != nil {
 			return nil, err
 		}
-		// The copy skips no record, because that would change the offsets of later ones.
-		if _, err = from.Copy(ctx, &Query{Notify: notify}, file); policy == Skip && errors.Is(err, ErrMalformed) {
+		origins := &originFile{dir: dir}
+		cleanup = append(cleanup, origins.close)
+		if err = from.decodeInto(ctx, notify, file, origins); policy == Skip && errors.Is(err, ErrMalformed) {
 			if notify != nil {
 				notify(Event{Kind: Warning, Path: from.path, Err: skippedRest(err)})
 			}
@@ -146,10 +148,36 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 		}
 		cleanup = append(cleanup, log.Close)
 		sources[i] = &Source{path: from.path, plain: true, log: Input{Log: log, ID: from.log.ID}}
+		if origins.file != nil {
+			sources[i].origins = origins
+		}
 	}
 	spooled := Union(sources...)
 	spooled.owned = &cleanup
 	return spooled, nil
+}
+
+// decodeInto writes the records of a stream to file. It skips none, because that would change
+// the offsets of later ones.
+func (s *Source) decodeInto(ctx context.Context, notify func(Event), file io.Writer, origins *originFile) error {
+	w, name, position := bufio.NewWriterSize(file, chunkBytes), s.names()[0], int64(0)
+	var line []byte
+	_, err := s.Run(ctx, &Query{Notify: notify}, func(rec *Record) error {
+		if rec.Origin.Name == name {
+			rec.Origin.Name = "" // a union may call the log by its path
+		}
+		if rec.Origin != (Origin{}) {
+			if err := origins.add(position, rec.Origin); err != nil {
+				return err
+			}
+		}
+		line = appendLine(line[:0], rec)
+		n, err := w.Write(line)
+		position += int64(n)
+		return err
+	})
+	// The caller may continue after ErrMalformed, so a failed write takes precedence.
+	return cmp.Or(w.Flush(), origins.flush(), err)
 }
 
 // closers is an io.Closer that calls its functions, last first.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
+	groupfiles "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -225,7 +228,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		c.watch = f.Watch(c.follow && !c.exitAtEnd, func(warning error) { c.report("%s: in this run, %v", c.path, warning) })
+		c.watch = f.From(c.sourceName()).Watch(c.follow && !c.exitAtEnd, func(warning error) { c.report("%s: in this run, %v", c.path, warning) })
 		c.opts.Where = func(data []byte) (bool, error) {
 			if c.events != nil {
 				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(len(data)) + 1})
@@ -244,4 +247,10 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	c.opts.MaxRecordBytes = int(c.read.max)
 	c.opts.BeforeCommit = c.out.Flush // a record must reach stdout before it is committed
 	return nil
+}
+
+// sourceName returns the value of source(), as a query of the same log has it.
+func (c *consumeCommand) sourceName() string {
+	place, _ := groupfiles.Locate(c.loc) // joining the group reports the error
+	return cmp.Or(place.Topic, filepath.Base(c.path))
 }

@@ -159,6 +159,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 		return err
 	}
 	var rec query.Record
+	origin := query.Origin{Name: c.sourceName()}
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
 			return err
@@ -166,7 +167,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 		if c.idle != nil {
 			c.idle.Start()
 		}
-		rec = query.Record{Data: msg.Data, Position: msg.Position, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
+		rec = query.Record{Data: msg.Data, Position: msg.Position, Origin: origin, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
 		switch err = c.printer.PrintJQ(ctx, c.runner, &rec); {
 		case err == nil:
 			msg.Ack()

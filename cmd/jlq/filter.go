@@ -16,6 +16,8 @@ The --where flag of other commands takes the same expressions. With --level, EXP
   .items[].name == "lamp"                    true for any element of an array
   number(.status) >= 500                     compare as a number, even if it is a string
   level() >= "warn"                          severity on any logger's scale; same as --level
+  source() == "web-1"                        the pod, service or file; see 'jlq help input'
+  pattern() == "user <n> left"               the message, masked as by count --by 'pattern()'
   .ts >= @-3h   .ts < @2026-11-30T10:00:00Z  compare timestamps (see 'jlq help time')
   .level in ["error", "warn"]                equal to any of the values
   .msg =~ "^time(d )?out"                    match a regular expression (RE2); write \ as \\

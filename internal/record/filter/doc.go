@@ -11,6 +11,7 @@
 //	.a[].b                     any element: the condition holds for at least one
 //	number(.a)                 a number, or the number that a string contains
 //	level()                    the record's severity, compared with a name such as "warn"
+//	source()  pattern()        strings that stand wherever a path can; see [Filter.From]
 //	== != < <= > >=            compare paths and values
 //	.a in [1, "b", null]       equals one of the values
 //	.a =~ "^re2$"              is a string that matches the regular expression

@@ -92,7 +92,7 @@ func (f *Filter) collectFields() {
 		visit(e.b, negated)
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
 		for _, o := range []*operand{&e.left, &e.right} {
-			if !o.isPath {
+			if !o.isPath || o.computed {
 				continue
 			}
 			name := formatPath(o.path)

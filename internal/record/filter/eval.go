@@ -47,6 +47,7 @@ type expr struct {
 // operand is a path or a literal. level() counts as a path without steps.
 type operand struct {
 	isPath     bool
+	computed   bool // the slot holds the value of a [call]
 	path       []step
 	slot       int    // holds the value of path up to its first []
 	rest       []step // path from its first [] on

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -15,6 +16,9 @@ type Filter struct {
 	slots    int
 	required []literal // required literals; nil disables the prefilter
 	fields   []field   // the distinct paths, for a Watch
+
+	calls  []call
+	origin jsonl.Origin // see From
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
@@ -35,9 +39,11 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, root: root, slots: len(p.paths), required: root.requiredLiterals()}
+	f := &Filter{text: text, root: root, slots: len(p.paths), calls: p.calls, required: root.requiredLiterals()}
 	for slot, path := range p.paths {
-		f.tree.add(path, slot)
+		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
+			f.tree.add(path, slot)
+		}
 	}
 	f.collectFields()
 	return f, nil
@@ -89,8 +95,11 @@ func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bo
 	}
 	slots[len(slots)-1] = line
 	d := doc{slots: slots}
-	if f.slots > 0 && !d.read(&f.tree, line, scanned) {
+	if f.slots > len(f.calls) && !d.read(&f.tree, line, scanned) {
 		return false, broken(line)
+	}
+	for _, c := range f.calls {
+		slots[c.slot] = c.function(nil, line, &f.origin)
 	}
 	ok := f.root.eval(&d)
 	if d.broken {

@@ -30,6 +30,9 @@ func (p *parser) operand() (operand, error) {
 	if c := conversions[p.peekCall()]; c != asIs {
 		return p.conversion(c)
 	}
+	if name := p.peekCall() + "()"; fieldFunctions[name] != nil {
+		return p.computed(name)
+	}
 	switch word := p.peekWord(); word {
 	case "true", "false", "null":
 		return p.json()

@@ -17,6 +17,7 @@ type parser struct {
 	now   time.Time
 	depth int
 	paths [][]step
+	calls []call
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {
@@ -214,7 +215,7 @@ func (p *parser) peekCall() string {
 // call reads a call that is a condition. It returns nil if there is none.
 func (p *parser) call() (*expr, error) {
 	word := p.peekCall()
-	if word == "" || conversions[word] != asIs {
+	if word == "" || conversions[word] != asIs || fieldFunctions[word+"()"] != nil {
 		return nil, nil
 	}
 	op, known := functions[word]
@@ -222,7 +223,7 @@ func (p *parser) call() (*expr, error) {
 		if instead := functionHints[word]; instead != "" {
 			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
 		}
-		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith, contains, number or level", word)
+		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith, contains, number, level, pattern or source", word)
 	}
 	p.pos += len(word)
 	p.take("(")

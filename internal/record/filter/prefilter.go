@@ -79,6 +79,9 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 // requiredLiterals returns literals of which every matching line contains
 // at least one, possibly with escapes. It returns nil if there is no such set.
 func (e *expr) requiredLiterals() (set []literal) {
+	if e.left.computed {
+		return nil // the value need not be in the line
+	}
 	switch e.op {
 	case opAnd:
 		return moreSelective(e.a.requiredLiterals(), e.b.requiredLiterals())

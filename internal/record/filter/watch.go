@@ -18,6 +18,11 @@ import (
 // [Watch.Observe] in reading order. The warnings therefore do not depend on scheduling.
 type Watch struct {
 	filter *Filter
+	*findings
+}
+
+// findings is the state that the watches for all sources of a query share.
+type findings struct {
 	probes []*Filter // exists(field), for each field
 	all    fieldSet
 	live   bool
@@ -60,7 +65,7 @@ type note struct {
 // the input may never end, so it warns as soon as it can instead of in [Watch.Finish].
 // Calls of warn do not overlap.
 func (f *Filter) Watch(live bool, warn func(error)) *Watch {
-	w := &Watch{filter: f, live: live, warn: warn}
+	w := &Watch{f, &findings{live: live, warn: warn}}
 	known := new(facts)
 	for _, field := range f.fields {
 		o := *field.uses[0].operand

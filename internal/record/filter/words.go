@@ -18,7 +18,7 @@ func (e *expr) words() *words.Need {
 		return words.All(e.a.words(), e.b.words())
 	case e.op == opOr:
 		return words.Any(e.a.words(), e.b.words())
-	case !e.left.isPath || e.left.convert == toLevel:
+	case !e.left.isPath || e.left.computed || e.left.convert == toLevel:
 		return nil
 	}
 	switch e.op {

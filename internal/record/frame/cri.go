@@ -43,6 +43,9 @@ type criLines struct {
 	midLine bool      // in a line longer than the window
 	held    [3][]byte // by stream
 	writing *[]byte   // the element of held whose record is partly written
+
+	mark   marker
+	starts [3][]Mark // of the records that begin in held, by their position there
 }
 
 func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
@@ -54,18 +57,22 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		if l.writing != nil {
 			dst = append(dst, '\n')
 		}
-		for _, rest := range l.held {
+		for i, rest := range l.held {
 			if len(rest) > 0 {
-				dst = append(append(dst, bytes.TrimSuffix(rest, newline)...), '\n')
+				dst = append(l.release(dst, i, len(bytes.TrimSuffix(rest, newline))), '\n')
 			}
 		}
-		*l = criLines{}
+		*l = criLines{mark: l.mark}
 		return dst, 0, nil
 	}
 
 	n := min(len(line)+1, len(data))
 	if !l.midLine {
 		l.header = parseCRI(line)
+		held, starts := &l.held[l.header.stream], &l.starts[l.header.stream]
+		if l.header.length > 0 && (len(*held) == 0 && l.writing != held || bytes.HasSuffix(*held, newline)) {
+			*starts = append(*starts, Mark{int64(len(*held)), jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')])}})
+		}
 		line = line[l.header.length:]
 	}
 	l.midLine = !ended
@@ -83,15 +90,29 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 				ErrMalformed, jsonl.DefaultMaxBytes>>20)
 		}
 	case complete:
-		if dst, *held = append(dst, *held...), (*held)[:0]; l.writing != nil {
+		if dst = l.release(dst, l.header.stream, len(*held)); l.writing != nil {
 			for i, other := range l.held {
-				end := bytes.LastIndexByte(other, '\n') + 1
-				dst, l.held[i] = append(dst, other[:end]...), other[end:]
+				dst = l.release(dst, i, bytes.LastIndexByte(other, '\n')+1)
 			}
 		}
 		l.writing = nil
 	case l.writing == held || len(*held) >= window:
-		dst, *held, l.writing = append(dst, *held...), (*held)[:0], held
+		dst, l.writing = l.release(dst, l.header.stream, len(*held)), held
 	}
 	return dst, n, nil
+}
+
+// release moves the first n held bytes of a stream to dst.
+func (l *criLines) release(dst []byte, stream, n int) []byte {
+	held, base, later := l.held[stream], len(dst), l.starts[stream][:0]
+	dst = append(dst, held[:n]...)
+	for _, m := range l.starts[stream] {
+		if m.Position -= int64(n); m.Position < 0 {
+			l.mark(dst[:base+n+int(m.Position)], m.Origin)
+		} else {
+			later = append(later, m)
+		}
+	}
+	l.held[stream], l.starts[stream] = append(held[:0], held[n:]...), later
+	return dst
 }

@@ -43,6 +43,7 @@ type prefixedLines struct {
 	anyText bool   // not only known prefixes
 	midLine bool   // in a line longer than the window
 	last    []byte // the latest known prefix with the start of its object, to avoid the regexp
+	name    string // in the latest origin
 }
 
 func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
@@ -62,11 +63,26 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 			start = anyPrefix(trimLineEnd(line))
 		}
 	}
+	if !l.midLine {
+		l.markLine(dst, line)
+	}
 	stripped := start > 0 || l.midLine
 	if l.midLine = !ended && !atEOF; stripped && !l.midLine {
 		return append(append(dst, trimLineEnd(line[start:])...), '\n'), n, nil
 	}
 	return append(dst, data[start:n]...), n, nil
+}
+
+func (l *prefixedLines) markLine(dst, line []byte) {
+	origin := prefixOrigin(line, l.name)
+	if origin.Name == "" && l.anyText {
+		if other := otherOrigin(line); other != (jsonl.Origin{}) {
+			origin = other
+		}
+	}
+	if l.name = origin.Name; origin != (jsonl.Origin{}) {
+		l.mark(dst, origin)
+	}
 }
 
 // trimLineEnd removes trailing blanks and a color reset.

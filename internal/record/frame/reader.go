@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -65,11 +66,15 @@ func (r *Reader) Format() Format {
 	return f
 }
 
-// Marks moves the origins that were found since the last call to dst, in ascending order.
-// They include those of all lines that Read has begun to return. A line without a prefix or
-// envelope has none. Marks requires Options.Origins.
-func (r *Reader) Marks(dst []Mark) []Mark {
-	dst, r.pump.marks = append(dst, r.pump.marks...), r.pump.marks[:0]
+// Marks moves the origins that were found since the last call to dst, in ascending order,
+// and adds base to their positions. They include those of all lines that Read has begun to
+// return. A line without a prefix or envelope has none. Marks requires Options.Origins.
+func (r *Reader) Marks(dst []Mark, base int64) []Mark {
+	dst = slices.Grow(dst, len(r.pump.marks))
+	for _, m := range r.pump.marks {
+		dst = append(dst, Mark{base + m.Position, m.Origin})
+	}
+	r.pump.marks = r.pump.marks[:0]
 	return dst
 }
 
@@ -97,7 +102,8 @@ func (r *Reader) detect() {
 	p, d := &r.pump, &r.detector
 	data, atEOF := p.peek()
 	decided := d.scan(data, atEOF)
-	if d.text > r.released && !r.addedNewline {
+	// Stored text waits for the decision, so that its prefixes give it an origin.
+	if d.text > r.released && !r.addedNewline && !r.opts.Stored {
 		p.out, r.released = append(p.out, data[r.released:d.text]...), d.text
 		if !decided {
 			return
@@ -153,6 +159,6 @@ func (r *Reader) begin() {
 	case Prefixed:
 		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
 	case CRI:
-		p.convert = new(criLines).convert
+		p.convert = (&criLines{mark: mark}).convert
 	}
 }

@@ -8,12 +8,18 @@ type Origin struct {
 	Time time.Time // in UTC; zero if there is none
 }
 
-// TimeOf is like [Time], but gives the origin's time to a record that has none. A field
-// that the user named has no substitute.
+// TimeOf is like [Time], but gives the origin's time to a record that has none. o may be nil.
 func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 	t, ok := Time(rec, field)
-	if ok || field != "" || o.Time.IsZero() {
-		return t, ok
+	if o.Replaces(t, ok, field) {
+		return o.Time, true
 	}
-	return o.Time, true
+	return t, ok
+}
+
+// Replaces reports whether the origin's time serves a record for which [Time] returned t and
+// ok. It is better than a number that is probably a duration. A field that the user named has
+// no substitute.
+func (o *Origin) Replaces(t time.Time, ok bool, field string) bool {
+	return o != nil && !o.Time.IsZero() && field == "" && (!ok || unixKind(t) != timestamp)
 }

@@ -98,7 +98,7 @@ func newObject(o *Options, fields []string, style style) (*object, error) {
 }
 
 func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
-	values, err := f.fields.Find(rec.json(), rec.Checked)
+	values, err := rec.find(&f.fields)
 	if err != nil {
 		return dst, err
 	}

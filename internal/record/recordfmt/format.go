@@ -19,6 +19,13 @@ type Record struct {
 	Position  int64  // in its records file; negative if unknown
 	Data      []byte
 	Checked   bool // Data is known to be valid JSON
+	Origin    jsonl.Origin
+}
+
+// find returns the values of fields in the record.
+func (r *Record) find(fields *filter.Fields) ([][]byte, error) {
+	fields.Origin = r.Origin
+	return fields.Find(r.json(), r.Checked)
 }
 
 // UnknownOffset marks a record whose offset is not known.

@@ -20,7 +20,8 @@ type logView struct {
 	chosen  bool // by the records, or by the user
 	walker  walker
 	entry   jsonl.Entry
-	rawTime []byte // nil if the record has no time
+	rawTime []byte // nil if no field holds the time
+	timed   bool
 	at      time.Time
 	clock   clock
 	name    []byte // of the current field, with dots
@@ -38,7 +39,7 @@ func (v *logView) decide(rec *Record) bool {
 		return v.chosen
 	}
 	v.look(rec)
-	v.chosen = v.rawTime != nil && (v.entry.Level != 0 || v.entry.Message != nil)
+	v.chosen = v.timed && (v.entry.Level != 0 || v.entry.Message != nil)
 	return true
 }
 
@@ -46,6 +47,9 @@ func (v *logView) decide(rec *Record) bool {
 func (v *logView) look(rec *Record) {
 	v.entry = v.walker.structure.Detect(rec.json())
 	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
+	if v.timed = v.rawTime != nil; rec.Origin.Replaces(v.at, v.timed, v.opts.TimeField) {
+		v.at, v.rawTime, v.timed = rec.Origin.Time, nil, true
+	}
 }
 
 // appendMember appends a member that is not shown separately, as name=value. v.name holds
@@ -116,7 +120,7 @@ var levelStyles = [...]struct {
 
 // appendHead appends time, level and logger.
 func (v *logView) appendHead() {
-	if v.rawTime != nil {
+	if v.timed {
 		v.buf = v.clock.append(v.buf[:0], v.at.In(v.opts.Zone))
 		v.out = v.colored(v.out, timeText, v.buf)
 	}

@@ -126,7 +126,7 @@ func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
 // find returns the values of the columns, nil where one is missing.
 func (t *table) find(rec *Record) ([][]byte, error) {
 	if t.given {
-		return t.fields.Find(rec.json(), rec.Checked)
+		return rec.find(&t.fields)
 	}
 	if err := t.walker.load(rec); err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func (t *template) append(dst []byte, rec *Record) ([]byte, error) {
 	var values [][]byte
 	if t.looks {
 		var err error
-		if values, err = t.fields.Find(rec.json(), rec.Checked); err != nil {
+		if values, err = rec.find(&t.fields); err != nil {
 			return dst, err
 		}
 	}
@@ -61,7 +61,7 @@ func (t *template) appendToken(dst []byte, token byte, rec *Record) []byte {
 	case 'p':
 		return strconv.AppendInt(dst, int64(rec.Partition), 10)
 	case 't':
-		if at, ok := jsonl.Time(rec.json(), t.opts.TimeField); ok {
+		if at, ok := rec.Origin.TimeOf(rec.json(), t.opts.TimeField); ok {
 			return at.In(t.opts.Zone).AppendFormat(dst, time.RFC3339Nano)
 		}
 		return dst

@@ -119,6 +119,9 @@ func (t *Table) Reset() {
 	t.groups, t.bytes, t.Findings = t.groups[:0], 0, Findings{seenField: t.seenField}
 }
 
+// SetOrigin describes the records of the following calls of Add.
+func (t *Table) SetOrigin(o jsonl.Origin) { t.fields.Origin = o }
+
 // Add counts a record, which must be valid JSON.
 func (t *Table) Add(record []byte) {
 	if t.failed {
@@ -139,7 +142,7 @@ func (t *Table) Add(record []byte) {
 
 	key := append(t.key[:0], untimed)
 	if t.clock.Every > 0 {
-		if at, ok := jsonl.Time(record, t.opts.TimeField); ok {
+		if at, ok := t.fields.Origin.TimeOf(record, t.opts.TimeField); ok {
 			at, key[0] = t.clock.Start(at), timed
 			key = binary.BigEndian.AppendUint64(key, uint64(at.Unix())^1<<63)
 			key = binary.BigEndian.AppendUint32(key, uint32(at.Nanosecond()))

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
@@ -97,7 +98,7 @@ type scratch struct {
 func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *query.Record, data []byte, valid bool) (_ []byte, err error) {
 	s.rec = recordfmt.Record{
 		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset, Position: rec.Position,
-		Data: data, Checked: valid || p.Valid && !rec.Context,
+		Data: data, Checked: valid || p.Valid && !rec.Context, Origin: jsonl.Origin(rec.Origin),
 	}
 	if p.Prefix == nil {
 		return layout.Append(dst, &s.rec)

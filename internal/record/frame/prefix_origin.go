@@ -1,0 +1,69 @@
+package frame
+
+import (
+	"bytes"
+	"regexp"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// prefixOrigin returns the time and the pod or service at the start of a line, as Docker and
+// kubectl print them. The line may be text. name is the previous line's, to reuse its memory.
+func prefixOrigin(line []byte, name string) (o jsonl.Origin) {
+	for rest := skipGap(line); ; {
+		end := bytes.IndexAny(rest, " \x1b")
+		if end <= 0 {
+			return o
+		}
+		word, named := rest[:end], []byte(nil)
+		rest = skipGap(rest[end:])
+		if pod, ok := bytes.CutPrefix(word, []byte("[pod/")); ok {
+			named, _, _ = bytes.Cut(pod, []byte("/"))
+		} else if hasPrefix(rest, "|") && !bytes.ContainsAny(word, `{":`) {
+			named, rest = word, skipGap(rest[1:])
+		} else if at := stampTime(word); !at.IsZero() && o.Time.IsZero() {
+			o.Time = at
+			continue
+		}
+		if named == nil || o.Name != "" {
+			return o
+		}
+		if o.Name = name; name != string(named) {
+			o.Name = string(named)
+		}
+	}
+}
+
+// skipGap removes spaces and the sequences that color a prefix.
+func skipGap(text []byte) []byte {
+	for text = bytes.TrimLeft(text, " \r"); hasPrefix(text, "\x1b["); text = bytes.TrimLeft(text, " \r") {
+		text = text[min(skip(text, 2, "0123456789;")+1, len(text)):]
+	}
+	return text
+}
+
+// stampTime parses a date with a time of day. The result is zero for any other text.
+func stampTime(text []byte) time.Time {
+	if len(text) >= len("2006-01-02T15:04:05") && text[13] == ':' {
+		if at, ok := jsonl.ValueTime(text); ok {
+			return at
+		}
+	}
+	return time.Time{}
+}
+
+// otherPrefix matches a date and time, and the host and tag that syslog writes after them.
+// Syslog's traditional date has no year, and so gives no time.
+var otherPrefix = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:\[?(\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,]+(?:Z| ?[+-]\d\d:?\d\d)?)\]?|\w{3} [ \d]\d [\d:.]+) (?:\S+ ([\w./@-]+)(?:\[\d+\])?: )?`)
+})
+
+// otherOrigin is like prefixOrigin for the prefixes that need --input prefixed.
+func otherOrigin(line []byte) (o jsonl.Origin) {
+	if m := otherPrefix().FindSubmatch(line); m != nil {
+		o = jsonl.Origin{Name: string(m[2]), Time: stampTime(m[1])}
+	}
+	return o
+}
