@@ -67,7 +67,7 @@ func TestCompileRefuses(t *testing.T) {
 		{`has("a")`, `^`, `has is not supported; use exists(.a) to test for a field`},
 		{`test(.a; "x")`, `^`, `test is not supported; use .a =~ "re" to match a regular expression`},
 		{`.a | test("x")`, `   ^`, `pipes are not supported; use || for "or", or pass the field as an argument: contains(.a, "x")`},
-		{`length(.a)`, `^`, `unknown function length; use exists, startswith, endswith, contains, number or level`},
+		{`length(.a)`, `^`, `unknown function length; use exists, startswith, endswith, contains, number, level, pattern or source`},
 		{`exists("a")`, `       ^`, `the first argument of exists must be a path such as .a`},
 		{`exists(.a, "b")`, `         ^`, `expected ) after the arguments of exists`},
 		{`startswith(.a)`, `             ^`, `startswith takes a path and a string: startswith(.a, "x")`},
