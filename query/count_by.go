@@ -130,7 +130,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		if table.Untimed == stats.Matched {
 			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Samples[0], scan.Times.Field))
 		}
-		warn("no time was found in %d of %d records; they are counted last, with the time null", table.Untimed, stats.Matched)
+		warn("no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, stats.Matched, explainUntimed(table.Samples, scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && field != g.Stats {

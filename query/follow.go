@@ -193,6 +193,8 @@ func (r *run) follow(live arrivals) stream {
 			if r.timed() {
 				if at, ok := jsonl.Time(rec.Data, r.Times.Field); ok {
 					tooEarly[log] = !r.Times.Holds(at)
+				} else if jsonl.HasUnusedTime(rec.Data, r.Times.Field) {
+					r.warnOfUnusedTime(rec.member, rec.Data)
 				}
 			}
 			// Each new line of a file is its last, so a blank one counts as trailing.

@@ -85,7 +85,17 @@ func (in *input) openViews(log *reader.Log) {
 		return nil
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
-	in.resolver = resolver{ctx: r.ctx, log: log.View(r.ctx, opts), times: r.Times}
+	in.setLog(log.View(r.ctx, opts))
+	if r.canTestEachRecord() && r.Take.kind != takeLast {
+		in.notes.Scattered = errSequential
+	}
+}
+
+// setLog makes log the one in which the bounds of the query are resolved.
+func (in *input) setLog(log *reader.Log) {
+	r := in.run
+	in.resolver = resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
+	in.log, in.notes.Workers = private.Of(log).WithTimeNotes(&in.notes), r.Workers
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }

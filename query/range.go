@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -76,18 +77,23 @@ func (r Range) HasOffset() bool {
 
 // Resolve returns the offsets that r covers in log, clamped to the retained records.
 // It ignores r.Partition. times supplies the field, slack and Scan setting for [AtTime].
+// Unlike [Source.Spans], it uses no search index, and warns the logger of log.
 func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRange) (reader.Span, error) {
-	bounds := resolver{ctx: ctx, log: log, times: times}
 	if err := r.normalize(); err != nil {
 		return reader.Span{}, err
 	}
-	from, fromErr := bounds.offset(r.From)
-	to, toErr := bounds.offset(r.To)
-	if err := cmp.Or(fromErr, toErr, bounds.loadBounds()); err != nil {
+	return (&resolver{ctx: ctx, log: log, times: times, noSearchIndex: true}).span(r)
+}
+
+// span is [Range.Resolve] for a normalized range.
+func (r *resolver) span(of Range) (reader.Span, error) {
+	from, fromErr := r.offset(of.From)
+	to, toErr := r.offset(of.To)
+	if err := cmp.Or(fromErr, toErr, r.loadBounds()); err != nil {
 		return reader.Span{}, err
 	}
-	from = min(max(from, bounds.start), bounds.next)
-	return reader.Span{From: from, To: max(from, min(to, bounds.next))}, nil
+	from = min(max(from, r.start), r.next)
+	return reader.Span{From: from, To: max(from, min(to, r.next))}, nil
 }
 
 // ParseRange parses the range syntax of the command line:
@@ -205,6 +211,9 @@ type resolver struct {
 	times       reader.TimeRange
 	known       bool
 	start, next uint64
+
+	noSearchIndex bool
+	notes         timesearch.Notes // of the searches by time in log
 }
 
 func (r *resolver) loadBounds() (err error) {
@@ -223,6 +232,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		err := cmp.Or(r.loadBounds(), r.log.CheckEnd())
 		return r.next - min(b.N, r.next-r.start), err
 	case AtTime:
+		r.loadZones()
 		times := r.times
 		times.Since = b.Time
 		return r.log.OffsetSince(r.ctx, times)
@@ -243,8 +253,8 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 var errNoSpans = errors.New("query: spans require a log or a topic, not a stream or a union")
 
 // Spans returns the offsets that q.Range now covers in each partition that q would read.
-// A log outside a topic is partition 0. Of the other fields of q, it uses only Notify
-// and the search settings of Times. It fails for a stream or a [Union].
+// A log outside a topic is partition 0. Of the other fields of q, it uses only Notify, Workers,
+// NoSearchIndex and the search settings of Times. It fails for a stream or a [Union].
 //
 // If the range has a time, a partition without timestamps gets the empty span at its end,
 // with a [Warning] event. If no partition has timestamps, Spans returns these spans and an
@@ -257,7 +267,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	}
 	r := newRun(q)
 	s, err := s.narrow(r.Range)
-	if err != nil {
+	if err = cmp.Or(err, r.Range.normalize()); err != nil {
 		return nil, err
 	}
 	inputs, err := s.Inputs()
@@ -266,10 +276,14 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	}
 	spans, timed := make(map[int]reader.Span, len(inputs)), false
 	var noTime error
+	r.ctx, r.source = ctx, s
 	for _, in := range inputs {
-		span, err := r.Range.Resolve(ctx, in.Log, r.Times)
+		bounds := &input{run: r, source: s}
+		bounds.setLog(in.Log)
+		r.inputs = append(r.inputs, bounds)
+		span, err := bounds.span(r.Range)
 		if errors.Is(err, reader.ErrNoTime) {
-			noTime = err
+			noTime, bounds.noTime = err, err
 			r.notify(Event{Kind: Warning, Path: in.Path, ID: in.ID, Err: fmt.Errorf("%w; skipping its records", err)})
 			span, err = Range{From: Bound{Kind: AtEnd}}.Resolve(ctx, in.Log, r.Times)
 		} else {
@@ -279,7 +293,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 			return nil, err
 		}
 	}
-	if timed {
+	if r.reportTimes(); timed {
 		return spans, nil
 	}
 	return spans, noTime

@@ -26,6 +26,7 @@ const (
 func (r *run) resolve(n need) (err error) {
 	if n == needFollower {
 		r.inputs[0].live, err = r.followStart(r.inputs[0])
+		r.reportTimes()
 		return err
 	}
 	for _, in := range r.inputs {
@@ -59,7 +60,10 @@ func (r *run) resolve(n need) (err error) {
 			in.skipBlocks()
 		}
 	}
-	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.sequential {
+	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.Follow || !r.sequential {
+		r.reportTimes()
+	}
+	if r.sequential {
 		return nil // only reading shows whether it has timestamps
 	}
 	return r.reportUntimed()

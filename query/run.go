@@ -77,6 +77,7 @@ type run struct {
 
 	quiet    atomic.Bool  // skipped records are reported by another pass over them
 	rotating atomic.Int32 // decoders that are waiting to move to the next file
+	doubted  sync.Map     // the members whose records without a time were reported
 	mu       sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
 	stats    Stats
 }
@@ -157,7 +158,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		err = r.reportLost()
 	}
 	if err == nil && r.sequential {
-		err = r.reportUntimed()
+		if err = r.reportUntimed(); !r.Follow {
+			r.reportTimes()
+		}
 	}
 	finishWatch(err)
 	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -22,6 +23,9 @@ type window struct {
 	inTime         bool // the latest timestamp satisfies times
 	sawTime        bool
 	example        []byte // a record that explains why no timestamp was found
+
+	tally     *timesearch.Tally
+	exhausted bool // the input was read to its end
 }
 
 func newWindow(in *input) *window {
@@ -29,13 +33,43 @@ func newWindow(in *input) *window {
 	w := &window{in: in, from: r.Range.From, to: r.Range.To, times: r.Times, inTime: r.Times.Since.IsZero()}
 	w.timed = r.timed() || w.from.Kind == AtTime || w.to.Kind == AtTime
 	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
+	w.tally = timesearch.NewTally(w.side(time.Time{}))
 	return w
+}
+
+// side returns a number that changes at each time bound.
+func (w *window) side(t time.Time) int {
+	side := (*timesearch.Range)(&w.times).Side(t)
+	if w.from.Kind == AtTime && !t.Before(w.from.Time) {
+		side++
+	}
+	if w.to.Kind == AtTime && !t.Before(w.to.Time) {
+		side++
+	}
+	return side
+}
+
+// count adds a record to the tally. If the input may never end, it reports an unusable time at once.
+func (w *window) count(line []byte, t time.Time, timed bool) {
+	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed)
+	w.tally.Add(kind, w.side(t), line)
+	if kind == timesearch.Unused && (r.Follow || w.in.pipe() && !r.countOnly && r.newPartial == nil) {
+		r.warnOfUnusedTime(w.in.member, line)
+	}
+}
+
+// doubt describes the records so far that have no usable time.
+func (w *window) doubt() timesearch.Doubt {
+	d := w.tally.Doubt()
+	d.Sampled = !w.exhausted || len(w.in.skipped) > 0
+	return d
 }
 
 // keeps reports whether the next record is selected. line is empty if it is oversized.
 func (w *window) keeps(offset uint64, line []byte) bool {
 	if w.timed {
-		if t, ok := jsonl.Time(line, w.times.Field); ok {
+		t, ok := jsonl.Time(line, w.times.Field)
+		if w.count(line, t, ok); ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
 			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
@@ -110,6 +144,9 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		if !yield(parts, nil) || w.done() {
 			return
 		}
+	}
+	if w.exhausted = true; len(in.skipped) == 0 {
+		w.tally.Reach(w.side(timesearch.Never))
 	}
 	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {
 		in.noTime = fmt.Errorf("%s: %w: %s", in.path, reader.ErrNoTime, jsonl.ExplainNoTime(w.example, w.times.Field))

@@ -117,8 +117,8 @@ type part struct {
 }
 
 // mustRead reports whether b may have a record that the reader rejects.
-func (in *input) mustRead(b skipindex.Block) bool {
-	return b.Flags&skipindex.Opaque != 0 || b.Longest > private.Of(in.log).RecordLimit()
+func (r *resolver) mustRead(b skipindex.Block) bool {
+	return b.Flags&skipindex.Opaque != 0 || b.Longest > private.Of(r.log).RecordLimit()
 }
 
 // parts divides a span into the usable blocks that lie wholly in it, and the rest.

@@ -2,9 +2,10 @@ package query
 
 import (
 	"slices"
+	"sort"
 
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -12,11 +13,13 @@ import (
 // in any order. A record without a timestamp inherits that of its predecessor.
 
 // timesIndexed reports whether the search index has the timestamps that the query uses.
-func (in *input) timesIndexed() bool {
+func (in *input) timesIndexed() bool { return in.hasTimes(in.index) }
+
+func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	timed := func(b skipindex.Block) bool {
-		return b.Flags&skipindex.Timed != 0 && b.From >= in.start && !in.mustRead(b)
+		return b.Flags&skipindex.Timed != 0 && b.From >= r.start && !r.mustRead(b)
 	}
-	return in.index != nil && !in.index.OtherTimeField && slices.ContainsFunc(in.index.Blocks, timed)
+	return index != nil && !index.OtherTimeField && slices.ContainsFunc(index.Blocks, timed)
 }
 
 // holds reports whether all or none of the records of b are in times. inherited is the
@@ -33,61 +36,71 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 	return all, none
 }
 
-// between returns the offsets of the records in Query.Times. It tests only the records of
-// blocks that lie across a bound, and those that the index does not cover.
-func (in *input) between() ([]reader.Span, error) {
+// zonesOf converts the usable blocks of a search index to the zones of a search by time. It returns
+// nil if the index lacks the timestamps or, unless the caller asked for a scan, too much of the log.
+func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	const (
 		maxUncovered = 32 << 20 // bytes; beyond this, a binary search is much faster
-		maxMixed     = 8 << 20  // bytes that are worth reading twice
-		maxSpans     = 4 << 20  // as in reader.Log.Between
+		sampleBlocks = 4        // that are read only to count the records without a time
 	)
-	r := in.run
-	search := func() ([]reader.Span, error) { return in.log.Between(in.ctx, &r.Times) }
-	if in.index == nil || in.index.Uncovered > maxUncovered && !r.Times.Scan || in.loadBounds() != nil || !in.timesIndexed() {
-		return search()
+	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
+		return nil
 	}
-	log := in.log.View(in.ctx, reader.ViewOptions{RejectNUL: true})
-	if log.CheckEnd() != nil {
-		return search() // it has the rules for lost records
-	}
-	parts, mixed := in.parts(reader.Span{From: in.start, To: in.next}), int64(0)
-	for _, p := range parts {
-		if p.block != nil && p.block.Flags&skipindex.Timed != 0 {
-			if all, none := holds(&r.Times, p.block, r.Times.Holds(p.block.Min)); !all && !none {
-				mixed += p.block.End - p.block.Position
-			}
+	var undated []int
+	doubtful := false
+	for _, b := range index.Blocks {
+		if b.From < r.start || b.To > r.next || r.mustRead(b) {
+			continue
 		}
+		z := timesearch.Zone{
+			Span: timesearch.Span{From: b.From, To: b.To}, Min: b.Min, Max: b.Max,
+			Timed: b.Flags&skipindex.Timed != 0, Dated: b.Flags&skipindex.Dated != 0,
+		}
+		if b.Flags&skipindex.Doubtful != 0 && !doubtful {
+			z.Read, doubtful = true, true
+		} else if !z.Dated {
+			undated = append(undated, len(zones))
+		}
+		zones = append(zones, z)
 	}
-	// A single pass meets bad records that lie outside the range or before the Last ones.
-	if mixed > maxMixed && r.canTestEachRecord() && r.Take.kind != takeLast && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
-		return nil, errSequential
+	for i := 0; i < sampleBlocks && len(undated) > 0; i++ {
+		zones[undated[i*(len(undated)-1)/(sampleBlocks-1)]].Read = true
 	}
+	return zones
+}
 
-	var spans []reader.Span
-	inTime := r.Times.Since.IsZero()
-	for _, p := range parts {
-		if b := p.block; b != nil {
-			if all, none := holds(&r.Times, b, inTime); all || none {
-				if inTime = all; all {
-					spans = appendSpan(spans, p.Span)
+// loadZones gives the search index, if there is one, to the searches by time of a query that has
+// not loaded it for its blocks.
+func (r *resolver) loadZones() {
+	if r.notes.Zones == nil && !r.noSearchIndex && skipindex.Exists(r.log) {
+		r.notes.Zones = r.zonesOf(skipindex.Load(r.ctx, r.log, reader.Span{To: unlimited}, r.times.Field, nil))
+	}
+}
+
+// between returns the offsets of the records in Query.Times. With a search index, it tests only the
+// records of blocks that lie across a bound, and those that the index does not cover.
+func (in *input) between() ([]reader.Span, error) {
+	const maxMixed = 8 << 20 // bytes that are worth reading twice
+	r := in.run
+	if in.notes.Zones = in.zonesOf(in.index); r.Follow {
+		in.loadZones()
+	} else if in.notes.Zones != nil && in.log.View(in.ctx, reader.ViewOptions{}).CheckEnd() == nil {
+		mixed := int64(0)
+		for _, b := range in.index.Blocks {
+			if b.Flags&skipindex.Timed != 0 && b.From >= in.start {
+				if all, none := holds(&r.Times, &b, r.Times.Holds(b.Min)); !all && !none {
+					mixed += b.End - b.Position
 				}
-				continue
 			}
 		}
-		for rec, err := range log.Range(p.From, p.To) {
-			if err != nil || len(spans) > maxSpans {
-				return search() // it has the rules for unreadable records
-			}
-			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok {
-				inTime = r.Times.Holds(t)
-			}
-			if inTime {
-				spans = appendSpan(spans, reader.Span{From: rec.Offset, To: rec.Offset + 1})
-			}
+		// A single pass meets bad records that lie outside the range or before the Last ones.
+		if mixed > maxMixed && in.notes.Scattered != nil && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
+			return nil, errSequential
 		}
 	}
-	in.timedByIndex = true
-	return spans, nil
+	spans, err := in.log.Between(in.ctx, &r.Times)
+	in.timedByIndex = in.notes.Zoned
+	return spans, err
 }
 
 // skipByTime marks the blocks of a sequential input that have no record in Query.Times.
@@ -105,6 +118,11 @@ func (in *input) skipByTime(parts []part) {
 		}
 		if p.block.Flags&skipindex.Timed != 0 {
 			inTime = times.Holds(p.block.Last)
+		}
+	}
+	for _, z := range in.zonesOf(in.index) {
+		if i := sort.Search(len(parts), func(i int) bool { return parts[i].To > z.From }); z.Read && i < len(parts) {
+			parts[i].skip = false
 		}
 	}
 	for i := len(parts) - 1; i > 0; i-- {

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -224,26 +225,31 @@ func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
 	begins := map[*Source]time.Time{}
-	for _, s := range r.source.sources() {
+	for member, s := range r.source.sources() {
 		if begins[s] = never; s.pipe() {
 			continue
 		}
 		var last time.Time
+		tally := timesearch.NewTally(0)
 		trend := 0 // rising steps minus falling ones
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok && begins[s].Equal(never) {
+			t, ok := jsonl.Time(rec.Data, r.Times.Field)
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
 				begins[s], last = t, t
 			} else if ok {
 				trend, last = trend+t.Compare(last), t
 			}
 			return nil
 		})
-		switch {
+		doubt := tally.Doubt()
+		switch doubt.Sampled = stats.Results == sampleRecords; {
 		case err != nil: // the query itself reports any error that affects it
 		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
 			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
 		case trend < 0:
 			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
+		case doubt.Matters && !r.timed() && r.firstDoubt(member):
+			r.warn(s.path, doubt.Describe(r.Times.Field))
 		}
 	}
 	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })

@@ -91,7 +91,7 @@ func (l *backendSource) bounds(ctx context.Context) (start, next uint64, err err
 	}
 	l.start.Store(state.Start)
 	l.next.Store(state.Next)
-	l.small.Store(state.Bytes <= l.smallBytes)
+	l.small.Store(state.Bytes <= min(l.smallBytes, smallRemoteBytes))
 	return state.Start, state.Next, nil
 }
 

@@ -24,6 +24,7 @@ type Log struct {
 	unordered func(reason error) error // ViewOptions.Unordered
 	onMissed  func(reason error)       // ViewOptions.Missed
 	lostEnd   func(Damage) error       // ViewOptions.LostEnd
+	timeNotes *timesearch.Notes        // see privateLog.WithTimeNotes
 }
 
 // shared is the state that a Log shares with its views.
@@ -34,8 +35,9 @@ type shared struct {
 	logger *slog.Logger
 	stats  counters
 
-	ordered    atomic.Pointer[timesearch.Checked] // saved by the last search by time
-	smallBytes int64                              // smallLogBytes, except in tests
+	ordered    atomic.Pointer[timesearch.Checked]  // saved by the last search by time
+	surveyed   atomic.Pointer[timesearch.Surveyed] // likewise
+	smallBytes int64                               // the size up to which such a search checks every record
 
 	// life is canceled by Close, which wakes followers and stops long scans.
 	life   context.Context
@@ -62,7 +64,7 @@ func Open(path string, opts *Options) (*Log, error) {
 
 // init prepares s, and returns a Log for it that has no source yet.
 func (s *shared) init(loc store.Location, path string, live *segment.Live, opts Options) Log {
-	s.loc, s.path, s.live, s.logger, s.smallBytes = loc, path, live, opts.Logger, smallLogBytes
+	s.loc, s.path, s.live, s.logger, s.smallBytes = loc, path, live, opts.Logger, timesearch.SmallBytes
 	s.closed = fs.PathError{Op: "read", Path: loc.String(), Err: ErrClosed}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return Log{shared: s, opts: opts, ctx: s.life}

@@ -14,8 +14,16 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// smallLogBytes is the size up to which a search by time checks every record.
-const smallLogBytes = 8 << 20
+// smallRemoteBytes replaces [timesearch.SmallBytes] on a cluster, which delivers one record per message.
+const smallRemoteBytes = 8 << 20
+
+// WithTimeNotes returns a view of l whose searches by time use and update notes, and leave it to
+// the caller to report them. The searches must not run concurrently.
+func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
+	v := *(*Log)(l)
+	v.isView, v.timeNotes = true, notes
+	return l.source.view(v)
+}
 
 // timeLog adapts a Log to [timesearch.Log] and, if file is set, to [timesearch.File].
 type timeLog struct {
@@ -44,6 +52,10 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	c.Log, c.Name = t, cmp.Or(l.opts.name, l.opts.Name, l.loc.String())
 	c.Logger, c.Checked, c.Unordered = l.logger, &l.ordered, l.unordered
+	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, new(timesearch.Notes)), private.Of(l).Place().Bare
+	if c.File != nil {
+		c.Notes.Zones = nil // their keys are offsets
+	}
 	return timesearch.New(t.ctx, timesearch.Range(*cmp.Or(r, &TimeRange{})), c)
 }
 

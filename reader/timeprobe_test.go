@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
@@ -80,7 +81,7 @@ func TestTimeSearchModel(t *testing.T) {
 		require.NoError(t, err)
 		r := TimeRange{Slack: order.MostRecords, SlackTime: order.MostTime * time.Duration(rng.IntN(2))}
 		if rng.IntN(2) == 0 {
-			log.smallBytes = smallLogBytes
+			log.smallBytes = timesearch.SmallBytes
 			r.Slack, r.SlackTime = rng.Uint64N(r.Slack+1), r.SlackTime/2
 		}
 		for range 3 {
@@ -187,12 +188,14 @@ func TestRecordBetweenSamples(t *testing.T) {
 	offset, err := log.OffsetSince(t.Context(), r)
 	require.NoError(t, err)
 	require.EqualValues(t, 15_000, offset, "the test needs a record that the samples miss")
-	require.Empty(t, notes.String())
+	require.Contains(t, notes.String(), "time order was assumed")
+	notes.Reset()
 
 	offset, err = log.TrimOffset(t.Context(), r)
 	require.NoError(t, err)
 	require.EqualValues(t, 5100, offset)
 	require.Contains(t, notes.String(), "offset 5101 is older")
+	require.NotContains(t, notes.String(), "assumed")
 	r.Scan = true
 	offset, err = log.OffsetSince(t.Context(), r)
 	require.NoError(t, err)
@@ -200,11 +203,13 @@ func TestRecordBetweenSamples(t *testing.T) {
 }
 
 func TestSavedOrderCheck(t *testing.T) {
+	defer func(size int) { timesearch.ZoneBytes = size }(timesearch.ZoneBytes)
+	timesearch.ZoneBytes = 500
 	records, times := shifted(5010, 5005, 5006, -5000)
 	d := osDisk(t)
 	d.pair(t, 0, nil)
 	log := d.open(t, "", Options{})
-	log.smallBytes = smallLogBytes
+	log.smallBytes = timesearch.SmallBytes
 	r := TimeRange{Since: second(100), Slack: 10}
 	stored := 0
 	growAndSearch := func(n int) (bytesRead uint64) {
@@ -220,16 +225,28 @@ func TestSavedOrderCheck(t *testing.T) {
 	first := growAndSearch(5000)
 	require.Less(t, growAndSearch(5000), first/50)
 	require.Less(t, growAndSearch(5005), first/50)
-	require.Greater(t, growAndSearch(5010), first)
+	require.Less(t, growAndSearch(5010), first/50)
 
 	// A plain file is rewritten in place with the same number of records.
 	d.write(t, "app.jsonl", text(records[:5000]...))
 	log = d.open(t, "app.jsonl", Options{})
+	log.smallBytes = timesearch.SmallBytes
 	for _, from := range []int{0, 10} {
 		d.write(t, "app.jsonl", text(records[from:][:5000]...))
 		spans, err := log.Between(t.Context(), &r)
 		require.NoError(t, err)
 		require.Equal(t, inTimes(times[from:][:5000], &r), flat(spans))
+	}
+
+	// Then it is rewritten with more records, and finally it only grows.
+	d.write(t, "app.jsonl", text(records[:5005]...))
+	for _, n := range []int{5005, 5010} {
+		d.append(t, "app.jsonl", text(records[5005:n]...))
+		before := log.Stats().Bytes
+		spans, err := log.Between(t.Context(), &r)
+		require.NoError(t, err)
+		require.Equal(t, inTimes(times[:n], &r), flat(spans))
+		require.Equal(t, n == 5005, log.Stats().Bytes-before > first/2)
 	}
 }
 
@@ -248,7 +265,7 @@ func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 			t.Run(fmt.Sprint(cause, " ", mode), func(t *testing.T) {
 				log, notes := d.openNoting(t, "", Options{RejectNUL: true, MaxRecordBytes: 100})
 				if mode == "small" {
-					log.smallBytes = smallLogBytes
+					log.smallBytes = timesearch.SmallBytes
 				}
 				r := &TimeRange{Until: second(900), Slack: 10, Scan: mode == "scan"}
 				spans, err := log.Between(t.Context(), r)

@@ -15,13 +15,15 @@ var ErrNoTime = timesearch.ErrNoTime
 // TimeRange selects the records with Since ≤ timestamp < Until. A zero time leaves
 // that end of the range open.
 //
-// A search first checks that no record is further out of order than the slack allows. It
-// then uses binary search, or scans the log if the check fails. In a log of up to 8 MiB
-// the check reads every record, so the result is always exact. In a larger log it reads
-// 1,024 records at each end, 64 evenly spaced samples, and more samples around each
-// boundary, and a failure is reported as [ViewOptions].Unordered describes. Misplaced
-// records that lie between the samples go unnoticed unless Scan is set. An open Log
-// remembers its last successful check.
+// In a log of up to 256 MiB (uncompressed; 8 MiB on a cluster), a search tests every record in
+// parallel, so the result is exact in any order. An open Log keeps a summary of about 0.2% of
+// that size, and later searches read only the new records and those around their bounds.
+//
+// In a larger log, a search checks that no record is further out of order than the slack allows.
+// It reads 1,024 records at each end, 64 evenly spaced samples, and more samples around each
+// boundary. It then uses binary search, or scans the log if the check fails, which is reported
+// as [ViewOptions].Unordered describes. Misplaced records that lie between the samples go
+// unnoticed unless Scan is set. An open Log remembers its last successful check.
 type TimeRange struct {
 	Since, Until time.Time
 
@@ -52,7 +54,8 @@ type Span struct{ From, To uint64 }
 // the high watermark if there is none. field is interpreted as in [TimeRange].
 //
 // The search is that of a TimeRange with the default slack. If older records follow the
-// result, Options.Logger receives a warning; [Log.Between] excludes such records.
+// result, Options.Logger receives a warning; [Log.Between] excludes such records. It also receives
+// one if the order was only sampled, or if records without a usable time could change the result.
 //
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
 // records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
@@ -70,7 +73,7 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 
 // TrimOffset is like [Log.OffsetSince], but always tests every readable record before the
 // result. Use it to delete by time: whatever the order of the log, none of those records
-// is at or after r.Since. Unlike r.Scan, it does not read the rest of a sorted log.
+// is at or after r.Since. Unlike r.Scan, it does not read the rest of a large sorted log.
 func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
 	return l.offsetSince(ctx, r, true)
 }
@@ -92,6 +95,12 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 	if err != nil {
 		return 0, err
 	}
+	if l.timeNotes == nil && s.Notes.Assumed {
+		l.logger.Warn(s.Name + ": time order was assumed, because the log is too large to check; for an exact result, add --scan")
+	}
+	if l.timeNotes == nil && s.Notes.Doubt.Matters {
+		l.logger.Warn(s.Name + ": " + s.Notes.Doubt.Describe(r.Field))
+	}
 	return offset, s.WarnOfOlder(offset)
 }
 
@@ -111,8 +120,10 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 		return nil, err
 	}
 	s := l.searchOffsets(ctx, r, start, next)
+	lost := l.checkEnd() != nil
+	s.Damaged = lost
 	found, err := s.Spans()
-	if err == nil && l.checkEnd() != nil && !s.EndsBeforeLog() {
+	if err == nil && lost && !s.EndsBeforeLog() {
 		err = l.skipEnd(l.opts.quietSkip())
 	}
 	if err != nil {
@@ -133,7 +144,6 @@ func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stret
 		return nil, err
 	}
 	defer s.File.Close()
-	s.Scan = s.Scan || int64(s.End) <= l.smallBytes // an exact check of the slack would need offsets
 	spans, err := s.Spans()
 	for _, span := range spans {
 		parts = append(parts, Stretch{int64(span.From), int64(span.To)})

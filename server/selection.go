@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -33,7 +34,7 @@ func (n *notes) add(e query.Event) {
 	if e.Kind >= query.Damaged && e.Kind <= query.Invalid {
 		n.Skipped += e.Records
 	}
-	if e.Err != nil && len(n.Warnings) < maxWarnings {
+	if e.Err != nil && len(n.Warnings) < maxWarnings && !slices.Contains(n.Warnings, eventText(e)) {
 		n.Warnings = append(n.Warnings, eventText(e))
 	}
 }

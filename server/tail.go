@@ -87,15 +87,17 @@ func (t *tail) run() error {
 
 	// The first ID lets a client resume even if it has received no record.
 	t.sendNamed("ready", t.firstID(l, at), map[string]string{"cursor": at.String()})
+	said := map[string]bool{} // the query repeats the search that found the start
 	t.Notify = func(e query.Event) {
 		if e.Kind == query.Scanned {
 			t.server.tailPace.wait(ctx, e.Bytes)
-		} else if e.Err != nil {
+		} else if e.Err != nil && !said[e.Err.Error()] {
 			t.sendNamed("warning", "", map[string]string{"warning": eventText(e)})
 		}
 	}
 	for _, warning := range warnings {
 		t.Notify(query.Event{Kind: query.Warning, Err: warning})
+		said[warning.Error()] = true
 	}
 	_, err = l.source.Run(ctx, &t.Query, func(rec *query.Record) (err error) {
 		if l.kind == inspect.KindFile && rec.ID.Offset < at[0] {

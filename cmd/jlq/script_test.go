@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 func TestMain(m *testing.M) {
@@ -32,7 +33,12 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	completeTime = time.Minute
-	testscript.Main(m, map[string]func(){"jlq": main})
+	testscript.Main(m, map[string]func(){"jlq": func() {
+		if size, err := strconv.ParseInt(os.Getenv("SMALL_LOG_BYTES"), 10, 64); err == nil {
+			timesearch.SmallBytes = size
+		}
+		main()
+	}})
 }
 
 // TestScripts runs the scripts in testdata/script. They have these commands in
@@ -47,6 +53,7 @@ func TestMain(m *testing.M) {
 //	nobody N PROG ARGS…        like code, as a user who owns no files
 //
 // $INPUTS is the repository's testdata/inputs. Copy a file before writing to it.
+// $SMALL_LOG_BYTES replaces the size up to which a search by time checks every record.
 //
 // The extra conditions are [root], [nobody] if that user is available, and [full]
 // in a full run (see testplan). With -short, as under the race detector, only the

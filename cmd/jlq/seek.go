@@ -26,8 +26,9 @@ temporary file.
 that can include older records, and seek prints a note. --since and --until select each
 record by its own timestamp instead.
 
-seek uses binary search, or scans the log if it finds records further out of order than
---slack. A log over 8 MiB is only sampled for order; --scan makes the result exact at any size.
+The result is exact in any order for a log of up to 256 MiB, with a search index, or with
+--scan. In a larger log, seek samples the order and uses binary search, or scans the log if it
+finds records further out of order than --slack.
 
 --check reads the whole log and reports how far its records are out of order. It exits with
 code 4 if --slack is too small for binary search.`
@@ -84,12 +85,27 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	if err != nil {
 		return err
 	}
+	var noTime error // every partition needs an offset
+	said := map[string]bool{}
+	q := &query.Query{Times: c.times(), Notify: func(e query.Event) {
+		if errors.Is(e.Err, reader.ErrNoTime) {
+			noTime = cmp.Or(noTime, errors.Unwrap(e.Err))
+		} else if !said[e.Err.Error()] {
+			said[e.Err.Error()] = true
+			c.report("%v", e.Err)
+		}
+	}}
 	result := silent(exitMissing)
 	for i, r := range ranges {
+		q.Range = r
+		spans, err := s.Spans(cmd.Context(), q)
+		if err = cmp.Or(noTime, err); err != nil {
+			return s.finish(err)
+		}
 		for _, in := range s.inputs {
-			span, err := r.Resolve(cmd.Context(), in.Log, c.times())
-			_, next, boundsErr := in.Log.Bounds(cmd.Context())
-			if err = cmp.Or(err, boundsErr); err != nil {
+			span := spans[in.ID.Partition]
+			_, next, err := in.Log.Bounds(cmd.Context())
+			if err != nil {
 				return s.finish(err)
 			}
 			if span.From >= next {
@@ -175,7 +191,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
 		c.report("%s: searches by time are exact with --slack %s", path, slack)
 		return s.finish(err)
 	}
-	c.report("%s: --slack %s is too small for binary search; for exact results in a log over 8 MiB, use --scan, --slack %d or --slack %s",
+	c.report("%s: --slack %s is too small for binary search; for exact results in a log over 256 MiB, use --scan, --slack %d or --slack %s",
 		path, slack, order.MostRecords, (order.MostTime + time.Second - 1).Truncate(time.Second))
 	return s.finish(cmp.Or(err, silent(exitInvalid)))
 }

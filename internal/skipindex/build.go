@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 const (
@@ -109,7 +110,16 @@ func (c *chunk) index(s *scratch, timeField string) {
 		} else if c.Flags |= Invalid; bytes.IndexByte(line, 0) >= 0 {
 			c.Flags |= Opaque
 		}
-		switch t, ok := jsonl.Time(line, timeField); {
+		t, ok := jsonl.Time(line, timeField)
+		if c.To == 0 {
+			c.Flags |= Dated
+		}
+		if kind := timesearch.KindOf(line, timeField, t, ok); kind == timesearch.Number || kind == timesearch.Unused {
+			c.Flags = c.Flags&^Dated | Doubtful
+		} else if kind != timesearch.Dated {
+			c.Flags &^= Dated
+		}
+		switch {
 		case !ok && c.To == 0:
 			c.Flags |= Inherits
 		case !ok:

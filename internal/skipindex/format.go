@@ -112,6 +112,8 @@ const (
 	Opaque                     // a line has a NUL byte or is very long, so the block must be read
 	Timed                      // a line has a timestamp
 	Inherits                   // the first line has no timestamp
+	Dated                      // every line has a real timestamp; release 9e84d87 never sets this flag or the next
+	Doubtful                   // the time of a line is unreadable, ambiguous or only a small number
 )
 
 // Block describes consecutive lines of one records file.

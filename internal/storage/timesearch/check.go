@@ -36,35 +36,32 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 // Checked is a successful check of a log, saved for later searches.
 type Checked struct {
 	orderKey
-	end    uint64
-	latest time.Time
-	small  bool
+	end     uint64
+	latest  time.Time
+	untimed bool
 }
 
 // orderKey holds what must be unchanged for a Checked to apply.
 type orderKey struct {
 	times   Range // without Since and Until
 	byBytes bool
+	small   bool
 	start   uint64
 	file    vfs.Info // of the last segment
 }
 
 // checkLog returns an *unorderedError if it finds disorder, and ErrNoTime if it finds no
-// timestamp. It sets s.small. It does not reread what the previous search checked.
+// timestamp. It does not reread what the previous search checked.
 func (s *Search) checkLog() error {
 	file, err := s.Log.Version()
 	if err != nil {
 		return err
 	}
-	key := orderKey{Range{Field: s.Field, Slack: s.Slack, SlackTime: s.SlackTime}, s.File != nil, s.Start, file}
+	key := orderKey{Range{Field: s.Field, Slack: s.Slack, SlackTime: s.SlackTime}, s.File != nil, s.small, s.Start, file}
 	known := s.Checked.Load()
 	reuse := known != nil && known.orderKey == key && known.end <= s.End
-	if reuse && known.end == s.End {
-		s.small = known.small
+	if s.untimed = s.untimed || reuse && known.untimed; reuse && known.end == s.End {
 		return nil
-	}
-	if s.small, err = s.Log.Small(); err != nil {
-		return err
 	}
 	var o Order
 	if reuse {
@@ -85,13 +82,22 @@ func (s *Search) checkLog() error {
 	case len(o.peaks) == 0:
 		return cmp.Or(s.unreadable.fatal, s.NoTime())
 	case s.unreadable.records == 0: // a missing segment may be restored
-		s.Checked.Store(&Checked{key, s.End, o.Last, s.small})
+		s.Checked.Store(&Checked{key, s.End, o.Last, s.untimed})
 	}
 	return nil
 }
 
 // sample is a run of records to check. In a search by position, at may be inside a line.
 type sample struct{ at, records uint64 }
+
+func sortSamples(chosen []sample) {
+	slices.SortFunc(chosen, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
+}
+
+func isTrimmed(err error) bool {
+	_, trimmed := errors.AsType[*segment.RangeError](err)
+	return trimmed
+}
 
 // checkFrom checks the records from key from on: all of them in a small log, and
 // otherwise both ends and evenly spaced samples.
@@ -105,7 +111,7 @@ func (s *Search) checkFrom(o *Order, from uint64) error {
 	} else if byBytes != nil {
 		defer byBytes.File.Close()
 		err = byBytes.checkFrom(o, 0)
-		s.unreadable = byBytes.unreadable
+		s.unreadable, s.untimed = byBytes.unreadable, s.untimed || byBytes.untimed
 		return err
 	}
 	tail, err := s.back(s.End, endRecords)
@@ -177,7 +183,7 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 
 // checkSamples adds the timestamps of the chosen samples to o, until they exceed the slack.
 func (s *Search) checkSamples(o *Order, chosen []sample) error {
-	slices.SortFunc(chosen, func(a, b sample) int { return cmp.Compare(a.at, b.at) })
+	sortSamples(chosen)
 	next := s.Start // the key after the last record read
 	for _, c := range chosen {
 		from, err := s.align(max(c.at, next), s.End)
@@ -205,7 +211,7 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 				break
 			}
 		}
-		if _, trimmed := errors.AsType[*segment.RangeError](err); err != nil && !trimmed {
+		if err != nil && !isTrimmed(err) {
 			return err
 		}
 		if err := s.checkPair(newer, older); err != nil {

@@ -20,31 +20,58 @@ type unreadable struct {
 	fatal   error // the first error that the log's options do not skip
 }
 
-// tryBinary runs a binary search unless the log has to be scanned, in which case it sets
-// s.Scan. The search itself may also find disorder.
-func (s *Search) tryBinary(search func() error) error {
-	if s.Scan {
+// find surveys the log if it is small, has zones or has to be scanned, and sets s.surveyed.
+// Otherwise it runs the binary search. If neither applies, it sets s.Scan, and the caller scans.
+// keep is as in survey. With fresh, no record is taken on trust from an earlier search.
+func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
+	survey := func(save bool) error {
+		if s.Damaged {
+			return nil
+		}
+		err := s.survey(keep, save)
+		if s.Damaged = err == errUnreadable; s.Damaged {
+			s.found, err = nil, nil
+		}
+		s.surveyed, s.Notes.Zoned = !s.Damaged, !s.Damaged && s.Notes.Zones != nil
+		return err
+	}
+	if s.small, err = s.Log.Small(); err != nil {
+		return err
+	}
+	if indexed := s.Notes.Zones != nil; s.small || indexed || s.Scan {
+		if err := survey(!indexed && !s.Scan && !fresh); err != nil || s.surveyed {
+			return err
+		}
+	}
+	// By position, an exact check of the slack would need offsets.
+	if s.Scan = s.Scan || s.small && s.File != nil; s.Scan {
 		return nil
 	}
-	err := s.checkLog()
-	if err == nil {
-		err = search()
+	if err = s.checkLog(); err == nil {
+		err = binary()
 	}
 	if _, s.Scan = errors.AsType[*unorderedError](err); !s.Scan {
+		s.Notes.Assumed = s.Notes.Assumed || err == nil && !s.small && !s.stated && !fresh
 		return err
 	}
 	switch {
 	case s.small:
 	case s.Unordered != nil:
-		return s.Unordered(err)
+		if err := s.Unordered(err); err != nil {
+			return err
+		}
 	default:
 		s.Logger.Warn(err.Error())
 	}
-	return nil
+	return survey(false)
 }
 
-// side returns -1, 0 or 1 for a time before, in or after the range.
-func (r *Range) side(t time.Time) int {
+func (s *Search) errScattered() error {
+	return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.Name, maxSpans)
+}
+
+// Side returns -1, 0 or 1 for a time before, in or after the range.
+func (r *Range) Side(t time.Time) int {
 	switch {
 	case r.Holds(t):
 		return 0
@@ -63,7 +90,7 @@ func (r *Range) side(t time.Time) int {
 func (s *Search) scan(firstOnly bool) error {
 	s.found, s.unreadable = nil, unreadable{}
 	var omitted unreadable
-	at, side, timed := s.Start, s.side(time.Time{}), false
+	at, side, timed := s.Start, s.Side(time.Time{}), false
 
 	// advance decides the records before key, at which a record on side next starts.
 	advance := func(key uint64, next int) error {
@@ -77,7 +104,7 @@ func (s *Search) scan(firstOnly bool) error {
 			omitted.cause = cmp.Or(omitted.cause, s.unreadable.cause)
 		}
 		if len(s.found) > maxSpans {
-			return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.Name, maxSpans)
+			return s.errScattered()
 		}
 		at, side, s.unreadable = key, next, unreadable{}
 		return nil
@@ -87,7 +114,7 @@ func (s *Search) scan(firstOnly bool) error {
 		if !p.timed {
 			return true
 		}
-		timed, failed = true, advance(p.From, s.side(p.time))
+		timed, failed = true, advance(p.From, s.Side(p.time))
 		return failed == nil && !(firstOnly && side == 0)
 	})
 	if err = cmp.Or(err, failed); err != nil {
@@ -113,11 +140,13 @@ func (s *Search) WarnOfOlder(offset uint64) error {
 	if !s.Logger.Enabled(s.ctx, slog.LevelWarn) {
 		return nil
 	}
-	end := s.End
-	if !s.Scan && s.SlackTime <= 0 {
+	from, end := offset, s.End
+	if s.surveyed && len(s.found) > 0 {
+		from = s.found[0].To // the first older record, if there is one
+	} else if !s.Scan && s.SlackTime <= 0 {
 		end = s.reach(offset, s.Slack+1)
 	}
-	return s.walk(offset, end, true, func(p probe) bool {
+	return s.walk(from, end, true, func(p probe) bool {
 		if p.timed && p.time.Before(s.Since) {
 			s.Logger.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
 				"to select each record by its own timestamp, use 'jlq cat' with --since or --until",

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -238,9 +239,12 @@ func (s *Search) Spans() ([]Span, error) {
 	if s.Start == s.End {
 		return nil, nil
 	}
-	err := s.tryBinary(s.search)
-	if err == nil && s.Scan {
+	err := s.find(math.MaxInt, false, s.search)
+	if err == nil && s.Scan && !s.surveyed {
 		err = s.scan(false)
+	}
+	if err == nil && s.untimed && !s.surveyed {
+		err = s.sampleDoubt(s.found)
 	}
 	if err != nil {
 		return nil, err
@@ -251,14 +255,20 @@ func (s *Search) Spans() ([]Span, error) {
 // Offset returns the key of the first record at or after s.Since, or s.End. With verify, it
 // tests every readable record before the result. s.Until must be zero.
 func (s *Search) Offset(verify bool) (key uint64, err error) {
-	err = s.tryBinary(func() (err error) {
+	err = s.find(1, verify, func() (err error) {
 		key, err = s.boundary(s.Since)
 		return err
 	})
-	if err == nil && (s.Scan || verify) {
-		if key, err = s.End, s.scan(true); len(s.found) > 0 {
+	if err == nil && (s.surveyed || s.Scan || verify) {
+		if !s.surveyed {
+			err = s.scan(true)
+		}
+		if key = s.End; len(s.found) > 0 {
 			key = s.found[0].From
 		}
+	}
+	if err == nil && s.untimed && !s.surveyed {
+		err = s.sampleDoubt([]Span{{key, key}})
 	}
 	return key, err
 }

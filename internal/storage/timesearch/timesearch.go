@@ -1,10 +1,11 @@
 // Package timesearch finds the records of a log that lie in a range of time.
 //
-// A [Search] first checks that no record is further out of order than the slack allows: every
-// record of a small log, and samples of a large one. It then finds each end of the range by
-// binary search, and tests the records within the slack around it. If the check fails, it scans
-// the log. The search works on keys, which are offsets, or byte positions in a plain file
-// whose lines are too many to count.
+// A [Search] surveys a small log, or one with a search index: it tests every record that no
+// summary decides, which is exact in any order. In a large or damaged log, it first checks that
+// no record is further out of order than the slack allows, by samples if the log is large. It
+// then finds each end of the range by binary search, and tests the records within the slack
+// around it. If the check fails, it tests every record. The search works on keys, which are
+// offsets, or byte positions in a plain file whose lines are too many to count.
 package timesearch
 
 import (
@@ -23,6 +24,24 @@ import (
 
 // ErrNoTime reports that no record has a timestamp.
 var ErrNoTime = errors.New("no record has a timestamp")
+
+// SmallBytes is the size up to which every record of a local log is checked. It applies to the
+// logs that are opened later. Tests lower it.
+var SmallBytes int64 = 256 << 20
+
+// Never is later than the time of any record.
+var Never = time.Unix(1<<60, 0)
+
+// Notes is what a caller tells its searches of one log, and what it learns from them.
+type Notes struct {
+	Zones     []Zone // of a search index, by offset, ascending
+	Workers   int    // the most goroutines of a survey; 0 means GOMAXPROCS
+	Scattered error  // if not nil, it ends a survey that finds very many spans
+
+	Zoned   bool // a search has used Zones
+	Assumed bool // a result depends on an order that was only sampled, and that no slack states
+	Doubt   Doubt
+}
 
 // Range has the fields of reader.Range, which documents them.
 type Range struct {
@@ -90,7 +109,11 @@ type Config struct {
 	Start, End uint64 // the keys of the log
 	Name       string // of the log, for messages
 	Logger     *slog.Logger
-	Checked    *atomic.Pointer[Checked] // shared by the searches of one log
+	Checked    *atomic.Pointer[Checked]  // shared by the searches of one log
+	Surveyed   *atomic.Pointer[Surveyed] // likewise
+	Notes      *Notes                    // not nil
+	Plain      bool                      // the log is one file, which another program may rewrite
+	Damaged    bool                      // the log is known to be, so it is not surveyed
 
 	// Unordered is called before a large log is scanned because it is out of order. Its error
 	// ends the search. If it is nil, the reason is logged.
@@ -101,9 +124,12 @@ type Config struct {
 type Search struct {
 	Range
 	Config
-	ctx   context.Context
-	grain uint64 // the search stops halving at this many keys
-	small bool   // checkLog has read every record
+	ctx      context.Context
+	grain    uint64 // the search stops halving at this many keys
+	small    bool   // the log is small enough to check every record
+	stated   bool   // the caller gave a slack
+	untimed  bool   // a record that was read may have no usable time
+	surveyed bool   // a survey has set found
 
 	unreadable unreadable
 	inRange    bool      // the last timestamp that collect saw is in the range
@@ -113,7 +139,7 @@ type Search struct {
 
 // New prepares a search for r, which ctx cancels. It does no I/O.
 func New(ctx context.Context, r Range, c Config) *Search {
-	s := &Search{Range: r, Config: c, ctx: ctx}
+	s := &Search{Range: r, Config: c, ctx: ctx, stated: r.Slack > 0 || r.SlackTime > 0}
 	if c.File != nil {
 		s.grain = bisectBytes
 	}
@@ -148,7 +174,8 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if s.File != nil {
 				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
 			}
-			if p.time, p.timed = jsonl.Time(p.data, s.Field); !visit(p) {
+			p.time, p.timed = jsonl.Time(p.data, s.Field)
+			if s.untimed = s.untimed || p.time.Unix() < year1990; !visit(p) {
 				return nil
 			}
 		}

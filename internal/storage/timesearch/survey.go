@@ -1,0 +1,262 @@
+package timesearch
+
+import (
+	"context"
+	"errors"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// This file finds a range in any order, by one parallel pass. The pass leaves a summary of each
+// zone of the log, so that later searches read only new records and the zones at their bounds.
+
+// ZoneBytes is the size at which a zone ends. Tests lower it.
+var ZoneBytes = 128 << 10
+
+const (
+	pieceBytes   = 2 << 20  // the most that a worker reads at once, by position
+	pieceRecords = 16 << 10 // and by offset
+
+	// manySpans is the number of spans at which testing each record costs less than listing them.
+	manySpans = 64 << 10
+)
+
+// Zone summarizes consecutive records, all of which are readable.
+type Zone struct {
+	Span
+	Timed    bool // a record has a time
+	Min, Max time.Time
+	Dated    bool // every record is of that kind
+	Read     bool // the search should read the records, to count those without a time
+
+	lines census // empty in the zones of a search index
+}
+
+// Surveyed holds the zones of a small log, saved for later searches.
+type Surveyed struct {
+	field   string
+	byBytes bool
+	file    vfs.Info
+	zones   []Zone // adjacent, and not empty
+	last    uint64 // the key of the last record
+	sum     uint32 // its checksum
+}
+
+// piece is one step of a survey: records to read, or a zone that lies on one side of the range.
+type piece struct {
+	Span
+	known *Zone // nil if the records are new
+	read  bool
+
+	// The results of reading.
+	runs  []run
+	zones []Zone
+	err   error
+}
+
+// run is consecutive records of one kind, on one side of the range.
+type run struct {
+	key, n uint64
+	kind   Kind
+	side   int8
+}
+
+// errUnreadable ends a survey. The other searches have the rules for damaged records.
+var errUnreadable = errors.New("the log has unreadable records")
+
+// survey sets s.found, up to its first keep spans, and tallies the records. With save, it uses
+// and saves the zones of an earlier survey.
+func (s *Search) survey(keep int, save bool) error {
+	zones := s.Notes.Zones
+	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
+	if save {
+		var err error
+		if next.file, err = s.Log.Version(); err != nil {
+			return err
+		}
+		zones = s.savedZones(next)
+		next.zones = slices.Clip(zones) // other searches share the array
+	}
+
+	s.found = nil
+	at, side, timed, sampled := s.Start, s.Side(time.Time{}), false, false
+	tally := NewTally(side)
+	cross := func(key uint64, to int) {
+		if to == side {
+			return
+		}
+		if side == 0 && len(s.found) < keep {
+			s.add(Span{at, key})
+		}
+		at, side = key, to
+	}
+	for p := range inorder.EachN(s.ctx, s.Notes.Workers, slices.Values(s.pieces(zones)), s.readPiece) {
+		if p.err != nil {
+			return errUnreadable
+		}
+		if z := p.known; !p.read {
+			timed, sampled = true, sampled || !z.Dated && !save
+			cross(z.From, s.Side(z.Min))
+			tally.Reach(side)
+			for kind, g := range z.lines {
+				tally.all[kind].add(g)
+			}
+			if z.Dated && !save {
+				tally.all[Dated].n += z.To - z.From
+			}
+		}
+		for _, r := range p.runs {
+			if tally.add(r.kind, int(r.side), group{n: r.n, key: r.key}); r.kind <= Number {
+				timed = true
+				cross(r.key, int(r.side))
+			}
+		}
+		if save && p.known == nil && (len(zones) == 0 || p.From > zones[0].From) {
+			next.zones = append(next.zones, p.zones...)
+		}
+		if len(s.found) > manySpans && s.Notes.Scattered != nil {
+			return s.Notes.Scattered
+		} else if len(s.found) > maxSpans {
+			return s.errScattered()
+		}
+	}
+	if err := context.Cause(s.ctx); err != nil {
+		return err
+	}
+	cross(s.End, 1)
+	if len(next.zones) > len(zones) {
+		var err error
+		if next.last, err = s.back(s.End, 1); err == nil {
+			next.sum, err = s.checksum(next.last)
+		}
+		if err == nil { // otherwise the next search reads the log again
+			s.Surveyed.Store(next)
+		}
+	}
+	if !timed {
+		return s.NoTime()
+	}
+	return s.noteDoubt(tally, sampled)
+}
+
+// savedZones returns the zones of the last survey that still describe the log.
+func (s *Search) savedZones(now *Surveyed) []Zone {
+	old := s.Surveyed.Load()
+	if old == nil || old.field != now.field || old.byBytes != now.byBytes {
+		return nil
+	}
+	zones := old.zones
+	end := zones[len(zones)-1].To
+	if end > s.End || end <= s.Start || old.file != now.file && (end == s.End || s.Plain && !old.file.Same(now.file)) {
+		return nil
+	}
+	if old.file != now.file { // the log has grown, or was rewritten
+		if sum, err := s.checksum(old.last); err != nil || sum != old.sum {
+			return nil
+		}
+	}
+	if end < s.End {
+		zones = zones[:len(zones)-1] // so that each append does not leave a tiny zone
+	}
+	for len(zones) > 0 && zones[0].From < s.Start {
+		zones = zones[1:]
+	}
+	return zones
+}
+
+func (s *Search) checksum(key uint64) (sum uint32, err error) {
+	err = s.walk(key, s.reach(key, 1), false, func(p probe) bool {
+		sum = crc32.ChecksumIEEE(p.data)
+		return false
+	})
+	return sum, err
+}
+
+// pieces divides the log into zones and the records between them, and decides which to read.
+func (s *Search) pieces(zones []Zone) (pieces []piece) {
+	size := min(max((s.End-s.Start)/32, probeRecords), pieceRecords)
+	if s.File != nil {
+		size = pieceBytes
+	}
+	at := s.Start
+	readUpTo := func(end uint64) {
+		for ; at < end; at = min(at+size, end) {
+			pieces = append(pieces, piece{Span: Span{at, min(at+size, end)}, read: true})
+		}
+	}
+	// lies reports whether all times from zones[i], which is next to key, are on one side.
+	lies := func(i int, key uint64, side int) bool {
+		switch {
+		case i < 0:
+			return key == s.Start && side == s.Side(time.Time{})
+		case i == len(zones):
+			return key == s.End && side == s.Side(Never)
+		}
+		z := &zones[i]
+		return (z.From == key || z.To == key) && z.Timed && s.Side(z.Min) == side && s.Side(z.Max) == side
+	}
+	for i := range zones {
+		z := &zones[i]
+		readUpTo(z.From)
+		// Records without a time at either end of a zone depend on its neighbors.
+		side := s.Side(z.Min)
+		decided := lies(i, z.From, side) && (z.Dated || lies(i-1, z.From, side) && lies(i+1, z.To, side))
+		pieces, at = append(pieces, piece{Span: z.Span, known: z, read: z.Read || !decided}), z.To
+	}
+	readUpTo(s.End)
+	return pieces
+}
+
+// readPiece reads p, if necessary, into out. It runs concurrently.
+func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
+	p.runs, p.zones = out.runs[:0], out.zones[:0]
+	if *out = p; !p.read {
+		return
+	}
+	w := &Search{Range: s.Range, Config: s.Config, ctx: ctx}
+	w.Scan = true // reads in large blocks
+	from, err := w.align(p.From, s.End)
+	to, err2 := w.align(p.To, s.End)
+	if out.err = errors.Join(err, err2); out.err != nil {
+		return
+	}
+	var z *Zone
+	size, next := ZoneBytes, from
+	out.err = w.walk(from, to, true, func(p probe) bool {
+		if p.From != next {
+			return false
+		}
+		if size >= ZoneBytes {
+			out.zones = append(out.zones, Zone{Span: p.Span, Dated: true})
+			z, size = &out.zones[len(out.zones)-1], 0
+		}
+		next, z.To, size = p.To, p.To, size+len(p.data)+1
+		kind, side := KindOf(p.data, s.Field, p.time, p.timed), int8(0)
+		if z.Dated = z.Dated && kind == Dated; kind != blank {
+			z.lines[kind].add(group{n: 1, key: p.From})
+		}
+		if p.timed {
+			if !z.Timed {
+				z.Timed, z.Min, z.Max = true, p.time, p.time
+			} else if p.time.After(z.Max) {
+				z.Max = p.time
+			} else if p.time.Before(z.Min) {
+				z.Min = p.time
+			}
+			side = int8(s.Side(p.time))
+		}
+		if last := len(out.runs) - 1; last >= 0 && out.runs[last].kind == kind && out.runs[last].side == side {
+			out.runs[last].n++
+		} else {
+			out.runs = append(out.runs, run{p.From, 1, kind, side})
+		}
+		return true
+	})
+	if w.unreadable.records > 0 || next < to && s.File == nil {
+		out.err = errUnreadable
+	}
+}

@@ -1,0 +1,248 @@
+package timesearch
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// This file decides whether records without a usable time could change an answer.
+
+// Kind says what a line tells about its time.
+type Kind uint8
+
+// The kinds of line. Those after Number have no time, and take that of their predecessor.
+const (
+	Dated  Kind = iota // a timestamp
+	Number             // only a small number, such as a duration, or an unset time
+	Unused             // a time that is unreadable or ambiguous
+	Bare               // an object that states no time
+	Text               // not an object
+	blank
+)
+
+const year1990 = 631152000 // in Unix time
+
+// KindOf classifies a line, given the results of [jsonl.Time] for it.
+func KindOf(line []byte, field string, t time.Time, timed bool) Kind {
+	if timed && t.Unix() >= year1990 {
+		return Dated
+	}
+	if timed {
+		_, raw := jsonl.FindTime(line, field)
+		raw = bytes.Trim(raw, `"`)
+		date := t.Year() != 1970 && bytes.HasPrefix(raw, strconv.AppendInt(nil, int64(t.Year()), 10)) // as in 19850412
+		if _, err := strconv.ParseFloat(string(raw), 64); err == nil && !date || t.IsZero() {
+			return Number
+		}
+		return Dated
+	}
+	switch line = bytes.TrimSpace(jsonl.SkipBOM(line)); {
+	case len(line) == 0:
+		return blank
+	case line[0] != '{' || line[len(line)-1] != '}':
+		return Text
+	case jsonl.HasUnusedTime(line, field):
+		return Unused
+	}
+	return Bare
+}
+
+// group counts lines, and names the first.
+type group struct {
+	n, key uint64
+	line   []byte // nil if it has to be read at key
+}
+
+func (g *group) add(more group) {
+	if g.n == 0 {
+		*g = more
+	} else {
+		g.n += more.n
+	}
+}
+
+// census counts lines by their kind.
+type census [blank]group
+
+// Tally follows the lines of one log in order. A line's side is a number that changes at each
+// bound of the query. Lines without a time are settled if the times around them have one side.
+type Tally struct {
+	side           int // of the last time
+	all, run, open census
+	inRun          bool // run has the lines since the last time; open has the unsettled runs
+}
+
+// NewTally returns a tally for a log whose start is on the given side.
+func NewTally(side int) *Tally { return &Tally{side: side} }
+
+// Add adds the next line, and copies it if it may serve as an example. side is ignored for a
+// line without a time.
+func (t *Tally) Add(kind Kind, side int, line []byte) {
+	g := group{n: 1}
+	if kind == Number && t.all[kind].n == 0 || kind > Number && kind < blank && t.run[kind].n == 0 && t.open[kind].n == 0 {
+		g.line = bytes.Clone(line)
+	}
+	t.add(kind, side, g)
+}
+
+func (t *Tally) add(kind Kind, side int, g group) {
+	if kind == blank {
+		return
+	}
+	if t.all[kind].add(g); kind > Number {
+		t.run[kind].add(g)
+		t.inRun = true
+	} else {
+		t.Reach(side)
+	}
+}
+
+// Reach notes that a time on the given side follows, or the end of the log.
+func (t *Tally) Reach(side int) {
+	if t.inRun {
+		for kind := Unused; kind < blank && side != t.side; kind++ {
+			t.open[kind].add(t.run[kind])
+		}
+		t.run, t.inRun = census{}, false
+	}
+	t.side = side
+}
+
+// Doubt describes the records of a log that have no usable time.
+type Doubt struct {
+	Records, Of uint64 // their number, and that of all nonblank lines that were seen
+	Sampled     bool   // only a part of the log was seen
+	Matters     bool   // they could change the answer; Kind and Example then describe one
+	Kind        Kind
+	Example     []byte
+
+	key uint64 // of Example
+}
+
+// Doubt returns the result so far. Nothing matters in a log without any time, which is an error.
+func (t *Tally) Doubt() (d Doubt) {
+	all := t.all
+	for _, g := range all {
+		d.Of += g.n
+	}
+	timed := all[Dated].n + all[Number].n
+	if all[Dated].n == 0 {
+		all[Number] = group{} // the log counts from its own start
+	}
+	d.Records = d.Of - timed + all[Number].n
+	if all[Bare].n <= timed { // otherwise the few times say nothing about their neighbors
+		all[Bare] = t.open[Bare]
+	}
+	all[Text] = t.open[Text]
+	for _, kind := range [...]Kind{Unused, Number, Bare, Text} {
+		if g := all[kind]; g.n > 0 && timed > 0 {
+			d.Matters, d.Kind, d.Example, d.key = true, kind, g.line, g.key
+			break
+		}
+	}
+	return d
+}
+
+// Describe returns a message for the user. If d.Of is 0, it gives no count.
+func (d Doubt) Describe(field string) string {
+	count, effect := "some records", "; each is treated like the record before it"
+	if d.Sampled {
+		count = fmt.Sprintf("%d of a sample of %d records", d.Records, d.Of)
+	} else if d.Of > 0 {
+		count = fmt.Sprintf("%d of %d records", d.Records, d.Of)
+	}
+	if d.Kind == Number {
+		effect = ""
+	}
+	return fmt.Sprintf("no usable time in %s, so the result may be wrong%s; %s", count, effect, Explain(d.Example, field))
+}
+
+// Explain quotes a line that has no usable time, and says why and what to do. The text is safe
+// to print on a terminal.
+func Explain(line []byte, field string) string {
+	quote := func(text []byte) string {
+		short := fmt.Sprintf("%.60s", text)
+		if len(short) < len(text) {
+			short += "…"
+		}
+		return strings.Map(func(r rune) rune {
+			if !strconv.IsPrint(r) {
+				return '?'
+			}
+			return r
+		}, short)
+	}
+	example := quote(bytes.TrimSpace(jsonl.SkipBOM(line)))
+	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil) {
+	case Number:
+		return fmt.Sprintf("for example, %s has only %s, which is read as %s; use --time-field FIELD to name the timestamp field", example, quote(raw), formatTime(t))
+	case Text:
+		return "for example, this line is not a JSON object: " + example
+	}
+	return fmt.Sprintf("for example, %s: %s", example, jsonl.ExplainNoTime(line, field))
+}
+
+// sampleDoubt tallies a log that survey could not read. Of a large log, it reads both ends,
+// evenly spaced samples, and the records around each of the edges.
+func (s *Search) sampleDoubt(edges []Span) error {
+	chosen := []sample{{s.Start, s.End - s.Start}}
+	whole := s.small || s.Scan
+	if !whole {
+		chosen[0].records = endRecords
+		for at := s.Start; at < s.End; at += (s.End-s.Start)/samples + 1 {
+			chosen = append(chosen, sample{at, sampleRecords})
+		}
+		keys := []uint64{s.End}
+		if n := len(edges); n > 0 {
+			keys = append(keys, edges[0].From, edges[0].To, edges[n-1].From, edges[n-1].To)
+		}
+		for _, key := range keys {
+			from, err := s.back(key, endRecords)
+			if err != nil {
+				return err
+			}
+			chosen = append(chosen, sample{from, 2 * endRecords})
+		}
+		sortSamples(chosen)
+	}
+	tally, next := NewTally(s.Side(time.Time{})), s.Start
+	for _, c := range chosen {
+		from, err := s.align(max(c.at, next), s.End)
+		if err == nil {
+			err = s.walk(from, s.reach(from, c.records), true, func(p probe) bool {
+				tally.add(KindOf(p.data, s.Field, p.time, p.timed), s.Side(p.time), group{n: 1, key: p.From})
+				next, c.records = p.To, c.records-1
+				return c.records > 0
+			})
+		}
+		if err != nil && !isTrimmed(err) {
+			return err
+		}
+	}
+	return s.noteDoubt(tally, !whole)
+}
+
+// noteDoubt ends a tally of the log, and reports it unless an earlier search had a doubt.
+func (s *Search) noteDoubt(t *Tally, sampled bool) error {
+	if s.Notes.Doubt.Matters {
+		return nil
+	}
+	t.Reach(s.Side(Never))
+	d := t.Doubt()
+	var err error
+	if d.Sampled = sampled; d.Matters {
+		err = s.walk(d.key, s.reach(d.key, 1), true, func(p probe) bool {
+			d.Example = bytes.Clone(p.data)
+			return false
+		})
+	}
+	if s.Notes.Doubt = d; isTrimmed(err) {
+		s.Notes.Doubt.Matters, err = false, nil
+	}
+	return err
+}

@@ -1,0 +1,92 @@
+package query
+
+import (
+	"fmt"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
+)
+
+// This file says what a selection by time had to assume.
+
+// maxTimeNotices is the most logs of a query whose records without a time are described.
+const maxTimeNotices = 10
+
+// reportTimes warns once if the order of any log was assumed, and once for each log or topic
+// in which records without a usable time could change the answer.
+func (r *run) reportTimes() {
+	var assumed []*Source
+	doubts := make([]timesearch.Doubt, len(r.source.sources()))
+	indexable := false
+	for _, in := range r.inputs {
+		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
+			assumed = append(assumed, in.source)
+			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path()) // not a temporary copy
+		}
+		d, sum := in.notes.Doubt, &doubts[in.member]
+		if in.sequential() {
+			if r.Follow {
+				continue // it has not been read yet
+			}
+			d = in.window.doubt()
+		}
+		if in.noTime != nil {
+			continue // it has its own message
+		}
+		if d.Matters && (!sum.Matters || d.Kind < sum.Kind) {
+			sum.Matters, sum.Kind, sum.Example = true, d.Kind, d.Example
+		}
+		sum.Records, sum.Of, sum.Sampled = sum.Records+d.Records, sum.Of+d.Of, sum.Sampled || d.Sampled
+	}
+
+	if len(assumed) > 0 {
+		path, others, index := assumed[0].path, "", ""
+		if len(assumed) > 1 {
+			others = fmt.Sprintf(" here and in %d more", len(assumed)-1)
+		}
+		if indexable && !r.NoSearchIndex {
+			if r.Times.Field != "" {
+				index = "--time-field " + human.ShellQuote(r.Times.Field) + " "
+			}
+			index = fmt.Sprintf(", or run: jlq index --search %s%s", index, human.ShellQuote(path))
+		}
+		r.warn(path, fmt.Sprintf("time order was assumed%s, because the log is too large to check; for an exact result, add --scan%s", others, index))
+	}
+	logs := 0
+	for i, d := range doubts {
+		if d.Matters && r.firstDoubt(i) {
+			if logs++; logs <= maxTimeNotices {
+				r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))
+			}
+		}
+	}
+	if more := logs - maxTimeNotices; more > 0 {
+		r.warn(r.source.path, fmt.Sprintf("records without a usable time could change the result in %d more of these logs", more))
+	}
+}
+
+// explainUntimed explains the first of samples that has no time.
+func explainUntimed(samples [][]byte, field string) string {
+	for _, line := range samples {
+		if _, ok := jsonl.Time(line, field); !ok {
+			return timesearch.Explain(line, field)
+		}
+	}
+	return jsonl.ExplainNoTime(nil, field)
+}
+
+// firstDoubt reports whether this is the first call for a member of the source.
+func (r *run) firstDoubt(member int) bool {
+	_, repeated := r.doubted.LoadOrStore(member, true)
+	return !repeated
+}
+
+// warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
+func (r *run) warnOfUnusedTime(member int, line []byte) {
+	if r.firstDoubt(member) {
+		r.warn(r.source.sources()[member].path, timesearch.Doubt{Kind: timesearch.Unused, Example: line}.Describe(r.Times.Field))
+	}
+}
