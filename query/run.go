@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // A stream calls emit for each of its rows, in order, and returns the first error.
@@ -63,6 +64,8 @@ type run struct {
 	source *Source
 	inputs []*input
 	words  func() *words.Need // neededWords, computed once
+
+	mergeDoubts []timesearch.Doubt // of the first records of each member, if they are merged by time
 
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends

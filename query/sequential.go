@@ -145,7 +145,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 			return
 		}
 	}
-	if w.exhausted = true; len(in.skipped) == 0 {
+	if w.exhausted = true; len(in.skipped) == 0 || in.skipped[len(in.skipped)-1].To < in.next {
 		w.tally.Reach(w.side(timesearch.Never))
 	}
 	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {

@@ -108,14 +108,19 @@ func (in *input) between() ([]reader.Span, error) {
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
 	inTime := times.Since.IsZero() // the previous record may be in the range
+	undecided := false
 	for i, p := range parts {
 		if p.block == nil {
-			inTime = true
+			inTime, undecided = true, false
 			continue
 		}
-		if _, none := holds(times, p.block, inTime); none {
+		_, none := holds(times, p.block, inTime)
+		if none {
 			parts[i].skip = true
+		} else if undecided {
+			parts[i-1].skip = false // it may end with records that have no time, for the notice
 		}
+		undecided = none && p.block.Flags&skipindex.Dated == 0
 		if p.block.Flags&skipindex.Timed != 0 {
 			inTime = times.Holds(p.block.Last)
 		}

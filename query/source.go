@@ -225,6 +225,7 @@ func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
 	begins := map[*Source]time.Time{}
+	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
 		if begins[s] = never; s.pipe() {
 			continue
@@ -241,16 +242,15 @@ func (r *run) sortOldestFirst() {
 			}
 			return nil
 		})
-		doubt := tally.Doubt()
-		switch doubt.Sampled = stats.Results == sampleRecords; {
+		switch {
 		case err != nil: // the query itself reports any error that affects it
 		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
 			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
 		case trend < 0:
 			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
-		case doubt.Matters && !r.timed() && r.firstDoubt(member):
-			r.warn(s.path, doubt.Describe(r.Times.Field))
 		}
+		r.mergeDoubts[member] = tally.Doubt()
+		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords
 	}
 	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })
 }

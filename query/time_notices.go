@@ -57,6 +57,9 @@ func (r *run) reportTimes() {
 	}
 	logs := 0
 	for i, d := range doubts {
+		if !d.Matters && r.mergeDoubts != nil {
+			d = r.mergeDoubts[i]
+		}
 		if d.Matters && r.firstDoubt(i) {
 			if logs++; logs <= maxTimeNotices {
 				r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))

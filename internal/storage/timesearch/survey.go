@@ -118,7 +118,9 @@ func (s *Search) survey(keep int, save bool) error {
 		if save && p.known == nil && (len(zones) == 0 || p.From > zones[0].From) {
 			next.zones = append(next.zones, p.zones...)
 		}
-		if len(s.found) > manySpans && s.Notes.Scattered != nil {
+		// Giving up early, by the rate so far, saves most of a second pass.
+		expected := float64(len(s.found)) * float64(s.End-s.Start) / float64(p.To-s.Start)
+		if len(s.found) > manySpans/16 && expected > manySpans && s.Notes.Scattered != nil {
 			return s.Notes.Scattered
 		} else if len(s.found) > maxSpans {
 			return s.errScattered()
@@ -151,15 +153,14 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 	}
 	zones := old.zones
 	end := zones[len(zones)-1].To
-	if end > s.End || end <= s.Start || old.file != now.file && (end == s.End || s.Plain && !old.file.Same(now.file)) {
+	grown := end < s.End && (!s.Plain || old.file.Same(now.file) && old.file.Size < now.file.Size)
+	if end > s.End || end <= s.Start || old.file != now.file && !grown {
 		return nil
 	}
-	if old.file != now.file { // the log has grown, or was rewritten
-		if sum, err := s.checksum(old.last); err != nil || sum != old.sum {
-			return nil
-		}
-	}
 	if end < s.End {
+		if sum, err := s.checksum(old.last); err != nil || sum != old.sum {
+			return nil // the log was rewritten
+		}
 		zones = zones[:len(zones)-1] // so that each append does not leave a tiny zone
 	}
 	for len(zones) > 0 && zones[0].From < s.Start {
@@ -225,9 +226,9 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		return
 	}
 	var z *Zone
-	size, next := ZoneBytes, from
+	size, next, gap := ZoneBytes, from, false
 	out.err = w.walk(from, to, true, func(p probe) bool {
-		if p.From != next {
+		if gap = p.From != next; gap {
 			return false
 		}
 		if size >= ZoneBytes {
@@ -256,7 +257,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		}
 		return true
 	})
-	if w.unreadable.records > 0 || next < to && s.File == nil {
+	// Only the end of a plain file may be an incomplete line. Otherwise the log has shrunk.
+	if gap || w.unreadable.records > 0 || next < to && (s.File == nil || to < s.End) {
 		out.err = errUnreadable
 	}
 }
