@@ -23,7 +23,8 @@ import (
 // small is how many records the log has that the others are compared with.
 const small = 100_000
 
-// constant are the commands that may not take longer on a larger log.
+// constant are the commands that may not take longer on a larger log. "since" is
+// constant only above 256 MiB, which needs -big; up to that size it tests every record.
 func constant(dir string, n int) map[string][]string {
 	middle := strconv.Itoa(n / 2)
 	return map[string][]string{

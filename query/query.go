@@ -66,6 +66,8 @@ type Query struct {
 	// other fields also apply to the times in Range, and Field applies to Order.
 	// A partition without timestamps is omitted with a [Warning] event. If no
 	// partition has timestamps, the query fails with [reader.ErrNoTime].
+	// Warning events also report records without a usable time that could change the result,
+	// and that a large log's order was assumed; see [reader.TimeRange].
 	// A large log that is not in time order is scanned, with a Warning event. With Range,
 	// Reverse, Follow, Positions, sampling or a merge, that scan uses 16 bytes of memory
 	// for each run of selected records.

@@ -260,6 +260,8 @@ var errNoSpans = errors.New("query: spans require a log or a topic, not a stream
 // with a [Warning] event. If no partition has timestamps, Spans returns these spans and an
 // error that matches [reader.ErrNoTime].
 //
+// Warning events also report what the search assumed, as for Query.Times.
+//
 // To read in pages, pass the result as Query.Spans, and advance it past each result.
 func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, error) {
 	if s.streamed || s.members != nil {
