@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/record/words"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // A stream calls emit for each of its rows, in order, and returns the first error.
@@ -64,6 +65,8 @@ type run struct {
 	names  []string           // of the members of source; see Origin.Name
 	words  func() *words.Need // neededWords, computed once
 
+	mergeDoubts []timesearch.Doubt // of the first records of each member, if they are merged by time
+
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
 
@@ -77,6 +80,7 @@ type run struct {
 
 	quiet    atomic.Bool  // skipped records are reported by another pass over them
 	rotating atomic.Int32 // decoders that are waiting to move to the next file
+	doubted  sync.Map     // the members whose records without a time were reported
 	mu       sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
 	stats    Stats
 }
@@ -157,7 +161,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		err = r.reportLost()
 	}
 	if err == nil && r.sequential {
-		err = r.reportUntimed()
+		if err = r.reportUntimed(); !r.Follow {
+			r.reportTimes()
+		}
 	}
 	finishWatch(err)
 	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -225,14 +226,17 @@ func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
 	begins := map[*Source]time.Time{}
-	for _, s := range r.source.sources() {
+	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
+	for member, s := range r.source.sources() {
 		if begins[s] = never; s.pipe() {
 			continue
 		}
 		var last time.Time
+		tally := timesearch.NewTally(0)
 		trend := 0 // rising steps minus falling ones
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			if t, ok := r.timeOf(rec); ok && begins[s].Equal(never) {
+			t, ok := r.timeOf(rec)
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
 				begins[s], last = t, t
 			} else if ok {
 				trend, last = trend+t.Compare(last), t
@@ -246,6 +250,8 @@ func (r *run) sortOldestFirst() {
 		case trend < 0:
 			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
 		}
+		r.mergeDoubts[member] = tally.Doubt()
+		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords
 	}
 	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })
 }
