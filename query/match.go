@@ -9,14 +9,18 @@ import (
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Filter is a compiled filter expression. It is safe for concurrent use.
 //
 // A query reports a [Warning] with a corrected expression if the filter does not fit
-// the records: a field is in none of them, has another type than it is compared with, or
-// satisfies < only by being missing or null. The warnings come at the end, or as soon as
-// possible if the query follows a log or reads a pipe. They never change the results.
+// the records: a field is in none of them, has another type than it is compared with, is
+// ordered as text although it holds levels, times or quantities, or satisfies < only by being
+// missing or null. It also reports, for each log, the records whose missing, unknown or
+// ambiguous level could change the result, unless the filter compares level() with null.
+// The warnings come at the end, or as soon as possible if the query follows a log or reads
+// a pipe. They never change the results.
 type Filter struct {
 	compiled *filter.Filter
 	watch    *filter.Watch // set only in the private copy of a running query
@@ -83,8 +87,8 @@ func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) { g.matcher.Find(record, yield) }
 }
 
-// classify matches one line. valid reports that the line is known to be JSON. A worker
-// passes notes, to defer filter warnings. An error is the reason to call skipInvalid.
+// classify matches one line. valid reports that the line is known to be JSON. The caller
+// passes notes to observe. An error is the reason to call skipInvalid.
 func (r *run) classify(line []byte, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.filler(line); err != nil {
 		return excluded, err
@@ -117,6 +121,17 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 	watch := r.Filter.compiled.Watch(r.Follow || piped, func(warning error) {
 		r.notify(Event{Kind: Warning, Path: r.source.path, Err: fmt.Errorf("%s: %s%w", r.source.path, scope, warning)})
 	})
+	watch.WarnLog = func(member int, warning error) { r.warn(r.source.sources()[member].path, warning.Error()) }
+	watch.Selects = func(line []byte) bool {
+		if r.quiet.Load() && !r.Follow || r.Grep != nil && !r.Grep.matcher.Selects(line) {
+			return false
+		}
+		if r.timed() && r.merged { // a merge also reads the records between the spans
+			at, ok := jsonl.Time(line, r.Times.Field)
+			return !ok || r.Times.Holds(at)
+		}
+		return true
+	}
 	r.Filter = &Filter{r.Filter.compiled, watch}
 	return func(err error) {
 		complete := err == nil
@@ -133,6 +148,14 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		} else {
 			watch.Finish(complete)
 		}
+	}
+}
+
+// observe passes on the findings about records of one member of the source.
+func (r *run) observe(member int, notes *filter.Notes) {
+	if f := r.Filter; f != nil && f.watch != nil {
+		notes.Log = member
+		f.watch.Observe(notes)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -95,7 +96,9 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	}
 	id.Offset = rec.Offset
 	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
-	out.kind, out.err = r.classify(rec.Data, false, nil)
+	var notes filter.Notes
+	out.kind, out.err = r.classify(rec.Data, false, &notes)
+	r.observe(out.Source, &notes)
 	return emit(out)
 }
 

@@ -59,9 +59,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
-			if f := in.run.Filter; f != nil && f.watch != nil {
-				f.watch.Observe(&t.notes)
-			}
+			in.run.observe(in.member, &t.notes)
 			if s := t.changed; s.To > 0 && !in.changed {
 				in.changed = true
 				in.warn(fmt.Errorf("%s: checksum mismatch in offsets %d to %d: a record changed after it was written, so the result may be wrong; run 'jlq verify %[1]s'", in.path, s.From, s.To-1))

@@ -16,6 +16,8 @@ The --where flag of other commands takes the same expressions. With --level, EXP
   .items[].name == "lamp"                    true for any element of an array
   number(.status) >= 500                     compare as a number, even if it is a string
   level() >= "warn"                          severity on any logger's scale; same as --level
+  level(.alarm) >= "warn"                    the severity that a given field names
+  duration(.took) > "1.5s"                   also size(.a) > "10MB" and version(.a) < "1.10"
   .ts >= @-3h   .ts < @2026-11-30T10:00:00Z  compare timestamps (see 'jlq help time')
   .level in ["error", "warn"]                equal to any of the values
   .msg =~ "^time(d )?out"                    match a regular expression (RE2); write \ as \\
@@ -32,6 +34,8 @@ Strings compare after unescaping: "A" equals "\u0041".
 
 number() reads decimal strings such as "500", "007" and "1.5e3". Other values, such as "-"
 or "12ms", satisfy none of < <= > >=. Nor does level() in a record without a level.
+duration() reads the units ns to w. In size(), kB and k are 1000, and KiB and Ki are 1024.
+version() reads up to four numbers and a suffix: "1.9" < "v1.10.0-rc1" < "1.10".
 
 Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two different ones.
 .a[] != 1 means that some element is not 1, and !(.a[] == 1) means that none is 1.
@@ -40,6 +44,9 @@ A warning on stderr suggests a corrected expression if a field is in no record, 
 another type than it is compared with, or if records match < or <= only because it is missing
 or null. A guard such as exists(.a) && ... turns off the first and the last of these.
 A warning also suggests level() if you compare a level such as 30 or "INFO" with "error".
+Strings are ordered as text. A warning says if that gives a level, number, time, duration,
+size or version the wrong result, or if a value that is compared with @TIME is not a time.
+For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
 Warnings change neither the results nor the exit code.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code

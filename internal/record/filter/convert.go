@@ -15,32 +15,47 @@ const (
 	asIs conversion = iota
 	toNumber
 	toLevel
+	toNamedLevel // level(PATH)
+	toDuration
+	toSize
+	toVersion
+	toTime // has no function, because @TIME implies it
 )
 
-var conversions = map[string]conversion{"number": toNumber, "level": toLevel}
+var conversions = map[string]conversion{"number": toNumber, "level": toLevel, "duration": toDuration, "size": toSize, "version": toVersion}
 
-// conversion reads number(PATH) or level().
+// conversionNames has the function of each conversion, and an example of a quantity.
+var conversionNames = [...]struct{ function, example string }{
+	toNumber:     {"number", ""},
+	toNamedLevel: {"level", ""},
+	toDuration:   {"duration", `"1.5s"`},
+	toSize:       {"size", `"10MB"`},
+	toVersion:    {"version", `"1.10.2"`},
+}
+
+// conversion reads level() or a function of a path, such as number(PATH).
 func (p *parser) conversion(c conversion) (operand, error) {
-	p.takeWord(p.peekWord())
+	start, name := p.pos, p.peekWord()
+	p.takeWord(name)
 	p.take("(")
 	if c == toLevel {
-		if !p.take(")") {
-			return operand{}, p.fail(p.pos, `level takes no argument: level() >= "warn"`)
+		if p.take(")") {
+			return operand{isPath: true, convert: c, start: start, end: p.pos}, nil
 		}
-		return operand{isPath: true, convert: c}, nil
+		c = toNamedLevel
 	}
 	if rest := p.rest(); rest == "" || rest[0] != '.' {
-		return operand{}, p.fail(p.pos, "the argument of number must be a path such as .a")
+		return operand{}, p.fail(p.pos, "the argument of %s must be a path such as .a", name)
 	}
 	o, err := p.path()
 	if o.convert = c; err == nil && !p.take(")") {
-		err = p.fail(p.pos, "expected ) after the argument of number")
+		err = p.fail(p.pos, "expected ) after the argument of %s", name)
 	}
 	return o, err
 }
 
 // checkConversion rejects a condition that a converted value could never satisfy, and
-// replaces level names by numbers. A conversion of one path also applies to the other.
+// replaces names and quantities by numbers. A conversion of one path also applies to the other.
 func (p *parser) checkConversion(e *expr) error {
 	c := max(e.left.convert, e.right.convert)
 	if e.left.convert = c; c == asIs || e.op == opTruthy || e.op == opExists {
@@ -53,6 +68,14 @@ func (p *parser) checkConversion(e *expr) error {
 			if !o.isPath && o.kind != kindNumber {
 				return p.fail(e.start, "number() can only be compared with a number or a path")
 			}
+		case c >= toDuration:
+			if o.isPath {
+				continue
+			}
+			if o.raw, o.kind = c.apply(o.raw), kindNumber; o.raw == nil {
+				return p.fail(e.start, "%s() can only be compared with a path or a string such as %s", conversionNames[c].function, conversionNames[c].example)
+			}
+			o.number, o.small = parseNumber(o.raw)
 		case o.kind != kindString:
 			return p.fail(e.start, `level() can only be compared with a name such as "warn"`)
 		default:
@@ -81,15 +104,25 @@ func (e *expr) others() (all []*operand) {
 
 var digits = []byte("0123456789")
 
-// apply returns a JSON number, or nil if value has none.
+// apply returns a JSON number, or nil if value has none. For toLevel, value is the result of
+// doc.level.
 func (c conversion) apply(value []byte) []byte {
-	if c == toNumber {
+	switch c {
+	case toNumber:
 		return Number(value)
+	case toLevel:
+		return value
+	case toNamedLevel:
+		return levelNumber(jsonl.NamedLevel(value))
 	}
-	if level, ok := jsonl.LevelOf(value); ok {
-		return digits[level : level+1]
+	return c.quantity(value)
+}
+
+func levelNumber(l jsonl.Level) []byte {
+	if l == 0 {
+		return nil
 	}
-	return nil
+	return digits[l : l+1]
 }
 
 // looseNumber captures the minus sign, integer part, fraction and exponent.

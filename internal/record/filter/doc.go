@@ -11,6 +11,8 @@
 //	.a[].b                     any element: the condition holds for at least one
 //	number(.a)                 a number, or the number that a string contains
 //	level()                    the record's severity, compared with a name such as "warn"
+//	level(.a)                  the severity that a string names
+//	duration(.a)               a string such as "1.5s"; likewise size ("10MB") and version ("1.10.2")
 //	== != < <= > >=            compare paths and values
 //	.a in [1, "b", null]       equals one of the values
 //	.a =~ "^re2$"              is a string that matches the regular expression

@@ -25,6 +25,9 @@ const (
 	numberAsString      // its first value is a number, but it is compared with "500"
 	arrayAsScalar       // its first value is an array, but it is compared with a scalar
 	otherLevels         // its first value is a level such as 30 or "INFO", but it is compared with "error"
+	textOrder           // the order of two strings differs from that of the levels, numbers or times in them
+	holdsLevel          // the value in that comparison was the record's level
+	notTime             // a value that is no time was compared with one
 	factCount
 )
 
@@ -39,7 +42,8 @@ func (f *facts) add(other *facts) {
 
 // beyond reports whether f has a doubt that known lacks.
 func (f *facts) beyond(known *facts) bool {
-	return f[stringAsNumber]&^known[stringAsNumber]|f[missingBelow]&^known[missingBelow]|f[nullBelow]&^known[nullBelow] != 0
+	return f[stringAsNumber]&^known[stringAsNumber]|f[missingBelow]&^known[missingBelow]|f[nullBelow]&^known[nullBelow]|
+		f[textOrder]&^known[textOrder]|f[notTime]&^known[notTime] != 0
 }
 
 // doubtClass is a group of doubts that one kind of correction removes.
@@ -48,7 +52,12 @@ type doubtClass uint8
 const (
 	stringDoubts doubtClass = iota + 1
 	nullDoubts
+	textDoubts
+	timeDoubts
 )
+
+// valueDoubts has the doubt of each class whose warning shows a value.
+var valueDoubts = [...]fact{stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime}
 
 // field is a distinct path of an expression, or level().
 type field struct {
@@ -57,7 +66,7 @@ type field struct {
 	bit      fieldSet
 	word     anchored // its last key that is an ASCII word, in quotes; may be empty
 	uses     []use
-	optional bool // an exists guard shows that the user expects it to be missing
+	optional bool // an exists guard shows that the user expects it to be missing, or it is level()
 	parent   bool // another path continues it
 }
 
@@ -91,6 +100,7 @@ func (f *Filter) collectFields() {
 		visit(e.a, negated || e.op == opNot)
 		visit(e.b, negated)
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
+		e.readings = e.findReadings()
 		for _, o := range []*operand{&e.left, &e.right} {
 			if !o.isPath {
 				continue
@@ -98,11 +108,13 @@ func (f *Filter) collectFields() {
 			name := formatPath(o.path)
 			if o.convert == toLevel {
 				name = LevelField
+				f.expectsNoLevel = f.expectsNoLevel || e.op == opTruthy || e.isExists() ||
+					slices.ContainsFunc(e.others(), func(o *operand) bool { return o.kind == kindNull })
 			}
 			i := slices.IndexFunc(f.fields, func(f field) bool { return f.name == name })
 			if i < 0 && len(f.fields) < maxFields {
 				i = len(f.fields)
-				f.fields = append(f.fields, field{name: name, path: o.path, bit: 1 << i})
+				f.fields = append(f.fields, field{name: name, path: o.path, bit: 1 << i, optional: o.convert == toLevel})
 			}
 			if i >= 0 {
 				o.field, f.fields[i].uses = f.fields[i].bit, append(f.fields[i].uses, use{e, o, negated})
@@ -138,15 +150,20 @@ func (f *Filter) collectFields() {
 // doubtOrder records the doubts about ordering left and right. It reports whether the
 // comparison must count as false.
 func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
+	if e.readings != nil {
+		if c, order := e.meantOrder(left); c != asIs && e.op.holds(order) != e.op.holds(d.order(left, right, &e.right)) {
+			return d.doubtValue(textOrder, &e.left, left)
+		}
+	}
 	lower, higher := &e.left, &e.right
 	if e.op >= opGreater {
 		lower, higher, left, right = higher, lower, right, left
 	}
 	switch l, r := kindOf(left), kindOf(right); {
 	case l == kindString && r == kindNumber:
-		return d.doubtString(lower, left)
+		return d.doubtValue(stringAsNumber, lower, left)
 	case l == kindNumber && r == kindString:
-		return d.doubtString(higher, right)
+		return d.doubtValue(stringAsNumber, higher, right)
 	case l != kindNull || !lower.belowAll || r == kindNull && !e.op.holds(0):
 		return false
 	case left == nil:
@@ -160,16 +177,16 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 // doubtEqual is doubtOrder for a string that is tested for equality with numbers.
 func (e *expr) doubtEqual(d *doc, left []byte) bool {
 	n := Number(left)
-	return n != nil && (e.among(d, n) || e.op != opIn && d.equal(n, e.right.raw, &e.right)) && d.doubtString(&e.left, left)
+	return n != nil && (e.among(d, n) || e.op != opIn && d.equal(n, e.right.raw, &e.right)) && d.doubtValue(stringAsNumber, &e.left, left)
 }
 
-func (d *doc) doubtString(o *operand, value []byte) bool {
-	if o.field == 0 {
+// doubtValue records one of valueDoubts. It reports whether the comparison must count as false.
+func (d *doc) doubtValue(doubt fact, o *operand, value []byte) bool {
+	if d.doubts[doubt] |= o.field; o.field == 0 || valueDoubts[d.without] != doubt {
 		return false
 	}
-	d.doubts[stringAsNumber] |= o.field
 	d.example = value
-	return d.without == stringDoubts
+	return true
 }
 
 // verdict is a result in three-valued logic. It is unknown if it has doubts.
@@ -202,8 +219,9 @@ func (e *expr) judge(d *doc) (v verdict) {
 	d.doubts = facts{}
 	switch v.value = e.eval(d); {
 	case v.value:
-	case d.without == stringDoubts:
-		v.doubts[stringAsNumber], v.example = d.doubts[stringAsNumber], d.example
+	case d.without != nullDoubts:
+		doubt := valueDoubts[d.without]
+		v.doubts[doubt], v.example = d.doubts[doubt], d.example
 	default:
 		v.doubts[missingBelow], v.doubts[nullBelow] = d.doubts[missingBelow], d.doubts[nullBelow]
 	}

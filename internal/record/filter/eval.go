@@ -42,6 +42,7 @@ type expr struct {
 	start       int            // of a comparison, its position in the source
 	indirect    bool           // an operand has [] or is level()
 	numeric     bool           // the field is compared only with number literals
+	readings    []reading      // what the string that the field is ordered against may stand for
 }
 
 // operand is a path or a literal. level() counts as a path without steps.
@@ -90,7 +91,7 @@ func (e *expr) eval(d *doc) bool {
 	case !e.indirect:
 		return e.test(d, e.left.value(d), e.right.value(d))
 	case e.left.convert == toLevel:
-		return e.test(d, d.line(), e.right.raw)
+		return e.test(d, d.level(), e.right.raw)
 	}
 	return e.testAny(d, [2][]byte{e.left.value(d), e.right.value(d)}, [2][]step{e.left.rest, e.right.rest})
 }
@@ -138,7 +139,7 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 	}
 	switch {
 	case e.right.isTime:
-		return e.comparesTime(left)
+		return e.comparesTime(d, left)
 	case e.op.orders():
 		if (kindOf(left) != kindNumber || e.right.kind != kindNumber) && e.doubtOrder(d, left, right) {
 			return false
@@ -211,14 +212,14 @@ func (e *expr) among(d *doc, left []byte) bool {
 	return false
 }
 
-func (e *expr) comparesTime(left []byte) bool {
+func (e *expr) comparesTime(d *doc, left []byte) bool {
 	// Against @20260303, the number 20260302 is a date too, not Unix time.
 	if len(left) == len(e.right.raw) && kindOf(left) == kindNumber {
 		return e.op.holds(CompareNumbers(left, e.right.raw))
 	}
 	t, ok := jsonl.ValueTime(left)
 	if !ok {
-		return e.op == opNotEqual
+		return !(kindOf(left) != kindNull && d.doubtValue(notTime, &e.left, left)) && e.op == opNotEqual
 	}
 	return e.op.holds(t.Compare(e.right.time))
 }

@@ -15,6 +15,8 @@ type Filter struct {
 	slots    int
 	required []literal // required literals; nil disables the prefilter
 	fields   []field   // the distinct paths, for a Watch
+
+	expectsNoLevel bool // a condition tests whether there is a level
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
@@ -92,12 +94,18 @@ func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bo
 	if f.slots > 0 && !d.read(&f.tree, line, scanned) {
 		return false, broken(line)
 	}
+	if f.root.left.convert == toLevel {
+		d.readLevel(scanned) // d cannot keep scanned for later, because it would escape to the heap
+	}
 	ok := f.root.eval(&d)
 	if d.broken {
 		return false, broken(line)
 	}
 	if notes != nil && d.doubts.beyond(&notes.known) {
 		notes.addDoubts(f.root, &d)
+	}
+	if notes != nil && d.levelRead && (d.found == 0 || d.rival != 0) && !f.expectsNoLevel {
+		notes.addLevel(f.root, &d, ok)
 	}
 	return ok, nil
 }

@@ -13,8 +13,12 @@ type doc struct {
 	broken bool     // a value that was evaluated is not valid JSON
 
 	doubts  facts      // the doubtful comparisons that were evaluated
-	example []byte     // a string that was compared with a number
+	example []byte     // the value in the latest doubt of the class without
 	without doubtClass // comparisons with such a doubt count as false
+
+	levelRead    bool
+	found, rival jsonl.Level // as from jsonl.ReadLevel
+	hasRawLevel  bool
 }
 
 // line returns the whole record. It is kept in the last slot, because a field of its

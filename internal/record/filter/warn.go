@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
@@ -43,7 +44,7 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 		}
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
-		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled || f.name == LevelField) {
+		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled) {
 			all = append(all, absence{f, meant})
 		}
 	}
@@ -56,11 +57,8 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	var unknown fieldSet
 	replaced := false
 	for _, a := range absent {
-		if w.warnedAbsent |= a.bit; a.name == LevelField {
-			w.warn(fmt.Errorf("no record%s has a recognized level; compare the field itself, or run 'jlq help loggers' for the known formats", when))
-		} else if unknown |= a.bit; a.meant != nil {
-			replaced = true
-		}
+		w.warnedAbsent |= a.bit
+		unknown, replaced = unknown|a.bit, replaced || a.meant != nil
 	}
 	known[missingBelow] &^= w.warnedAbsent // the name is wrong, so a guard would not help
 	if unknown == 0 && known == (facts{present: known[present]}) {
@@ -88,10 +86,20 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	} else if unknown != 0 {
 		w.warn(fmt.Errorf("no record%s has the field %s; use 'jlq stat --fields' to list the fields", when, names(unknown)))
 	}
-	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.example))
+	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.examples[stringAsNumber]))
 	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
 	once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
-	once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case")
+	if known[otherLevels]&^known[textOrder] != 0 {
+		once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case")
+	}
+	if !w.warned[otherLevels] || known[textOrder] != known[otherLevels] { // else it has the same correction
+		once(textOrder, fmt.Sprintf("values in %s, such as %s, were ordered as text, not by what they mean", names(known[textOrder]), w.examples[textOrder]))
+	}
+	if known[notTime] != 0 && !w.warned[notTime] {
+		w.warned[notTime] = true
+		w.warn(fmt.Errorf("values in %s, such as %s, are not readable as times, so they are neither before nor after one; run 'jlq help time' for the formats",
+			names(known[notTime]), w.examples[notTime]))
+	}
 	matched := "some records matched only because " + names(known[missingBelow]|known[nullBelow])
 	switch {
 	case known[nullBelow] == 0:
@@ -107,12 +115,8 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 func (w *Watch) corrected(known *facts, absent []absence) string {
 	f := w.filter
 	// number() cannot read a timestamp, but @ reads the number as Unix time.
-	_, isTime := jsonl.ValueTime([]byte(w.example))
-	isTime = isTime && Number([]byte(w.example)) == nil
-	type edit struct {
-		start, end int
-		text       string
-	}
+	_, isTime := jsonl.ValueTime([]byte(w.examples[stringAsNumber]))
+	isTime = isTime && Number([]byte(w.examples[stringAsNumber])) == nil
 	var edits []edit
 	for _, field := range f.fields {
 		is := func(f fact) bool { return known[f]&field.bit != 0 }
@@ -131,6 +135,19 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 			case e.left.convert != asIs:
 			case is(otherLevels):
 				text = LevelField
+			case is(textOrder) && e.readings != nil:
+				c, _ := e.meantOrder([]byte(w.examples[textOrder]))
+				switch c = cmp.Or(c, e.readings[0].conversion); {
+				case c == toNamedLevel && is(holdsLevel):
+					text = LevelField
+				case c == toTime:
+					edits = append(edits, edit{e.right.start, e.right.end, "@" + e.right.time.UTC().Format(time.RFC3339Nano)})
+				case c == toNumber:
+					edits = append(edits, edit{e.right.start, e.right.end, string(Number(e.right.raw))})
+					fallthrough
+				default:
+					text = conversionNames[c].function + "(" + text + ")"
+				}
 			case isTime && known[stringAsNumber] == field.bit && isMoment(e.right.raw):
 				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):
@@ -148,6 +165,17 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 			edits = append(edits, edit{u.start, u.end, text})
 		}
 	}
+	return f.edited(edits)
+}
+
+// edit replaces a part of an expression.
+type edit struct {
+	start, end int
+	text       string
+}
+
+// edited returns the expression on one line, with edits that do not overlap.
+func (f *Filter) edited(edits []edit) string {
 	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(a.start-b.start, a.end-b.end) })
 	var b strings.Builder
 	done := 0
@@ -164,11 +192,23 @@ func isMoment(literal []byte) bool {
 	return err == nil && kindOf(literal) == kindNumber
 }
 
-// abbreviate shortens a raw JSON string for a message.
+// abbreviate shortens a raw JSON value for a message, and makes it safe for a terminal.
 func abbreviate(raw []byte) string {
-	const limit = 40 // bytes
-	if len(raw) <= limit {
-		return string(raw)
+	const limit = 60 // bytes
+	text := string(raw[:min(len(raw), limit)])
+	if len(raw) > limit {
+		if text = strings.ToValidUTF8(text, "") + "..."; raw[0] == '"' {
+			text += `"`
+		}
 	}
-	return strings.ToValidUTF8(string(raw[:limit]), "") + `..."`
+	return printable(text)
+}
+
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
 }

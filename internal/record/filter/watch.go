@@ -17,6 +17,13 @@ import (
 // Workers that read ahead write what they find to [Notes], which the query passes to
 // [Watch.Observe] in reading order. The warnings therefore do not depend on scheduling.
 type Watch struct {
+	// Selects, if not nil, reports whether a record passes the rest of the query. Only such
+	// records count in the warnings about levels. It is called from several goroutines at once.
+	Selects func(line []byte) bool
+	// WarnLog, if not nil, receives the warnings about one log in place of warn.
+	// Set both fields before the first record.
+	WarnLog func(log int, warning error)
+
 	filter *Filter
 	probes []*Filter // exists(field), for each field
 	all    fieldSet
@@ -27,12 +34,14 @@ type Watch struct {
 	known   atomic.Pointer[facts]
 	sampled atomic.Bool
 
-	mu           sync.Mutex
-	samples      [][]byte // the first records, kept for suggestions while a field is absent
-	budget       sampleBudget
-	example      string // the first string that was compared with a number
-	warned       [factCount]bool
-	warnedAbsent fieldSet
+	mu            sync.Mutex
+	samples       [][]byte // the first records, kept for suggestions while a field is absent
+	budget        sampleBudget
+	examples      [factCount]string   // the first value of each of valueDoubts
+	levels        map[int]*levelTally // by Notes.Log
+	levelWarnings int
+	warned        [factCount]bool
+	warnedAbsent  fieldSet
 }
 
 // sampleBudget counts sample records and their bytes.
@@ -43,6 +52,10 @@ func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >=
 
 // Notes holds one worker's findings about consecutive records. The zero value is empty.
 type Notes struct {
+	Log int // identifies the log of the records, if the query has several
+
+	watch    *Watch
+	levels   levelTally
 	list     []note
 	known    facts
 	budget   sampleBudget
@@ -60,11 +73,11 @@ type note struct {
 // the input may never end, so it warns as soon as it can instead of in [Watch.Finish].
 // Calls of warn do not overlap.
 func (f *Filter) Watch(live bool, warn func(error)) *Watch {
-	w := &Watch{filter: f, live: live, warn: warn}
+	w := &Watch{filter: f, live: live, warn: warn, levels: map[int]*levelTally{}}
 	known := new(facts)
 	for _, field := range f.fields {
 		o := *field.uses[0].operand
-		if o.slot = 0; o.convert == toNumber {
+		if o.slot = 0; o.convert != toLevel {
 			o.convert = asIs
 		}
 		probe := &Filter{root: &expr{op: opExists, left: o, indirect: true}, slots: 1}
@@ -82,6 +95,7 @@ func (f *Filter) Watch(live bool, warn func(error)) *Watch {
 // Scan is [Filter.Scan], and adds its findings to notes.
 func (w *Watch) Scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
 	first := len(notes.list)
+	notes.watch = w
 	if notes.known.add(w.known.Load()); notes.known[present] != w.all {
 		w.findFields(block, notes)
 	}
@@ -95,10 +109,10 @@ func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
 	if notes == nil {
 		notes = &Notes{known: *w.known.Load()}
 		defer w.Observe(notes)
-	} else if notes.known[present] != w.all {
+	} else if notes.watch == nil || notes.known[present] != w.all {
 		notes.known.add(w.known.Load())
 	}
-	if notes.known[present] != w.all {
+	if notes.watch = w; notes.known[present] != w.all {
 		w.findFields(jsonl.SkipBOM(line), notes)
 	}
 	return w.filter.match(line, checked, notes)
@@ -149,7 +163,7 @@ func (f *field) firstValue(line []byte) facts {
 		return e.comparesWith(func(o *operand) bool { return o.kind == kindString && Number(o.raw) != nil })
 	}
 	wantsScalar := func(e *expr) bool {
-		return e.op == opMatch || e.op == opPrefix || e.op == opSuffix || e.left.convert == toNumber ||
+		return e.op == opMatch || e.op == opPrefix || e.op == opSuffix || e.left.convert != asIs ||
 			e.comparesWith(func(o *operand) bool { return o.kind == kindString || o.kind == kindNumber })
 	}
 	switch k := kindOf(value); {
@@ -166,8 +180,7 @@ func (f *field) firstValue(line []byte) facts {
 // misspellsLevels reports whether value is the level of line, and the field is compared
 // only with level names in another letter case. A number differs from every name.
 func (f *field) misspellsLevels(line, value []byte) bool {
-	entry := jsonl.Detect(line)
-	if len(value) == 0 || len(entry.RawLevel) == 0 || &value[0] != &entry.RawLevel[0] {
+	if !sameBytes(value, jsonl.Detect(line).RawLevel) {
 		return false
 	}
 	letterCase := func(s []byte) [2]bool {
@@ -181,6 +194,9 @@ func (f *field) misspellsLevels(line, value []byte) bool {
 	})
 }
 
+// sameBytes reports whether a and b start at the same place in a record.
+func sameBytes(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && &a[0] == &b[0] }
+
 func (n *Notes) add(found note) {
 	n.known.add(&found.facts)
 	n.list = append(n.list, found)
@@ -188,19 +204,29 @@ func (n *Notes) add(found note) {
 
 // addDoubts notes those doubts of an evaluated record on which its result depends.
 func (n *Notes) addDoubts(root *expr, d *doc) {
-	met := [...]fieldSet{stringDoubts: d.doubts[stringAsNumber], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow]}
+	met := [...]fieldSet{
+		stringDoubts: d.doubts[stringAsNumber], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow],
+		textDoubts: d.doubts[textOrder], timeDoubts: d.doubts[notTime],
+	}
 	for class, fields := range met {
 		if d.without = doubtClass(class); fields == 0 {
 			continue
 		}
 		if v := root.judge(d); v.doubts.beyond(&n.known) {
+			if d.without == textDoubts && sameBytes(v.example, jsonl.Detect(d.line()).RawLevel) {
+				v.doubts[holdsLevel] = v.doubts[textOrder]
+			}
 			n.add(note{position: n.position, facts: v.doubts, example: abbreviate(v.example)})
 		}
 	}
+	d.without = 0
 }
 
 // Observe takes the findings out of notes.
 func (w *Watch) Observe(notes *Notes) {
+	if notes.levels.first != nil {
+		w.observeLevels(notes)
+	}
 	if len(notes.list) == 0 {
 		return
 	}
@@ -211,8 +237,11 @@ func (w *Watch) Observe(notes *Notes) {
 		if n.facts[present]&known[present] != 0 {
 			continue // an earlier worker had the first value
 		}
-		if known.add(&n.facts); w.example == "" {
-			w.example = n.example
+		known.add(&n.facts)
+		for _, doubt := range valueDoubts {
+			if n.facts[doubt] != 0 && w.examples[doubt] == "" {
+				w.examples[doubt] = n.example
+			}
 		}
 		var absent []absence
 		if n.sample != nil && !w.budget.spent() {
@@ -246,4 +275,5 @@ func (w *Watch) Finish(complete bool) {
 		absent = w.absences(known, true)
 	}
 	w.report(*known, absent, "")
+	w.finishLevels()
 }

@@ -52,7 +52,6 @@ func TestWarnings(t *testing.T) {
 		{`.amont < 1`, `{"amount":1}`, `try '.amount < 1'`},
 		{`.id`, `{"ip":"id"} {"id":1,`, `to list the fields`},
 		{`.a[5]`, `{"a":[1]}`, `to list the fields`},
-		{`level() > "info"`, `{}`, `no record has a recognized level`},
 		{`.s >= 500 && 600 > .s`, `{"s":"200"}`, `such as "200", were compared with a number by type, not by value; try 'number(.s) >= 500 && 600 > number(.s)'`},
 		{`.t > 1764496800`, `{"t":"2026-03-02T08:00:00Z"}`, `try '.t > @1764496800'`},
 		{`.s == 500`, `{"s":1} {"s":"500"}`, `try 'number(.s) == 500'`},

@@ -18,7 +18,7 @@ func (e *expr) words() *words.Need {
 		return words.All(e.a.words(), e.b.words())
 	case e.op == opOr:
 		return words.Any(e.a.words(), e.b.words())
-	case !e.left.isPath || e.left.convert == toLevel:
+	case !e.left.isPath || e.left.convert > toNumber:
 		return nil
 	}
 	switch e.op {
@@ -122,4 +122,5 @@ func (w *Watch) FinishSkipped() {
 	known := w.known.Load()
 	absent := slices.DeleteFunc(w.absences(known, true), func(a absence) bool { return a.meant == nil })
 	w.report(*known, absent, " that was read")
+	w.finishLevels()
 }

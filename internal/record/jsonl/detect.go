@@ -1,6 +1,9 @@
 package jsonl
 
-import "bytes"
+import (
+	"bytes"
+	"math/bits"
+)
 
 // Entry holds the parts of a log record other than its time, which [FindTime]
 // returns. The slices are raw JSON values that share memory with the record. A
@@ -12,57 +15,105 @@ type Entry struct {
 }
 
 // Detect finds the level, message, logger and caller of rec. It does not validate rec.
-func Detect(rec []byte) Entry {
-	obj, _ := soleValue(SkipBOM(rec))
+func Detect(rec []byte) Entry { return (*Structure)(nil).Detect(rec) }
+
+// Detect is like the function [Detect], but uses the members that the scan has listed. s may be nil.
+func (s *Structure) Detect(rec []byte) Entry {
 	var d detector
-	if !d.walk(obj, entryFields()) {
+	if !d.read(rec, s) {
 		return Entry{}
 	}
-	return d.entry()
+	return d.entry(rec, s)
 }
 
-// Detect is like the function [Detect], but uses the members that the scan has listed.
-func (s *Structure) Detect(rec []byte) Entry {
-	if s.Len() == 0 {
-		return Detect(rec)
+// entry chooses among the collected fields of rec.
+func (d *detector) entry(rec []byte, scanned *Structure) Entry {
+	var logger *signature
+	if d.levels > 1 || d.messages > 1 || d.number.raw != nil || d.order[markSerilog] != 0 {
+		logger = d.logger()
 	}
-	var d detector
-	root := entryFields()
-	for i := range s.Len() {
-		if f := root.child(s.Key(rec, i)); f != nil {
-			start, end := s.Value(rec, i)
-			d.collect(f, rec[start:end:end])
+	level, from := d.level(logger)
+	message := d.best[messageRole]
+	if logger != nil && (from.raw != nil && from.mark != logger.level || d.messages > 1 && message.mark != logger.message) {
+		own := detector{only: logger}
+		own.read(rec, scanned)
+		if own.best[messageRole].raw != nil {
+			message = own.best[messageRole]
+		}
+		// Python writes levelno too, which serves if the name is "Level 25".
+		if l, f := own.level(logger); l != level && (l != 0 || from.mark != markLevelno || logger.keys[0] == markLevel) {
+			level, from, d.unknown, d.rival = l, f, own.unknown, 0
 		}
 	}
-	return d.entry()
-}
-
-// entry chooses among the collected fields.
-func (d *detector) entry() Entry {
-	name, message := d.best[levelRole], d.best[messageRole]
-	e := Entry{d.named, name.raw, message.raw, d.best[loggerRole].raw, d.best[callerRole].raw}
-	if d.number.raw != nil {
-		level := d.implied.level(d.n)
-		if level == 0 || d.number.key != "level" && d.number.key != "severity" {
-			level = d.number.scale.level(d.n)
-		}
-		// 40 is a warning in pino and an error in Python. A name settles which is meant.
-		outranks := name.losesTo(d.number.knownField) && (d.named == 0 || d.named != pythonScale.level(d.n))
-		if level != 0 && (outranks || d.batch && level > d.named) {
-			e.Level, e.RawLevel = level, d.number.raw
-		}
-	}
-	switch {
+	e := Entry{level, from.raw, message.raw, d.best[loggerRole].raw, d.best[callerRole].raw}
+	switch k8s := d.kubernetesLevel(); {
+	case k8s != 0:
+		e.Level, e.RawLevel, d.rival = k8s, nil, 0
 	case d.batch && message.raw != nil && message.key == "stringValue":
 		e.Message = nil // no one message stands for the batch
 	case e.Level != 0:
-	case d.best[serilogRole].raw != nil:
+	case d.best[serilogRole].raw != nil && d.unknown == nil:
 		e.Level = LevelInfo
 	case bytes.HasPrefix(e.Message, []byte(`"{`)) && message.key == "log":
 		// Docker stores the application's record as a string.
-		e.Level = Detect(AppendUnescaped(nil, unquote(e.Message))).Level
+		e.Level, d.rival, d.unknown = ReadLevel(AppendUnescaped(nil, unquote(e.Message)), nil)
 	}
 	return e
+}
+
+// level chooses between the best name and the best number, and sets d.rival. logger may be nil.
+func (d *detector) level(logger *signature) (Level, candidate) {
+	name := d.best[levelRole]
+	if d.number.raw == nil {
+		return d.named, name
+	}
+	level, python := d.number.scale.level(d.n), pythonScale.level(d.n)
+	// 40 is a warning in pino and an error in Python. A name settles which is meant.
+	namedByPython := d.named != 0 && d.named == python
+	if logger != nil && logger.scale != nil && logger.level == d.number.mark && level != 0 {
+		if len(logger.keys) <= 3 && (d.python || namedByPython) {
+			d.rival = python // a Python program could have chosen these few keys
+		}
+		return level, d.number
+	}
+	general := d.number.key == "level" || d.number.key == "severity"
+	switch {
+	case general && d.implied.level(d.n) != 0:
+		level = d.implied.level(d.n)
+	case general && d.python && python != 0:
+		level = python
+	case level == 0:
+		if d.unknown == nil {
+			d.unknown = d.number.raw
+		}
+	case d.named != 0, d.order[markPID] != 0 && d.order[markHostname] != 0:
+	case d.messages == 0 && d.inOrder(markLevel, markTime): // Python always has a message
+	case d.n >= 10 && (&d.number.scale[0] == &defaultScale[0] || general):
+		d.rival = python
+	}
+	if level != 0 && (name.losesTo(d.number.knownField) && !namedByPython || d.batch && level > d.named) {
+		return level, d.number
+	}
+	return d.named, name
+}
+
+// ReadLevel is [LevelOf] with the reasons to doubt the result. If rival is not 0, the level is a
+// number that has that other meaning in Python, and nothing in rec settles which is meant.
+// raw is the value that was read, or else the first one in a level field, or nil.
+// scanned is the structure of rec, or nil.
+func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw []byte) {
+	var d detector
+	if !d.read(rec, scanned) {
+		return 0, 0, nil
+	}
+	e := d.entry(rec, scanned)
+	if e.RawLevel == nil {
+		e.RawLevel = d.unknown
+	}
+	if d.rival == e.Level {
+		d.rival = 0
+	}
+	return e.Level, d.rival, e.RawLevel
 }
 
 // LevelOf returns the level of rec, and whether it has one. A batch of
@@ -87,8 +138,34 @@ type detector struct {
 	named   Level     // the value of best[levelRole]
 	number  candidate // the best numeric level, whose scale may depend on a later field
 	n       int       // the value of number
-	implied scale
-	batch   bool // an array had several entries
+	implied scale     // of a number below 10
+	python  bool      // a field suggests Python's scale
+	batch   bool      // an array had several entries
+
+	unknown   []byte // the first value of a level field that is no level
+	rival     Level  // see ReadLevel
+	verbosity Level  // what v means in Kubernetes, unless a level field precedes it
+
+	levels, messages int        // the number of fields with these roles
+	seen, numeric    markSet    // the marked fields, and those that hold a numeric level
+	order            [64]uint8  // the place of each among them, from 1
+	only             *signature // if not nil, other loggers' levels and messages are ignored
+}
+
+// read collects the fields of rec. It reports whether rec is an object.
+func (d *detector) read(rec []byte, s *Structure) bool {
+	root := entryFields()
+	if s == nil || s.Len() == 0 {
+		obj, _ := soleValue(SkipBOM(rec))
+		return d.walk(obj, root)
+	}
+	for i := range s.Len() {
+		if f := root.child(s.Key(rec, i)); f != nil {
+			start, end := s.Value(rec, i)
+			d.collect(f, rec[start:end:end])
+		}
+	}
+	return true
 }
 
 // walk collects the fields of obj that are children of parent. It reports whether obj is an object.
@@ -102,7 +179,21 @@ func (d *detector) walk(obj []byte, parent *knownField) bool {
 
 // collect considers the value of a known field.
 func (d *detector) collect(f *knownField, value []byte) {
+	if f.mark != 0 {
+		if d.order[f.mark] == 0 {
+			d.seen |= 1 << f.mark
+			d.order[f.mark] = uint8(bits.OnesCount64(uint64(d.seen)))
+		} else if f.role == levelRole {
+			return // see losesTo
+		}
+	}
 	switch {
+	case f.role == markRole:
+		if f.mark == markV && d.levels == 0 && isDigit(value[0]) {
+			if d.verbosity = LevelDebug; string(value) == "0" {
+				d.verbosity = LevelInfo
+			}
+		}
 	case f.children != nil && value[0] == '{':
 		d.walk(value, f)
 	case f.role == parentRole && value[0] == '[':
@@ -111,18 +202,31 @@ func (d *detector) collect(f *knownField, value []byte) {
 			d.batch = d.batch || seen
 			seen = d.walk(element, f)
 		}
+	case d.only != nil && (f.mark == 0 || f.mark != d.only.level && f.mark != d.only.message):
 	case f.role == levelRole:
+		d.levels++
 		text := unquote(value)
 		if n, ok := atoi(text); ok && len(text) <= 5 {
+			d.numeric |= 1 << f.mark
 			if f.scale != nil && (d.number.losesTo(f) || d.batch && n > d.n) {
 				d.number, d.n = candidate{f, value}, n
 			}
-		} else if l := namedLevel(text); l != 0 && value[0] == '"' && (d.best[levelRole].losesTo(f) || d.batch && l > d.named) {
+		} else if l := NamedLevel(value); l == 0 {
+			// A key of one letter has too many other uses.
+			if d.unknown == nil && len(f.key) > 1 && len(text) > 0 && value[0] != 'n' {
+				d.unknown = value
+			}
+		} else if d.best[levelRole].losesTo(f) || d.batch && l > d.named {
 			d.best[levelRole], d.named = candidate{f, value}, l
 		}
+	case f.role == pythonRole:
+		d.python = true
 	default:
-		if f.scale != nil {
+		if d.implied == nil {
 			d.implied = f.scale
+		}
+		if f.role == messageRole {
+			d.messages++
 		}
 		if value[0] == '"' && d.best[f.role].losesTo(f) {
 			d.best[f.role] = candidate{f, value}

@@ -58,10 +58,11 @@ var entryFields = lazyFieldTree([]fieldRow{
 	{role: levelRole, names: "@fields.level @fields.lvl jsonPayload.level", scale: defaultScale},
 
 	// These fields identify a logger whose "level" has its own scale.
-	{role: scaleRole, names: "asctime funcName", scale: pythonScale},
+	{role: pythonRole, names: "asctime funcName"},
 	{role: scaleRole, names: "facility", scale: syslogScale},
 	{role: scaleRole, names: "reqId", scale: fiveStepScale}, // Nextcloud
 	{role: serilogRole, names: "@t"},
+	{role: markRole, names: "time ts timestamp @timestamp T created pid hostname v err"},
 
 	{role: messageRole, names: "formattedMessage msg message @message MESSAGE @m"},
 	{role: messageRole, names: "short_message", scale: syslogScale}, // GELF
@@ -84,6 +85,8 @@ const (
 	fallbackTimeRole      // a time that may belong to the subject of the record, not to the event
 	levelRole
 	scaleRole
+	pythonRole
+	markRole    // only serves in signatures
 	serilogRole // marks Serilog's compact format, which omits the level Information
 	messageRole
 	loggerRole
@@ -103,7 +106,8 @@ type fieldRow struct {
 type knownField struct {
 	key   string
 	role  role
-	rank  int // the position in the table
+	mark  mark // 0 unless a signature has the field
+	rank  int  // the position in the table
 	scale scale
 	// Every key of every record is looked up, and a map is too slow for that.
 	children *[256]*knownField // a hash table
@@ -122,6 +126,7 @@ func lazyFieldTree(rows []fieldRow) func() *knownField {
 				}
 				for _, f := range []*knownField{nested, root.add(row.under + name)} {
 					f.role, f.rank, f.scale = row.role, rank, row.scale
+					f.mark = mark(max(0, slices.Index(markedKeys, row.under+name)))
 				}
 				rank++
 			}

@@ -59,16 +59,20 @@ func ParseLevel(name string) (Level, error) {
 	return 0, fmt.Errorf("%q is not a level; use trace, debug, info, notice, warn, error or fatal", name)
 }
 
-// namedLevel returns the level that a record names, or 0. It ignores what follows
+// NamedLevel returns the level that a raw JSON string names, or 0. It ignores what follows
 // the letters, as in slog's INFO+2, PostgreSQL's DEBUG1 and MongoDB's D2.
-func namedLevel(text []byte) Level {
+func NamedLevel(raw []byte) Level {
+	text := unquote(raw)
+	if len(text) == len(raw) {
+		return 0
+	}
 	const otlpEnum = "SEVERITY_NUMBER_"
 	if len(text) > len(otlpEnum) && string(text[:len(otlpEnum)]) == otlpEnum {
 		text = text[len(otlpEnum):]
 	}
-	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // zap's color encoders
+	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // the colors of zap and winston
 		_, text, _ = bytes.Cut(text, []byte("m"))
-		text = bytes.TrimSuffix(text, []byte(`\u001b[0m`))
+		text, _, _ = bytes.Cut(text, []byte(`\u001b[`))
 	}
 	var word [16]byte
 	if len(text) > len(word) {

@@ -1,0 +1,233 @@
+package filter
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// A Watch counts, for each log, the records whose level is uncertain and decides their result.
+
+// level returns the value of level().
+func (d *doc) level() []byte {
+	if !d.levelRead {
+		d.readLevel(nil)
+	}
+	return levelNumber(d.found)
+}
+
+func (d *doc) readLevel(scanned *jsonl.Structure) {
+	var raw []byte
+	d.found, d.rival, raw = jsonl.ReadLevel(d.line(), scanned)
+	d.levelRead, d.hasRawLevel = true, raw != nil
+}
+
+// levelProblems names the ways in which a level is uncertain.
+var levelProblems = [...]string{"no level", "an unknown level", "a level number that pino and Python read differently"}
+
+type levelTally struct {
+	counts [len(levelProblems)]uint64
+	first  []byte // in Notes, the first record that was counted
+	advice string // in a Watch, the text about that record
+	warned bool
+}
+
+// addLevel counts an evaluated record if another level would change its result.
+func (n *Notes) addLevel(root *expr, d *doc, result bool) {
+	problem, lowest, highest := 0, jsonl.LevelTrace, jsonl.LevelFatal
+	if d.rival != 0 {
+		problem, lowest, highest = 2, d.rival, d.rival
+	} else if d.hasRawLevel {
+		problem = 1
+	}
+	for d.found = highest; root.eval(d) == result; d.found-- {
+		if d.found == lowest {
+			return
+		}
+	}
+	if selects := n.watch.Selects; selects != nil && !selects(d.line()) {
+		return
+	}
+	if n.levels.counts[problem]++; n.levels.first == nil {
+		n.levels.first = bytes.Clone(bytes.TrimSpace(d.line()))
+	}
+}
+
+// maxLevelWarnings is the number of logs that get a warning of their own.
+const maxLevelWarnings = 10
+
+func (w *Watch) observeLevels(notes *Notes) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.levels[notes.Log]
+	if t == nil {
+		t = &levelTally{advice: w.filter.levelAdvice(notes.levels.first)}
+		w.levels[notes.Log] = t
+	}
+	for i, n := range notes.levels.counts {
+		t.counts[i] += n
+	}
+	if w.live && !t.warned && w.levelWarnings < maxLevelWarnings {
+		// How many records have arrived together is an accident, so the warning has no count.
+		problem := slices.IndexFunc(t.counts[:], func(n uint64) bool { return n > 0 })
+		w.warnLevels(notes.Log, "records with "+levelProblems[problem])
+	}
+	notes.levels = levelTally{}
+}
+
+func (w *Watch) warnLevels(log int, records string) {
+	t := w.levels[log]
+	t.warned = true
+	w.levelWarnings++
+	if warning := errors.New(records + " could change the result" + t.advice); w.WarnLog != nil {
+		w.WarnLog(log, warning)
+	} else {
+		w.warn(warning)
+	}
+}
+
+// finishLevels gives the remaining warnings about levels.
+func (w *Watch) finishLevels() {
+	var logs, records uint64
+	for _, log := range slices.Sorted(maps.Keys(w.levels)) {
+		t := w.levels[log]
+		switch {
+		case t.warned:
+		case w.levelWarnings >= maxLevelWarnings:
+			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]
+		default:
+			var parts []string
+			for i, n := range t.counts {
+				if n > 0 {
+					parts = append(parts, plural(n, "record")+" with "+levelProblems[i])
+				}
+			}
+			w.warnLevels(log, strings.Join(parts, " and "))
+		}
+	}
+	if logs > 0 {
+		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", plural(records, "record"), plural(logs, "other log")))
+	}
+}
+
+func plural(n uint64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// levelAdvice shows a record with an uncertain level, and the filters that settle the matter.
+func (f *Filter) levelAdvice(line []byte) string {
+	_, rival, raw := jsonl.ReadLevel(line, nil)
+	path, value := findLevelField(nil, line, raw)
+	field, example := formatPath(path), abbreviate(line)
+	if value != nil {
+		example = printable(field) + " is " + abbreviate(value)
+	}
+	purpose := "to include them"
+	var edits []edit
+	for _, u := range f.levelUses() {
+		e := u.in
+		end := max(u.end, e.right.end)
+		if e.op == opIn {
+			for _, o := range e.list {
+				end = o.end
+			}
+			end += strings.IndexByte(f.text[end:], ']') + 1
+		}
+		before, after := f.text[e.start:u.start], f.text[u.end:end]
+		text := f.text[e.start:end] + " || "
+		switch {
+		case rival != 0:
+			purpose, text = "if Python wrote them", e.pythonCondition(field, value)
+		case jsonl.NamedLevel(value) != 0:
+			purpose, text = "to use that field", fmt.Sprintf("level() != null && %slevel() == null && %slevel(%s)%s", text, before, field, after)
+			if !e.test(new(doc), nil, e.right.raw) {
+				text = strings.TrimPrefix(text, "level() != null && ")
+			}
+		case u.negated != e.test(new(doc), nil, e.right.raw):
+			text = "" // they are already included
+		case value != nil && abbreviate(value) == string(value) && !u.negated:
+			text += field + " == " + string(value)
+		case !u.negated:
+			text += "level() == null"
+		default:
+			text = ""
+		}
+		if text == "" || printable(field) != field || rival != 0 && value == nil {
+			edits = nil
+			break
+		}
+		if e != f.root && rival == 0 {
+			text = "(" + text + ")"
+		}
+		edits = append(edits, edit{e.start, end, text})
+	}
+	advice := " (example: " + example + "); "
+	if edits != nil {
+		advice += purpose + ", use the filter " + human.ShellQuote(f.edited(edits)) + "; "
+	}
+	if rival != 0 {
+		return advice + "to keep pino's reading, add the filter 'level() != null'"
+	}
+	return advice + "to omit them, add the filter 'level() != null'"
+}
+
+func (f *Filter) levelUses() []use {
+	if i := slices.IndexFunc(f.fields, func(f field) bool { return f.name == LevelField }); i >= 0 {
+		return f.fields[i].uses
+	}
+	return nil
+}
+
+// pythonCondition restates a condition on level() for a field that has Python's numbers, like value.
+func (e *expr) pythonCondition(field string, value []byte) string {
+	if kindOf(value) == kindString {
+		field = "number(" + field + ")"
+	}
+	var numbers []string
+	for i, l := range []jsonl.Level{jsonl.LevelDebug, jsonl.LevelInfo, jsonl.LevelWarn, jsonl.LevelError, jsonl.LevelFatal} {
+		if e.test(new(doc), levelNumber(l), e.right.raw) {
+			numbers = append(numbers, strconv.Itoa(10*(i+1)))
+		}
+	}
+	switch {
+	case numbers == nil:
+		return "false"
+	case e.op == opGreater || e.op == opGreaterEqual:
+		return field + " >= " + numbers[0]
+	}
+	return field + " in [" + strings.Join(numbers, ", ") + "]"
+}
+
+var (
+	levelKey  = regexp.MustCompile(`(?i)lev|lvl|sev|prio`)
+	levelWord = regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`)
+)
+
+// findLevelField returns the field of obj whose value is raw or, if raw is nil, the first one
+// that evidently names a level. parent is the path of obj. value is nil if there is none.
+func findLevelField(parent []step, obj, raw []byte) (path []step, value []byte) {
+	const maxDepth = 4
+	jsonl.Members(obj, func(key, v []byte) {
+		if value != nil {
+			return
+		}
+		child := append(slices.Clip(parent), step{key: string(jsonl.AppendUnescaped(nil, key))})
+		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (levelKey.Match(key) || levelWord.Match(v)) {
+			path, value = child, v
+		} else if len(child) < maxDepth {
+			path, value = findLevelField(child, v, raw)
+		}
+	})
+	return path, value
+}

@@ -1,0 +1,91 @@
+package filter
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+func TestWarningsAboutMeaning(t *testing.T) {
+	for _, c := range []struct{ expr, records, want string }{
+		{`level() >= "warn"`, `{"a":1} {"level":"info"} {} {"level":"http"}`, `2 records with no level and 1 record with an unknown level could change the result (example: {"a":1})`},
+		{`.a && level() in ["warn" ]`, `{"a":1,"level":"AUDIT"}`, `'.a && (level() in ["warn" ] || .level == "AUDIT")'`},
+		{`"warn" <= level()`, `{"m":{"sev":"ERROR"}}`, `'"warn" <= level() || level() == null && "warn" <= level(.m.sev)'`},
+		{`level() != "info"`, `{}`, `(example: {}); to omit them`},
+		{`level() >= "error"`, `{"level":20} {"level":40} {"level":50}`, `1 record with a level number that pino and Python read differently could change the result (example: .level is 40); if Python wrote them, use the filter '.level >= 40'`},
+		{`level() < "warn"`, `{"level":"30"}`, `'number(.level) in [10, 20]'`},
+		{`level() >= "warn"`, "{\"level\":\"\u009b\"}", `"�"); to include them, use the filter 'level() >= "warn" || level() == null'`},
+		{`level() >= "warn" && .a`, `{} {"a":1,"level":"info"}`, ``},
+		{`level() >= "warn" || .a`, `{"a":1}`, ``},
+		{`level() != null && level() >= "warn"`, `{} {"level":30}`, ``},
+		{`!level() || level() >= "warn"`, `{"level":30}`, ``},
+		{`level() >= "warn"`, `text {"level":30,"time":1,"msg":""}`, ``},
+
+		{`.level >= "warn"`, `{"level":"error"}`, `such as "error", were ordered as text, not by what they mean; try 'level() >= "warn"'`},
+		{`.level >= "warn"`, `{"level":"INFO"} {"level":"ERROR"}`, `try 'level() >= "warn"'`},
+		{`.alarm < "WARN"`, `{"level":"info","alarm":"ERROR"}`, `try 'level(.alarm) < "WARN"'`},
+		{`.s >= "500"`, `{"s":"1000"}`, `try 'number(.s) >= 500'`},
+		{`"1s" < .a[].took`, `{"a":[{"took":"900ms"}]}`, `try '"1s" < duration(.a[].took)'`},
+		{`.mem > "1GB"`, `{"mem":"512MiB"}`, `try 'size(.mem) > "1GB"'`},
+		{`.version < "1.9"`, `{"version":"1.10"}`, `try 'version(.version) < "1.9"'`},
+		{`.app < "1.9"`, `{"app":"1.10.2"}`, `try 'version(.app) < "1.9"'`},
+		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T10:30:00+01:00"}`, `try '.t >= @2026-03-02T10:00:00Z'`},
+		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T10:00:00.5Z"}`, `try '.t >= @2026-03-02T10:00:00Z'`},
+		{`.t >= "2026-03-02"`, `{"t":1772438400}`, `try '.t >= @2026-03-02T00:00:00Z'`},
+		{`.t >= @2026-03-02`, `{"t":"soon"}`, `values in .t, such as "soon", are not readable as times`},
+		{`.t >= @2026-03-02 && .a`, `{"t":"soon"} {"t":null,"a":1} {"a":1}`, ``},
+		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T09:00:00Z"} {"t":"2026-03-02T10:00:00Z"}`, ``},
+		{`.level >= "warn"`, `{"level":"info"} {"level":"warn"}`, ``},
+		{`.level >= "warn" || .a`, `{"level":"error","a":1}`, ``},
+		{`.ratio < "1.9"`, `{"ratio":"1.10"}`, ``},
+		{`.s >= "500"`, `{"s":"404"} {"s":"503"}`, ``},
+		{`.name >= "m"`, `{"name":"error"} {"name":"10"}`, ``},
+	} {
+		got := warnings(t, compile(t, c.expr), false, strings.Fields(c.records))
+		require.Len(t, got, min(len(c.want), 1), "%s %s", c.expr, got)
+		require.Contains(t, strings.Join(got, ""), c.want)
+	}
+}
+
+// Each list is in ascending order.
+func TestQuantityOrder(t *testing.T) {
+	for function, list := range map[string]string{
+		"level":    "Trace debug INFO warning err CRITICAL",
+		"duration": "0 5ns 7µs 900ms 1s 1m30s 2h 1d",
+		"size":     "0B 999b 1kB 1KiB 1.5M 2Gi 1TB",
+		"version":  "0.9 v1.0.0-alpha 1.0.0-alpha.2 1.0.0-alpha.10 1.0.0-rc1 1 1.9 1.10+build 1.10.0.1",
+	} {
+		values := strings.Fields(list)
+		for i, a := range values {
+			f := compile(t, function+`(.a) < "`+a+`"`)
+			for j, b := range append(values, "-") {
+				less, err := f.Match([]byte(`{"a":"` + b + `"}`))
+				require.NoError(t, err)
+				require.Equal(t, j < i, less, "%s < %s", b, a)
+			}
+		}
+	}
+}
+
+func checkQuantity(t require.TestingT, text string) {
+	for c := toNamedLevel; c <= toVersion; c++ {
+		if number := c.apply([]byte(`"` + text + `"`)); number != nil {
+			require.Regexp(t, `^(0|[1-9]\d*)(\.\d+)?$`, string(number))
+		}
+	}
+}
+
+func TestQuantityProperty(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		checkQuantity(t, rapid.StringMatching(`v?\d{1,20}[-.0-9]{0,4}[ kMiBsmh+]{0,3}`).Draw(t, "text"))
+	})
+}
+
+func FuzzQuantity(f *testing.F) {
+	for _, text := range []string{"1.5 GiB", "1h2m", "v1.2.3-rc.1+x", "WARN"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) { checkQuantity(t, text) })
+}

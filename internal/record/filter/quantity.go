@@ -1,0 +1,115 @@
+package filter
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+var (
+	sizePattern    = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgtp])(i?)b?|b)$`)
+	versionPattern = regexp.MustCompile(`^[vV]?(\d{1,15}(?:\.\d{1,15}){0,3})(-[\w.-]+)?(?:\+[\w.-]+)?$`)
+	versionPart    = regexp.MustCompile(`\d{1,15}|.`)
+	versionKey     = regexp.MustCompile(`(?i)version|release|(\b|_)v(er)?\b`)
+)
+
+// quantity returns a JSON number that has the order of the duration, size or version in a raw
+// string, or nil if the string holds none.
+func (c conversion) quantity(value []byte) []byte {
+	if kindOf(value) != kindString {
+		return nil
+	}
+	text := string(jsonl.AppendUnescaped(nil, inside(value)))
+	switch c {
+	case toDuration:
+		if d, err := jsonl.ParseAge(strings.ReplaceAll(text, " ", "")); err == nil {
+			return strconv.AppendInt(nil, int64(d), 10)
+		}
+	case toSize:
+		if m := sizePattern.FindStringSubmatch(text); m != nil {
+			n, err := strconv.ParseFloat(m[1], 64)
+			for range strings.Index("kmgtp", strings.ToLower(m[2])) + len(m[2]) {
+				n *= float64(1000 + 24*len(m[3]))
+			}
+			// Rounding makes 1.1kB equal 1100B.
+			if number := strconv.AppendFloat(nil, n, 'f', 0, 64); err == nil && number[0] != '+' {
+				return number
+			}
+		}
+	case toVersion:
+		// Each of four parts gets 15 digits. The last digit puts a prerelease before its release.
+		if m := versionPattern.FindStringSubmatch(text); m != nil {
+			number := []byte("1" + strings.Repeat("0", 4*15) + "1")
+			for i, part := range strings.Split(m[1], ".") {
+				copy(number[1+15*(i+1)-len(part):], part)
+			}
+			if m[2] != "" {
+				// Its name becomes the fraction, in which a run of digits counts by its value.
+				number = append(number[:len(number)-1], "0."...)
+				for _, part := range versionPart.FindAllString(m[2], -1) {
+					if '0' <= part[0] && part[0] <= '9' {
+						number = fmt.Appendf(number, "1%015s", part)
+					} else {
+						number = fmt.Appendf(number, "2%03d", part[0])
+					}
+				}
+			}
+			return number
+		}
+	}
+	return nil
+}
+
+// reading is a meaning of a string literal, and its value under that conversion.
+type reading struct {
+	conversion
+	number []byte
+}
+
+// findReadings returns the meanings, likeliest first, of the string that e orders a field against.
+func (e *expr) findReadings() (all []reading) {
+	literal := &e.right
+	if !e.op.orders() || !e.left.isPath || e.left.convert != asIs || literal.kind != kindString {
+		return nil
+	}
+	if _, err := jsonl.ParseLevel(literal.text); err == nil {
+		return []reading{{toNamedLevel, toNamedLevel.apply(literal.raw)}}
+	}
+	if t, ok := jsonl.ValueTime(literal.raw); ok && Number(literal.raw) == nil {
+		literal.time = t
+		return []reading{{conversion: toTime}}
+	}
+	likely := []conversion{toNumber, toDuration, toSize, toVersion}
+	if versionKey.MatchString(formatPath(e.left.path)) { // "1.10" is also a number
+		slices.Reverse(likely)
+	}
+	for _, c := range likely {
+		// A version has a point or a v, unlike "500" or "2026-03".
+		if number := c.apply(literal.raw); number != nil && (c != toVersion || bytes.ContainsAny(literal.raw, ".vV")) {
+			all = append(all, reading{c, number})
+		}
+	}
+	return all
+}
+
+// meantOrder compares value with the literal of e under the first reading that fits both. It
+// returns asIs if there is none.
+func (e *expr) meantOrder(value []byte) (conversion, int) {
+	for _, r := range e.readings {
+		if r.conversion == toTime {
+			if t, ok := jsonl.ValueTime(value); ok {
+				return toTime, t.Compare(e.right.time)
+			}
+		} else if kindOf(value) == kindString {
+			if number := r.apply(value); number != nil {
+				return r.conversion, CompareNumbers(number, r.number)
+			}
+		}
+	}
+	return asIs, 0
+}
