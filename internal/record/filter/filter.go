@@ -17,8 +17,9 @@ type Filter struct {
 	required []literal // required literals; nil disables the prefilter
 	fields   []field   // the distinct paths, for a Watch
 
-	calls  []call
-	origin jsonl.Origin // see From
+	calls          []call
+	origin         jsonl.Origin // see From
+	expectsNoLevel bool         // a condition tests whether there is a level
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
@@ -101,12 +102,18 @@ func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bo
 	for _, c := range f.calls {
 		slots[c.slot] = c.function(nil, line, &f.origin)
 	}
+	if f.root.left.convert == toLevel {
+		d.readLevel(scanned) // d cannot keep scanned for later, because it would escape to the heap
+	}
 	ok := f.root.eval(&d)
 	if d.broken {
 		return false, broken(line)
 	}
 	if notes != nil && d.doubts.beyond(&notes.known) {
 		notes.addDoubts(f.root, &d)
+	}
+	if notes != nil && d.levelRead && (d.found == 0 || d.rival != 0) && !f.expectsNoLevel {
+		notes.addLevel(f.root, &d, ok)
 	}
 	return ok, nil
 }

@@ -223,7 +223,7 @@ func (p *parser) call() (*expr, error) {
 		if instead := functionHints[word]; instead != "" {
 			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
 		}
-		return nil, p.fail(p.pos, "unknown function %s; use exists, startswith, endswith, contains, number, level, pattern or source", word)
+		return nil, p.fail(p.pos, "unknown function %s; 'jlq help filter' lists the functions", word)
 	}
 	p.pos += len(word)
 	p.take("(")
