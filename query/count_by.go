@@ -29,7 +29,15 @@ type Grouping struct {
 	// By lists the fields to group by. A name such as user.id is a key or, in records
 	// without that key, a nested field. With a leading dot, it is a path as in a filter.
 	// Values are compared exactly, whatever their spelling: 1 equals 1.0, but not "1".
-	// A missing field is null. The name level() stands for the detected level, such as "warn".
+	// A missing field is null. The name level() stands for the detected level, such as "warn",
+	// and pattern() for the message with its numbers, IDs, addresses and quoted values masked.
+	//
+	// In a name such as items[].name, [] stands for each element of an array. The groups then
+	// count elements, and a record whose array is missing or empty is in no group. Fields in
+	// the same array are paired by element. Fields outside it, the time and the result of
+	// Share are repeated for each element. Arrays may be nested, but it is an error if By,
+	// Stats and Distinct name two that are not. A [] that only Stats or Distinct has adds the
+	// values of all elements, and does not change what is counted.
 	By []string
 
 	// Every, if positive, also groups by time, which is read from Query.Times.Field.
@@ -41,6 +49,16 @@ type Grouping struct {
 	// Stats names a field to summarize in each group. Strings that hold a number count
 	// as numbers. Other values, and numbers outside the range of float64, are left out.
 	Stats string
+
+	// Distinct names a field whose distinct values are counted in each group. They compare as
+	// for By, but null and missing values do not count. The numbers are exact while their sum
+	// is at most MaxBytes/64, which is 4,194,304 by default. Beyond that, the groups with the
+	// most values get a reproducible estimate, and a [Warning] event states its error.
+	Distinct string
+
+	// Share, if not nil, is a filter whose matches are counted in each group. It causes the
+	// same warnings as Query.Filter, at the end of the query.
+	Share *Filter
 
 	// Top, if positive, keeps that many of the largest groups, in each bucket if Every is
 	// set. Without By it keeps the largest buckets, and the records without a time.
@@ -60,14 +78,16 @@ type Counts struct {
 	Groups []Group
 
 	// Columns names the parts of a group: "time" with Every, the fields of By, "count",
-	// and with Stats "sum", "min", "mean", "max", "p50", "p95" and "p99". A field with the
-	// name of another column gets a leading dot, as in ".count".
+	// with Stats "sum", "min", "mean", "max", "p50", "p95" and "p99", and then "distinct" and
+	// "share" if they were requested. A field with the name of another column gets a leading
+	// dot, as in ".count".
 	Columns []string
 
-	Records uint64 // records counted, including those of omitted groups
-	Omitted int    // groups that Top removed
+	Records  uint64 // records selected, including those of omitted groups and those without elements
+	Elements uint64 // if By has [], the elements counted, including those of omitted groups
+	Omitted  int    // groups that Top removed
 
-	bucketed bool
+	bucketed, stats, distinct, share bool // which columns are present
 }
 
 // Group is a set of records with the same values and time bucket.
@@ -77,14 +97,21 @@ type Group struct {
 	Values  []string  // the JSON text of each field of Grouping.By
 	Count   uint64
 	Stats   *Summary // nil if the group has no number in Grouping.Stats
+
+	Distinct  uint64 // the number of values of Grouping.Distinct
+	Estimated bool   // Distinct is an estimate
+	Matches   uint64 // the part of Count that matches Grouping.Share
 }
+
+// estimatedKey labels an estimate in JSON. It is no column, so that all rows have one shape.
+const estimatedKey = "distinct_estimated"
 
 // Summary describes the numbers of a group. Sum, Min and Max are exact. The other results
 // have the precision of a float64. The percentile p is the smallest number that at least
 // p% of the numbers do not exceed. If Count is above 4096, percentiles are rounded to three
 // significant digits, an error of at most 0.5%.
 type Summary struct {
-	Count                              uint64 // records that have a number
+	Count                              uint64 // records or elements that have a number
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number
 }
 
@@ -118,48 +145,80 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	opts := &tally.Options{
-		By: g.By, Stats: g.Stats, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC)),
+		By: g.By, Stats: g.Stats, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC)),
 		MaxGroups: cmp.Or(g.MaxGroups, 1_000_000), MaxBytes: cmp.Or(g.MaxBytes, 256<<20), Abort: abort,
+	}
+	if g.Share != nil {
+		scope := ""
+		if q != nil && (q.matches() || q.timed() || !q.wholeRange() || q.Take.kind != takeAll || q.Step > 1) {
+			scope = "among the selected records, "
+		}
+		opts.Share = g.Share.compiled.Watch(false, func(warning error) { warn("share: %s%v", scope, warning) })
 	}
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
 	if err = cmp.Or(context.Cause(ctx), err); err != nil && err != ErrSkipped {
 		return nil, err
 	}
 
-	if table.Untimed > 0 {
-		if table.Untimed == stats.Matched {
+	if counted := stats.Matched - table.Empty; table.Untimed > 0 {
+		if table.Untimed == counted {
 			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Samples[0], scan.Times.Field))
 		}
-		warn("no time was found in %d of %d records; they are counted last, with the time null", table.Untimed, stats.Matched)
+		warn("no time was found in %d of %d records; they are counted last, with the time null", table.Untimed, counted)
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && field != g.Stats {
 			warn("no counted record has a recognized level; name the field itself, or run 'jlq help loggers' for the known formats")
 			continue
 		}
-		advice, similar := "", filter.Suggest(field, table.Samples)
-		if _, err := filter.ParsePath(similar); err == nil {
+		if field == filter.PatternField {
+			warn("no counted record has a recognized message; name the field itself, or run 'jlq help loggers' for the known formats")
+			continue
+		}
+		advice := ""
+		if similar := filter.Suggest(field, table.Samples); similar != "" {
 			advice = "; did you mean " + human.ShellQuote(similar) + "?"
-		} else if i := strings.LastIndex(similar, "[]"); i >= 0 {
-			elements, rest, flag := similar[:i]+"[]?", "."+strings.TrimPrefix(similar[i+2:], "."), "--by"
-			if field == g.Stats {
-				flag = "--stats"
-			}
-			advice = fmt.Sprintf("; to count the elements of the array, run: jlq cat --jq %s LOG | jlq count %s %s", human.ShellQuote(elements), flag, human.ShellQuote(rest))
 		}
 		warn("no counted record has the field %s%s", field, advice)
 	}
-	if table.Ignored > 0 {
-		warn("%s is not a usable number in %d of %d records (for example %s); the statistics omit those values", g.Stats, table.Ignored, stats.Matched, table.Example)
+	if table.Whole && table.Empty > 0 {
+		warn(`some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
+	}
+	if m := table.NotArrays; m.Count > 0 {
+		warn("the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
+	}
+	if m := table.Ignored; m.Count > 0 {
+		among := fmt.Sprintf("%d records", stats.Matched)
+		if table.Expanded || strings.Contains(g.Stats, "[]") {
+			among = "the elements"
+		}
+		warn("%s is not a usable number in %d of %s (for example %s); the statistics omit those values", g.Stats, m.Count, among, m.Example)
 	}
 
 	groups, omitted := table.Finish(g.Top)
-	counts := &Counts{Groups: make([]Group, len(groups)), Columns: columns, Records: stats.Matched, Omitted: omitted, bucketed: g.Every > 0}
+	if g.Share != nil {
+		opts.Share.Finish(true)
+		if table.Expanded && strings.Contains(g.Share.compiled.String(), "[]") {
+			warn("share: the expression tests the whole record, so its [] stands for any element, not for the counted one")
+		}
+	}
+	counts := &Counts{
+		Groups: make([]Group, len(groups)), Columns: columns, Records: stats.Matched, Omitted: omitted,
+		bucketed: g.Every > 0, stats: g.Stats != "", distinct: g.Distinct != "", share: g.Share != nil,
+	}
+	if table.Expanded {
+		counts.Elements = table.Total
+	}
+	estimates, worst := 0, 0.0
 	for i, from := range groups {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		group := Group{Values: from.Values(), Count: from.Count}
+		group := Group{Values: from.Values(), Count: from.Count, Matches: from.Matches}
+		var standardError float64
+		if group.Distinct, standardError = table.Distinct(from); standardError > 0 {
+			group.Estimated, estimates, worst = true, estimates+1, max(worst, standardError)
+		}
 		if at, ok := from.Time(); ok {
 			group.Time, group.HasTime = at.In(opts.Clock.Zone), true
 		}
@@ -168,10 +227,19 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		counts.Groups[i] = group
 	}
+	if estimates > 0 {
+		warn("distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
+			estimates, len(groups), min(100*worst, 99), opts.Budget(), g.Distinct)
+	}
 	if len(groups) == 0 && len(g.By) == 0 && g.Every == 0 {
 		counts.Groups = []Group{{}}
 	}
 	return counts, err
+}
+
+func isTable(p partial) bool {
+	_, ok := p.(*tally.Table)
+	return ok
 }
 
 func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
@@ -183,9 +251,15 @@ func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
 	if g.Stats != "" {
 		results = append(results, "sum", "min", "mean", "max", "p50", "p95", "p99")
 	}
+	if g.Distinct != "" {
+		results = append(results, "distinct")
+	}
+	if g.Share != nil {
+		results = append(results, "share")
+	}
 	for _, field := range g.By {
 		name := recordfmt.ColumnName(field)
-		if slices.Contains(bucket, name) || slices.Contains(results, name) {
+		if slices.Contains(bucket, name) || slices.Contains(results, name) || g.Distinct != "" && name == estimatedKey {
 			if name = "." + name; name != field {
 				warn("the field %s is shown as %s, because the result has a column of that name", field, name)
 			}
@@ -199,7 +273,8 @@ func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
 }
 
 // Row returns the JSON text of each column of Groups[i]. A time is an RFC 3339 string.
-// A missing time and missing statistics are null.
+// A share is a number from 0 to 1. A missing time, missing statistics and the share of no
+// records are null.
 func (c *Counts) Row(i int) []string {
 	g, row := &c.Groups[i], make([]string, 0, len(c.Columns))
 	if g.HasTime {
@@ -210,6 +285,14 @@ func (c *Counts) Row(i int) []string {
 	row = append(append(row, g.Values...), strconv.FormatUint(g.Count, 10))
 	if s := g.Stats; s != nil {
 		row = append(row, string(s.Sum), string(s.Min), string(s.Mean), string(s.Max), string(s.P50), string(s.P95), string(s.P99))
+	} else if c.stats {
+		row = append(row, "null", "null", "null", "null", "null", "null", "null")
+	}
+	if c.distinct {
+		row = append(row, strconv.FormatUint(g.Distinct, 10))
+	}
+	if c.share && g.Count > 0 {
+		row = append(row, strconv.FormatFloat(float64(g.Matches)/float64(g.Count), 'f', -1, 64))
 	}
 	for len(row) < len(c.Columns) {
 		row = append(row, "null")
@@ -218,11 +301,15 @@ func (c *Counts) Row(i int) []string {
 }
 
 // AppendJSON appends Groups[i] to dst as one object, such as {"level":"info","count":12}.
+// If Distinct is an estimate, the object ends with "distinct_estimated":true.
 func (c *Counts) AppendJSON(dst []byte, i int) []byte {
 	separator := byte('{')
 	for column, value := range c.Row(i) {
 		dst = jsonl.AppendQuoted(append(dst, separator), c.Columns[column])
 		dst, separator = append(append(dst, ':'), value...), ','
+	}
+	if c.Groups[i].Estimated {
+		dst = append(dst, `,"`+estimatedKey+`":true`...)
 	}
 	return append(dst, '}')
 }

@@ -49,10 +49,13 @@ func TestCountBy(t *testing.T) {
 	defer src.Close()
 
 	t.Run("any access path gives the same result", func(t *testing.T) {
-		g := &query.Grouping{By: []string{"k"}, Every: 4 * time.Hour, Stats: "v", MaxGroups: 6}
+		share, err := query.CompileFilter(".v > 100", time.Now())
+		require.NoError(t, err)
+		g := &query.Grouping{By: []string{"k"}, Every: 4 * time.Hour, Stats: "v", Distinct: "id", Share: share, MaxGroups: 6, MaxBytes: 1 << 20}
 		want, err := src.CountBy(t.Context(), &query.Query{Workers: 1}, g)
 		require.NoError(t, err)
 		require.Len(t, want.Groups, 6)
+		require.True(t, want.Groups[0].Estimated)
 		require.EqualValues(t, records, want.Records)
 		for _, q := range []*query.Query{{Workers: 7}, {Reverse: true}} {
 			got, err := src.CountBy(t.Context(), q, g)

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 )
 
@@ -236,6 +237,13 @@ func (t *task) add(lines reader.Lines) {
 			n++
 		}
 		t.addBulk(n)
+	case onlyFilter && r.Filter.compiled.OnlyValidates() && isTable(t.partial):
+		t.valid = false // the table validates each line in the scan that finds its fields
+		for start := 0; start < len(block) && !t.full(); {
+			end := start + bytes.IndexByte(block[start:], '\n')
+			t.addLine(start, end, match, nil)
+			start = end + 1
+		}
 	case onlyGrep && r.bulk && r.countOnly:
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:
@@ -338,7 +346,12 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	switch {
 	case !bulk, r.countOnly:
 	case t.partial != nil:
-		t.partial.Add(t.rec.Data)
+		if t.valid || r.Filter == nil {
+			t.partial.Add(t.rec.Data)
+		} else if err := t.partial.(*tally.Table).AddLine(t.rec.Data); err != nil {
+			t.addLine(start, end, excluded, err)
+			return
+		}
 	case r.format == nil:
 		t.data = appendLine(t.data, &t.rec)
 	case t.format == nil || len(t.data) > maxTaskText:

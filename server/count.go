@@ -22,11 +22,13 @@ const (
 func (s *Server) count(c *call) error {
 	q := c.selection()
 	g := &query.Grouping{
-		By:    parsed(&c.params, "by", nil, recordfmt.SplitFields),
-		Every: c.duration("every", 0, time.Nanosecond, 100*365*24*time.Hour),
-		Top:   int(c.number("top", 0, 0, maxGroups)),
-		Stats: c.text("stats"),
-		Zone:  q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
+		By:       parsed(&c.params, "by", nil, recordfmt.SplitElementFields),
+		Every:    c.duration("every", 0, time.Nanosecond, 100*365*24*time.Hour),
+		Top:      int(c.number("top", 0, 0, maxGroups)),
+		Stats:    c.text("stats"),
+		Distinct: c.text("distinct"),
+		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return query.CompileFilter(text, q.now) }),
+		Zone:     q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
 	}
 	c.param("sample", func(text string) error {
 		fraction, err := strconv.ParseFloat(text, 64)
@@ -42,20 +44,22 @@ func (s *Server) count(c *call) error {
 		c.reject("top", errors.New("the parameter requires by or every"))
 	}
 	c.reject("by", checkGrouping(&query.Grouping{By: g.By}))
-	c.reject("stats", checkGrouping(g))
+	c.reject("stats", checkGrouping(&query.Grouping{By: g.By, Every: g.Every, Stats: g.Stats}))
+	c.reject("distinct", checkGrouping(g))
 	l, err := c.openRange(q.Range)
 	if err != nil {
 		return err
 	}
 
 	reply := struct {
-		Count   uint64            `json:"count"`
-		Columns []string          `json:"columns,omitzero"`
-		Groups  []json.RawMessage `json:"groups,omitzero"`
-		Omitted int               `json:"omitted,omitempty"`
+		Count    uint64            `json:"count"`
+		Elements uint64            `json:"elements,omitempty"`
+		Columns  []string          `json:"columns,omitzero"`
+		Groups   []json.RawMessage `json:"groups,omitzero"`
+		Omitted  int               `json:"omitted,omitempty"`
 		*notes
 	}{notes: &q.notes}
-	if g.By == nil && g.Every == 0 && g.Stats == "" {
+	if g.By == nil && g.Every == 0 && g.Stats == "" && g.Distinct == "" && g.Share == nil {
 		if reply.Count, err = l.source.Count(c.ctx, &q.Query); err != nil {
 			return err
 		}
@@ -66,6 +70,7 @@ func (s *Server) count(c *call) error {
 		return err
 	}
 	reply.Count, reply.Columns, reply.Omitted, reply.Groups = counts.Records, counts.Columns, counts.Omitted, []json.RawMessage{}
+	reply.Elements = counts.Elements
 	for i := range counts.Groups {
 		reply.Groups = append(reply.Groups, counts.AppendJSON(nil, i))
 	}

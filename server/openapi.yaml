@@ -206,10 +206,12 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
-        - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`.", schema: {type: string}}
+        - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`, `pattern()` or `items[].name`.", schema: {type: string}}
         - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
         - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
         - {name: stats, in: query, description: "Add the sum, min, mean, max and percentiles of this field.", schema: {type: string}}
+        - {name: distinct, in: query, description: "Add the number of distinct values of this field. Above 524,288 values in all groups together, a group may have an estimate and the key `distinct_estimated`.", schema: {type: string}}
+        - {name: share, in: query, description: "Add the fraction of each group that matches this filter expression, from 0 to 1.", schema: {type: string}}
         - {name: sample, in: query, description: Count only this random fraction of the records. The counts are not scaled., schema: {type: number, minimum: 0, maximum: 1}}
       responses:
         "200":
@@ -222,9 +224,10 @@ paths:
                   - type: object
                     required: [count]
                     properties:
-                      count: {type: integer}
+                      count: {type: integer, description: The selected records.}
+                      elements: {type: integer, description: "The counted array elements, if `by` has `[]`."}
                       columns: {type: array, items: {type: string}, description: The keys of a group in order.}
-                      groups: {type: array, items: {type: object}, description: "With `by`, `every` or `stats`: the rows of `jlq count --json`."}
+                      groups: {type: array, items: {type: object}, description: "With `by`, `every`, `stats`, `distinct` or `share`: the rows of `jlq count --json`."}
                       omitted: {type: integer, description: Groups that `top` removed.}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/fields:
@@ -557,7 +560,7 @@ components:
               error: {type: string, description: A message for people. Its wording can change.}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
-              column: {type: integer, description: "The invalid character of that line or of `where`, from 1."}
+              column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
               next: {type: integer, description: The log's next offset if `expect` differs from it.}
               expired: {type: array, items: {type: string}, description: The receipts whose lease had ended.}
               stored: {$ref: "#/components/schemas/Stored"}

@@ -44,6 +44,16 @@ Fields are named as for --fields, and a missing field is null. Values are compar
 whatever their spelling: 1 equals 1.0, but not "1". --by 'level()' counts by the detected
 level, so that 40, "WARNING" and "warn" form one group (see 'jlq help loggers').
 
+--by 'pattern()' counts the kinds of message. It is the detected message with its variable
+parts replaced by <n>, <id>, <ip>, <email>, <time>, <duration>, <size>, <query> or, for a
+quoted value, <str>. A pattern is cut after about 240 bytes.
+
+--by 'items[].name' counts the elements of an array. A record whose array is missing or empty
+adds nothing. Fields in the same array are paired by element, and other fields are repeated
+for each element. --where and --share test the whole record. A [] that only --stats or
+--distinct has adds all the values, and does not change the count. Arrays may be nested, but
+two unrelated arrays are an error.
+
 --every counts in time buckets, in time order. Buckets follow the clock in --zone: days start
 at midnight and weeks on Monday. A duration that does not divide a day is counted from
 1970-01-01. Records without a time come last, with the time null.
@@ -57,10 +67,18 @@ The sum, min and max are exact. p95 is the smallest value that 95% of the values
 Percentiles are exact to 15 digits for up to 4096 values in a group. Beyond that, they are
 rounded to three significant digits, an error of at most 0.5%.
 
+--distinct adds the number of different values of a field, apart from null and missing ones.
+It is exact for up to 4,194,304 values in all groups together. Beyond that, the groups with
+the most values get an estimate, which has a ~ in a table and "distinct_estimated":true in
+JSON. A warning states its error.
+
+--share adds the fraction of each group that matches an expression, from 0 to 1. A terminal
+shows a percentage.
+
 A terminal gets a table with bars, rounded statistics and marks for empty buckets. A pipe gets
-tab-separated rows without a heading: time, fields, count, statistics. With --json, each group
-is an object, such as {"user.country":"DE","count":12}. A field with the name of another
-column gets a leading dot, as in ".count".
+tab-separated rows without a heading: time, fields, count, statistics, distinct, share. With
+--json, each group is an object, such as {"user.country":"DE","count":12}. A field with the
+name of another column gets a leading dot, as in ".count".
 
 count fails if it finds more than 1,000,000 groups or if they need more than about 256 MiB,
 even with --top.
@@ -75,6 +93,10 @@ count. For a topic it prints a record ID for each partition, including hidden on
   jlq count --by level,user.id --top 10 app.jsonl
   jlq count --every 5m --where 'level() == "error"' app.jsonl
   jlq count --every 1d --zone Europe/Berlin --stats amount --json orders
+  jlq count --by host --distinct user.id app.jsonl
+  jlq count --every 1m --share 'level() >= "error"' app.jsonl
+  jlq count --by 'pattern()' --top 20 app.jsonl
+  jlq count --by 'items[].name' --stats 'items[].qty' orders
   jlq append --expect-offset $(jlq count --next orders) orders more.jsonl`,
 		Args: a.wantLogs,
 		RunE: c.run,
@@ -100,7 +122,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		g.Every = 0
 	}
 	divided := g.By != nil || g.Every > 0
-	grouped := divided || g.Stats != ""
+	grouped := divided || g.Stats != "" || g.Distinct != "" || c.groups.share.Given()
 	if !grouped && slices.Contains(c.fromEnv, envPrefix+"JSON") {
 		c.json = false // scripts that set JLQ_JSON for other commands rely on a bare number
 	}
@@ -110,15 +132,20 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	case c.next && len(args) > 1:
 		return usagef("count: --next takes one LOG")
 	case c.next && (grouped || c.json):
-		return usagef("count: --next cannot be combined with --by, --every, --stats or --json")
+		return usagef("count: --next cannot be combined with --by, --every, --stats, --distinct, --share or --json")
 	case c.next && (c.ranged() || c.where.Given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until, --where or --level")
 	case !grouped && !c.where.Given() && cmd.Flags().Changed("on-bad"):
-		return usagef("count: --on-bad requires --where, --level, --by, --every or --stats")
+		return usagef("count: --on-bad requires --where, --level, --by, --every, --stats, --distinct or --share")
 	}
 	q, err := c.query(cmd)
 	if err != nil {
 		return err
+	}
+	if c.groups.share.Given() {
+		if g.Share, err = c.groups.share.compile(cmd); err != nil {
+			return err
+		}
 	}
 	c.keepPrefixes = c.next
 	return c.queryLogs(args, &c.selectFlags, q, false, func(s *source) error {
@@ -179,14 +206,17 @@ func (c *countCommand) printNext(ctx context.Context, s *source) error {
 }
 
 // groupingFlags are the flags that divide a count into groups.
-type groupingFlags struct{ query.Grouping }
+type groupingFlags struct {
+	query.Grouping
+	share whereFlag
+}
 
 func (f *groupingFlags) add(cmd *cobra.Command) {
 	split := func(list string) ([]string, error) {
 		if list == "" {
 			return nil, errors.New("expected the name of a field, such as level or user.id")
 		}
-		return recordfmt.SplitFields(list)
+		return recordfmt.SplitElementFields(list)
 	}
 	flags := cmd.Flags()
 	flags.Var(parsed("FIELDS", func(text string) error {
@@ -206,12 +236,26 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		}
 		return nil
 	}), "top", "print only the N largest groups")
-	flags.Var(parsed("FIELD", func(text string) error {
-		fields, err := split(text)
-		if len(fields) != 1 || f.Stats != "" {
-			return cmp.Or(err, errors.New("only one field can be summarized; run count once for each"))
+	oneField := func(field *string) func(string) error {
+		return func(text string) error {
+			fields, err := split(text)
+			if len(fields) != 1 || *field != "" {
+				return cmp.Or(err, errors.New("only one field can be summarized; run count once for each"))
+			}
+			*field = fields[0]
+			return nil
 		}
-		f.Stats = fields[0]
+	}
+	flags.Var(parsed("FIELD", oneField(&f.Stats)), "stats", "add the sum, min, mean, max, p50, p95 and p99 of FIELD")
+	flags.Var(parsed("FIELD", oneField(&f.Distinct)), "distinct", "add the number of distinct values of FIELD")
+	flags.Var(parsed("EXPR", func(text string) error {
+		switch {
+		case text == "":
+			return errors.New("expected an expression")
+		case f.share.Given():
+			return errors.New("only one share can be computed; run count once for each, or join conditions with &&")
+		}
+		f.share.Exprs = []string{text}
 		return nil
-	}), "stats", "add the sum, min, mean, max, p50, p95 and p99 of FIELD")
+	}), "share", `add the fraction of records that match EXPR, such as 'level() >= "error"'`)
 }

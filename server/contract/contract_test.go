@@ -85,6 +85,7 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	call(400, "POST ledger/records", "x")
 	call(200, "POST orders/records?key=msg", records+"null")
 	call(400, "GET orders/count?where=.a==", "")
+	call(400, "GET orders/count?share=.a==", "")
 
 	const g = "orders/groups/g"
 	var fetched struct{ Messages []struct{ Receipt string } }
@@ -101,7 +102,7 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	ok("POST orders/partitions", "POST orders/partitions/2/unhide?from=producers", "POST orders/partitions/2/hide")
 	for _, log := range []string{"GET orders", "GET ledger"} {
 		ok(log, log+"/stat", log+"/records", log+"/records?follow=true&offset=start&limit=1", log+"/page?truncate=9&where=.levl!=1",
-			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/fields")
+			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/count?by=pattern()&distinct=tags[]&share=true", log+"/fields")
 	}
 	ok("DELETE orders/partitions/2", "GET ledger/audit", "GET ledger/proof?offset=1")
 	ok("GET /v1/logs", "GET /v1/access", "GET /metrics", "GET /healthz", "GET /openapi.yaml")

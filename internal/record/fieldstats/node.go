@@ -200,14 +200,14 @@ func (n *node) count(raw []byte, times uint64) {
 	if !n.many {
 		n.startSketch()
 	}
-	n.sketch.add(hash(raw))
+	n.sketch.add(Hash(raw))
 }
 
 // startSketch switches from exact counts to an estimate.
 func (n *node) startSketch() {
 	n.many = true
 	for _, c := range n.common {
-		n.sketch.add(hash(c.raw))
+		n.sketch.add(Hash(c.raw))
 	}
 }
 

@@ -35,9 +35,9 @@ func (s sketch) count() (n uint64, exact bool) {
 	return uint64(math.Round((sketchSize - 1) / share)), false
 }
 
-// hash is unseeded so that output is reproducible. Collisions only affect the
+// Hash is unseeded so that output is reproducible. Collisions only affect the
 // estimate.
-func hash(d []byte) uint64 {
+func Hash(d []byte) uint64 {
 	const k0, k1 = 0xa0761d6478bd642f, 0xe7037ed1a0b428db
 	h := uint64(len(d)) ^ k0
 	for ; len(d) >= 8; d = d[8:] {

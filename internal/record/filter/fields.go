@@ -1,9 +1,11 @@
 package filter
 
 import (
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/pattern"
 )
 
 // Fields extracts several fields of a record in one pass. It is not safe for
@@ -40,6 +42,8 @@ type function func(dst, rec []byte, origin *jsonl.Origin) []byte
 const (
 	LevelField  = "level()"  // the detected level, such as "warn"
 	SourceField = "source()" // the name in the record's [jsonl.Origin]
+
+	PatternField = "pattern()" // the detected message, with its variable parts masked
 )
 
 var fieldFunctions = map[string]function{
@@ -54,6 +58,12 @@ var fieldFunctions = map[string]function{
 			return dst
 		}
 		return jsonl.AppendQuoted(dst, origin.Name)
+	},
+	PatternField: func(dst, rec []byte, _ *jsonl.Origin) []byte {
+		if message := jsonl.Detect(rec).Message; message != nil {
+			return pattern.Append(dst, message)
+		}
+		return dst
 	},
 }
 
@@ -147,6 +157,15 @@ func (f *Fields) Unmet() (texts []string) {
 
 // ParsePath parses a filter path such as .a.b[0]. The error is an [*Error].
 func ParsePath(text string) ([]step, error) {
+	path, err := ParseElementPath(text)
+	if err == nil && slices.ContainsFunc(path, func(s step) bool { return s.any }) {
+		err = &Error{Expr: text, Position: max(0, strings.Index(text, "[]")), Reason: "[] works only in filters and counts; use [0] for the first element"}
+	}
+	return path, err
+}
+
+// ParseElementPath is like [ParsePath], but allows [].
+func ParseElementPath(text string) ([]step, error) {
 	p := &parser{src: text}
 	if !strings.HasPrefix(text, ".") {
 		return nil, p.fail(0, "a path must begin with a dot")
@@ -154,9 +173,6 @@ func ParsePath(text string) ([]step, error) {
 	o, err := p.path()
 	if err == nil && p.pos < len(text) {
 		err = p.fail(p.pos, "unexpected %s after the path", quoted(text[p.pos:]))
-	}
-	if err == nil && len(o.rest) > 0 {
-		err = p.fail(max(0, strings.Index(text, "[]")), "[] works only in a filter; use [0] for the first element")
 	}
 	return o.path, err
 }

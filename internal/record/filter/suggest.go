@@ -23,7 +23,7 @@ const (
 // Suggest returns the path in the sample records that an absent field most likely
 // means, or "". field is as for [Fields.Add]. The result may contain [].
 func Suggest(field string, samples [][]byte) string {
-	if meant, _ := suggest(loosePath(strings.TrimPrefix(field, ".")), samples); meant != nil {
+	if meant, _ := suggest(elementPath(field), samples); meant != nil {
 		return formatPath(meant)
 	}
 	return ""

@@ -10,7 +10,16 @@ import (
 )
 
 // SplitFields splits a list in the syntax of Options.Fields, such as ts,user.id,."a,b".
-func SplitFields(list string) (fields []string, err error) {
+func SplitFields(list string) ([]string, error) { return splitFields(list, false) }
+
+// SplitElementFields is like [SplitFields], but allows [] in a path.
+func SplitElementFields(list string) ([]string, error) { return splitFields(list, true) }
+
+func splitFields(list string, elements bool) (fields []string, err error) {
+	parse := filter.ParsePath
+	if elements {
+		parse = filter.ParseElementPath
+	}
 	if list == "" {
 		return nil, nil
 	}
@@ -27,7 +36,7 @@ func SplitFields(list string) (fields []string, err error) {
 			return nil, &SpotError{Expr: list, Position: from, Reason: "expected a field name", What: "fields"}
 		}
 		if strings.HasPrefix(text, ".") {
-			if _, err := filter.ParsePath(text); err != nil {
+			if _, err := parse(text); err != nil {
 				e := *err.(*SpotError)
 				e.What = "fields"
 				e.Expr, e.Position = list, e.Position+strings.Index(list[from:], text)+from

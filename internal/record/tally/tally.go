@@ -1,5 +1,5 @@
-// Package tally counts JSON records by field values and time, and summarizes a
-// numeric field for each group.
+// Package tally counts JSON records by field values and time. For each group, it can
+// summarize a numeric field, count distinct values and count the matches of a filter.
 //
 // Tables are filled in parallel and merged. Nothing is rounded in a way that depends
 // on order, so the result does not depend on how the records were divided.
@@ -22,12 +22,14 @@ import (
 // ErrTooManyGroups reports that a table exceeded MaxGroups or MaxBytes.
 var ErrTooManyGroups = errors.New("too many groups")
 
-// Options describes the groups of a [Table]. Fields are named as for [filter.Fields].
+// Options describes the groups of a [Table]. Fields are named as for [filter.Elements].
 type Options struct {
 	By        []string
 	Clock     Clock // the zero value means no time buckets
 	TimeField string
-	Stats     string // the field to summarize, if any
+	Stats     string        // the field to summarize, if any
+	Distinct  string        // the field whose distinct values are counted, if any
+	Share     *filter.Watch // the filter whose matches are counted, if any
 	MaxGroups int
 	MaxBytes  int64
 
@@ -40,10 +42,13 @@ type Table struct {
 	Findings
 	index
 
+	Total uint64 // the sum of all counts, including those that top removes; set by Finish
+
 	opts   *Options
 	clock  Clock
-	names  []string // By, then Stats
-	fields filter.Fields
+	names  []string // By, then Stats and Distinct
+	fields *filter.Elements
+	notes  filter.Notes // about Share
 	bytes  int64
 	failed bool
 
@@ -52,10 +57,15 @@ type Table struct {
 	pending []pendingNumber
 	digits  []byte // of the pending numbers
 
+	// Values of Distinct wait too, so that a worker does not build sets only to merge them.
+	pendingValues    []pendingValue
+	budget, quota    int // the most values to keep in the table, and in a group
+	claimed, charged int // the sum of the groups' claims, and the part that bytes includes
+
 	// Scratch space.
-	key    []byte
-	number decimal
-	merged []int // the position here of each group of another table
+	key, value []byte
+	number     decimal
+	merged     []int // the position here of each group of another table
 }
 
 type pendingNumber struct {
@@ -65,18 +75,43 @@ type pendingNumber struct {
 
 // Findings describes the records that did not fit the options.
 type Findings struct {
-	Untimed   uint64   // records without a time
-	Ignored   uint64   // values of Stats that are neither null nor a usable number
-	Example   string   // the start of the first such value
+	Records   uint64
+	Empty     uint64   // records that are in no group, because they have no element to count
+	Untimed   uint64   // other records without a time
+	Ignored   Misfits  // values of Stats that are neither null nor a usable number
+	NotArrays Misfits  // for each record, the first value before a [] that is neither null nor an array
+	Expanded  bool     // elements are counted instead of records
+	Whole     bool     // some record is counted as a whole; with Expanded, it has a key with brackets
+	Nested    bool     // Distinct lies deeper than what is counted
 	Samples   [][]byte // the first records that lack a field or a time
 	sampled   int      // bytes in Samples
 	seenField []bool
 }
 
+// Misfits counts values of the wrong type.
+type Misfits struct {
+	Count   uint64
+	Example string // the start of the first value
+}
+
+func (m *Misfits) add(raw []byte) {
+	if m.Count++; m.Example == "" {
+		if m.Example = fmt.Sprintf("%.40s", raw); len(m.Example) < len(raw) {
+			m.Example += "…"
+		}
+	}
+}
+
+func (m *Misfits) merge(later Misfits) {
+	m.Count, m.Example = m.Count+later.Count, cmp.Or(m.Example, later.Example)
+}
+
 // Group is the records that share a time bucket and the values of By.
 type Group struct {
-	Count uint64
-	Stats *Stats // nil if the group has no numbers
+	Count   uint64
+	Matches uint64    // the part of Count that matches Share
+	Stats   *Stats    // nil if the group has no numbers
+	values  *valueSet // nil if the group has no values of Distinct
 
 	// key is the bucket, followed by each canonical value and a NUL. The bucket is
 	// the byte untimed, or timedSize bytes that sort in time order.
@@ -93,20 +128,23 @@ const (
 
 	// smallGroup and maxPending limit the pending numbers of a group and of a table.
 	smallGroup, maxPending = 16, 16 << 10
+	maxPendingValues       = 32 << 10
 )
 
 // New returns an empty table, which keeps opts. It calls Abort if a field is invalid.
 func New(opts *Options) *Table {
-	t := &Table{opts: opts, names: slices.Clip(opts.By), clock: opts.Clock}
-	if opts.Stats != "" {
-		t.names = append(t.names, opts.Stats)
-	}
-	for _, name := range t.names {
-		if _, err := t.fields.Add(name); err != nil {
-			t.fail(err)
+	t := &Table{opts: opts, names: slices.Clip(opts.By), clock: opts.Clock, budget: opts.Budget(), quota: opts.Budget()}
+	for _, name := range []string{opts.Stats, opts.Distinct} {
+		if name != "" {
+			t.names = append(t.names, name)
 		}
 	}
-	t.seenField = make([]bool, len(t.names))
+	fields, err := filter.NewElements(t.names)
+	if err != nil {
+		t.fail(err)
+		fields = new(filter.Elements)
+	}
+	t.fields, t.seenField = fields, make([]bool, len(t.names))
 	return t
 }
 
@@ -115,50 +153,91 @@ func (t *Table) Reset() {
 	clear(t.slots)
 	clear(t.groups)
 	clear(t.seenField)
-	t.pending, t.digits = t.pending[:0], t.digits[:0]
+	t.pending, t.digits, t.pendingValues = t.pending[:0], t.digits[:0], t.pendingValues[:0]
 	t.groups, t.bytes, t.Findings = t.groups[:0], 0, Findings{seenField: t.seenField}
+	t.quota, t.claimed, t.charged, t.notes = t.budget, 0, 0, filter.Notes{}
 }
 
-// Add counts a record, which must be valid JSON.
+// Add counts a record, which must be valid JSON. If By has fields in an array, it counts
+// each element instead. Stats and Distinct may lie deeper, and then add all their values.
 func (t *Table) Add(record []byte) {
-	if t.failed {
-		return
-	}
-	values, err := t.fields.Find(record, true)
-	if err != nil {
+	if err := t.add(record, true); err != nil {
 		t.fail(fmt.Errorf("a record is not valid JSON: %w", err))
-		return
 	}
-	incomplete := false
-	for i, value := range values {
-		if !t.seenField[i] {
-			t.seenField[i] = value != nil
-			incomplete = incomplete || value == nil
-		}
+}
+
+// AddLine is like Add, but validates the line. It does not count one for which it returns an error.
+func (t *Table) AddLine(line []byte) error { return t.add(line, false) }
+
+func (t *Table) add(record []byte, checked bool) error {
+	if t.failed {
+		return nil
+	}
+	matches := false
+	values, err := t.fields.Find(record, checked)
+	if err == nil && t.opts.Share != nil {
+		matches, err = t.opts.Share.Match(record, true, &t.notes)
+	}
+	if err != nil {
+		return err
 	}
 
-	key := append(t.key[:0], untimed)
+	t.key = append(t.key[:0], untimed)
 	if t.clock.Every > 0 {
 		if at, ok := jsonl.Time(record, t.opts.TimeField); ok {
-			at, key[0] = t.clock.Start(at), timed
-			key = binary.BigEndian.AppendUint64(key, uint64(at.Unix())^1<<63)
-			key = binary.BigEndian.AppendUint32(key, uint32(at.Nanosecond()))
-		} else {
-			t.Untimed++
-			incomplete = true
+			at, t.key[0] = t.clock.Start(at), timed
+			t.key = binary.BigEndian.AppendUint64(t.key, uint64(at.Unix())^1<<63)
+			t.key = binary.BigEndian.AppendUint32(t.key, uint32(at.Nanosecond()))
 		}
 	}
-	if incomplete {
+	bucket, by, depths := len(t.key), len(t.opts.By), t.fields.Depths
+	counted, group := 0, -1 // the depth of what is counted, and its latest group
+	for _, depth := range depths[:by] {
+		counted = max(counted, depth)
+	}
+	t.fields.Walk(func(depth int) {
+		for i, value := range values {
+			if value != nil {
+				t.seenField[i] = true
+			}
+		}
+		if t.failed {
+			return
+		}
+		if depth == counted {
+			key := t.key[:bucket]
+			for _, value := range values[:by] {
+				key = append(appendCanonical(key, value, &t.number), 0)
+			}
+			if t.key, group = key, t.count(key, 1); matches {
+				t.groups[group].Matches++
+			}
+		}
+		if t.opts.Stats != "" && depth == max(counted, depths[by]) {
+			t.addValue(group, values[by])
+		}
+		if last := len(values) - 1; t.opts.Distinct != "" && depth == max(counted, depths[last]) && values[last] != nil && values[last][0] != 'n' {
+			t.value = appendCanonical(t.value[:0], values[last], &t.number)
+			t.postpone(group, fingerprintOf(t.value))
+			t.Nested = t.Nested || depth > counted
+		}
+	})
+
+	t.Records++
+	t.Expanded, t.Whole = t.Expanded || counted > 0, t.Whole || counted == 0
+	lacksTime := t.clock.Every > 0 && bucket == 1
+	if group < 0 {
+		t.Empty++
+	} else if lacksTime {
+		t.Untimed++
+	}
+	if t.fields.NotArray != nil {
+		t.NotArrays.add(t.fields.NotArray)
+	}
+	if lacksTime || slices.Contains(t.seenField, false) {
 		t.sample(record)
 	}
-	for _, value := range values[:len(t.opts.By)] {
-		key = append(appendCanonical(key, value, &t.number), 0)
-	}
-	t.key = key
-	group := t.count(key, 1)
-	if t.opts.Stats != "" {
-		t.addValue(group, values[len(values)-1])
-	}
+	return nil
 }
 
 // addValue adds a value of the Stats field to a group.
@@ -179,11 +258,7 @@ func (t *Table) addValue(group int, raw []byte) {
 			return
 		}
 	}
-	if t.Ignored++; t.Example == "" {
-		if t.Example = fmt.Sprintf("%.40s", raw); len(t.Example) < len(raw) {
-			t.Example += "…"
-		}
-	}
+	t.Ignored.add(raw)
 }
 
 func (t *Table) addNumber(group int, n *number) {
@@ -205,6 +280,11 @@ func (t *Table) stats(group int) (_ *Stats, size int) {
 
 // Merge adds the groups of other, which holds later records.
 func (t *Table) Merge(other *Table) {
+	t.observe()
+	other.observe()
+	for t.quota > other.quota {
+		t.halveQuota()
+	}
 	t.merged = t.merged[:0]
 	for i, from := range other.groups {
 		if t.failed {
@@ -215,6 +295,9 @@ func (t *Table) Merge(other *Table) {
 		}
 		t.key = append(t.key[:0], from.key...)
 		group := t.count(t.key, from.Count)
+		if t.groups[group].Matches += from.Matches; from.values != nil {
+			t.mergeValues(group, from.values)
+		}
 		if t.merged = append(t.merged, group); from.Stats != nil {
 			s, before := t.stats(group)
 			s.merge(from.Stats)
@@ -224,14 +307,25 @@ func (t *Table) Merge(other *Table) {
 	for _, p := range other.pending {
 		t.addNumber(t.merged[p.group], &p.number)
 	}
-	t.Untimed += other.Untimed
-	t.Ignored += other.Ignored
-	t.Example = cmp.Or(t.Example, other.Example)
+	for _, p := range other.pendingValues {
+		t.postpone(t.merged[p.group], p.fingerprint)
+	}
+	t.Records, t.Empty, t.Untimed = t.Records+other.Records, t.Empty+other.Empty, t.Untimed+other.Untimed
+	t.Expanded, t.Whole, t.Nested = t.Expanded || other.Expanded, t.Whole || other.Whole, t.Nested || other.Nested
+	t.Ignored.merge(other.Ignored)
+	t.NotArrays.merge(other.NotArrays)
 	for i, seen := range other.seenField {
 		t.seenField[i] = t.seenField[i] || seen
 	}
 	for _, record := range other.Samples {
 		t.sample(record)
+	}
+}
+
+// observe reports the table's findings about Share. They must be reported in reading order.
+func (t *Table) observe() {
+	if t.opts.Share != nil {
+		t.opts.Share.Observe(&t.notes)
 	}
 }
 
@@ -256,8 +350,12 @@ func (t *Table) count(key []byte, n uint64) int {
 
 func (t *Table) grow(n int) {
 	if t.bytes += int64(n); t.bytes > t.opts.MaxBytes && !t.failed {
-		t.fail(fmt.Errorf("%w: they need more than %.4g MiB of memory", ErrTooManyGroups, float64(t.opts.MaxBytes)/(1<<20)))
+		t.exceedBytes()
 	}
+}
+
+func (t *Table) exceedBytes() {
+	t.fail(fmt.Errorf("%w: they need more than %.4g MiB of memory", ErrTooManyGroups, float64(t.opts.MaxBytes)/(1<<20)))
 }
 
 func (t *Table) fail(err error) {
@@ -268,7 +366,7 @@ func (t *Table) fail(err error) {
 // Missing returns the fields that no record had. An empty table has none.
 func (t *Table) Missing() (fields []string) {
 	for i, seen := range t.seenField {
-		if !seen && len(t.groups) > 0 && !slices.Contains(fields, t.names[i]) {
+		if !seen && t.Records > 0 && !slices.Contains(fields, t.names[i]) {
 			fields = append(fields, t.names[i])
 		}
 	}
@@ -282,7 +380,12 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 	for _, p := range t.pending {
 		t.addNumber(p.group, &p.number)
 	}
+	t.addPendingValues()
+	t.observe()
 	groups, t.slots = t.groups, nil
+	for _, g := range groups {
+		t.Total += g.Count
+	}
 	if top > 0 {
 		// Each ranking is sorted and cut to top entries whenever it has twice as many.
 		// Most groups then rank below its last entry and are never sorted.

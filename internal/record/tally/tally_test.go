@@ -69,7 +69,7 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 		}
 		total.Merge(part)
 	}
-	require.Zero(t, total.Ignored, total.Example)
+	require.Zero(t, total.Ignored)
 	groups, _ := total.Finish(0)
 	return groups[0].Stats.Summary()
 }

@@ -84,6 +84,12 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 		cells := plain(i)
 		for column, cell := range cells {
 			switch {
+			case column > count && c.Columns[column] == "distinct":
+				if c.Groups[i].Estimated {
+					cell = "~" + cell
+				}
+			case column > count && c.Columns[column] == "share":
+				cell = percentage(c.Groups[i].Matches, c.Groups[i].Count)
 			case column > count:
 				cell = shortNumber(cell, abbreviate)
 			case column == 0 && c.Groups[i].HasTime:
@@ -184,7 +190,9 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 			return err
 		}
 	}
-	if c.Omitted > 0 {
+	if c.Omitted > 0 && c.Elements > 0 {
+		writeLine(fmt.Sprintf("… %s with %s", ui.Count(c.Omitted, "more group"), ui.Count(c.Elements-shown, "element")))
+	} else if c.Omitted > 0 {
 		writeLine(fmt.Sprintf("… %s with %s", ui.Count(c.Omitted, "more group"), ui.Records(c.Records-shown)))
 	}
 	if hidden != nil {
@@ -252,6 +260,20 @@ func shortNumber(text string, abbreviate bool) string {
 		return v.Text('g', 4)
 	}
 	return strings.TrimSuffix(strings.TrimRight(v.Text('f', 2), "0"), ".")
+}
+
+// percentage formats a share. Only none and all are shown as 0.0% and 100.0%.
+func percentage(part, whole uint64) string {
+	switch p := 100 * float64(part) / float64(whole); {
+	case whole == 0:
+		return "-"
+	case part > 0 && p < 0.1:
+		return "<0.1%"
+	case part < whole && p > 99.9:
+		return ">99.9%"
+	default:
+		return fmt.Sprintf("%.1f%%", p)
+	}
 }
 
 // bar draws n, on a scale where largest fills the width. Only zero is invisible.

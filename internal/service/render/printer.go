@@ -211,6 +211,10 @@ func (p *Printer) ReportMissingFields() {
 			p.Console.Report("%s: more of the requested fields are missing", p.Path)
 			return
 		}
+		if strings.Contains(field, "[]") {
+			p.Console.Report("%s: no printed record has the field %s; [] works only in filters and counts, so use [0] or --jq", p.Path, ui.Visible(field))
+			continue
+		}
 		given, dotted := strings.CutPrefix(field, ".")
 		similar := human.Nearest(given, names)
 		if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {

@@ -39,6 +39,7 @@ const (
 var flagKinds = map[string]string{
 	"offset": "OFFSET", "before": "OFFSET", "where": "EXPR", "group": "GROUP",
 	"fields": "FIELDS", "time-field": "FIELDS", "key": "FIELDS", "tag-field": "FIELDS", "by": "FIELDS", "stats": "FIELDS",
+	"distinct": "FIELDS", "share": "EXPR",
 	"since": "TIME", "until": "TIME", "zone": "ZONE", "level": "LEVEL", "unset": "SETTINGS",
 }
 

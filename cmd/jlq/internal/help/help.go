@@ -37,7 +37,7 @@ var (
 		{"Matching", "regexp file fixed-strings ignore-case smart-case invert-match word-regexp line-regexp"},
 		{"Selection", "offset number where level since until slack scan time-field zone reverse step order tag tag-field " +
 			"before-context after-context context max-count seed share shuffle"},
-		{"Grouping", "by every top stats"},
+		{"Grouping", "by every top stats distinct share"},
 		{"Output", "format jq raw-output jq-memory raw-cells fields offsets ids color pager no-newline json count " +
 			"line-number line-buffered vimgrep ack only-matching quiet no-messages " +
 			"with-filename no-filename files-with-matches files-without-match"},

@@ -1,0 +1,145 @@
+package filter
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Elements is [Fields] for names that may contain [], which stands for each element of an
+// array. Find returns the values outside arrays, and Walk then visits the elements.
+type Elements struct {
+	Fields
+
+	// Depths holds the number of [] of each field, or 0 if the latest record has its name as a key.
+	Depths []int
+
+	// NotArray is the first value of the latest record that [] did not fit, apart from null.
+	NotArray []byte
+
+	arrays [][]step // the path to each array, from the record or from an element of the previous one
+	inner  []innerField
+}
+
+// innerField is a field with [].
+type innerField struct {
+	index, depth int
+	rest         []step // follows the last []
+	mayBeKey     bool
+}
+
+// NewElements prepares to find fields that are named as for [Fields.Add]. Arrays may be
+// nested. It is an error if two are not, because their elements have no pairing.
+func NewElements(names []string) (*Elements, error) {
+	e := &Elements{Depths: make([]int, len(names))}
+	var outermost, deepest string
+	for i, name := range names {
+		if parts := splitAtElements(name); len(parts) > 1 {
+			depth, dotted := len(parts)-1, name[0] == '.'
+			if shared := min(depth, len(e.arrays)); !slices.EqualFunc(parts[:shared], e.arrays[:shared], slices.Equal) {
+				return nil, fmt.Errorf(`%s and %s are in different arrays, whose elements cannot be paired; count them separately, or quote a key that contains brackets: ."a[]"`, deepest, name)
+			}
+			if depth > len(e.arrays) {
+				e.arrays, deepest = parts[:depth], name
+			}
+			e.inner = append(e.inner, innerField{i, depth, parts[depth], !dotted})
+			if outermost, _, _ = strings.Cut(name, "[]"); dotted || outermost == "" {
+				outermost = formatPath(parts[0])
+			}
+			if dotted {
+				name = outermost // only reserves the field's position
+			}
+		}
+		if _, err := e.Add(name); err != nil {
+			return nil, err
+		}
+	}
+	if outermost == "" {
+		return e, nil
+	}
+	_, err := e.Add(outermost)
+	return e, err
+}
+
+// splitAtElements returns the paths before, between and after the [] of a field's name.
+func splitAtElements(name string) [][]step {
+	parts := [][]step{nil}
+	for _, s := range elementPath(name) {
+		if last := len(parts) - 1; s.any {
+			parts = append(parts, nil)
+		} else {
+			parts[last] = append(parts[last], s)
+		}
+	}
+	return parts
+}
+
+// elementPath returns the path that a field's name spells, with any [] in it, or nil.
+func elementPath(name string) []step {
+	path, err := ParseElementPath("." + strings.TrimPrefix(name, "."))
+	if err == nil {
+		return path
+	}
+	if path = nil; strings.HasPrefix(name, ".") {
+		return nil
+	}
+	for i, part := range strings.Split(name, "[]") {
+		if i > 0 {
+			path = append(path, step{element: true, any: true})
+		}
+		if part != "" {
+			path = append(path, loosePath(strings.TrimPrefix(part, "."))...)
+		}
+	}
+	return path
+}
+
+// Find is [Fields.Find]. Walk sets the values of the fields in arrays.
+func (e *Elements) Find(rec []byte, checked bool) ([][]byte, error) {
+	values, err := e.Fields.Find(rec, checked)
+	if err != nil {
+		return nil, err
+	}
+	e.NotArray = nil
+	for _, f := range e.inner {
+		if e.Depths[f.index] = 0; !f.mayBeKey || values[f.index] == nil {
+			e.Depths[f.index], values[f.index] = f.depth, nil
+		}
+	}
+	return values[:len(e.Depths)], nil
+}
+
+// Walk calls visit for the latest record, with depth 0, and then for each element, before
+// the elements nested in it. The values of Find are current up to that depth.
+func (e *Elements) Walk(visit func(depth int)) {
+	if visit(0); len(e.inner) > 0 {
+		e.walk(e.found[len(e.Depths)], 1, slices.Max(e.Depths), visit)
+	}
+}
+
+func (e *Elements) walk(array []byte, depth, deepest int, visit func(depth int)) {
+	if k := kindOf(array); k != kindArray || depth > deepest {
+		if k != kindNull && depth <= deepest && e.NotArray == nil {
+			e.NotArray = array
+		}
+		return
+	}
+	follow := func(value []byte, path []step) []byte {
+		for _, s := range path {
+			value = s.child(value)
+		}
+		return value
+	}
+	for element := range jsonl.Elements(array) {
+		for _, f := range e.inner {
+			if e.Depths[f.index] == depth {
+				e.found[f.index] = follow(element, f.rest)
+			}
+		}
+		if visit(depth); depth < deepest {
+			e.walk(follow(element, e.arrays[depth]), depth+1, deepest, visit)
+		}
+	}
+}

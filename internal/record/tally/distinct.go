@@ -1,0 +1,195 @@
+package tally
+
+import (
+	"hash/maphash"
+	"math"
+	"math/bits"
+	"slices"
+
+	"example.com/jlq/internal/record/fieldstats"
+)
+
+// Distinct values are counted by adaptive sampling (Flajolet, 1990). Each group keeps the
+// fingerprints of its values. If it has more than the table's quota, it keeps only those
+// whose rank starts with some number of zero bits, the fewest that make them fit. The quota
+// is halved whenever the groups together claim more than the budget, so small groups stay
+// exact. Claims only grow with the data, so quota and samples do not depend on its order.
+//
+// The sketch of package fieldstats is a sorted slice, which is too slow for millions of values.
+
+const (
+	// valueCost is the most bytes that a set needs for a value: 12 in a table that is 3/8 full.
+	valueCost = 32
+	// setBytes estimates the memory of an empty set.
+	setBytes = 64
+	// minQuota is the smallest quota. Below it, a table exceeds MaxBytes instead.
+	minQuota = 4
+)
+
+// fingerprint identifies a value by 96 bits. The chance that any two of four million are
+// equal is 1 in 10^16. The zero value marks a free slot.
+type fingerprint struct {
+	rank      uint32 // the same in every process, so that estimates are reproducible
+	high, low uint32 // seeded, so that no input can crowd a hash table; high is odd
+}
+
+func fingerprintOf(value []byte) fingerprint {
+	h := maphash.Bytes(seed, value)
+	return fingerprint{uint32(fieldstats.Hash(value) >> 32), uint32(h>>32) | 1, uint32(h)}
+}
+
+type pendingValue struct {
+	fingerprint
+	group uint32
+}
+
+// valueSet is the sample of one group's values.
+type valueSet struct {
+	slots []fingerprint // probed linearly; the length is a power of two
+	n     int
+	zeros int // the sample has one in 2^zeros values
+}
+
+func (s *valueSet) add(f fingerprint) (added bool) {
+	if bits.LeadingZeros32(f.rank) < s.zeros {
+		return false
+	}
+	mask := uint32(len(s.slots) - 1)
+	i := f.low & mask
+	for ; s.slots[i].high != 0; i = (i + 1) & mask {
+		if s.slots[i] == f {
+			return false
+		}
+	}
+	s.slots[i] = f
+	if s.n++; s.n > len(s.slots)*3/4 {
+		s.rebuild(2 * len(s.slots))
+	}
+	return true
+}
+
+// rebuild moves the values that belong in the sample to a table of the given size.
+func (s *valueSet) rebuild(size int) {
+	old := s.slots
+	s.slots, s.n = make([]fingerprint, size), 0
+	for _, f := range old {
+		if f.high != 0 {
+			s.add(f)
+		}
+	}
+}
+
+// thin reduces the sample to one in 2^zeros values or fewer, and to at most quota values.
+func (s *valueSet) thin(zeros, quota int) {
+	for s.zeros < zeros || s.n > quota {
+		s.zeros = max(s.zeros+1, zeros)
+		s.rebuild(max(2, len(s.slots)/2))
+	}
+}
+
+// claim returns the number of the group's distinct values, or quota if that is less.
+func (s *valueSet) claim(quota int) int {
+	if s.zeros > 0 {
+		return quota
+	}
+	return min(s.n, quota)
+}
+
+// Budget returns the number of distinct values that a table counts exactly.
+func (o *Options) Budget() int { return int(max(minQuota, min(o.MaxBytes/2/valueCost, 1<<25))) }
+
+// values returns the set of a group, creating it if necessary.
+func (t *Table) values(group int) *valueSet {
+	g := &t.groups[group]
+	if g.values == nil {
+		g.values = &valueSet{slots: make([]fingerprint, 2)}
+		t.grow(setBytes)
+	}
+	return g.values
+}
+
+func (t *Table) postpone(group int, f fingerprint) {
+	if t.pendingValues = append(t.pendingValues, pendingValue{f, uint32(group)}); len(t.pendingValues) == maxPendingValues {
+		t.addPendingValues()
+	}
+}
+
+func (t *Table) addPendingValues() {
+	for batch := range slices.Chunk(t.pendingValues, batchSize) {
+		for _, p := range batch { // as in prefetch
+			slots := t.values(int(p.group)).slots
+			t.fetched += slots[p.low&uint32(len(slots)-1)].high
+		}
+		for _, p := range batch {
+			t.addDistinct(t.groups[p.group].values, p.fingerprint)
+		}
+	}
+	t.pendingValues = t.pendingValues[:0]
+}
+
+func (t *Table) addDistinct(s *valueSet, f fingerprint) {
+	switch {
+	case t.failed || !s.add(f):
+	case s.n > t.quota:
+		s.thin(0, t.quota)
+	case s.zeros == 0:
+		t.claim(1)
+	}
+}
+
+// mergeValues adds the set of a table whose quota is at least that of t.
+func (t *Table) mergeValues(group int, from *valueSet) {
+	s := t.values(group)
+	before := s.claim(t.quota)
+	s.thin(from.zeros, t.quota)
+	t.claim(s.claim(t.quota) - before)
+	for _, f := range from.slots {
+		if f.high != 0 {
+			t.addDistinct(s, f)
+		}
+	}
+}
+
+// claim accounts for n more values.
+func (t *Table) claim(n int) {
+	t.claimed += n
+	// Memory is charged by the peak, because the claims after a halving depend on the order.
+	if peak := min(t.claimed, t.budget); peak > t.charged {
+		t.grow((peak - t.charged) * valueCost)
+		t.charged = peak
+	}
+	for t.claimed > t.budget && !t.failed {
+		t.halveQuota()
+	}
+}
+
+func (t *Table) halveQuota() {
+	t.grow((t.budget - t.charged) * valueCost)
+	t.quota, t.claimed, t.charged = t.quota/2, 0, t.budget
+	if t.quota < minQuota {
+		t.exceedBytes()
+	}
+	for _, g := range t.groups {
+		if g.values != nil {
+			g.values.thin(0, t.quota)
+			t.claimed += g.values.claim(t.quota)
+		}
+	}
+}
+
+// Distinct returns the number of distinct values in a group of t. Its relative standard
+// error is 0 if the number is exact.
+func (t *Table) Distinct(g Group) (n uint64, standardError float64) {
+	s := g.values
+	switch {
+	case s == nil:
+		return 0, 0
+	case s.zeros == 0:
+		return uint64(s.n), 0
+	}
+	// The true number exceeds the quota. It can exceed the count only for a field in an array.
+	if n = max(uint64(s.n)<<s.zeros, uint64(t.quota)+1); !t.Nested {
+		n = min(n, g.Count)
+	}
+	return n, math.Sqrt((1 - math.Ldexp(1, -s.zeros)) / float64(max(s.n, 1)))
+}
