@@ -81,9 +81,9 @@ func originOf(marked *jsonl.Origin, logName string) Origin {
 }
 
 // setOrigin describes the next records to an aggregator of this module that needs it.
-func setOrigin(to partial, o Origin) {
-	if to, ok := to.(interface{ SetOrigin(jsonl.Origin) }); ok {
-		to.SetOrigin(jsonl.Origin(o))
+func setOrigin(to partial, rec *Record) {
+	if to, ok := to.(interface{ SetOrigin(jsonl.Origin, int) }); ok {
+		to.SetOrigin(jsonl.Origin(rec.Origin), rec.Source)
 	}
 }
 

@@ -134,7 +134,7 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 	total := empty()
 	stats, err := r.execute(ctx, s, func(row *row) error {
 		if row.count == 0 {
-			setOrigin(total, row.Origin)
+			setOrigin(total, &row.Record)
 			total.Add(row.Data)
 		} else if row.partial != nil {
 			total.Merge(row.partial.(A))
