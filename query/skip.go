@@ -8,6 +8,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
@@ -52,10 +53,15 @@ func (in *input) loadIndex() {
 	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words()); in.index == nil {
 		return
 	}
-	if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
+	if in.index.OldTimes && r.timed() && !r.Times.Scan {
+		in.warn(fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
+			in.path, human.ShellQuote(in.path)))
+	} else if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
 		built := "without --time-field"
 		if field := in.index.TimeField; field != "" {
-			built = "with --time-field " + human.ShellQuote(field)
+			built = "with " + jsonl.TimeFlags(field)
+		} else if _, layout := jsonl.CutLayout(r.Times.Field); layout != "" {
+			built += " and --time-layout"
 		}
 		in.warn(fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
 	}

@@ -26,6 +26,7 @@ type TimeRange struct {
 	Since, Until time.Time
 
 	// Field names the timestamp field. If it is empty, the field is detected in each record.
+	// [TimeField] adds a layout to it.
 	Field string
 
 	// Slack is the tolerance for out-of-order records: the greatest distance, in
@@ -41,6 +42,14 @@ type TimeRange struct {
 	// Scan tests every record instead of searching. The result is exact in any order.
 	Scan bool
 }
+
+// TimeField combines a field with the layout of its timestamps. The result is valid wherever
+// a time field is named, as in [TimeRange]. field may be FIELD@ZONE, or empty to detect the field.
+//
+// layout is a format of strftime, such as "%d/%m/%Y %H:%M:%S", or else of [time.Parse]. A value
+// that does not fit it is read as if there were no layout. Without a year, a date is the latest
+// one that is at most two days ahead. The error describes an invalid layout.
+func TimeField(field, layout string) (string, error) { return jsonl.WithLayout(field, layout) }
 
 // Holds reports whether t is in the range.
 func (r *TimeRange) Holds(t time.Time) bool { return (*timesearch.Range)(r).Holds(t) }

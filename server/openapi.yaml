@@ -113,6 +113,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -164,6 +165,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -203,6 +205,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -242,6 +245,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -371,6 +375,7 @@ paths:
         - {name: create, in: query, description: Create the group if it does not exist., schema: {type: boolean}}
         - {$ref: "#/components/parameters/dry_run"}
         - {$ref: "#/components/parameters/time_field"}
+        - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
       responses:
@@ -516,6 +521,7 @@ components:
     since: {name: since, in: query, description: Select records at or after this time., schema: {type: string}}
     until: {name: until, in: query, description: Select records before this time., schema: {type: string}}
     time_field: {name: time_field, in: query, description: The field that holds the timestamp. The default is detected., schema: {type: string}}
+    time_layout: {name: time_layout, in: query, description: "The format of the timestamp, for strftime or Go, such as `%d/%m/%Y %H:%M:%S`. Most formats need none.", schema: {type: string}}
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning.", schema: {type: string, enum: [fail, skip], default: fail}}

@@ -18,6 +18,13 @@ import (
 	"example.com/jlq/topic"
 )
 
+func TestTimeLayout(t *testing.T) {
+	f := start(t)
+	const later = `{"at":"04/02/2026"}` + "\n"
+	f.write("plain.jsonl", `{"at":"03/02/2026"}`+"\n"+later)
+	require.Equal(t, later, f.get("plain.jsonl/records?since=2026-02-04&time_field=at&time_layout=02/01/2006"))
+}
+
 func TestSelectRecords(t *testing.T) {
 	f := start(t)
 	f.write("plain.jsonl", records(0, 10))
@@ -60,7 +67,8 @@ func TestBadParameters(t *testing.T) {
 	f := start(t)
 	for request, parameter := range map[string]string{
 		"records?offset=x": "offset", "records?where=": "where", "records?where=.a&where=": "where", "records?level=warn&level=info": "level", "records?grep=(": "grep",
-		"records?limit=-1": "limit", "records?reverse=yes": "reverse", "records?since=soon": "since", "records?since=1h&until=2h": "until",
+		"records?time_layout=%25Q": "time_layout",
+		"records?limit=-1":         "limit", "records?reverse=yes": "reverse", "records?since=soon": "since", "records?since=1h&until=2h": "until",
 		"records?cursor=0:1": "cursor", "records?follow=1&offset=1:2": "offset", "records?follow=1&reverse=1": "reverse",
 		"page?cursor=5": "cursor", "page?cursor=0:1,0:2": "cursor", "page?cursor=@x": "cursor", "page?limit=10001": "limit", "page?zone=Mars": "zone",
 		"count?by=a,a": "by", "count?stats=.a[": "stats", "count?every=0s": "every", "count?top=3": "top", "count?sample=NaN": "sample",

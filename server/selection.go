@@ -49,7 +49,9 @@ func eventText(e query.Event) string {
 // timeSearch parses the parameters that determine how a time is read and found.
 func (p *params) timeSearch() (now time.Time, search reader.TimeRange) {
 	now = time.Now().In(parsed(p, "zone", time.UTC, grammar.Zone))
-	return now, reader.TimeRange{Field: p.field("time_field"), Scan: p.flag("scan")}
+	field := p.field("time_field")
+	field = parsed(p, "time_layout", field, func(layout string) (string, error) { return reader.TimeField(field, layout) })
+	return now, reader.TimeRange{Field: field, Scan: p.flag("scan")}
 }
 
 func (p *params) offsets(name string, now time.Time) query.Range {

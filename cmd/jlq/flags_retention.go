@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -118,7 +120,7 @@ type beforeFlags struct {
 
 func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&f.text, "before", "", usage)
-	f.field.add(cmd, "time-field", "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
+	f.field.addTime(cmd, "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
 	cmd.Flags().BoolVar(&f.scan, "scan", false, scanHelp)
 	new(zoneFlag).add(cmd)
 }
@@ -142,11 +144,12 @@ func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err er
 		}
 	}
 	if f.bound = before.From; f.field != "" && f.bound.Kind != query.AtTime {
-		err = fmt.Errorf("%s: --time-field requires --before @TIME", cmd.Name())
+		flags := jsonl.TimeFlags(string(f.field))
+		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])
 		if cmd.Flags().Lookup("max-age") != nil {
 			err = fmt.Errorf("%w; --max-age uses the time of the last append to a segment", err)
 		}
-		return "", &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h --time-field %s LOG", cmd.Name(), human.ShellQuote(string(f.field)))}
+		return "", &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h %s LOG", cmd.Name(), flags)}
 	}
 	log, whole, err := within(path, before.Partition)
 	if err == nil && whole && f.bound.Kind == query.AtOffset {

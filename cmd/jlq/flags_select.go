@@ -243,7 +243,7 @@ func settleZone(cmd *cobra.Command) (err error) {
 
 // addTimeFlags registers the flags of a command whose argument may be @TIME.
 func addTimeFlags(cmd *cobra.Command) {
-	new(fieldFlag).add(cmd, "time-field", timeFieldHelp)
+	new(fieldFlag).addTime(cmd, timeFieldHelp)
 	new(zoneFlag).add(cmd)
 	cmd.Flags().Bool("scan", false, scanHelp)
 }
@@ -261,7 +261,7 @@ func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 // addTimeSearch registers the flags that a search by time needs.
 func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
 	f.readFlags.add(cmd)
-	f.field.add(cmd, "time-field", timeFieldHelp)
+	f.field.addTime(cmd, timeFieldHelp)
 	new(zoneFlag).add(cmd)
 	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
 		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {

@@ -43,7 +43,8 @@ have writers maintain it, run 'jlq config --search-index LOG' or pass --search-i
 append. Their index omits up to 2 MiB at the end, which queries read in full.
 
 --check compares the index with the records and changes nothing. The exit code is 0 if the
-index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is wrong.`,
+index is correct and complete, 1 if it is missing, outdated or lacks lines, and 5 if it
+is wrong.`,
 		Example: `  jlq index app.jsonl
   jlq index --check app.jsonl && jlq get app.jsonl 900000000
   jlq index --search orders`,
@@ -54,7 +55,7 @@ index is correct and complete, 1 if it is missing or lacks lines, and 5 if it is
 	cmd.Flags().BoolVar(&c.drop, "drop", false, "remove the index; the records are then read sequentially")
 	cmd.Flags().BoolVar(&c.search, "search", false, "act on the search index instead of the offset index")
 	cmd.Flags().BoolVar(&c.verify, "verify", false, "with --search, also reread the indexed records, and rebuild the index if they have changed")
-	c.timeField.add(cmd, "time-field", "with --search, index the timestamp in `FIELD` (default: that of the existing index, or detected)")
+	c.timeField.addTime(cmd, "with --search, index the timestamp in `FIELD` (default: that of the existing index, or detected)")
 	return cmd
 }
 
@@ -63,7 +64,7 @@ func (c *indexCommand) run(cmd *cobra.Command, path string) error {
 	if c.check && c.drop {
 		return usagef("index: --check and --drop cannot be used together")
 	}
-	for _, flag := range []string{"time-field", "verify"} {
+	for _, flag := range []string{"time-field", "time-layout", "verify"} {
 		// A variable such as JLQ_TIME_FIELD is meant for every command that can use it.
 		fromEnv := slices.ContainsFunc(variableNames(cmd, flag), func(name string) bool { return slices.Contains(c.fromEnv, name) })
 		if cmd.Flags().Changed(flag) && !fromEnv && (!c.search || c.check || c.drop) {
@@ -228,6 +229,9 @@ func (c *indexCommand) checkSearch(ctx context.Context, log *reader.Log) error {
 		return silent(exitIndex)
 	case status.Behind > 0 && status.Bytes == 0:
 		c.report("%s: there is no search index; run 'jlq index --search %s' to build it", path, quoted)
+		return silent(exitMissing)
+	case status.OldTimes:
+		c.report("%s: the search index is correct, but time ranges cannot use it because an earlier release built it; run 'jlq index --search %s' to rebuild it", path, quoted)
 		return silent(exitMissing)
 	case status.Behind > 0:
 		c.report("%s: the search index is correct but lacks %s of records; run 'jlq index --search %s' to extend it", path, ui.Bytes(status.Behind), quoted)

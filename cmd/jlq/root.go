@@ -74,7 +74,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			unguard(args)
-			if err := cmp.Or(settleZone(cmd), a.checkEmpty(cmd, args), a.warnOfRepeats(cmd, a.args)); err != nil {
+			if err := cmp.Or(settleZone(cmd), settleLayout(cmd), a.checkEmpty(cmd, args), a.warnOfRepeats(cmd, a.args)); err != nil {
 				return err
 			}
 			return a.connect(cmd, args)

@@ -107,7 +107,7 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
 		return usagef("stat: --fields cannot be combined with --watch or --segments")
 	}
-	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "until", "where", "zone"} {
+	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"} {
 		// A value from the environment is meant for other commands.
 		global := slices.Contains(c.fromEnv, variableName(name))
 		if !c.fields && cmd.Flags().Changed(name) && !global {

@@ -20,7 +20,9 @@ import (
 
 const (
 	// version must change with the layout, the words of a line, or the detection of timestamps.
-	version = 1
+	version = 2
+	// A sidecar of oldTimesVersion differs only in the rules that gave its time bounds.
+	oldTimesVersion = 1
 
 	headerBytes   = 256
 	maxFieldBytes = 200
@@ -60,6 +62,7 @@ type header struct {
 	end       int64 // of the committed blocks in the sidecar
 	stamp     stamp
 	timeField string
+	oldTimes  bool // only the words can be used
 }
 
 // stamp describes a records file as it was before its latest blocks were read.
@@ -93,13 +96,14 @@ func readHeader(f io.ReaderAt) (header, error) {
 		return header{}, err
 	case string(p[:len(segment.SearchMagic)]) != segment.SearchMagic || !sealed(p, 0) || p[48] > maxFieldBytes:
 		return header{}, errDamaged
-	case be.Uint32(p[8:]) != version || be.Uint32(p[12:]) != unicodeVersion:
+	case be.Uint32(p[8:]) != version && be.Uint32(p[8:]) != oldTimesVersion || be.Uint32(p[12:]) != unicodeVersion:
 		return header{}, errVersion
 	}
 	return header{
 		end:       int64(be.Uint64(p[16:])),
 		stamp:     stamp{int64(be.Uint64(p[24:])), int64(be.Uint64(p[32:])), be.Uint64(p[40:])},
 		timeField: string(p[49:][:p[48]]),
+		oldTimes:  be.Uint32(p[8:]) == oldTimesVersion,
 	}, nil
 }
 

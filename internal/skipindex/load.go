@@ -23,8 +23,10 @@ type Index struct {
 	Blocks []Block
 	// Uncovered is the size of those records, in bytes.
 	Uncovered int64
-	// OtherTimeField reports that some time bounds are those of TimeField, not of the requested field.
+	// OtherTimeField reports that some time bounds are those of TimeField, not of the requested field,
+	// or that they follow the rules of an earlier release. OldTimes reports the second case.
 	OtherTimeField bool
+	OldTimes       bool
 	TimeField      string
 	// Ignored lists the sidecars that are stale, damaged or unreadable.
 	Ignored []*Problem
@@ -59,8 +61,8 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 			if err == nil {
 				x.Blocks = append(x.Blocks, s.blocks...)
 				x.Uncovered += max(0, s.records.RecInfo.Size-s.covered())
-				if s.timeField != timeField {
-					x.OtherTimeField, x.TimeField = true, s.timeField
+				if s.timeField != timeField || s.oldTimes {
+					x.OtherTimeField, x.OldTimes, x.TimeField = true, x.OldTimes || s.oldTimes, s.timeField
 				}
 			}
 			return err
@@ -106,6 +108,8 @@ type Status struct {
 	Report            // what the usable sidecars cover; Added and Rebuilt are zero
 	Behind int64      // bytes of whole lines that no usable sidecar covers
 	Wrong  []*Problem // sidecars that are stale or damaged
+
+	OldTimes bool // a sidecar serves only words until it is rebuilt; see [Index]
 }
 
 // Check compares the whole search index with the records, so it also finds the edits
@@ -119,7 +123,7 @@ func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
 			err := s.verify(ctx, true)
 			if err == nil {
 				status.add(s)
-				covered = s.covered()
+				covered, status.OldTimes = s.covered(), status.OldTimes || s.oldTimes
 			}
 			return err
 		})

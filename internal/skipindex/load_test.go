@@ -80,7 +80,7 @@ var updateGolden = flag.Bool("update", false, "rewrite the golden sidecar")
 // TestGolden fails if the same records give another sidecar. Such a change needs a new
 // version, because old sidecars would hide records.
 func TestGolden(t *testing.T) {
-	const golden = "../../testdata/search-v1/app.jsonl"
+	const golden = "../../testdata/search-v2/app.jsonl"
 	records, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "app.jsonl")
@@ -97,6 +97,32 @@ func TestGolden(t *testing.T) {
 	want, err := os.ReadFile(golden + filename.SearchExt)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
+}
+
+func TestOldTimes(t *testing.T) {
+	const golden = "../../testdata/search-v1/app.jsonl"
+	records, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	old, err := os.ReadFile(golden + filename.SearchExt)
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, records, 0o644))
+	update(t, path, Options{})
+	current, err := os.ReadFile(path + filename.SearchExt)
+	require.NoError(t, err)
+	copy(old[12:16], current[12:16]) // the parts that TestGolden clears
+	copy(old[32:48], current[32:48])
+	seal(old[:headerBytes], 0)
+	require.NoError(t, os.WriteFile(path+filename.SearchExt, old, 0o644))
+
+	x := lookUp(t, path, "absentword")
+	require.True(t, x.Blocks[0].Lacks && x.OldTimes && x.OtherTimeField)
+	status := check(t, path)
+	require.Equal(t, Status{Report: status.Report, OldTimes: true}, status)
+	require.Contains(t, update(t, path, Options{WholeBlocks: true}).Rebuilt, "earlier release")
+	update(t, path, Options{})
+	x = lookUp(t, path, "absentword")
+	require.True(t, x.Blocks[0].Lacks && !x.OldTimes && !x.OtherTimeField)
 }
 
 func FuzzSidecar(f *testing.F) {

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
 
@@ -68,9 +69,12 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
 	}
 	if len(u.TimeField) > maxFieldBytes {
-		return Report{}, fmt.Errorf("%s: the name of the time field is longer than %d bytes", log.Path(), maxFieldBytes)
+		return Report{}, fmt.Errorf("%s: the name of the time field, with its layout, is longer than %d bytes", log.Path(), maxFieldBytes)
 	}
-	if strings.HasSuffix(u.TimeField, "@Local") {
+	if jsonl.GuessesYear(u.TimeField) {
+		return Report{}, fmt.Errorf("%s: a search index cannot use a time layout without a year, whose meaning changes; omit the layout", log.Path())
+	}
+	if name, _ := jsonl.CutLayout(u.TimeField); strings.HasSuffix(name, "@Local") {
 		return Report{}, fmt.Errorf("%s: a search index cannot use the zone Local, which differs between readers; name a zone such as Europe/Berlin", log.Path())
 	}
 	files, err := filesOf(u.FS, log)
@@ -194,6 +198,8 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 	switch s.header, s.blocks, err = r.readSidecar(s.file, s.records); {
 	case err != nil:
 		return err
+	case s.oldTimes:
+		return errors.New("an earlier release built it, which read timestamps differently")
 	case s.timeField != u.TimeField:
 		return errors.New("it was built for another time field")
 	case wider != 0:
@@ -221,7 +227,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 		if len(pending) == 0 {
 			return nil
 		}
-		head := header{end, r.stamp(s.records.RecInfo), s.timeField}
+		head := header{end: end, stamp: r.stamp(s.records.RecInfo), timeField: s.timeField}
 		if err := s.file.Sync(); err != nil {
 			return err
 		}

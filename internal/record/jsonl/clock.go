@@ -3,6 +3,7 @@ package jsonl
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -77,6 +78,9 @@ func parseBasic(s []byte, loc *time.Location) (time.Time, bool) {
 		if len(s) == 2 {
 			return parseClockIn(append(text, s[0], s[1], ':', '0', '0'), loc)
 		}
+		if n := digits(s, 0); n > 2 && n%2 == 1 {
+			return time.Time{}, false
+		}
 		for ; digits(s, 0) > 2; s = s[2:] {
 			text = append(text, s[0], s[1], ':')
 		}
@@ -86,15 +90,7 @@ func parseBasic(s []byte, loc *time.Location) (time.Time, bool) {
 
 // parseClockIn reads a date with an optional time of day and zone. The default zone is loc.
 func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
-	if n := len(text); n >= len(time.ANSIC) && text[3] == ' ' && text[7] == ' ' && text[n-5] == ' ' {
-		// Reorder "Mon Jan  2 15:04:05 MST 2006" to "02 Jan 2006 15:04:05 MST".
-		day := []byte{text[8], text[9]}
-		if day[0] == ' ' {
-			day[0] = '0'
-		}
-		text = slices.Concat(day, text[3:7], text[n-5:], text[10:n-5])
-	}
-	c := clock{text: text}
+	c := clock{text: plainSpaces(text)}
 	day, ok := c.date()
 	if !ok {
 		return time.Time{}, false
@@ -102,7 +98,12 @@ func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
 	if c.end() {
 		return wallTime(day, loc), true
 	}
-	c.must("Tt :")
+	if !c.take("Tt:_-") {
+		c.take(",")
+		c.must(" ")
+		c.takeAll(" ")
+		_ = c.word("at ") || c.word("- ")
+	}
 	wall := day.Add(c.hours())
 	if c.end() {
 		return wallTime(wall, loc), !c.bad
@@ -111,22 +112,62 @@ func parseClockIn(text []byte, loc *time.Location) (time.Time, bool) {
 	return t, !c.bad && c.end()
 }
 
-// date reads 2026-01-02, 2026/01/02, Apache's 02/Jan/2026 or HTTP's Fri, 02 Jan 2026.
-// It returns midnight in UTC.
+// plainSpaces replaces the no-break spaces that JavaScript, Java and .NET write before AM and PM.
+func plainSpaces(text []byte) []byte {
+	for _, space := range [...]string{"\u202f", "\u00a0"} {
+		if bytes.IndexByte(text, space[0]) >= 0 {
+			text = bytes.ReplaceAll(text, []byte(space), []byte(" "))
+		}
+	}
+	return text
+}
+
+// date reads a date that has only one meaning: its year has four digits, and it starts
+// with the year, names the month, or has dots. It returns midnight in UTC.
 func (c *clock) date() (time.Time, bool) {
+	const gap = " ,./-"
+	if c.name(weekdayNames) > 0 {
+		c.takeAll(" ,.")
+	}
 	var year, month, day int
-	if len(c.text) > 4 && isDigit(c.text[3]) {
+	switch n := digits(c.text, c.pos) - c.pos; {
+	case n == 4:
 		year = c.number(4, 0, 9999)
-		sep := c.text[4:5]
-		if sep[0] != '-' && sep[0] != '/' {
+		c.must("-/. ")
+		sep := string(c.text[c.pos-1 : c.pos])
+		if month = c.name(monthNames); month == 0 {
+			month, c.bad = c.upTo(2, 1, 12), c.bad || sep == " "
+		}
+		c.must(sep)
+		day = c.upTo(2, 1, 31)
+	case n > 0:
+		day = c.dayOfMonth()
+		dotted := c.take(".")
+		c.takeAll(gap)
+		if month = c.name(monthNames); month == 0 {
+			month = c.upTo(2, 1, 12)
+			c.bad = c.bad || !dotted || !c.take(".")
+		}
+		c.takeAll(gap)
+		year = c.number(4, 0, 9999)
+	default:
+		if month = c.name(monthNames); month == 0 {
 			return time.Time{}, false
 		}
-		c.pos++
-		month = c.number(2, 1, 12)
-		c.must(string(sep))
-		day = c.number(2, 1, 31)
-	} else {
-		day, month, year = c.dayFirst()
+		c.takeAll(gap)
+		day = c.dayOfMonth()
+		end := c.pos
+		if c.takeAll(gap); digits(c.text, c.pos) == c.pos+4 {
+			year = c.number(4, 0, 9999)
+			break
+		}
+		// The year follows the time of day: Mon Jan  2 15:04:05 MST 2006.
+		for c.pos < len(c.text) && (c.text[c.pos-1] != ' ' || digits(c.text, c.pos) != c.pos+4) {
+			c.pos++
+		}
+		if year = c.number(4, 0, 9999); !c.bad {
+			c.text, c.pos = slices.Concat(c.text[:c.pos-5], c.text[c.pos:]), min(end, c.pos-5)
+		}
 	}
 	if c.bad {
 		return time.Time{}, false
@@ -136,36 +177,43 @@ func (c *clock) date() (time.Time, bool) {
 	return t, t.Day() == day
 }
 
-// dayFirst reads a date whose month is a name. It ignores a leading weekday.
-func (c *clock) dayFirst() (day, month, year int) {
-	if len(c.text) > 5 && string(c.text[3:5]) == ", " {
-		c.pos = 5
-	}
-	day = c.number(2, 1, 31)
-	if c.bad || c.end() {
-		c.bad = true
-		return 0, 0, 0
-	}
-	sep := string(c.text[c.pos : c.pos+1])
-	c.must("/ -")
-	month = c.monthName()
-	c.must(sep)
-	return day, month, c.number(4, 0, 9999)
+// dayOfMonth reads 2, 02 or 2nd.
+func (c *clock) dayOfMonth() int {
+	day := c.upTo(2, 1, 31)
+	c.bad = c.bad || digits(c.text, c.pos) > c.pos
+	_ = c.word("st") || c.word("nd") || c.word("rd") || c.word("th")
+	return day
 }
 
-const monthNames = "JanFebMarAprMayJunJulAugSepOctNovDec"
+var (
+	monthNames   = strings.Fields("january february march april may june july august september october november december")
+	weekdayNames = strings.Fields("monday tuesday wednesday thursday friday saturday sunday")
+)
 
-func (c *clock) monthName() int {
-	if len(c.text)-c.pos >= 3 {
-		for i := 0; i < len(monthNames); i += 3 {
-			if string(c.text[c.pos:c.pos+3]) == monthNames[i:i+3] {
-				c.pos += 3
-				return i/3 + 1
-			}
+// name reads one of names, or at least its first three letters, and returns its number from 1.
+// It returns 0 and reads nothing if there is none.
+func (c *clock) name(names []string) int {
+	n := 0
+	for c.pos+n < len(c.text) && isLetter(c.text[c.pos+n]) {
+		n++
+	}
+	for i := 0; i < len(names) && n >= 3; i++ {
+		if n <= len(names[i]) && c.word(names[i][:n]) {
+			return i + 1
 		}
 	}
-	c.bad = true
 	return 0
+}
+
+// word consumes the lower-case text w, in any case.
+func (c *clock) word(w string) bool {
+	for i := range len(w) {
+		if c.pos+i >= len(c.text) || c.text[c.pos+i] != w[i] && (!isLetter(w[i]) || c.text[c.pos+i]|0x20 != w[i]) {
+			return false
+		}
+	}
+	c.pos += len(w)
+	return true
 }
 
 // wallTime reinterprets wall, a UTC time, as a wall-clock time in loc. For a time that a
@@ -203,6 +251,11 @@ func (c *clock) number(n, lo, hi int) int {
 	return v
 }
 
+// upTo is like number, but also accepts fewer than n digits.
+func (c *clock) upTo(n, lo, hi int) int {
+	return c.number(max(1, min(n, digits(c.text, c.pos)-c.pos)), lo, hi)
+}
+
 // take consumes the next byte if it is in set.
 func (c *clock) take(set string) bool {
 	for i := 0; i < len(set) && !c.end(); i++ {
@@ -221,20 +274,61 @@ func (c *clock) must(set string) {
 	}
 }
 
-// hours reads hours, minutes, and optional seconds with a fraction. A leap second counts
-// as the following second.
+// hours reads hours, minutes, optional seconds with a fraction, and an optional AM or PM. A leap
+// second counts as the following second.
 func (c *clock) hours() time.Duration {
-	d := time.Duration(c.number(2, 0, 23)) * time.Hour
-	c.must(":")
-	d += time.Duration(c.number(2, 0, 59)) * time.Minute
-	if !c.take(":") {
-		return d
+	hour, sep := c.upTo(2, 0, 23), ":"
+	if c.take(".") { // Oracle, Db2
+		sep = "."
+	} else {
+		c.must(sep)
 	}
-	d += time.Duration(c.number(2, 0, 60)) * time.Second
-	if c.take(".,") {
-		d += c.fraction()
+	start := c.pos
+	minute := c.upTo(2, 0, 59)
+	d := time.Duration(minute) * time.Minute
+	if c.take(sep) {
+		second := c.upTo(2, 0, 60)
+		d += time.Duration(second) * time.Second
+		if c.take(".,") {
+			d += c.fraction()
+		} else if c.take(":") {
+			// Many winston configurations end in ":ms", which repeats the minute and the second.
+			extra := c.text[c.pos:digits(c.text, c.pos)]
+			if fraction := c.fraction(); string(extra) != strconv.Itoa(minute)+strconv.Itoa(second) {
+				d, c.bad = d+fraction, c.bad || len(extra) != 3
+			}
+		}
+	} else if sep == "." || c.pos == start+1 {
+		c.bad = true // more likely a number, or cut short
 	}
-	return d
+	if pm, ok := c.meridiem(); ok {
+		hour = c.hourOfDay(hour, pm)
+	}
+	return d + time.Duration(hour)*time.Hour
+}
+
+// meridiem reads AM or PM after optional spaces. If there is neither, it reads nothing.
+func (c *clock) meridiem() (pm, ok bool) {
+	if c.end() {
+		return false, false
+	}
+	start := c.pos
+	c.takeAll(" ")
+	pm = c.word("pm") || c.word("p.m.")
+	if (pm || c.word("am") || c.word("a.m.")) && (c.end() || !isLetter(c.text[c.pos])) {
+		return pm, true
+	}
+	c.pos = start
+	return false, false
+}
+
+// hourOfDay converts from the 12-hour clock. It accepts 13 PM, which some layouts produce.
+func (c *clock) hourOfDay(hour int, pm bool) int {
+	if pm {
+		return hour%12 + 12
+	}
+	c.bad = c.bad || hour > 12
+	return hour % 12
 }
 
 // fraction reads a fraction of a second, and truncates it to nanoseconds.
@@ -257,18 +351,26 @@ func (c *clock) zone(wall time.Time, loc *time.Location) (ahead time.Duration) {
 	if i := bytes.IndexByte(c.text[c.pos:], '['); i > 0 && c.text[len(c.text)-1] == ']' && c.text[c.pos+i-1] != ' ' {
 		c.text = c.text[:c.pos+i] // Java repeats the zone: +01:00[Europe/Paris]
 	}
+	if i := bytes.IndexByte(c.text[c.pos:], '('); i > 1 && c.text[len(c.text)-1] == ')' && c.text[c.pos+i-1] == ' ' {
+		c.text = c.text[:c.pos+i-1] // so do JavaScript and mail: GMT+0100 (Central European Standard Time)
+	}
 	c.takeAll(" ")
+	start := c.pos
+	for !c.end() && isLetter(c.text[c.pos]) {
+		c.pos++
+	}
+	name := c.text[start:c.pos]
 	west := !c.end() && c.text[c.pos] == '-'
-	if !c.take("+-") {
-		start := c.pos
-		for !c.end() && isLetter(c.text[c.pos]) {
-			c.pos++
-		}
-		ahead, ok := abbreviationOffset(c.text[start:c.pos], wall, loc)
+	if len(name) > 0 && string(name) != "GMT" && string(name) != "UTC" || !c.take("+-") {
+		ahead, ok := abbreviationOffset(name, wall, loc)
 		c.bad = c.bad || !ok
 		return ahead
 	}
-	ahead = time.Duration(c.number(2, 0, 23)) * time.Hour
+	width := 2
+	if len(name) > 0 && digits(c.text, c.pos) == c.pos+1 { // GMT+1
+		width = 1
+	}
+	ahead = time.Duration(c.number(width, 0, 23)) * time.Hour
 	if c.take(":") || !c.end() && isDigit(c.text[c.pos]) {
 		ahead += time.Duration(c.number(2, 0, 59)) * time.Minute
 	}

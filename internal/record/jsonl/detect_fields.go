@@ -26,7 +26,7 @@ var timeFields = lazyFieldTree([]fieldRow{
 	{names: "instant timeMillis"},                                                  // Log4j
 	{names: "__REALTIME_TIMESTAMP"},                                                // journald
 	{names: "msec time_iso8601 time_local"},                                        // nginx
-	{names: "eventTime"},                                                           // CloudTrail
+	{names: "eventTime EventTime"},                                                 // CloudTrail, NXLog
 	{names: "stageTimestamp requestReceivedTimestamp"},                             // Kubernetes audit, which is written in stage order
 	{names: "timestampSeconds receiveTimestamp"},                                   // Google Cloud
 	{names: "timeStamp eventTimestamp event_timestamp TimeGenerated CreationTime"}, // Azure

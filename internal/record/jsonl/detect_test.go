@@ -219,7 +219,7 @@ func TestTimeChoice(t *testing.T) {
 		`"timestamp":"2026-03-02 13:30 IST","time":12.5`:          "",
 		`"datetime":{"date":"2026-03-02 08:00","timezone":"CST"}`: "",
 		`"at":"2026-03-02 13:30 IST"`:                             "at@Europe/Paris",
-		`"at":"2026-03-02 08:00 PM"`:                              "at@+01:00",
+		`"at":"2026-03-02 13:00 AM"`:                              "at@+01:00",
 	} {
 		_, ok := Time(expand(members), field)
 		require.False(t, ok, members)

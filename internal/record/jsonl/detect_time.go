@@ -13,14 +13,15 @@ import (
 //
 // field is a key or, if there is no such key, a path with dots. A suffix such as
 // @Asia/Kolkata or @+05:30 gives the zone of values that have no zone or an
-// ambiguous abbreviation. If field is empty, Time uses the first of these:
+// ambiguous abbreviation. [WithLayout] adds a layout to it. If field names no
+// field, Time uses the first of these:
 //
-//  1. a timestamp in a field that a known logger writes
+//  1. a timestamp in a field that a known logger writes; of several, see ownTime
 //  2. the only timestamp in a field whose name ends in "time" or "timestamp"
 //  3. any number in ts, time, timestamp or @timestamp
 //
-// A number counts as a timestamp if it falls in the years 1990 to 2099. Of
-// duplicate keys, the first with a timestamp wins, or else the last.
+// A number counts as a timestamp if it falls in the years 1990 to 2099. Of duplicates
+// of a named field, the first with a timestamp wins, or else the last.
 func Time(rec []byte, field string) (time.Time, bool) {
 	t, raw := FindTime(rec, field)
 	return t, raw != nil
@@ -33,15 +34,17 @@ func FindTime(rec []byte, field string) (time.Time, []byte) {
 	if !ok || obj[len(obj)-1] != '}' {
 		return time.Time{}, nil
 	}
-	if field != "" {
+	if !DetectsTime(field) {
 		if t, raw, kind := namedTime(obj, field); kind != notTime {
 			return t, raw
 		}
 		return time.Time{}, nil
 	}
-	var d timeDetector
+	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
 	switch {
 	case !d.walk(obj, timeFields()):
+	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle():
+		return d.known.time, d.known.raw
 	case d.known.raw != nil && d.known.role == timeRole:
 		return refineTime(obj, &d.known)
 	case d.unreadable != nil && (d.number.raw == nil || len(d.unreadable) > len(`"15:04:05.000"`)):
@@ -57,18 +60,6 @@ func FindTime(rec []byte, field string) (time.Time, []byte) {
 	return time.Time{}, nil
 }
 
-// HasUnusedTime reports whether rec, in which [Time] finds no time, still appears to state
-// one: in a spelling that cannot be read, or in several fields of which none is known.
-func HasUnusedTime(rec []byte, field string) bool {
-	obj, _ := soleValue(SkipBOM(rec))
-	if field != "" {
-		_, raw, _ := namedTime(obj, field)
-		return raw != nil && raw[0] != 'n'
-	}
-	var d timeDetector
-	return d.walk(obj, timeFields()) && (d.unreadable != nil || d.guesses > 1)
-}
-
 // refineTime handles the time fields whose meaning depends on another member of obj.
 func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 	switch {
@@ -82,6 +73,11 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 		}
 	case c.key == "time" && len(c.raw) <= 10 && isDigit(c.raw[0]) && bytes.Contains(obj, []byte("@timestamp")):
 		// A few seconds in nanoseconds look like a Unix time, but one far from @timestamp.
+		_, next, _ := bytes.Cut(obj, c.raw)
+		if next = bytes.TrimLeft(next, ", "); bytes.HasPrefix(obj, []byte(`{"level"`)) &&
+			(bytes.HasPrefix(next, []byte(`"pid"`)) || bytes.HasPrefix(next, []byte(`"message"`))) {
+			break // pino and zerolog write their own time there
+		}
 		if t, raw, kind := namedTime(obj, "@timestamp"); kind == timestamp && t.Sub(c.time).Abs() > 30*24*time.Hour {
 			return t, raw
 		}
@@ -91,11 +87,12 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 
 // namedTime reads the field that the user named. raw is nil if the field is missing.
 func namedTime(obj []byte, field string) (t time.Time, raw []byte, kind timeKind) {
+	field, layout := CutLayout(field)
 	field, loc := cutZone(field)
 	done := false
 	visit := func(key, value []byte) {
 		if StringIs(key, field) {
-			t, kind = fieldTime(key, value, loc)
+			t, kind = fieldTime(key, value, layout, loc)
 			raw, done = value, kind == timestamp
 		}
 	}
@@ -114,8 +111,14 @@ func namedTime(obj []byte, field string) (t time.Time, raw []byte, kind timeKind
 }
 
 // fieldTime parses the value of a key. Only the key can tell whether the number
-// 20260302 is a date or a counter.
-func fieldTime(key, value []byte, loc *time.Location) (time.Time, timeKind) {
+// 20260302 is a date or a counter. A value that does not fit layout is read as
+// usual, because one query can cover the logs of several programs.
+func fieldTime(key, value []byte, layout string, loc *time.Location) (time.Time, timeKind) {
+	if layout != "" {
+		if t, ok := parseLayout(value, layout, loc); ok {
+			return t, timestamp
+		}
+	}
 	if len(value) == len("20060102") && (hasSuffixFold(key, "date") || hasSuffixFold(key, "day")) {
 		if t, ok := parseBasic(value, loc); ok {
 			return t, timestamp
@@ -136,49 +139,78 @@ type timeCandidate struct {
 
 // timeDetector keeps the best candidate for each of the three rules of [Time].
 type timeDetector struct {
+	record               []byte
+	layout               string
 	known, guess, number timeCandidate
 	visited              int // keys so far
+	read                 int // at most the bytes of record so far
 	guesses              int
 	unreadable           []byte // a value in a logger's time field that has a time of day but cannot be parsed
+	contested            bool   // a field other than known may be the logger's own
 	done                 bool   // no later field can win
 }
-
-// After this many keys, visiting the rest is usually cheaper than mayHaveTimeKey.
-const leadingKeys = 3
 
 // walk collects the times in obj. It returns false if it finds that obj is not an object.
 func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 	return membersUntil(obj, &d.done, func(key, value []byte) {
 		d.visited++
+		if len(obj) == len(d.record) {
+			d.read += len(key) + len(value) + len(`,"":`)
+		}
 		f := parent.child(key)
 		switch {
 		case f == nil:
 			if len(value) > 8 && (hasSuffixFold(key, "time") || hasSuffixFold(key, "timestamp")) {
 				// A ten-digit response_time is likely to be a duration in nanoseconds.
 				duration := len(unquote(value)) <= 10 && hasSuffixFold(key, "time")
-				if t, kind := valueTime(value, time.UTC); kind == timestamp && !duration {
+				if t, kind := fieldTime(nil, value, d.layout, time.UTC); kind == timestamp && !duration {
 					d.guess = timeCandidate{candidate{raw: value}, t}
 					d.guesses++
 				}
 			}
 		case f.role == parentRole:
 			d.descend(value, f)
-		case d.known.losesTo(f):
-			t, kind := fieldTime(key, value, time.UTC)
+		case !d.known.losesTo(f):
+			d.contested = d.contested || len(value) >= 10 && f.mayBeOwn()
+		default:
+			t, kind := fieldTime(key, value, d.layout, time.UTC)
 			standard := f.rank < len(standardTimes)
 			switch {
 			case kind == timestamp:
+				d.contested = d.contested || d.known.raw != nil && d.known.mayBeOwn()
 				d.known = timeCandidate{candidate{f, value}, t}
-				d.done = f.rank == 0 || standard && d.visited <= leadingKeys && !mayHaveTimeKey(obj, standardTimes[:f.rank])
+				d.done = standard && !d.contested && d.unrivaled(f)
 			case kind == anyNumber && standard && (d.number.raw == nil || f.rank <= d.number.rank):
 				d.number = timeCandidate{candidate{f, value}, t}
 			case kind == notTime && f.role == timeRole && value[0] == '"':
+				d.contested = d.contested || f.mayBeOwn()
 				if i := bytes.IndexByte(value, ':'); i > 0 && isDigit(value[i-1]) {
 					d.unreadable = value
 				}
 			}
 		}
 	})
+}
+
+// unrivaled reports whether the rest of the record cannot displace f, a standard field that
+// has just been read. The first cases spare the usual loggers a search of the whole record.
+func (d *timeDetector) unrivaled(f *knownField) bool {
+	rest := d.record[d.read:]
+	switch {
+	case d.visited > 2 || f.key == "@timestamp":
+	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), bytes.HasPrefix(rest, []byte(`,"pid"`)):
+		return true
+	case d.visited == 1 && f.rank == 0: // only structlog, whose "timestamp" ends the record, can start with an attribute
+		return !bytes.Contains(rest[max(0, len(rest)-80):], []byte(`mp"`))
+	case d.visited == 2:
+		for range 3 { // zap: logger and caller may precede msg
+			if bytes.HasPrefix(rest, []byte(`,"msg"`)) {
+				return true
+			}
+			rest = rest[1+bytes.IndexByte(rest[1:], ','):]
+		}
+	}
+	return !mayHaveTimeKey(d.record[d.read:], standardTimes[:3])
 }
 
 // descend walks an object, or the objects in an array up to the first with a time.
@@ -202,7 +234,7 @@ func (d *timeDetector) descend(value []byte, f *knownField) {
 // t. It tests eight bytes at a time, which is faster than visiting the members.
 func mayHaveTimeKey(obj []byte, keys []string) bool {
 	// A long record tends to have long strings, which are skipped faster still.
-	if len(obj) > 1024 || len(obj) < 9 || bytes.IndexByte(obj, '\\') >= 0 {
+	if len(obj) > 1024 || len(obj) < 9 || bytes.IndexByte(obj, '\\') >= 0 && bytes.Contains(obj, []byte(`\u00`)) {
 		return true
 	}
 	const lo, hi = 0x0101010101010101, 0x8080808080808080

@@ -2,12 +2,12 @@ package jsonl
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
-
-	"example.com/jlq/internal/base/human"
 )
 
 const (
@@ -15,14 +15,60 @@ const (
 	maxCandidates  = 5
 )
 
-// ExplainNoTime says why [Time] finds no time in a sample record, and what to do.
-// It quotes a value that cannot be parsed, and suggests fields that hold a
-// timestamp. The text is safe to print on a terminal. sample may be nil.
+// datePattern matches 3/2/26, 02-MAR-26, and a time of day that follows another number.
+var datePattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\d[-/]\w+[-/]\d|\d\.\d\d?\.\d\d|\d[^\d:.][^:]*\d:\d\d`)
+})
+
+// resemblesTime reports whether a raw value that cannot be parsed appears to include a date.
+func resemblesTime(raw []byte) bool { return len(raw) <= 200 && datePattern().Match(raw) }
+
+// HasUnusedTime reports whether rec, in which [Time] finds no time, still appears to state
+// one: in a spelling that cannot be read, or in fields among which Time cannot choose.
+func HasUnusedTime(rec []byte, field string) (unused bool) {
+	obj, _ := soleValue(SkipBOM(rec))
+	if !DetectsTime(field) {
+		_, raw, _ := namedTime(obj, field)
+		return raw != nil && raw[0] != 'n'
+	}
+	_, layout := CutLayout(field)
+	d := timeDetector{record: obj, layout: layout}
+	if !d.walk(obj, timeFields()) {
+		return false
+	}
+	unused = d.unreadable != nil || d.guesses > 1 || d.known.raw != nil
+	membersUntil(obj, &unused, func(key, value []byte) {
+		if len(value) < len(`"3/2/26"`) || unused {
+			return
+		}
+		_, isNumber := parseUnix(unquote(value))
+		_, kind := fieldTime(key, value, layout, time.UTC)
+		if kind == timestamp && !isNumber {
+			unused = true
+		} else if timeFields().child(key) != nil || namesTime(string(key)) {
+			// A number of ten digits may be a duration in nanoseconds.
+			unused = kind == timestamp && !hasSuffixFold(key, "time") || kind == notTime && resemblesTime(value)
+		}
+	})
+	return unused
+}
+
+// ExplainNoTime says why [Time] finds no time in a sample record, and ends in the flags
+// that would find one. It quotes a value that cannot be parsed, and suggests layouts for it
+// and fields that hold a timestamp. The text is safe to print on a terminal. sample may be nil.
 func ExplainNoTime(sample []byte, field string) string {
 	obj, _ := soleValue(SkipBOM(sample))
-	var candidates []string
+	named, layout := CutLayout(field)
+	var candidates []string // as flags
 	var badField string
 	var badValue []byte
+	suggest := func(name, layout string) {
+		flags := TimeFlags(name + layoutMark + layout)
+		printable := !strings.ContainsFunc(flags, func(r rune) bool { return !strconv.IsPrint(r) })
+		if printable && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, flags) {
+			candidates = append(candidates, flags)
+		}
+	}
 	var search func(obj []byte, prefix string, depth int)
 	search = func(obj []byte, prefix string, depth int) {
 		Members(obj, func(key, value []byte) {
@@ -30,14 +76,11 @@ func ExplainNoTime(sample []byte, field string) string {
 			known := timeFields().child([]byte(name))
 			isKnown := known != nil && known.role != parentRole
 			_, isNumber := parseUnix(unquote(value))
-			switch _, kind := fieldTime(key, value, time.UTC); {
+			switch _, kind := fieldTime(key, value, layout, time.UTC); {
 			case kind == timestamp && (!isNumber || namesTime(name)), kind != notTime && isKnown:
-				printable := !strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) })
-				if printable && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, name) {
-					candidates = append(candidates, name)
-				}
+				suggest(name, layout)
 				return
-			case isKnown && badValue == nil:
+			case isKnown && badValue == nil, (isKnown || namesTime(name)) && value[0] == '"' && resemblesTime(value) && !resemblesTime(badValue):
 				badField, badValue = name, value
 			}
 			if depth > 1 {
@@ -48,39 +91,76 @@ func ExplainNoTime(sample []byte, field string) string {
 	search(obj, "", candidateDepth)
 
 	cause := "looked for " + strings.Join(standardTimes[:], ", ") + " and the other fields in 'jlq help loggers'"
-	if field != "" {
-		cause, badValue = fmt.Sprintf("looked for %q", field), nil
-		badField, _ = cutZone(field)
+	if d := (timeDetector{record: obj, layout: layout}); d.walk(obj, timeFields()) && len(candidates) > 1 && (d.guesses > 1 || d.contested) {
+		cause = "several fields hold a time"
+	}
+	if named != "" {
+		cause, badValue = fmt.Sprintf("looked for %q", named), nil
+		badField, _ = cutZone(named)
 		if _, raw, kind := namedTime(obj, field); kind == notTime {
 			badValue = raw
 		}
 		if i := strings.LastIndexByte(badField, '@'); i > 0 && badField[i-1] != '.' && badValue == nil {
-			return fmt.Sprintf("%s; %q is not a known zone; use a name such as Europe/Berlin or an offset such as +01:00", cause, badField[i+1:])
+			return fmt.Sprintf("%s; %q is not a known zone; use a name such as Europe/Berlin or an offset, as in %s",
+				cause, badField[i+1:], TimeFlags(badField[:i]+"@+01:00"))
 		}
 	}
 	advice := "use --time-field FIELD to name the timestamp field"
 	if badValue != nil {
 		text := string(AppendUnescaped(nil, unquote(badValue)))
 		cause = fmt.Sprintf("cannot parse %.100q in field %q", text, badField)
-		advice = "see 'jlq help loggers' for the formats, or use --time-field FIELD to name another field"
-		if _, kind := valueTime(badValue, time.FixedZone("", 0)); kind != notTime {
+		if layout != "" {
+			cause += fmt.Sprintf(" with the layout %q", layout)
+		}
+		advice = "see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT"
+		fields := candidates
+		candidates = nil
+		if _, kind := fieldTime(nil, badValue, layout, someZone); kind != notTime {
 			cause += ": the zone abbreviation is ambiguous or unknown"
-			advice = "give the zone or UTC offset, as in --time-field " + human.ShellQuote(badField+"@+01:00")
-			candidates = nil
+			advice = "give the zone or UTC offset, as in " + TimeFlags(badField+"@+01:00"+layoutMark+layout)
 			for word := range strings.FieldsSeq(text) {
 				for _, zone := range ambiguousZones[word] {
-					candidates = append(candidates, badField+"@"+zone)
+					suggest(badField+"@"+zone, layout)
 				}
 			}
+		} else {
+			if named == "" && (len(fields) > 0 || timeFields().child([]byte(badField)) == nil) {
+				named = badField // detection might not choose it
+			}
+			for _, fitting := range layoutsFor(badValue) {
+				suggest(named, fitting)
+			}
+			candidates = append(candidates, fields...)
 		}
 	}
 	if len(candidates) > 0 {
-		for i, name := range candidates {
-			candidates[i] = "--time-field " + human.ShellQuote(name)
-		}
 		advice = "try " + strings.Join(candidates, " or ")
 	}
 	return cause + "; " + advice
+}
+
+// layoutsFor returns a layout for each usual reading of a raw value.
+func layoutsFor(raw []byte) (layouts []string) {
+	dates := []string{"%b %d", "%a %b %d", "%d %b", "%d %b %y", "%a, %d %b %y", "%A, %d-%b-%y", "%b %d, %y", "%m%d"}
+	for _, order := range []string{"%d/%m/%Y", "%m/%d/%Y", "%d/%m/%y", "%m/%d/%y", "%y/%m/%d", "%d/%b/%y", "%d/%m", "%m/%d"} {
+		dates = append(dates, order, strings.ReplaceAll(order, "/", "-"), strings.ReplaceAll(order, "/", "."))
+	}
+	rests := []string{""}
+	for _, gap := range []string{" ", ", ", "T", ":", " - "} {
+		for _, hours := range []string{"%H:%M:%S", "%H:%M", "%H:%M:%S:%f", "%H.%M.%S", "%I:%M:%S %p", "%I:%M %p", "%I.%M.%S %p"} {
+			rests = append(rests, gap+hours, gap+hours+" %z")
+		}
+	}
+	for _, date := range dates {
+		i := slices.IndexFunc(rests, func(rest string) bool {
+			_, ok := parseLayout(raw, date+rest, someZone)
+			return ok
+		})
+		if i >= 0 && resemblesTime(raw) {
+			layouts = append(layouts, date+rests[i])
+		}
+	}
+	return layouts
 }
 
 // namesTime reports whether a large number in the named field is more likely a time than an ID.

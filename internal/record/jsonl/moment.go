@@ -49,10 +49,7 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if t, ok := parseClockIn([]byte(text), now.Location()); ok {
 		return t, nil
 	}
-	c := clock{text: []byte(text)}
-	if len(text) > 1 && text[1] == ':' {
-		c.text = []byte("0" + text) // 9:30
-	}
+	c := clock{text: plainSpaces([]byte(text))}
 	if at := midnight.Add(c.hours()); !c.bad && c.end() {
 		return wallTime(at, now.Location()), nil
 	}

@@ -66,7 +66,7 @@ func TestParseMomentRefuses(t *testing.T) {
 		":02":                 "is not a time",
 		"2026-02-30":          "is not a time",
 		"2026/01-02":          "is not a time",
-		"2026.01.02":          "is not a time",
+		"01/02/2026":          "is not a time",
 		"31/Feb/2026:1:1:1":   "is not a time",
 		"02/Foo/2026":         "is not a time",
 		"02/Ja":               "is not a time",

@@ -12,7 +12,7 @@ type Origin struct {
 // that the user named has no substitute.
 func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 	t, ok := Time(rec, field)
-	if ok || field != "" || o.Time.IsZero() {
+	if ok || !DetectsTime(field) || o.Time.IsZero() {
 		return t, ok
 	}
 	return o.Time, true

@@ -18,7 +18,8 @@ const (
 //
 //   - RFC 3339, also with slashes, with a space for the T, without separators, or
 //     without the seconds, time of day or zone. The default zone is UTC.
-//   - the formats of Apache, HTTP, date(1) and [time.Time.String]
+//   - any date with a four-digit year that starts with the year, names the month
+//     in English, or has the form 2.3.2026, with a 24-hour or 12-hour time of day
 //   - a number, also in a string, of units since 1970: seconds below 10^11,
 //     milliseconds below 10^14, microseconds below 10^17, and otherwise
 //     nanoseconds. Fractions are exact to the nanosecond.

@@ -35,7 +35,6 @@ func abbreviationOffset(name []byte, wall time.Time, loc *time.Location) (time.D
 		return time.Duration(hours * float64(time.Hour)), true
 	}
 	for _, shift := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
-		// The length excludes AM and PM.
 		if used, offset := wall.Add(shift).In(loc).Zone(); used == string(name) || used == "" && len(name) > 2 {
 			return time.Duration(offset) * time.Second, true
 		}
@@ -72,7 +71,8 @@ func loadZone(name string) *time.Location {
 	}
 	var loc *time.Location
 	c := clock{text: []byte(name)}
-	if offset := c.zone(time.Time{}, time.UTC); !c.bad && c.end() {
+	// GMT+1 is east of Greenwich in JavaScript and west of it in TZ, so it is not a name.
+	if offset := c.zone(time.Time{}, time.UTC); !c.bad && c.end() && strings.IndexAny(name, "+-") < 3 {
 		loc = time.FixedZone("", int(offset/time.Second))
 	} else if loaded, err := time.LoadLocation(name); err == nil {
 		loc = loaded
