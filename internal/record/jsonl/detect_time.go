@@ -200,8 +200,15 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 	case d.visited > 2 || f.key == "@timestamp":
 	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), bytes.HasPrefix(rest, []byte(`,"pid"`)):
 		return true
-	case d.visited == 1 && f.rank == 0: // only structlog, whose "timestamp" ends the record, can start with an attribute
-		return !bytes.Contains(rest[max(0, len(rest)-80):], []byte(`mp"`))
+	case d.visited == 1 && f.rank == 0:
+		// Only structlog can start with an attribute. Its last key is known, and has a short value.
+		i := len(rest) - 1
+		for stop := max(0, i-40); i > stop && (rest[i] != ':' || rest[i-1] != '"'); {
+			i--
+		}
+		if !bytes.HasSuffix(rest[:i], []byte(`"timestamp"`)) && !bytes.HasSuffix(rest[:i], []byte(`"level"`)) {
+			return true
+		}
 	case d.visited == 2:
 		for range 3 { // zap: logger and caller may precede msg
 			if bytes.HasPrefix(rest, []byte(`,"msg"`)) {
