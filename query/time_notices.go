@@ -49,7 +49,7 @@ func (r *run) reportTimes() {
 		}
 		if indexable && !r.NoSearchIndex {
 			if r.Times.Field != "" {
-				index = "--time-field " + human.ShellQuote(r.Times.Field) + " "
+				index = jsonl.TimeFlags(r.Times.Field) + " "
 			}
 			index = fmt.Sprintf(", or run: jlq index --search %s%s", index, human.ShellQuote(path))
 		}

@@ -21,5 +21,5 @@ func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 // ok. It is better than a number that is probably a duration. A field that the user named has
 // no substitute.
 func (o *Origin) Replaces(t time.Time, ok bool, field string) bool {
-	return o != nil && !o.Time.IsZero() && field == "" && (!ok || unixKind(t) != timestamp)
+	return o != nil && !o.Time.IsZero() && DetectsTime(field) && (!ok || unixKind(t) != timestamp)
 }
