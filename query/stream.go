@@ -141,16 +141,17 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 			return nil, err
 		}
 		opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
-		private.Of(opts).SetName(from.path)
+		sources[i] = &Source{path: from.path, plain: true}
+		if private.Of(opts).SetName(from.path); origins.file != nil {
+			private.Of(opts).SetOrigins(origins.at)
+			sources[i].origins = origins
+		}
 		log, err := reader.Open(file.Name(), opts)
 		if err != nil {
 			return nil, err
 		}
 		cleanup = append(cleanup, log.Close)
-		sources[i] = &Source{path: from.path, plain: true, log: Input{Log: log, ID: from.log.ID}}
-		if origins.file != nil {
-			sources[i].origins = origins
-		}
+		sources[i].log = Input{Log: log, ID: from.log.ID}
 	}
 	spooled := Union(sources...)
 	spooled.owned = &cleanup

@@ -93,6 +93,8 @@ type Options struct {
 	FS vfs.FS
 
 	name string // takes precedence over Name
+
+	origins jsonl.Origins // nil unless the file is a decoded copy of a stream
 }
 
 var discard = slog.New(slog.DiscardHandler)

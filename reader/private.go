@@ -5,6 +5,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -23,6 +24,9 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 
 // SetName replaces the path of a temporary copy in the messages of searches by time.
 func (o *privateOptions) SetName(name string) { o.name = name }
+
+// SetOrigins gives the records of a temporary copy the times of their prefixes or envelopes.
+func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins }
 
 // Attach opens a log in the process of its writer. Records are visible as soon as live
 // publishes them. pairs lists the segments; if it is nil, Attach reads the directory.

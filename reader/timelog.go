@@ -51,7 +51,7 @@ func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Se
 func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	c.Log, c.Name = t, cmp.Or(l.opts.name, l.opts.Name, l.loc.String())
-	c.Logger, c.Checked, c.Unordered = l.logger, &l.ordered, l.unordered
+	c.Logger, c.Checked, c.Unordered, c.Origins = l.logger, &l.ordered, l.unordered, l.opts.origins
 	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, new(timesearch.Notes)), private.Of(l).Place().Bare
 	if c.File != nil {
 		c.Notes.Zones = nil // their keys are offsets

@@ -204,7 +204,10 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 			return o, err
 		}
 		o.Records++
-		t, ok := jsonl.Time(rec.Data, field)
+		t, ok, err := l.opts.origins.TimeOf(rec.Data, field, rec.Position)
+		if err != nil {
+			return o, err
+		}
 		if !ok {
 			o.Timeless++
 			continue

@@ -23,3 +23,17 @@ func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 func (o *Origin) Replaces(t time.Time, ok bool, field string) bool {
 	return o != nil && !o.Time.IsZero() && DetectsTime(field) && (!ok || unixKind(t) != timestamp)
 }
+
+// Origins returns the origin of the record at a byte position, or nil if it has none. It must be
+// safe for concurrent use.
+type Origins func(position int64) (*Origin, error)
+
+// TimeOf is like [Origin.TimeOf] for the record at position. find may be nil.
+func (find Origins) TimeOf(rec []byte, field string, position int64) (t time.Time, ok bool, err error) {
+	var o *Origin
+	if find != nil {
+		o, err = find(position)
+	}
+	t, ok = o.TimeOf(rec, field)
+	return t, ok, err
+}

@@ -167,7 +167,7 @@ func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 			t.share = share.From(o.Name)
 		}
 		if log != t.notes.Log {
-			share.Observe(&t.notes)
+			t.observe()
 			t.notes.Log = log
 		}
 	}

@@ -109,6 +109,7 @@ type Config struct {
 	Start, End uint64 // the keys of the log
 	Name       string // of the log, for messages
 	Logger     *slog.Logger
+	Origins    jsonl.Origins             // may be nil
 	Checked    *atomic.Pointer[Checked]  // shared by the searches of one log
 	Surveyed   *atomic.Pointer[Surveyed] // likewise
 	Notes      *Notes                    // not nil
@@ -174,7 +175,9 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if s.File != nil {
 				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
 			}
-			p.time, p.timed = jsonl.Time(p.data, s.Field)
+			if p.time, p.timed, err = s.Origins.TimeOf(p.data, s.Field, positions[i]); err != nil {
+				return err
+			}
 			if s.untimed = s.untimed || p.time.Unix() < year1990; !visit(p) {
 				return nil
 			}
