@@ -77,6 +77,8 @@ func (r *run) notify(e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
+	case r.relation != nil && r.relation.repeats(e):
+		return
 	case e.Kind >= Damaged && e.Kind <= Invalid:
 		if r.quiet.Load() {
 			return

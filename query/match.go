@@ -122,7 +122,7 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		complete := err == nil
 		switch r.Take.kind {
 		case takeFirst:
-			complete = complete && r.stats.Matched < r.Take.n
+			complete = complete && (r.stats.Matched < r.Take.n || r.sorter != nil)
 		case takeLast: // Step drops matches after they were counted
 			complete = complete && r.stats.Matched*max(r.Step, 1) < r.Take.n
 		case takeFraction:

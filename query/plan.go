@@ -1,10 +1,12 @@
 package query
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sort"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
@@ -59,7 +61,7 @@ func (r *run) newPlan() plan {
 	}
 	simpleTail := r.Take.kind == takeLast && r.seekable() && !r.matches()
 	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
-	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
 	p.access = r.chooseAccess(p.bulk)
 	p.stages = r.chooseStages(p.access.does, p.first)
 	return p
@@ -77,6 +79,8 @@ const minStride = 16
 // chooseAccess returns the cheapest access path that can answer the query.
 func (r *run) chooseAccess(bulk bool) accessPath {
 	switch {
+	case r.relation != nil && len(r.relation.values) == 0:
+		return accessPath{"read nothing", needEnd, func(func(*row) error) error { return nil }, 0}
 	case r.Follow && r.seekable():
 		in := r.inputs[0]
 		live := func(emit func(*row) error) error { return r.follow(in.arrivals(in.live))(emit) }
@@ -104,6 +108,19 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 // anyValidRecord is a filter that only validates the records.
 const anyValidRecord = "true"
 
+var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // a constant cannot fail
+
+// prepareKeys sets up Sort and Related, which read fields and so need valid records.
+func (r *run) prepareKeys() {
+	if len(r.Sort) > 0 && !r.countOnly {
+		r.sorter, r.Filter = r.newSorter(), cmp.Or(r.Filter, validRecords)
+	}
+	if r.Related != "" {
+		r.relation = &relation{values: map[string]struct{}{}, reported: map[string]bool{}}
+		r.Filter = cmp.Or(r.Filter, validRecords)
+	}
+}
+
 // chooseStages returns the stages that follow an access path.
 func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	limited := first != unlimited
@@ -115,6 +132,8 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 		{validates, true, stage{name: "validate"}},
 		{r.Filter != nil && !validates, true, stage{name: "filter"}},
 		{r.Grep != nil, true, stage{name: "grep"}},
+		{r.relation != nil, true, stage{name: r.relation.name(r.Related)}},
+		{r.sorter != nil, false, stage{r.sorter.name(), r.sorter.sort}},
 		{r.Shuffle, true, stage{name: "shuffle"}},
 		{r.Take.each, true, stage{name: "limit each log"}},
 		{r.Context != nil, does&doesContext != 0, stage{"context", r.addContext}},
@@ -144,7 +163,7 @@ const maxReadAhead = 16
 func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
 	r := in.run
-	short := r.first < 1000 || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
+	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
 	switch {
 	case in.sequential() && r.Positions:
 		return byRecord, in.rows(in.sequentialRecords)

@@ -14,7 +14,7 @@
 //
 // The parts of a query apply in this order:
 //
-//	Range, Times → Order, Reverse → Filter, Grep → Take, Context, Step → JQ
+//	Range, Times → Order, Reverse → Filter, Grep → Related → Sort → Take, Context, Step → JQ
 //
 // The engine picks the cheapest way to read: index arithmetic, point reads, a
 // block copy, or a block scan on all cores. Unless it follows the log, a query
@@ -25,8 +25,8 @@
 // ignores a stale or damaged index, with a [Warning] event.
 //
 // A query takes no lock and never modifies a log. Its memory does not grow with the
-// log or the result, except as described at [Last], [Sample], Query.Times and
-// Query.Shuffle. It stops promptly when its context ends and returns the context's
+// log or the result, except as described at [Last], [Sample], Query.Times,
+// Query.Shuffle and Query.MaxBytes. It stops promptly when its context ends and returns the context's
 // cause. No goroutine outlives it, except one that is blocked on a FIFO or io.Reader.
 //
 // Retention may trim a log during a query. Each partition is read from the first
@@ -91,6 +91,25 @@ type Query struct {
 	// Filter and Grep select the records that match both. Nil matches every record.
 	Filter *Filter
 	Grep   *Grep
+
+	// Related, if not empty, names a field as in Grouping.By. The matches are then replaced by
+	// all records in which that field has the value of some match. A missing field, null and ""
+	// relate to nothing, and a [Warning] event counts the matches that are left out for that reason.
+	// The query reads the log twice, up to the same end, and so spools a stream. Range and Times
+	// limit both passes. Spans and Take limit only the second, so pages share their values.
+	// Related requires Filter or Grep, and cannot be combined with Follow or Context.
+	Related string
+
+	// Sort orders the matches by its first key, then by the next, and then in reading order.
+	// Reverse inverts that order, except that missing values stay last. [Warning] events report
+	// a key that no record has, and strings whose text order is probably not meant.
+	// Sort cannot be combined with Follow, Context or any Take but [First].
+	Sort []SortKey
+
+	// MaxBytes limits the estimated memory of the records that Sort holds and, separately, of
+	// the values of Related; see [ErrMemoryLimit]. 0 means 1 GiB for Sort and 256 MiB for
+	// Related. With First(n), Sort holds about 2n records.
+	MaxBytes int64
 
 	// Context, if not nil, adds the records around each match. With both Filter and
 	// Grep, context records match Filter too.
@@ -162,7 +181,7 @@ const (
 type Context struct{ Before, After uint64 }
 
 // BadPolicy is a way to handle records that cannot be read or parsed. Only a query
-// with Filter or JQ parses records. Every skipped record is reported as an [Event].
+// with Filter, Related, Sort or JQ parses records. Every skipped record is reported as an [Event].
 type BadPolicy uint8
 
 const (
@@ -268,6 +287,12 @@ func (q *Query) validate() error {
 		return errors.New("query: Sample and Fraction cannot be combined with Follow or Context")
 	case q.Follow && q.Take.each:
 		return errors.New("query: FirstOfEach cannot be combined with Follow")
+	case len(q.Sort) > 0 && (q.Follow || q.Context != nil || kind > takeFirst || q.Take.each):
+		return errors.New("query: Sort cannot be combined with Follow, Context or any Take but First")
+	case q.Related != "" && (q.Follow || q.Context != nil || !q.matches()):
+		return errors.New("query: Related requires Filter or Grep, and cannot be combined with Follow or Context")
+	case q.MaxBytes < 0:
+		return errors.New("query: MaxBytes must not be negative")
 	case q.Shuffle && !q.samples():
 		return errors.New("query: Shuffle requires Sample or Fraction")
 	case !(q.Take.fraction >= 0 && q.Take.fraction <= 1):

@@ -96,6 +96,12 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	id.Offset = rec.Offset
 	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
 	out.kind, out.err = r.classify(rec.Data, false, nil)
+	if out.kind == match && r.relation != nil {
+		var related bool
+		if related, out.err = r.relates(&r.relation.serial, &out.Record); !related {
+			out.kind = excluded
+		}
+	}
 	return emit(out)
 }
 

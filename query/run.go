@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
+	"example.com/jlq/reader"
 )
 
 // A stream calls emit for each of its rows, in order, and returns the first error.
@@ -64,6 +65,10 @@ type run struct {
 	inputs []*input
 	words  func() *words.Need // neededWords, computed once
 
+	sorter   *sorter                // nil without Sort
+	relation *relation              // nil without Related
+	ends     map[logKey]reader.Span // the bounds of each log, if two passes must agree on them
+
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
 
@@ -107,9 +112,10 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		}
 		r.Range.From, r.Take = Bound{Kind: AtStart}, Last(from.N)
 	}
+	r.prepareKeys()
 	// One forward pass in bounded memory cannot answer these queries.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
-	if r.source.streamed && randomAccess {
+	if r.source.streamed && (randomAccess || r.relation != nil) {
 		if r.source, err = r.source.spool(ctx, r.Notify, r.OnBad); err != nil {
 			return Stats{}, err
 		}
@@ -120,6 +126,11 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err := r.openInputs(); err != nil {
 		return Stats{}, err
 	}
+	if r.relation != nil {
+		if err := r.relate(); err != nil {
+			return r.stats, err
+		}
+	}
 	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
 	if r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()
@@ -127,7 +138,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	r.Take.each = r.Take.each && r.source.members != nil
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
 	r.plan = r.newPlan()
-	if err = r.resolve(r.access.needs); err == nil && r.Explain {
+	if err = r.resolveToEnds(r.access.needs); err == nil && r.Explain {
 		r.explainPlan()
 	}
 	if err != nil || r.first == 0 {

@@ -24,6 +24,8 @@ type task struct {
 	partial partial
 	format  Formatter // nil until the consumer provides one
 	notes   filter.Notes
+	sieve   *sieve       // for Query.Sort, on first use
+	values  *valueReader // for Query.Related, on first use
 	matches uint64
 	scanned int64 // bytes
 	err     error // follows the entries
@@ -183,7 +185,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, sieve: t.sieve, values: t.values, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
@@ -200,7 +202,7 @@ func (t *task) full() bool {
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
 		return true
 	}
-	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
 }
 
 // add scans one block. A single predicate searches the block as a whole, which is
@@ -229,7 +231,7 @@ func (t *task) add(lines reader.Lines) {
 	switch {
 	case r.bulk && r.everyRecord():
 		t.addLines(0, len(block), match)
-	case onlyFilter && t.partial != nil && lines.Valid && r.Filter.compiled.OnlyValidates():
+	case onlyFilter && t.partial != nil && lines.Valid && r.Filter.compiled.OnlyValidates() && r.relation == nil:
 		n := 0
 		for line := range bytes.Lines(block) {
 			t.partial.Add(line[: len(line)-1 : len(line)-1])
@@ -334,6 +336,17 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
 	if t.rec.Position = -1; first {
 		t.rec.Position = 0 // a format drops the byte order mark there
+	}
+	if kind == match && r.relation != nil {
+		var related bool
+		if related, err = r.relates(&t.values, &t.rec); err != nil {
+			kind, bulk = excluded, false
+		} else if !related {
+			return
+		}
+	}
+	if kind == match && r.sorter != nil && t.outranked() {
+		return
 	}
 	switch {
 	case !bulk, r.countOnly:

@@ -19,7 +19,13 @@ import (
 // trialRecords is the number of records that endsEarly reads at most.
 var trialRecords uint64 = 1000
 
-const noWords = "the query requires no whole word, as == and grep -w do"
+// noWords explains why neededWords is nil.
+func (r *run) noWords() string {
+	if r.relation != nil {
+		return "the related values are none or too many, are computed, or include one without a word"
+	}
+	return "the query requires no whole word, as == and grep -w do"
+}
 
 // loadIndex sets in.index if the log has a search index that the query can use.
 func (in *input) loadIndex() {
@@ -33,7 +39,7 @@ func (in *input) loadIndex() {
 		in.noIndex = "the log has none"
 	case r.timed():
 	case r.words() == nil:
-		in.noIndex = noWords
+		in.noIndex = r.noWords()
 	case in.endsEarly():
 		in.noIndex = "the query reaches its limit within the first records"
 	}
@@ -73,7 +79,7 @@ func (in *input) loadIndex() {
 // of loading the index grows with the log, so it would dominate such a query.
 func (in *input) endsEarly() bool {
 	r := in.run
-	if r.Take.kind != takeFirst && r.Take.kind != takeLast || r.Take.n > trialRecords || !r.wholeRange() || r.JQ != nil {
+	if r.Take.kind != takeFirst && r.Take.kind != takeLast || r.Take.n > trialRecords || !r.wholeRange() || r.JQ != nil || r.sorter != nil || r.relation != nil {
 		return false
 	}
 	log := in.log.View(in.ctx, reader.ViewOptions{})
@@ -99,6 +105,9 @@ func (in *input) endsEarly() bool {
 
 // neededWords returns the words that every result has, apart from its context.
 func (r *run) neededWords() *words.Need {
+	if r.relation != nil {
+		return r.relation.need
+	}
 	var parts []*words.Need
 	if r.Filter != nil {
 		parts = append(parts, r.Filter.compiled.Words())
@@ -143,7 +152,7 @@ func (in *input) parts(s reader.Span) (parts []part) {
 func (in *input) wordsUnusable() string {
 	switch r := in.run; {
 	case r.words() == nil:
-		return noWords
+		return r.noWords()
 	case r.Take.kind == takeFraction:
 		return "sampling a fraction cannot skip blocks"
 	case in.byteRanges != nil:

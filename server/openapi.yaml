@@ -110,6 +110,7 @@ paths:
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
         - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/related"}
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
@@ -118,6 +119,7 @@ paths:
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
+        - {$ref: "#/components/parameters/sort"}
         - {name: limit, in: query, description: The maximum number of records to return. The default is all., schema: {type: integer, minimum: 0}}
         - {name: follow, in: query, description: Wait for new records and send events., schema: {type: boolean}}
         - {name: cursor, in: query, description: Where to start following. It replaces `since` and the start of `offset`., schema: {type: string}}
@@ -161,6 +163,7 @@ paths:
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
         - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/related"}
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
@@ -169,6 +172,7 @@ paths:
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
+        - {$ref: "#/components/parameters/sort"}
         - {name: limit, in: query, description: The maximum number of records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
         - {name: cursor, in: query, description: "Where to start within the selected records. `@TIME` is the position of a time in each partition.", schema: {type: string}}
         - {$ref: "#/components/parameters/truncate"}
@@ -200,6 +204,7 @@ paths:
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
         - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/related"}
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
@@ -239,6 +244,7 @@ paths:
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
         - {$ref: "#/components/parameters/ignore_case"}
+        - {$ref: "#/components/parameters/related"}
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/time_field"}
@@ -521,6 +527,22 @@ components:
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning.", schema: {type: string, enum: [fail, skip], default: fail}}
     order: {name: order, in: query, description: How to combine the partitions of a topic., schema: {type: string, enum: [time, partition], default: time}}
     reverse: {name: reverse, in: query, description: Read the last record first., schema: {type: boolean}}
+    sort:
+      name: sort
+      in: query
+      description: |
+        Sort by these keys, such as `latency_ms:desc,user.id`. Ties keep their order, and missing values come last.
+        `reverse` inverts the keys and the ties. The status is 422 if the records to return need more than 32 MiB.
+        A sorted page is the only one: its `start` and `end` are empty, and `cursor` is refused. So is `follow`.
+      schema: {type: string}
+    related:
+      name: related
+      in: query
+      description: |
+        Select every record in which this field has the same value as in a match of `where`, `level` or `grep`.
+        `offset`, `since` and `until` limit both the matches and the result. Each page takes its values from the
+        whole range as it is then, whatever the cursor. The status is 422 if they need more than 32 MiB. `follow` is refused.
+      schema: {type: string}
     truncate: {name: truncate, in: query, description: Cut the data and message of an Entry to this many bytes., schema: {type: integer, minimum: 0}}
     dry_run: {name: dry_run, in: query, description: Report the change without making it., schema: {type: boolean}}
     from: {name: from, in: query, description: The clients that the change applies to., schema: {type: string, enum: [both, producers, consumers], default: both}}

@@ -71,6 +71,9 @@ func (s *Server) readPage(c *call) error {
 	var at cursor
 	var atTime *query.Query
 	c.param("cursor", func(text string) (err error) {
+		if q.Sort != nil {
+			return errors.New("sorted records form a single page; raise limit, or use the records route")
+		}
 		if !strings.HasPrefix(text, "@") {
 			at, err = parseCursor(text)
 			return err
@@ -125,8 +128,13 @@ func (s *Server) readPage(c *call) error {
 	}
 
 	records, end, size := []entry{}, maps.Clone(start), 0
-	q.Take = query.First(limit)
+	if q.Take = query.First(limit); q.Sort != nil {
+		q.Take = query.First(limit + 1) // shows whether there are more
+	}
 	_, err = l.source.Run(c.ctx, &q.Query, func(rec *query.Record) error {
+		if uint64(len(records)) == limit {
+			return errPageFull
+		}
 		e := newEntry(rec, q.Times.Field, truncate)
 		records = append(records, e)
 		if end[e.Partition] = e.Offset; !q.Reverse {
@@ -143,13 +151,17 @@ func (s *Server) readPage(c *call) error {
 	if err == nil && uint64(len(records)) < limit {
 		maps.Copy(end, finish)
 	}
+	more := !maps.Equal(end, finish)
+	if q.Sort != nil { // a position in the log is no position in the sorted order
+		start, end, more = nil, nil, err == errPageFull
+	}
 	return c.reply(struct {
 		Records []entry `json:"records"`
 		Start   string  `json:"start"`
 		End     string  `json:"end"`
 		More    bool    `json:"more"`
 		notes
-	}{records, start.String(), end.String(), !maps.Equal(end, finish), q.notes})
+	}{records, start.String(), end.String(), more, q.notes})
 }
 
 // cursor is a position between records: an offset for each partition. Reading forward

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
@@ -79,6 +81,18 @@ func (p *params) selection() *selection {
 		q.Grep, err = query.CompileGrep([]string{pattern}, &opts)
 		p.reject("grep", err)
 	}
+	q.MaxBytes = maxGroupBytes
+	p.param("related", func(text string) error {
+		fields, err := recordfmt.SplitFields(text)
+		switch {
+		case len(fields) != 1:
+			return cmp.Or(err, errors.New("expected one field, such as trace_id"))
+		case q.Filter == nil && q.Grep == nil:
+			return errors.New("the parameter requires where, level or grep")
+		}
+		q.Related = fields[0]
+		return nil
+	})
 	if q.OnBad = query.Fail; p.choice("on_bad", "fail", "skip") == "skip" {
 		q.OnBad = query.Skip
 	}
@@ -90,6 +104,7 @@ func (p *params) order(q *selection) {
 	if q.Reverse = p.flag("reverse"); p.choice("order", "time", "partition") == "partition" {
 		q.Order = query.ByPartition
 	}
+	q.Sort = parsed(p, "sort", nil, query.ParseSort)
 }
 
 // openRange is like openLog, and also checks that a record ID in r belongs to that log.

@@ -39,6 +39,10 @@ func (t *tail) run() error {
 	switch {
 	case t.Reverse:
 		t.reject("reverse", errors.New("a live tail cannot be read in reverse"))
+	case t.Sort != nil:
+		t.reject("sort", errors.New("a live tail cannot be sorted"))
+	case t.Related != "":
+		t.reject("related", errors.New("a live tail cannot read the log twice"))
 	case t.has("until"):
 		t.reject("until", errors.New("a live tail has no end"))
 	case t.Range.To.Kind != query.AtEnd:

@@ -19,11 +19,32 @@ The partitions of a topic are merged by timestamp (see --order). A record withou
 timestamp follows the previous record of its partition. For a topic, -o takes times, or
 record IDs that select one partition: orders-0@42 or orders-0@42:50.
 
+--sort orders records by the values of fields, as filters order them. Ties keep their order,
+and missing and null values come last in both directions. -r inverts the keys and the ties.
+Sorting precedes -n, --step and --jq. Besides a field, a key can be:
+
+  level()          the detected level, by severity
+  time()           the detected time
+  time(.field)     timestamps in any zone and precision
+  number(.field)   numbers, also those in strings such as "900"
+  duration(.field) strings such as "1.5s" and "20ms"
+
+With -n N, cat holds about 2N records. It fails if the records need more than 1 GiB.
+
+--related FIELD prints each record whose FIELD has the same value as in a match of --where or
+--level, in any of the LOGs. Values compare as in 'count --by'. A missing field, null and ""
+relate to nothing, and a warning counts the matches that are left out for that reason.
+-o, --since and --until limit both the matches and the related records. -n limits the output.
+cat reads the logs twice, and first copies a pipe or compressed file to $TMPDIR. It fails if
+the values need more than 256 MiB.
+
 ` + logsHelp,
 		Example: `  jlq cat -o 100:200 orders
   jlq cat -r -n 5 -F pretty app.jsonl
   jlq cat -o @-3h:now orders | jq .level
   jlq cat -o orders-0@42: orders
+  jlq cat --sort latency_ms:desc -n 10 app.jsonl
+  jlq cat --level error --related trace_id app.jsonl
   jlq cat --order time --since -1d app.jsonl*
   kubectl logs -f pod | jlq cat -F log
   jlq cat -F csv --fields ts,level,user.id app.jsonl
@@ -40,6 +61,8 @@ record IDs that select one partition: orders-0@42 or orders-0@42:50.
 func (f *printFlags) addCat(cmd *cobra.Command) {
 	f.add(cmd, "the range to print", "print at most N records (default all)")
 	f.addStep(cmd)
+	f.addSort(cmd)
+	f.addRelated(cmd)
 	f.context.add(cmd, "match")
 	cmd.Flags().BoolVarP(&f.reverse, "reverse", "r", false, reverseUsage)
 }

@@ -81,6 +81,7 @@ count. For a topic it prints a record ID for each partition, including hidden on
 	}
 	c.add(cmd, "the range to count")
 	c.where.add(cmd)
+	c.addRelated(cmd)
 	c.groups.add(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per group")
 	cmd.Flags().BoolVar(&c.next, "next", false, "print the offset of the next append")

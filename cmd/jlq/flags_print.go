@@ -33,6 +33,7 @@ type printFlags struct {
 	// Only some of the commands register these.
 	context          contextFlags
 	step             uint64
+	sort             []query.SortKey
 	reverse, vimgrep bool
 }
 
@@ -63,6 +64,25 @@ func (f *printFlags) addStep(cmd *cobra.Command) {
 		}
 		return nil
 	}), "step", "print only the first of every K records")
+}
+
+func (f *printFlags) addSort(cmd *cobra.Command) {
+	cmd.Flags().Var(parsed("KEYS", func(text string) error {
+		keys, err := query.ParseSort(text)
+		f.sort = append(f.sort, keys...)
+		return err
+	}), "sort", "sort by `KEYS`, each FIELD or FIELD:desc, such as latency_ms:desc,user.id (repeatable; see 'jlq help cat')")
+}
+
+func (f *selectFlags) addRelated(cmd *cobra.Command) {
+	cmd.Flags().Var(parsed("FIELD", func(text string) error {
+		fields, err := recordfmt.SplitFields(text)
+		if len(fields) != 1 {
+			return cmp.Or(err, errors.New("expected one field, such as trace_id"))
+		}
+		f.related = fields[0]
+		return nil
+	}), "related", "select all records that share the value of `FIELD`, such as trace_id, with a match (see 'jlq help cat')")
 }
 
 const (

@@ -71,6 +71,7 @@ type selectFlags struct {
 	slack        reader.TimeRange // only Slack, SlackTime and Scan
 	where        whereFlag        // registered by the command, since filter takes it as an argument
 
+	related                string // registered by addRelated
 	explain, noSearchIndex bool
 }
 
@@ -103,6 +104,9 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 		q.OnBad = query.Skip
 	} else if cmd.Flags().Changed("on-bad") {
 		q.OnBad = query.Fail
+	}
+	if q.Related = f.related; f.related != "" && !f.where.Given() && cmd.Name() != "grep" {
+		return nil, &usageError{fmt.Errorf("%s: --related requires --where or --level", cmd.Name()), "select the records to start from, as in: --level error --related " + human.ShellQuote(f.related)}
 	}
 	if f.where.Given() {
 		q.Filter, err = f.where.compile(cmd)

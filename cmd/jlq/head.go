@@ -22,6 +22,8 @@ func (a *app) headCmd() *cobra.Command {
 	f.add(cmd, "the range to read", "print N records")
 	f.where.add(cmd)
 	f.addStep(cmd)
+	f.addSort(cmd)
+	f.addRelated(cmd)
 	f.context.add(cmd, "match")
 	return cmd
 }

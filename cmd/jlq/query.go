@@ -37,6 +37,8 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	}
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
 		err = ambiguousOffset(s.path, f.offsets.text)
+	} else if errors.Is(err, query.ErrMemoryLimit) {
+		err = &usageError{err, "narrow the query with --where or --since; --sort also needs less with -n; for more, use DuckDB"}
 	}
 	events.Finish()
 	return s.finish(err)
@@ -61,7 +63,10 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	p.Valid, p.RawText = (q.Filter != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
+	if q.Sort = f.sort; f.context.largest() > 0 && (q.Sort != nil || q.Related != "") {
+		return nil, nil, &usageError{errors.New("-A, -B and -C cannot be combined with --sort or --related"), "add --offsets, and print the records around one with 'jlq cat -o A:B'"}
+	}
+	p.Valid, p.RawText = (q.Filter != nil || q.Sort != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
 	q.Reverse, q.Step, q.TrimBlankLines = f.reverse, f.step, f.format.needsJSON()
 	q.OptionalOffsets, q.Positions = !p.Layout.Offsets() && !lineNumbers, p.Layout.Positions()
 	if f.order.value == "partition" {
@@ -106,11 +111,11 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	if adjust != nil {
 		adjust(q)
 	}
-	if len(logs) > 1 && q.Order == query.BySource && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
+	if len(logs) > 1 && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
 		a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
 	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
-		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe())
+		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe() && q.Sort == nil && q.Related == "")
 		defer cancel(nil)
 		if f.vimgrep {
 			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}

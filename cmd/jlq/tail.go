@@ -60,7 +60,10 @@ Follow only the current file of a rotated set: each rotation replaces the others
 	c.add(cmd, "the range to read; with -f, the position to start at", "print N records (default 10)")
 	c.where.add(cmd)
 	c.context.add(cmd, "match")
+	c.addRelated(cmd)
+	c.addSort(cmd)
 	flags := cmd.Flags()
+	flags.Lookup("sort").Hidden = true // it only explains what to run instead
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	flags.Var(&c.idle, "idle-timeout", "with -f, exit when no record arrives for this long")
 	flags.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "with -f, exit at the current end of the log")
@@ -70,6 +73,10 @@ Follow only the current file of a rotated set: each rotation replaces the others
 
 func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
+	case c.sort != nil:
+		return &usageError{errors.New("tail: --sort is not supported"), "for the greatest values, run: jlq cat --sort FIELD:desc -n 10 LOG"}
+	case c.follow && c.related != "":
+		return &usageError{errors.New("tail: --related cannot be combined with -f, because it reads the log twice"), "remove -f"}
 	case c.follow && (c.ranged() && c.limit >= 0 || c.offsets.To.Kind != query.AtEnd || c.until.text != ""):
 		return &usageError{errors.New("tail: -f takes -n, or --since, or -o with a range that has no end"), seeHelp(cmd)}
 	case !c.follow && (c.idle > 0 || c.retry):

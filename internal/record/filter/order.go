@@ -1,0 +1,97 @@
+package filter
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/words"
+)
+
+// AppendOrder appends a key for a valid JSON value. [bytes.Compare] orders keys as a filter
+// orders their values, so equal values have equal keys. No key is a prefix of another, and
+// none begins with the byte 0 or 255.
+func AppendOrder(dst, raw []byte) []byte {
+	k := kindOf(raw)
+	switch dst = append(dst, byte(k)+1); k {
+	case kindNumber:
+		return parseDecimal(raw).appendOrder(dst)
+	case kindString:
+		text := inside(raw)
+		if bytes.IndexByte(text, '\\') < 0 { // only an escape can stand for a control character
+			return append(append(dst, text...), 0)
+		}
+		return appendTextOrder(dst, jsonl.AppendUnescaped(make([]byte, 0, 128), text))
+	case kindArray:
+		for element := range jsonl.Elements(raw) {
+			dst = AppendOrder(dst, element)
+		}
+		return append(dst, 0)
+	case kindObject:
+		members := membersOf(raw)
+		for _, m := range members {
+			dst = appendTextOrder(append(dst, 1), []byte(m.key))
+		}
+		dst = append(dst, 0)
+		for _, m := range members {
+			dst = AppendOrder(dst, m.value)
+		}
+	}
+	return dst
+}
+
+// appendTextOrder appends text and a final 0, which it keeps out of the text.
+func appendTextOrder(dst, text []byte) []byte {
+	for _, c := range text {
+		if c <= 1 {
+			dst, c = append(dst, 1), c+1
+		}
+		dst = append(dst, c)
+	}
+	return append(dst, 0)
+}
+
+// appendOrder appends the sign, the position of the point, and the digits.
+func (d decimal) appendOrder(dst []byte) []byte {
+	if dst = append(dst, byte(d.sign+1)); d.sign == 0 {
+		return dst
+	}
+	start := len(dst)
+	if d.huge == nil && -100 < d.point && d.point < 100 {
+		dst = append(dst, byte(128+d.point))
+	} else {
+		point := d.bigPoint()
+		dst = append(binary.BigEndian.AppendUint32(append(dst, 255), uint32(point.BitLen())), point.Bytes()...)
+		if point.Sign() < 0 {
+			ReverseOrder(dst[start:])
+		}
+	}
+	end := len(dst) // of the digits without trailing zeros
+	for _, digit := range d.digits {
+		if digit != '.' {
+			if dst = append(dst, digit); digit != '0' {
+				end = len(dst)
+			}
+		}
+	}
+	if dst = append(dst[:end], 0); d.sign < 0 {
+		ReverseOrder(dst[start:])
+	}
+	return dst
+}
+
+// ReverseOrder changes a key of [AppendOrder] in place, so that greater values come first.
+func ReverseOrder(key []byte) {
+	for i := range key {
+		key[i] = ^key[i]
+	}
+}
+
+// ValueWords is [Filter.Words] for the condition that a field equals a valid JSON value.
+func ValueWords(raw []byte) *words.Need {
+	o := operand{raw: raw, kind: kindOf(raw)}
+	if o.kind == kindString {
+		o.text = string(jsonl.AppendUnescaped(nil, inside(raw)))
+	}
+	return o.words()
+}

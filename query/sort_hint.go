@@ -1,0 +1,169 @@
+package query
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// keyProfile describes the values of one sort key, to notice an order that the user
+// does not mean.
+type keyProfile struct {
+	values, numbers uint64
+	blanks          uint64                     // the strings "" and "-", which loggers write for a missing value
+	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
+	scratch         []byte
+}
+
+// stringProfile describes strings that hold the same kind of value.
+type stringProfile struct {
+	count   uint64
+	example string // the least, which does not depend on how the work was divided
+	shape   string // of the first; text order is right among strings of one shape
+	mixed   bool   // text order may be wrong
+}
+
+// add notes the value of a column in rec.
+func (p *keyProfile) add(c *keyColumn, rec []byte) {
+	const maxLength, enoughText = 64, 1000
+	raw := c.value
+	if raw == nil {
+		return
+	}
+	if p.values++; c.how != asStored || raw[0] != '"' {
+		if c.how == asStored && raw[0] <= '9' {
+			p.numbers++
+		}
+		return
+	}
+	how := asStored
+	// Trying every reading would slow down the sort of ordinary text.
+	if text := p.strings[asStored].count - p.blanks; len(raw) <= maxLength && (text < enoughText || text < p.values/2) {
+		for how = asNumber; how < asLevel; how++ {
+			if p.scratch = how.append(p.scratch[:0], raw); len(p.scratch) > 0 {
+				break
+			}
+		}
+		if how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
+			how = asStored
+		}
+	}
+	if string(raw) == `"-"` || string(raw) == `""` {
+		p.blanks++
+	}
+	s := &p.strings[how]
+	if s.count++; s.count == 1 || string(raw) < s.example {
+		s.example = string(raw[:min(len(raw), maxLength)])
+	}
+	if how != asStored && !s.mixed {
+		shape, ordered := appendShape(p.scratch[:0], raw, how)
+		if s.count == 1 {
+			s.shape = string(shape)
+		}
+		p.scratch, s.mixed = shape, !ordered || s.shape != string(shape)
+	}
+}
+
+// appendShape appends what two strings must share for their text order to be the order of
+// their values. ordered is false if even that is not enough.
+func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
+	ordered = raw[1] != '-'
+	if how == asNumber {
+		ordered = ordered && !bytes.ContainsAny(raw, "eE")
+		raw, _, _ = bytes.Cut(raw[:len(raw)-1], []byte("."))
+	}
+	for _, c := range raw {
+		if '0' <= c && c <= '9' {
+			c = '0'
+		}
+		dst = append(dst, c)
+	}
+	if how == asTime {
+		const date = `"0000-00-00`
+		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // not AM or PM
+			if zone := bytes.LastIndexAny(raw[len(date):], "+-"); zone >= 0 {
+				dst = append(dst, raw[len(date)+zone:]...)
+			}
+		}
+	}
+	return dst, ordered
+}
+
+func (p *keyProfile) merge(other *keyProfile) {
+	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
+	for how, from := range other.strings {
+		if s := &p.strings[how]; s.count == 0 {
+			*s = from
+		} else if from.count > 0 {
+			s.count, s.example = s.count+from.count, min(s.example, from.example)
+			s.mixed = s.mixed || from.mixed || s.shape != from.shape
+		}
+	}
+}
+
+// doubt returns a warning if the key does not fit the records, or else "". samples are the
+// first records.
+func (p *keyProfile) doubt(key SortKey, samples [][]byte) string {
+	how, field := key.reading()
+	switch {
+	case p.values > 0:
+	case field == "":
+		return "no selected record has a time, so time() does not sort them; name the field with --time-field"
+	case how == asStored || how == asLevel:
+		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
+	default:
+		return fmt.Sprintf("no selected record has a %s in %s, so it does not sort them%s", readingNames[how], field, similarField(field, samples))
+	}
+
+	how, most := asStored, p.strings[asStored].count-p.blanks
+	for other := asNumber; other <= asLevel; other++ {
+		if n := p.strings[other].count; n > most {
+			how, most = other, n
+		}
+	}
+	s := p.strings[how]
+	if how == asStored && p.numbers > most {
+		how = asNumber // a few strings, such as "timeout", among numbers
+	}
+	if s.count == 0 || how == asStored || !s.mixed && s.count == p.values {
+		return ""
+	}
+	better := readingNames[how] + "(" + field + ")"
+	if _, err := filter.ParsePath("." + field); err == nil && !strings.ContainsAny(field, ".[") {
+		better = readingNames[how] + "(." + field + ")" // as in a filter
+	}
+	if how == asLevel {
+		better = filter.LevelField
+	}
+	if key.Descending {
+		better += ":desc"
+	}
+	return fmt.Sprintf("%s has strings, such as %q, that were sorted as text (%d of %d values); to sort by %s, use --sort %s",
+		field, strings.Trim(s.example, `"`), s.count, p.values, readingNames[how], human.ShellQuote(better))
+}
+
+// similarField returns the end of a message that names the field in samples that an absent
+// one probably means, or "".
+func similarField(field string, samples [][]byte) string {
+	similar := filter.Suggest(field, samples)
+	if _, err := filter.ParsePath(similar); err != nil {
+		return ""
+	}
+	return "; did you mean " + human.ShellQuote(similar) + "?"
+}
+
+// fieldSamples holds the first records of a query, for similarField.
+type fieldSamples struct {
+	records [][]byte
+	bytes   int
+}
+
+func (s *fieldSamples) add(record []byte) {
+	if s.bytes < 64<<10 {
+		s.records, s.bytes = append(s.records, bytes.Clone(record)), s.bytes+len(record)
+	}
+}

@@ -1,0 +1,162 @@
+package query
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// SortKey is one key of Query.Sort. Values are ordered as in a [Filter]. Records in which
+// the key is missing or null come last, in both directions.
+type SortKey struct {
+	// Field is named as in Grouping.By, or is one of these:
+	//
+	//	level()          the detected level, by severity
+	//	time()           the detected time, or that of Query.Times.Field
+	//	time(FIELD)      a timestamp in any zone and precision
+	//	number(FIELD)    a number, even if it is in a string
+	//	duration(FIELD)  a string such as "1.5s" or "20ms"
+	//
+	// A value that such a function cannot read counts as missing.
+	Field      string
+	Descending bool
+}
+
+// sortKeyText matches a key and the comma after it. A quoted name may contain commas.
+var sortKeyText = regexp.MustCompile(`(?s)((?:"(?:[^"\\]|\\.)*"|[^,])*?)(?i::(asc|desc))?\s*,`)
+
+// ParseSort parses the sort keys of the command line, such as "level():desc,user.id".
+// Each is FIELD, FIELD:asc or FIELD:desc.
+func ParseSort(text string) (keys []SortKey, err error) {
+	for _, m := range sortKeyText.FindAllStringSubmatch(text+",", -1) {
+		keys = append(keys, SortKey{strings.TrimSpace(m[1]), strings.EqualFold(m[2], "desc")})
+	}
+	if _, err := newKeyReader(keys, ""); err != nil {
+		return nil, err
+	}
+	return keys, nil
+}
+
+// reading is a way to read a value for its order.
+type reading uint8
+
+const (
+	asStored reading = iota
+	asNumber
+	asDuration
+	asTime
+	asLevel
+)
+
+var readingNames = [...]string{asNumber: "number", asDuration: "duration", asTime: "time", asLevel: "level"}
+
+// reading returns how the key is read, and from which field. The detected time has none.
+func (k SortKey) reading() (_ reading, field string) {
+	if k.Field == filter.LevelField {
+		return asLevel, k.Field
+	}
+	for how := asNumber; how <= asTime; how++ {
+		if rest, ok := strings.CutPrefix(k.Field, readingNames[how]+"("); ok && strings.HasSuffix(rest, ")") {
+			return how, strings.TrimSpace(rest[:len(rest)-1])
+		}
+	}
+	return asStored, k.Field
+}
+
+// append appends a key for a JSON value that is not null. It appends nothing if the value
+// cannot be read in this way.
+func (how reading) append(dst, raw []byte) []byte {
+	switch how {
+	case asStored:
+		return filter.AppendOrder(dst, raw)
+	case asNumber:
+		if number := filter.Number(raw); number != nil {
+			return filter.AppendOrder(dst, number)
+		}
+	case asDuration:
+		if d, err := time.ParseDuration(string(jsonl.AppendUnescaped(make([]byte, 0, 32), bytes.Trim(raw, `"`)))); err == nil {
+			return binary.BigEndian.AppendUint64(append(dst, 1), uint64(d)^1<<63)
+		}
+	case asTime:
+		if t, ok := jsonl.ValueTime(raw); ok {
+			return appendTimeOrder(dst, t)
+		}
+	case asLevel:
+		if level, err := jsonl.ParseLevel(string(raw[1 : len(raw)-1])); err == nil {
+			return append(dst, byte(level))
+		}
+	}
+	return dst
+}
+
+func appendTimeOrder(dst []byte, t time.Time) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, 1), uint64(t.Unix())^1<<63)
+	return binary.BigEndian.AppendUint32(dst, uint32(t.Nanosecond()))
+}
+
+// keyReader turns the sort keys of a record into bytes that compare in the order of the
+// sort. It is not safe for concurrent use.
+type keyReader struct {
+	columns   []keyColumn
+	fields    filter.Fields
+	timeField string
+	key       []byte
+}
+
+type keyColumn struct {
+	descending bool
+	how        reading
+	field      int    // in keyReader.fields, or -1 for the detected time
+	value      []byte // of the latest record; nil if it counts as missing
+}
+
+func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
+	k := &keyReader{timeField: timeField}
+	for _, key := range keys {
+		how, field := key.reading()
+		c := keyColumn{descending: key.Descending, how: how, field: -1}
+		if field == "" && how != asTime {
+			return nil, errors.New("expected the name of a field, such as latency_ms or number(.status):desc")
+		} else if field != "" {
+			if c.field, err = k.fields.Add(field); err != nil {
+				return nil, fmt.Errorf("the sort key %q: %w", key.Field, err)
+			}
+		}
+		k.columns = append(k.columns, c)
+	}
+	return k, nil
+}
+
+// read sets k.key from a record that is valid JSON.
+func (k *keyReader) read(rec *Record) error {
+	const missing = 255 // no key begins with it, in either direction
+	k.fields.Origin = jsonl.Origin(rec.Origin)
+	values, err := k.fields.Find(rec.Data, true)
+	if err != nil {
+		return err
+	}
+	k.key = k.key[:0]
+	for i := range k.columns {
+		c, start := &k.columns[i], len(k.key)
+		if c.field < 0 {
+			if t, ok := k.fields.Origin.TimeOf(rec.Data, k.timeField); ok {
+				c.value, k.key = rec.Data, appendTimeOrder(k.key, t)
+			}
+		} else if c.value = values[c.field]; c.value != nil && c.value[0] != 'n' {
+			k.key = c.how.append(k.key, c.value)
+		}
+		if len(k.key) == start {
+			c.value, k.key = nil, append(k.key, missing)
+		} else if c.descending {
+			filter.ReverseOrder(k.key[start:])
+		}
+	}
+	return nil
+}
