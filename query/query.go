@@ -302,7 +302,8 @@ func (q *Query) validate() error {
 	case q.Follow && kind == takeLast && (!q.wholeRange() || q.timed()):
 		return errors.New("query: Follow starts at either a range or the Last records; set only one")
 	}
-	return nil
+	_, err := newKeyReader(q.Sort, "")
+	return err
 }
 
 func (q *Query) timed() bool   { return !q.Times.Since.IsZero() || !q.Times.Until.IsZero() }

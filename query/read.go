@@ -98,7 +98,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	out.kind, out.err = r.classify(rec.Data, false, nil)
 	if out.kind == match && r.relation != nil {
 		var related bool
-		if related, out.err = r.relates(&r.relation.serial, &out.Record); !related {
+		if related, out.err = r.relates(&r.relation.serial, &out.Record, true); !related {
 			out.kind = excluded
 		}
 	}

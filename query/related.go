@@ -12,9 +12,9 @@ import (
 	"example.com/jlq/reader"
 )
 
-// maxIndexedValues is the most values that a query looks up in a search index. With more,
-// false positives leave hardly a block to skip.
-var maxIndexedValues = 20_000
+// These limit the values that a query looks up in a search index. With more, false positives
+// leave hardly a block to skip, and the words take far more memory than the values.
+const maxIndexedValues, maxIndexedBytes = 5000, 1 << 20
 
 // relation is the state of Query.Related. A first pass, which is a run of its own, collects
 // the values. The query itself is the second pass, and matches the records that have one.
@@ -39,11 +39,11 @@ func newValueReader(field string) (*valueReader, error) {
 	return v, err
 }
 
-// read returns the value in a valid record, and sets v.key to its key. It returns nil if
-// the record relates to nothing. Loggers write "" outside a trace or request.
-func (v *valueReader) read(rec *Record) ([]byte, error) {
+// read returns the value in a record, and sets v.key to its key. It returns nil if the record
+// relates to nothing; loggers write "" outside a trace. It validates rec unless checked is set.
+func (v *valueReader) read(rec *Record, checked bool) ([]byte, error) {
 	v.fields.Origin = jsonl.Origin(rec.Origin)
-	found, err := v.fields.Find(rec.Data, true)
+	found, err := v.fields.Find(rec.Data, checked)
 	if err != nil || found[0] == nil || found[0][0] == 'n' || string(found[0]) == `""` {
 		return nil, err
 	}
@@ -51,14 +51,14 @@ func (v *valueReader) read(rec *Record) ([]byte, error) {
 	return found[0], nil
 }
 
-// relates reports whether a valid record has one of the values. *v is created on first use.
-func (r *run) relates(v **valueReader, rec *Record) (ok bool, err error) {
+// relates reports whether a record has one of the values. *v is created on first use.
+func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err error) {
 	if *v == nil {
 		if *v, err = newValueReader(r.Related); err != nil {
 			return false, err
 		}
 	}
-	raw, err := (*v).read(rec)
+	raw, err := (*v).read(rec, checked)
 	if raw != nil {
 		_, ok = r.relation.values[string((*v).key)]
 	}
@@ -98,7 +98,7 @@ func (r *run) relate() (err error) {
 	limit, size := cmp.Or(r.MaxBytes, 256<<20), int64(0)
 	stats, err := first.execute(r.ctx, r.source, func(row *row) error {
 		const valueOverhead = 64 // bytes
-		raw, err := rel.serial.read(&row.Record)
+		raw, err := rel.serial.read(&row.Record, true)
 		if err != nil {
 			return r.skipInvalid(&row.Record, err)
 		}
@@ -114,7 +114,7 @@ func (r *run) relate() (err error) {
 			return nil
 		}
 		if size += int64(len(key)) + valueOverhead; size > limit {
-			return fmt.Errorf("%s: %w: %d values of %s take more than %s; select fewer records", r.source.path, ErrMemoryLimit, len(rel.values), r.Related, human.Size(limit))
+			return fmt.Errorf("%s: %w: %d values of %s take more than %s", r.source.path, ErrMemoryLimit, len(rel.values), r.Related, human.Size(limit))
 		}
 		if rel.values[string(key)] = struct{}{}; len(rel.values) <= maxIndexedValues && size <= maxIndexedBytes {
 			needs = append(needs, filter.ValueWords(raw))
@@ -139,9 +139,6 @@ func (r *run) relate() (err error) {
 	r.Filter, r.Grep, rel.collected = validRecords, nil, true
 	return nil
 }
-
-// maxIndexedBytes bounds the words of long values, each of which takes far more memory than its text.
-const maxIndexedBytes = 2 << 20
 
 // resolveToEnds is resolve for both passes. It ignores the records that were appended since
 // the first pass began.

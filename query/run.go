@@ -34,6 +34,8 @@ type row struct {
 
 	valid bool // a block scan found that Data is valid JSON
 
+	sortKey []byte // the key for Query.Sort, if a block scan computed it
+
 	// A bulk row stands for count matches. Data holds their final text, or partial
 	// holds their summary. count is 0 for a single record.
 	count   uint64

@@ -43,13 +43,16 @@ type task struct {
 	rec     Record
 	valid   bool // the matches in block are valid JSON
 	first   bool // block starts the file, although its offset is unknown
+
+	unchecked bool // addLine validates the matches, as it reads the fields of Sort or Related
 }
 
 // entry is a row in compact form.
 type entry struct {
 	kind          rowKind
-	valid, first  bool // first: the record has position 0
-	end           int  // in task.data
+	valid, first  bool   // first: the record has position 0
+	sortKey       uint32 // how many bytes before end are row.sortKey
+	end           int    // in task.data
 	offset, count uint64
 	key           time.Time
 	err           error
@@ -76,6 +79,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				}
 				e := &t.entries[i]
 				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
+				if n := len(out.Data) - int(e.sortKey); e.sortKey > 0 {
+					out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
+				}
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
 				if out.valid, out.Position = e.valid, -1; e.first {
 					out.Position = 0
@@ -238,6 +244,13 @@ func (t *task) add(lines reader.Lines) {
 			n++
 		}
 		t.addBulk(n)
+	case onlyFilter && (r.sorter != nil || r.relation != nil) && r.Filter.compiled.OnlyValidates():
+		t.unchecked = !lines.Valid // one scan both validates a record and finds its fields
+		for start := 0; start < len(block) && !t.full(); {
+			end := start + bytes.IndexByte(block[start:], '\n')
+			t.addLine(start, end, match, nil)
+			start = end + 1
+		}
 	case onlyGrep && r.bulk && r.countOnly:
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:
@@ -320,7 +333,7 @@ const maxTaskText = 4 << 20
 func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
 	bulk := r.bulk && kind == match
-	if (!bulk || r.format != nil) && t.rec.ID.Offset != reader.UnknownOffset {
+	if (!bulk || r.format != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
 		if between := t.block[t.counted:start]; len(between) == 1 {
 			t.rec.ID.Offset++ // the usual case: the newline of the previous line
 		} else {
@@ -339,14 +352,19 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 	if kind == match && r.relation != nil {
 		var related bool
-		if related, err = r.relates(&t.values, &t.rec); err != nil {
+		if related, err = r.relates(&t.values, &t.rec, !t.unchecked); err != nil {
 			kind, bulk = excluded, false
 		} else if !related {
 			return
 		}
 	}
-	if kind == match && r.sorter != nil && t.outranked() {
-		return
+	var sortKey []byte
+	if kind == match && r.sorter != nil {
+		if sortKey, err = r.sorter.keyOf(&t.sieve, &t.rec, !t.unchecked); err != nil {
+			kind = excluded
+		} else if sortKey == nil {
+			return
+		}
 	}
 	switch {
 	case !bulk, r.countOnly:
@@ -366,8 +384,8 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.addBulk(1)
 		return
 	}
-	t.data = append(t.data, t.rec.Data...)
-	t.push(entry{kind: kind, valid: valid, first: first, offset: t.rec.ID.Offset, err: err})
+	t.data = append(append(t.data, t.rec.Data...), sortKey...)
+	t.push(entry{kind: kind, valid: valid, first: first, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err})
 	if kind == match {
 		t.matches++
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -52,114 +53,56 @@ func (r *run) newSorter() *sorter {
 	return s
 }
 
-// sieve finds the records that can be results of a sort. Each worker has its own.
+// sieve reads the keys of records. Each worker has its own.
 type sieve struct {
 	*keyReader
-	sorter   *sorter
 	profiles []keyProfile
 }
 
-func (s *sorter) newSieve() (*sieve, error) {
-	keys, err := newKeyReader(s.keys, s.run.Times.Field)
-	v := &sieve{keys, s, make([]keyProfile, len(s.keys))}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.profiles = append(s.profiles, v.profiles)
-	return v, err
-}
-
-// passes reads the key of rec and reports whether rec can be a result. Each record is
-// profiled once: by the sieve that rejects it, or else by the last one.
-func (v *sieve) passes(rec *Record, last bool) (ok bool, err error) {
-	if err := v.read(rec); err != nil {
-		return false, err
+// keyOf returns the key of a record, or nil if the record cannot be a result. The key
+// is valid until the next call with v. *v is created on first use.
+func (s *sorter) keyOf(v **sieve, rec *Record, checked bool) ([]byte, error) {
+	if *v == nil {
+		keys, err := newKeyReader(s.keys, s.run.Times.Field)
+		if err != nil {
+			return nil, err
+		}
+		*v = &sieve{keys, make([]keyProfile, len(s.keys))}
+		s.mu.Lock()
+		s.profiles = append(s.profiles, (*v).profiles)
+		s.mu.Unlock()
 	}
-	ok = true
-	if bound := v.sorter.bound.Load(); bound != nil {
-		order := bytes.Compare(v.key, *bound)
-		ok = order < 0 || order == 0 && v.sorter.reversed
+	k := *v
+	if err := k.read(rec, checked); err != nil {
+		return nil, err
 	}
-	if !ok || last {
-		for i := range v.columns {
-			v.profiles[i].add(&v.columns[i], rec.Data)
+	for i := range k.columns {
+		k.profiles[i].add(&k.columns[i], rec.Data)
+	}
+	if bound := s.bound.Load(); bound != nil {
+		if order := bytes.Compare(k.key, *bound); order > 0 || order == 0 && !s.reversed {
+			return nil, nil
 		}
 	}
-	return ok, nil
-}
-
-// outranked reports whether the task's current record cannot be a result of the sort, so
-// that it need not be copied. It leaves errors to the stage, which meets them too.
-func (t *task) outranked() bool {
-	s := t.run.sorter
-	if s.bound.Load() == nil {
-		return false
-	}
-	var err error
-	if t.sieve == nil {
-		if t.sieve, err = s.newSieve(); err != nil {
-			return false
-		}
-	}
-	ok, err := t.sieve.passes(&t.rec, false)
-	return !ok && err == nil
-}
-
-// ranked is a record that a sort holds. Most comparisons need only the start of its key.
-type ranked struct {
-	head [2]uint64
-	*heldRecord
-}
-
-type heldRecord struct {
-	key []byte // ends with the record's number, so no two are equal
-	Record
-}
-
-// size estimates the memory of a held record.
-func (h *heldRecord) size() int64 { return int64(cap(h.key)) + 192 }
-
-func compareRanked(a, b ranked) int {
-	if a.head[0] != b.head[0] {
-		return cmp.Compare(a.head[0], b.head[0])
-	} else if a.head[1] != b.head[1] {
-		return cmp.Compare(a.head[1], b.head[1])
-	}
-	return bytes.Compare(a.key, b.key)
-}
-
-// numberBytes is the size of a record's number in its key.
-const numberBytes = 6
-
-// hold copies a record and its key. number is its position in reading order.
-func (s *sorter) hold(rec *Record, key []byte, number uint64) ranked {
-	if s.reversed {
-		number = ^number
-	}
-	var buf [16]byte
-	binary.BigEndian.PutUint64(buf[:], number<<(64-8*numberBytes))
-	all, n := slices.Concat(key, buf[:numberBytes], rec.Data), len(key)+numberBytes
-	h := &heldRecord{all[:n], *rec}
-	h.Data, buf = all[n:], [16]byte{}
-	copy(buf[:], h.key)
-	return ranked{[2]uint64{binary.BigEndian.Uint64(buf[:]), binary.BigEndian.Uint64(buf[8:])}, h}
+	return k.key, nil
 }
 
 // sort is the stage.
 func (s *sorter) sort(rows stream) stream {
 	return func(emit func(*row) error) error {
 		r := s.run
-		v, err := s.newSieve()
-		if err != nil {
-			return err
-		}
 		var samples fieldSamples
+		var own *sieve
+		var key []byte
 		candidates := stream(func(emit func(*row) error) error {
-			return rows(func(row *row) error {
+			return rows(func(row *row) (err error) {
 				samples.add(row.Data)
-				if ok, err := v.passes(&row.Record, true); err != nil {
-					return r.skipInvalid(&row.Record, err)
-				} else if !ok {
-					return nil
+				if key = row.sortKey; len(key) == 0 { // no worker has scanned the record
+					if key, err = s.keyOf(&own, &row.Record, true); err != nil {
+						return r.skipInvalid(&row.Record, err)
+					} else if key == nil {
+						return nil
+					}
 				}
 				return emit(row)
 			})
@@ -168,26 +111,29 @@ func (s *sorter) sort(rows stream) stream {
 			candidates = r.counted(candidates)
 		}
 
-		var held []ranked
+		var held, spare pile
 		var number uint64
-		var size, kept int64 // of held, now and after it was last cut
+		var kept int64 // held.size after it was last cut
 		limit := cmp.Or(r.MaxBytes, 1<<30)
-		err = candidates(func(row *row) error {
-			held, number = append(held, s.hold(&row.Record, v.key, number)), number+1
-			if size += held[len(held)-1].size(); uint64(len(held)) > s.keep {
-				if size < min(2*kept+sortSlack, limit+limit/8) {
+		err := candidates(func(row *row) error {
+			if number++; s.reversed {
+				held.add(&row.Record, key, -number)
+			} else {
+				held.add(&row.Record, key, number)
+			}
+			if uint64(len(held.ranks)) > s.keep {
+				if held.size < min(2*kept+sortSlack, limit+limit/8) {
 					return nil
 				}
-				slices.SortFunc(held, compareRanked)
-				for _, h := range held[s.keep:] {
-					size -= h.size()
+				spare.reset()
+				for _, best := range held.sorted()[:s.keep] {
+					spare.add(&best.Record, best.key, best.number)
 				}
-				held, kept = slices.Delete(held, int(s.keep), len(held)), size
-				last := held[len(held)-1].key
-				s.bound.Store(new(last[:len(last)-numberBytes]))
+				held, spare, kept = spare, held, spare.size
+				s.bound.Store(new(bytes.Clone(held.ranks[s.keep-1].key)))
 			}
-			if size > limit {
-				return fmt.Errorf("%s: %w: sorting %d records takes more than %s; ask for fewer results, or select fewer records", r.source.path, ErrMemoryLimit, len(held), human.Size(limit))
+			if held.size > limit {
+				return fmt.Errorf("%s: %w: sorting %d records takes more than %s", r.source.path, ErrMemoryLimit, len(held.ranks), human.Size(limit))
 			}
 			return nil
 		})
@@ -197,16 +143,96 @@ func (s *sorter) sort(rows stream) stream {
 		}
 		s.reportDoubts(samples.records)
 
-		slices.SortFunc(held, compareRanked)
 		out := row{valid: true}
-		for _, h := range held[:min(uint64(len(held)), s.keep)] {
-			out.Record = h.Record
-			if stop := cmp.Or(emit(&out), context.Cause(r.ctx)); stop != nil {
-				return cmp.Or(ignoreDone(stop), err, stop)
+		for batch := range slices.Chunk(held.sorted()[:min(uint64(len(held.ranks)), s.keep)], 32) {
+			prefetch(batch)
+			for _, best := range batch {
+				out.Record = best.Record
+				if stop := cmp.Or(emit(&out), context.Cause(r.ctx)); stop != nil {
+					return cmp.Or(ignoreDone(stop), err, stop)
+				}
 			}
 		}
 		return err
 	}
+}
+
+// pile holds copies of records, in few allocations.
+type pile struct {
+	ranks []rank
+	size  int64 // the estimated memory, in bytes
+
+	// The latest allocations; ranks keeps the others alive.
+	records []heldRecord
+	text    []byte
+}
+
+// rank has what most comparisons need, so that they follow no pointer.
+type rank struct {
+	head [2]uint64 // the start of the key, and of a short key also the number
+	*heldRecord
+}
+
+type heldRecord struct {
+	key    []byte
+	number uint64 // decides ties
+	Record
+}
+
+func (p *pile) reset() { *p = pile{ranks: p.ranks[:0], records: p.records[:0], text: p.text[:0]} }
+
+func (p *pile) add(rec *Record, key []byte, number uint64) {
+	const overhead = 192 // bytes of a heldRecord and a rank
+	n := len(key) + len(rec.Data)
+	if p.size += int64(n) + overhead; cap(p.text)-len(p.text) < n {
+		if p.text = nil; n < 64<<10 { // a large record would waste much of a shared buffer
+			p.text = make([]byte, 0, min(2*p.size, 1<<20))
+		}
+	}
+	if len(p.records) == cap(p.records) {
+		p.records = make([]heldRecord, 0, min(2*len(p.ranks)+1, 4096))
+	}
+	p.text = append(append(slices.Grow(p.text, n), key...), rec.Data...)
+	text := slices.Clip(p.text[len(p.text)-n:])
+	p.records = append(p.records, heldRecord{text[:len(key)], number, *rec})
+	h := &p.records[len(p.records)-1]
+	h.Data = text[len(key):]
+
+	// No key is a prefix of another, so what follows a key matters only among equal keys.
+	var head [16 + 8]byte
+	binary.BigEndian.PutUint64(head[copy(head[:16], key):], number<<24) // 2^40 records is far beyond any scan
+	if len(p.ranks) == cap(p.ranks) {
+		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // append would copy it far more often
+	}
+	p.ranks = append(p.ranks, rank{[2]uint64{binary.BigEndian.Uint64(head[:]), binary.BigEndian.Uint64(head[8:])}, h})
+}
+
+func (p *pile) sorted() []rank {
+	slices.SortFunc(p.ranks, func(a, b rank) int {
+		if a.head[0] != b.head[0] {
+			return cmp.Compare(a.head[0], b.head[0])
+		} else if a.head[1] != b.head[1] {
+			return cmp.Compare(a.head[1], b.head[1])
+		}
+		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.number, b.number))
+	})
+	return p.ranks
+}
+
+// prefetch loads the start of records into the cache. Sorted records lie all over the
+// memory, and in these loops the misses overlap.
+func prefetch(ranks []rank) {
+	const cacheLine, most = 64, 512
+	sum := 0
+	for _, r := range ranks {
+		sum += len(r.Data) + r.Source + len(r.Origin.Name)
+	}
+	for _, r := range ranks {
+		for i := min(len(r.Data), most) - 1; i >= 0; i -= cacheLine {
+			sum += int(r.Data[i])
+		}
+	}
+	runtime.KeepAlive(sum)
 }
 
 // reportDoubts warns of each key that does not fit the records, once the workers have stopped.

@@ -16,13 +16,15 @@ type keyProfile struct {
 	values, numbers uint64
 	blanks          uint64                     // the strings "" and "-", which loggers write for a missing value
 	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
-	scratch         []byte
+
+	previous []byte  // the string that was last classified
+	how      reading // its kind
 }
 
 // stringProfile describes strings that hold the same kind of value.
 type stringProfile struct {
 	count   uint64
-	example string // the least, which does not depend on how the work was divided
+	example []byte // the least, which does not depend on how the work was divided
 	shape   string // of the first; text order is right among strings of one shape
 	mixed   bool   // text order may be wrong
 }
@@ -40,31 +42,54 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		}
 		return
 	}
-	how := asStored
-	// Trying every reading would slow down the sort of ordinary text.
-	if text := p.strings[asStored].count - p.blanks; len(raw) <= maxLength && (text < enoughText || text < p.values/2) {
-		for how = asNumber; how < asLevel; how++ {
-			if p.scratch = how.append(p.scratch[:0], raw); len(p.scratch) > 0 {
-				break
-			}
-		}
-		if how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
-			how = asStored
-		}
-	}
 	if string(raw) == `"-"` || string(raw) == `""` {
 		p.blanks++
 	}
-	s := &p.strings[how]
-	if s.count++; s.count == 1 || string(raw) < s.example {
-		s.example = string(raw[:min(len(raw), maxLength)])
+	// Parsing every string would take longer than the sort. One that differs from the
+	// previous one only in digits is of the same kind.
+	text := p.strings[asStored].count - p.blanks
+	if len(raw) > maxLength || text >= enoughText && text >= p.values/2 {
+		p.how, p.previous = asStored, p.previous[:0]
+	} else if !alike(raw, p.previous) {
+		p.classify(raw, rec)
 	}
-	if how != asStored && !s.mixed {
-		shape, ordered := appendShape(p.scratch[:0], raw, how)
-		if s.count == 1 {
+	s := &p.strings[p.how]
+	if s.count++; s.count == 1 || string(raw) < string(s.example) {
+		s.example = append(s.example[:0], raw[:min(len(raw), maxLength)]...)
+	}
+}
+
+// alike reports whether a and b differ only in digits, and not in a final time zone.
+func alike(a, b []byte) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	zone := false
+	for i, c := range a {
+		zone = zone || i >= len(a)-len(`+00:00"`) && (c == '+' || c == '-')
+		if c != b[i] && (c-'0' > 9 || b[i]-'0' > 9 || zone) {
+			return false
+		}
+	}
+	return true
+}
+
+// classify sets p.how for a string, and compares its shape with that of earlier ones.
+func (p *keyProfile) classify(raw, rec []byte) {
+	var scratch [96]byte
+	p.previous = append(p.previous[:0], raw...)
+	p.how = asNumber
+	for p.how < asLevel && len(p.how.append(scratch[:0], raw)) == 0 {
+		p.how++
+	}
+	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
+		p.how = asStored
+	} else if s := &p.strings[p.how]; !s.mixed {
+		shape, ordered := appendShape(scratch[:0], raw, p.how)
+		if s.count == 0 {
 			s.shape = string(shape)
 		}
-		p.scratch, s.mixed = shape, !ordered || s.shape != string(shape)
+		s.mixed = !ordered || s.shape != string(shape)
 	}
 }
 
@@ -99,7 +124,9 @@ func (p *keyProfile) merge(other *keyProfile) {
 		if s := &p.strings[how]; s.count == 0 {
 			*s = from
 		} else if from.count > 0 {
-			s.count, s.example = s.count+from.count, min(s.example, from.example)
+			if s.count += from.count; bytes.Compare(from.example, s.example) < 0 {
+				s.example = from.example
+			}
 			s.mixed = s.mixed || from.mixed || s.shape != from.shape
 		}
 	}
@@ -143,7 +170,7 @@ func (p *keyProfile) doubt(key SortKey, samples [][]byte) string {
 		better += ":desc"
 	}
 	return fmt.Sprintf("%s has strings, such as %q, that were sorted as text (%d of %d values); to sort by %s, use --sort %s",
-		field, strings.Trim(s.example, `"`), s.count, p.values, readingNames[how], human.ShellQuote(better))
+		field, bytes.Trim(s.example, `"`), s.count, p.values, readingNames[how], human.ShellQuote(better))
 }
 
 // similarField returns the end of a message that names the field in samples that an absent

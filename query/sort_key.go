@@ -134,11 +134,11 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 	return k, nil
 }
 
-// read sets k.key from a record that is valid JSON.
-func (k *keyReader) read(rec *Record) error {
+// read sets k.key from a record, which it validates unless checked is set.
+func (k *keyReader) read(rec *Record, checked bool) error {
 	const missing = 255 // no key begins with it, in either direction
 	k.fields.Origin = jsonl.Origin(rec.Origin)
-	values, err := k.fields.Find(rec.Data, true)
+	values, err := k.fields.Find(rec.Data, checked)
 	if err != nil {
 		return err
 	}

@@ -101,7 +101,8 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	ok("POST orders/partitions", "POST orders/partitions/2/unhide?from=producers", "POST orders/partitions/2/hide")
 	for _, log := range []string{"GET orders", "GET ledger"} {
 		ok(log, log+"/stat", log+"/records", log+"/records?follow=true&offset=start&limit=1", log+"/page?truncate=9&where=.levl!=1",
-			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/fields")
+			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/fields",
+			log+"/page?sort=level:desc&limit=1", log+"/records?sort=time()&where=true&related=level", log+"/count?where=true&related=level")
 	}
 	ok("DELETE orders/partitions/2", "GET ledger/audit", "GET ledger/proof?offset=1")
 	ok("GET /v1/logs", "GET /v1/access", "GET /metrics", "GET /healthz", "GET /openapi.yaml")

@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"cmp"
 	"math/big"
 	"math/bits"
@@ -122,14 +121,20 @@ func parseDecimal(raw []byte) (d decimal) {
 		d.sign, raw = -1, raw[1:]
 	}
 	var exponent []byte
-	if i := bytes.IndexAny(raw, "eE"); i >= 0 {
-		raw, exponent = raw[:i], raw[i+1:]
+	whole, first := -1, -1 // the positions of the point and of d1
+	for i := 0; i < len(raw); i++ {
+		switch c := raw[i]; {
+		case c == '.':
+			whole = i
+		case c|0x20 == 'e':
+			raw, exponent = raw[:i], raw[i+1:]
+		case c != '0' && first < 0:
+			first = i
+		}
 	}
-	whole := bytes.IndexByte(raw, '.')
 	if whole < 0 {
 		whole = len(raw)
 	}
-	first := bytes.IndexAny(raw, "123456789")
 	if first < 0 {
 		return decimal{}
 	}

@@ -1,0 +1,178 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// resultsOf returns copies of the results of q, and its warnings.
+func resultsOf(t *testing.T, s *Source, q Query) (all []Record, warnings string) {
+	q.Notify = func(e Event) {
+		if e.Kind == Warning {
+			warnings += e.Err.Error() + "\n"
+		}
+	}
+	for rec, err := range s.Records(t.Context(), &q) {
+		require.NoError(t, err)
+		rec.Position = -1
+		all = append(all, rec.clone())
+	}
+	return all, warnings
+}
+
+func TestSortIsAStableSortOfTheMatches(t *testing.T) {
+	defer func(n int64) { sortSlack = n }(sortSlack)
+	sortSlack = 0
+	rng := testplan.Rand(t)
+	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+gzip"} {
+		f := newFixture(t, rng, kind, 150, true)
+		for range testplan.Count(12, 300) {
+			q := Query{Order: pick(rng, ByTime, ByPartition), Filter: pick(rng, nil, below40), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0}
+			q.Times.Since = pick(rng, q.Times.Since, at(150))
+			want, _ := resultsOf(t, f.Source, q)
+
+			q.Sort, q.Reverse = must(ParseSort(pick(rng, "n", "n:desc", "ts:desc,n", "ts,n:desc", "nothing"))), rng.IntN(3) == 0
+			if q.Reverse {
+				slices.Reverse(want)
+			}
+			slices.SortStableFunc(want, func(a, b Record) (order int) {
+				for _, key := range q.Sort {
+					x, _ := jsonl.Field(a.Data, key.Field)
+					y, _ := jsonl.Field(b.Data, key.Field)
+					c := cmp.Or(len(x)-len(y), bytes.Compare(x, y))
+					if null := string(x) == "null" || string(y) == "null"; null || key.Descending != q.Reverse {
+						c = -c // null is shorter than a time
+					}
+					order = cmp.Or(order, c)
+				}
+				return order
+			})
+			if n := pick(rng, 1, 7, 1000, -1); n > 0 {
+				q.Take, want = First(uint64(n)), want[:min(n, len(want))]
+			}
+			got, _ := resultsOf(t, f.Source, q)
+			require.Equal(t, want, got, "%s: %+v", kind, q)
+		}
+	}
+}
+
+// valuesLog returns a log with one record for each value, which is in the given field.
+func valuesLog(t *testing.T, field, values string) *Source {
+	var text strings.Builder
+	for i, value := range strings.Split(values, "|") {
+		fmt.Fprintf(&text, `{"i":%d,%q:%s}`+"\n", i, field, value)
+	}
+	return open(t, writeFile(t, text.String()))
+}
+
+func offsetsOf(records []Record) (text string) {
+	for _, rec := range records {
+		text += fmt.Sprint(rec.ID.Offset)
+	}
+	return text
+}
+
+func TestSortKeysAndHints(t *testing.T) {
+	const zones = `"2026-01-02T12:00:00+02:00"|"2026-01-02T11:00:00+00:00"|"2026-01-02T10:30:00+00:00"`
+	for _, c := range []struct{ field, values, key, want, warning string }{
+		{"v", `9007199254740993|1e3|null|9007199254740992|999.5|1000`, "v", "415302", ""},
+		{"v", `null|"\u0062"|"a"|"c"`, "v:desc", "3120", ""},
+		{"v", `"900"|"1000"|"-"`, "v:desc", "012", "--sort 'number(.v):desc'"},
+		{"v", `"900"|"1000"|"-"`, "number(.v):desc", "102", ""},
+		{"v", `"502"|"200"|"404.5"`, "v", "120", ""},
+		{"v", `"-1"|"-2"`, "v", "01", "number(.v)"},
+		{"v", `5|7|"timeout"`, "v:desc", "210", "number(.v):desc"},
+		{"v", `5|"1"`, "v", "01", "number(.v)"},
+		{"v", `"ab12"|"1234"|"ffe"|"12"|"c"`, "v", "31042", ""},
+		{"v", `"1.5s"|"20ms"`, "v", "01", "duration(.v)"},
+		{"v", `"1.5s"|"20ms"|"soon"|"900\u00b5s"`, "duration(v)", "3102", ""},
+		{"ts", zones, "ts", "210", "time(.ts)"},
+		{"ts", zones, "time(.ts)", "021", ""},
+		{"ts", zones + "|null|1", "time():desc", "12034", ""},
+		{"ts", `"2026-01-02T12:00:00Z"|"2026-01-02T12:00:00.5Z"`, "ts", "10", "time(.ts)"},
+		{"ts", `"2026-01-02T12:00:01+02:00"|"2026-01-02T12:00:00+02:00"`, "ts", "10", ""},
+		{"level", `"warn"|"ERROR"|"info"`, "level:desc", "021", "--sort 'level():desc'"},
+		{"level", `"warn"|"ERROR"|"odd"|30`, "level():desc", "1032", ""},
+		{"latency_ms", `2|1`, "latencyms", "01", "did you mean .latency_ms?"},
+		{"v", `"b"|"a"`, "number(v)", "01", "no selected record has a number in v"},
+		{"v", `2|1`, "time()", "01", "--time-field"},
+	} {
+		got, warnings := resultsOf(t, valuesLog(t, c.field, c.values), Query{Sort: must(ParseSort(c.key))})
+		require.Equal(t, c.want, offsetsOf(got), "%+v", c)
+		require.Contains(t, warnings, c.warning, "%+v", c)
+		require.Equal(t, c.warning == "", warnings == "", "%+v: %s", c, warnings)
+	}
+}
+
+func TestSortMemory(t *testing.T) {
+	s := open(t, writeFile(t, string(bytes.Join(numbered(60_000), newline))+"\n{\"n\":\"-5\"}\n"))
+	q := Query{Sort: []SortKey{{Field: "n"}}, MaxBytes: 10_000}
+	stats, err := s.Copy(t.Context(), &q, io.Discard)
+	require.ErrorIs(t, err, ErrMemoryLimit)
+	require.Zero(t, stats.Results)
+
+	q.Take, q.Step = First(3), 2
+	got, warnings := resultsOf(t, s, q)
+	require.Equal(t, "024", offsetsOf(got))
+	require.Contains(t, warnings, "(1 of 60001 values)", "a dropped record is profiled too")
+
+	// As without Sort, a record that jq omits does not count.
+	q.Step, q.JQ = 0, must(CompileJQ("select(.n > 6)", nil))
+	got, _ = resultsOf(t, s, q)
+	require.Equal(t, "789", offsetsOf(got))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	stats, err = s.Run(ctx, &Query{Sort: q.Sort, Take: First(9)}, func(*Record) error { cancel(); return nil })
+	require.ErrorIs(t, err, context.Canceled)
+	require.EqualValues(t, 1, stats.Results)
+}
+
+func TestSortAndRelatedRefuse(t *testing.T) {
+	s, keys := valuesLog(t, "n", "1"), []SortKey{{Field: "n"}}
+	for _, q := range []Query{
+		{Sort: keys, Follow: true}, {Sort: keys, Take: Last(1)}, {Sort: keys, Take: Sample(1, 1)}, {Sort: keys, Context: &Context{}},
+		{Sort: []SortKey{{}}}, {Sort: []SortKey{{Field: ".a..b"}}}, {Sort: keys, MaxBytes: -1},
+		{Related: "n"}, {Related: "n", Filter: below40, Follow: true}, {Related: "n", Filter: below40, Context: &Context{}}, {Related: ".[", Filter: below40},
+	} {
+		_, err := s.Copy(t.Context(), &q, io.Discard)
+		require.Error(t, err, "%+v", q)
+	}
+}
+
+func TestParseSort(t *testing.T) {
+	rng := testplan.Rand(t)
+	for range 200 {
+		var want []SortKey
+		var texts []string
+		for range 1 + rng.IntN(3) {
+			field, suffix := pick(rng, "a", "a.b", "aws:region", `."x,y:desc"`, `."\","`, "level()", "number(.a)", "time()", "desc"), pick(rng, "", ":asc", ":desc", ":DESC ")
+			want, texts = append(want, SortKey{field, len(suffix) > 4}), append(texts, field+suffix)
+		}
+		require.Equal(t, want, must(ParseSort(strings.Join(texts, pick(rng, ",", ", ")))))
+	}
+	for _, text := range []string{"", "a,", ",a", ":desc", "number()", ".a:dsc", ".a[]"} {
+		_, err := ParseSort(text)
+		require.Error(t, err, text)
+	}
+}
+
+func FuzzParseSort(f *testing.F) {
+	f.Add(`level():desc, ."a,b":asc,time(.t),duration(d)`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if keys, err := ParseSort(text); err == nil {
+			require.NotEmpty(t, keys)
+			require.NoError(t, must(newKeyReader(keys, "")).read(&Record{Data: []byte(`{"level":"info","t":1,"d":"1s"}`)}, true))
+		}
+	})
+}
