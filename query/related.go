@@ -131,10 +131,13 @@ func (r *run) relate() (err error) {
 		advice := "; to see them, run the query without --related"
 		if path := "." + strings.TrimPrefix(r.Related, "."); left == stats.Matched {
 			advice = cmp.Or(similarField(r.Related, lacking.records), advice)
-		} else if _, err := filter.ParsePath(path); err == nil {
+		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) { // a.b can also be a key
 			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
 		}
 		r.warn(r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
+	}
+	if len(rel.values) > 0 {
+		r.reportOtherNames(r.Related)
 	}
 	r.Filter, r.Grep, rel.collected = validRecords, nil, true
 	return nil
@@ -186,5 +189,5 @@ func (rel *relation) name(field string) string {
 	if rel == nil {
 		return ""
 	}
-	return fmt.Sprintf("related by %s (%d values)", field, len(rel.values))
+	return fmt.Sprintf("related by %s (values: %d)", field, len(rel.values))
 }

@@ -244,6 +244,8 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 		}
 		if text := all.doubt(key, samples); text != "" && len(samples) > 0 {
 			s.run.warn(s.run.source.path, text)
+		} else if _, field := key.reading(); field != "" && all.values > 0 {
+			s.run.reportOtherNames(field)
 		}
 	}
 }

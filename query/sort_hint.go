@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -181,6 +182,40 @@ func similarField(field string, samples [][]byte) string {
 		return ""
 	}
 	return "; did you mean " + human.ShellQuote(similar) + "?"
+}
+
+// reportOtherNames warns if some members of a union seem to have another name for a field,
+// such as traceId for trace_id. Their records would be missing from the results unnoticed.
+func (r *run) reportOtherNames(field string) {
+	const sampleRecords = 200
+	if r.source.members == nil || r.Notify == nil {
+		return
+	}
+	var example string
+	others := 0
+	for _, s := range r.source.sources() {
+		v, err := newValueReader(field)
+		if err != nil || s.pipe() {
+			continue
+		}
+		var samples fieldSamples
+		_, err = s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+			if _, err := v.read(rec, false); err != nil {
+				return nil
+			} else if v.fields.Unmet() == nil {
+				return errDone
+			}
+			samples.add(rec.Data)
+			return nil
+		})
+		// The query itself reports any error that affects it.
+		if err == nil && similarField(field, samples.records) != "" {
+			others, example = others+1, cmp.Or(example, s.path+" has "+filter.Suggest(field, samples.records))
+		}
+	}
+	if others > 0 {
+		r.warn(r.source.path, fmt.Sprintf("%s seems to have another name in %d of them (%s), so it counts as missing there; rename it with --jq and pipe the records in", field, others, example))
+	}
 }
 
 // fieldSamples holds the first records of a query, for similarField.

@@ -99,7 +99,7 @@ func TestSortKeysAndHints(t *testing.T) {
 		{"v", `"1.5s"|"20ms"|"soon"|"900\u00b5s"`, "duration(v)", "3102", ""},
 		{"ts", zones, "ts", "210", "time(.ts)"},
 		{"ts", zones, "time(.ts)", "021", ""},
-		{"ts", zones + "|null|1", "time():desc", "12034", ""},
+		{"ts", zones + "|null|1700000000", "time():desc", "12043", ""},
 		{"ts", `"2026-01-02T12:00:00Z"|"2026-01-02T12:00:00.5Z"`, "ts", "10", "time(.ts)"},
 		{"ts", `"2026-01-02T12:00:01+02:00"|"2026-01-02T12:00:00+02:00"`, "ts", "10", ""},
 		{"level", `"warn"|"ERROR"|"info"`, "level:desc", "021", "--sort 'level():desc'"},
