@@ -107,6 +107,12 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	var notes filter.Notes
 	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, &notes)
 	r.observe(out.Source, &notes)
+	if out.kind == match && r.relation != nil {
+		var related bool
+		if related, out.err = r.relates(&r.relation.serial, &out.Record, true); !related {
+			out.kind = excluded
+		}
+	}
 	return emit(out)
 }
 

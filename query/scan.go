@@ -26,6 +26,8 @@ type task struct {
 	partial partial
 	format  Formatter // nil until the consumer provides one
 	notes   filter.Notes
+	sieve   *sieve       // for Query.Sort, on first use
+	values  *valueReader // for Query.Related, on first use
 	matches uint64
 	scanned int64 // bytes
 	err     error // follows the entries
@@ -44,6 +46,8 @@ type task struct {
 	valid   bool // the matches in block are valid JSON
 	first   bool // block starts the file, although its offset is unknown
 
+	unchecked bool // addLine validates the matches, in the scan that finds their fields
+
 	// In a stream, block is at position, and marks has the origins of its remaining lines.
 	position int64
 	marks    marks
@@ -53,8 +57,9 @@ type task struct {
 // entry is a row in compact form.
 type entry struct {
 	kind          rowKind
-	valid, first  bool // first: the record has position 0
-	end           int  // in task.data
+	valid, first  bool   // first: the record has position 0
+	sortKey       uint32 // how many bytes before end are row.sortKey
+	end           int    // in task.data
 	offset, count uint64
 	key           time.Time
 	err           error
@@ -80,6 +85,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				}
 				e := &t.entries[i]
 				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
+				if n := len(out.Data) - int(e.sortKey); e.sortKey > 0 {
+					out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
+				}
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
 				out.Origin = originOf(e.marked, in.name)
 				if out.valid, out.Position = e.valid, -1; e.first {
@@ -190,7 +198,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, in: in, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
@@ -220,7 +228,7 @@ func (t *task) full() bool {
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
 		return true
 	}
-	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil
+	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
 }
 
 // add scans one block. A single predicate searches the block as a whole, which is
@@ -235,7 +243,7 @@ func (t *task) add(lines reader.Lines) {
 	}
 	r, block := t.run, terminated(lines.Data)
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
-	t.valid = lines.Valid || r.Filter != nil
+	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
 	if lines.Changed && t.changed.To == 0 {
 		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
@@ -249,15 +257,15 @@ func (t *task) add(lines reader.Lines) {
 	switch {
 	case r.bulk && r.everyRecord():
 		t.addLines(0, len(block), match)
-	case onlyFilter && t.partial != nil && lines.Valid && r.Filter.compiled.OnlyValidates():
+	case onlyFilter && t.partial != nil && lines.Valid && r.Filter.compiled.OnlyValidates() && r.relation == nil:
 		n := 0
 		for line := range bytes.Lines(block) {
 			t.partial.Add(line[: len(line)-1 : len(line)-1])
 			n++
 		}
 		t.addBulk(n)
-	case onlyFilter && r.Filter.compiled.OnlyValidates() && isTable(t.partial):
-		t.valid = false // the table validates each line in the scan that finds its fields
+	case onlyFilter && r.Filter.compiled.OnlyValidates() && (r.sorter != nil || r.relation != nil || isTable(t.partial)):
+		t.unchecked = !lines.Valid
 		for start := 0; start < len(block) && !t.full(); {
 			end := start + bytes.IndexByte(block[start:], '\n')
 			t.addLine(start, end, match, nil)
@@ -345,7 +353,7 @@ const maxTaskText = 4 << 20
 func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
 	bulk := r.bulk && kind == match
-	if (!bulk || r.format != nil) && t.rec.ID.Offset != reader.UnknownOffset {
+	if (!bulk || r.format != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
 		if between := t.block[t.counted:start]; len(between) == 1 {
 			t.rec.ID.Offset++ // the usual case: the newline of the previous line
 		} else {
@@ -363,15 +371,30 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	if t.rec.Position = -1; first {
 		t.rec.Position = 0 // a format drops the byte order mark there
 	}
-	switch {
-	case !bulk, r.countOnly:
-	case t.partial != nil:
-		if t.valid || r.Filter == nil {
-			t.partial.Add(t.rec.Data)
-		} else if err := t.partial.(*tally.Table).AddLine(t.rec.Data); err != nil {
-			t.addLine(start, end, excluded, err)
+	if kind == match && r.relation != nil {
+		var related bool
+		if related, err = r.relates(&t.values, &t.rec, !t.unchecked); err != nil {
+			kind, bulk = excluded, false
+		} else if !related {
 			return
 		}
+	}
+	var sortKey []byte
+	if kind == match && r.sorter != nil {
+		if sortKey, err = r.sorter.keyOf(&t.sieve, &t.rec, !t.unchecked); err != nil {
+			kind = excluded
+		} else if sortKey == nil {
+			return
+		}
+	}
+	switch {
+	case !bulk, r.countOnly:
+	case t.partial != nil && t.unchecked && r.relation == nil:
+		if err = t.partial.(*tally.Table).AddLine(t.rec.Data); err != nil {
+			kind, bulk, valid = excluded, false, false
+		}
+	case t.partial != nil:
+		t.partial.Add(t.rec.Data)
 	case r.format == nil:
 		t.data = appendLine(t.data, &t.rec)
 	case t.format == nil || len(t.data) > maxTaskText:
@@ -386,8 +409,8 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.addBulk(1)
 		return
 	}
-	t.data = append(t.data, t.rec.Data...)
-	t.push(entry{kind: kind, valid: valid, first: first, offset: t.rec.ID.Offset, err: err, marked: t.marked})
+	t.data = append(append(t.data, t.rec.Data...), sortKey...)
+	t.push(entry{kind: kind, valid: valid, first: first, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, marked: t.marked})
 	if kind == match {
 		t.matches++
 	}

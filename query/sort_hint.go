@@ -1,0 +1,231 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// keyProfile describes the values of one sort key, to notice an order that the user
+// does not mean.
+type keyProfile struct {
+	values, numbers uint64
+	blanks          uint64                     // the strings "" and "-", which loggers write for a missing value
+	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
+
+	previous []byte  // the string that was last classified
+	how      reading // its kind
+}
+
+// stringProfile describes strings that hold the same kind of value.
+type stringProfile struct {
+	count   uint64
+	example []byte // the least, which does not depend on how the work was divided
+	shape   string // of the first; text order is right among strings of one shape
+	mixed   bool   // text order may be wrong
+}
+
+// add notes the value of a column in rec.
+func (p *keyProfile) add(c *keyColumn, rec []byte) {
+	const maxLength, enoughText = 64, 1000
+	raw := c.value
+	if raw == nil {
+		return
+	}
+	if p.values++; c.how != asStored || raw[0] != '"' {
+		if c.how == asStored && raw[0] <= '9' {
+			p.numbers++
+		}
+		return
+	}
+	if string(raw) == `"-"` || string(raw) == `""` {
+		p.blanks++
+	}
+	// Parsing every string would take longer than the sort. One that differs from the
+	// previous one only in digits is of the same kind.
+	text := p.strings[asStored].count - p.blanks
+	if len(raw) > maxLength || text >= enoughText && text >= p.values/2 {
+		p.how, p.previous = asStored, p.previous[:0]
+	} else if !alike(raw, p.previous) {
+		p.classify(raw, rec)
+	}
+	s := &p.strings[p.how]
+	if s.count++; s.count == 1 || string(raw) < string(s.example) {
+		s.example = append(s.example[:0], raw[:min(len(raw), maxLength)]...)
+	}
+}
+
+// alike reports whether a and b differ only in digits, and not in a final time zone.
+func alike(a, b []byte) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	zone := false
+	for i, c := range a {
+		zone = zone || i >= len(a)-len(`+00:00"`) && (c == '+' || c == '-')
+		if c != b[i] && (c-'0' > 9 || b[i]-'0' > 9 || zone) {
+			return false
+		}
+	}
+	return true
+}
+
+// classify sets p.how for a string, and compares its shape with that of earlier ones.
+func (p *keyProfile) classify(raw, rec []byte) {
+	var scratch [96]byte
+	p.previous = append(p.previous[:0], raw...)
+	p.how = asNumber
+	for p.how < asLevel && len(p.how.append(scratch[:0], raw)) == 0 {
+		p.how++
+	}
+	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
+		p.how = asStored
+	} else if s := &p.strings[p.how]; !s.mixed {
+		shape, ordered := appendShape(scratch[:0], raw, p.how)
+		if s.count == 0 {
+			s.shape = string(shape)
+		}
+		s.mixed = !ordered || s.shape != string(shape)
+	}
+}
+
+// appendShape appends what two strings must share for their text order to be the order of
+// their values. ordered is false if even that is not enough.
+func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
+	ordered = raw[1] != '-'
+	if how == asNumber {
+		ordered = ordered && !bytes.ContainsAny(raw, "eE")
+		raw, _, _ = bytes.Cut(raw[:len(raw)-1], []byte("."))
+	}
+	for _, c := range raw {
+		if '0' <= c && c <= '9' {
+			c = '0'
+		}
+		dst = append(dst, c)
+	}
+	if how == asTime {
+		const date = `"0000-00-00`
+		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // not AM or PM
+			if zone := bytes.LastIndexAny(raw[len(date):], "+-"); zone >= 0 {
+				dst = append(dst, raw[len(date)+zone:]...)
+			}
+		}
+	}
+	return dst, ordered
+}
+
+func (p *keyProfile) merge(other *keyProfile) {
+	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
+	for how, from := range other.strings {
+		if s := &p.strings[how]; s.count == 0 {
+			*s = from
+		} else if from.count > 0 {
+			if s.count += from.count; bytes.Compare(from.example, s.example) < 0 {
+				s.example = from.example
+			}
+			s.mixed = s.mixed || from.mixed || s.shape != from.shape
+		}
+	}
+}
+
+// doubt returns a warning if the key does not fit the records, or else "". samples are the
+// first records.
+func (p *keyProfile) doubt(key SortKey, samples [][]byte) string {
+	how, field := key.reading()
+	switch {
+	case p.values > 0:
+	case field == "":
+		return "no selected record has a time, so time() does not sort them; name the field with --time-field"
+	case how == asStored || how == asLevel:
+		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
+	default:
+		return fmt.Sprintf("no selected record has a %s in %s, so it does not sort them%s", readingNames[how], field, similarField(field, samples))
+	}
+
+	how, most := asStored, p.strings[asStored].count-p.blanks
+	for other := asNumber; other <= asLevel; other++ {
+		if n := p.strings[other].count; n > most {
+			how, most = other, n
+		}
+	}
+	s := p.strings[how]
+	if how == asStored && p.numbers > most {
+		how = asNumber // a few strings, such as "timeout", among numbers
+	}
+	if s.count == 0 || how == asStored || !s.mixed && s.count == p.values {
+		return ""
+	}
+	better := readingNames[how] + "(" + field + ")"
+	if _, err := filter.ParsePath("." + field); err == nil && !strings.ContainsAny(field, ".[") {
+		better = readingNames[how] + "(." + field + ")" // as in a filter
+	}
+	if how == asLevel {
+		better = filter.LevelField
+	}
+	if key.Descending {
+		better += ":desc"
+	}
+	return fmt.Sprintf("%s has strings, such as %q, that were sorted as text (%d of %d values); to sort by %s, use --sort %s",
+		field, bytes.Trim(s.example, `"`), s.count, p.values, readingNames[how], human.ShellQuote(better))
+}
+
+// similarField returns the end of a message that names the field in samples that an absent
+// one probably means, or "".
+func similarField(field string, samples [][]byte) string {
+	similar := filter.Suggest(field, samples)
+	if _, err := filter.ParsePath(similar); err != nil {
+		return ""
+	}
+	return "; did you mean " + human.ShellQuote(similar) + "?"
+}
+
+// reportOtherNames warns if some members of a union seem to have another name for a field,
+// such as traceId for trace_id. Their records would be missing from the results unnoticed.
+func (r *run) reportOtherNames(field string) {
+	const sampleRecords = 200
+	if r.source.members == nil || r.Notify == nil {
+		return
+	}
+	var example string
+	others := 0
+	for _, s := range r.source.sources() {
+		v, err := newValueReader(field)
+		if err != nil || s.pipe() {
+			continue
+		}
+		var samples fieldSamples
+		_, err = s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+			if _, err := v.read(rec, false); err != nil {
+				return nil
+			} else if v.fields.Unmet() == nil {
+				return errDone
+			}
+			samples.add(rec.Data)
+			return nil
+		})
+		// The query itself reports any error that affects it.
+		if err == nil && similarField(field, samples.records) != "" {
+			others, example = others+1, cmp.Or(example, s.path+" has "+filter.Suggest(field, samples.records))
+		}
+	}
+	if others > 0 {
+		r.warn(r.source.path, fmt.Sprintf("%s seems to have another name in %d of them (%s), so it counts as missing there; rename it with --jq and pipe the records in", field, others, example))
+	}
+}
+
+// fieldSamples holds the first records of a query, for similarField.
+type fieldSamples struct {
+	records [][]byte
+	bytes   int
+}
+
+func (s *fieldSamples) add(record []byte) {
+	if s.bytes < 64<<10 {
+		s.records, s.bytes = append(s.records, bytes.Clone(record)), s.bytes+len(record)
+	}
+}
