@@ -102,6 +102,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
+	scan.Reads = slices.Concat(g.By, []string{g.Stats})
 	warn := func(layout string, args ...any) {
 		if scan.Notify != nil {
 			scan.Notify(Event{Kind: Warning, Path: s.path, Err: fmt.Errorf("%s: %s", s.path, fmt.Sprintf(layout, args...))})

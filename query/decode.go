@@ -71,6 +71,7 @@ func (d *decoder) decode(raw io.Reader) error {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe()}
+	opts.MaxBytes = s.opts.MaxRecordBytes
 	if d.follow {
 		// Detection could hold back records until the file grows.
 		opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
@@ -202,11 +203,15 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 			yield(chunk{}, context.Cause(r.ctx))
 			return
 		}
+		if open && !c.caughtUp {
+			r.envelopes[in.member].block(c.Lines, c.First == 0)
+		}
 		if open && (c.caughtUp || !yield(c, nil)) {
 			return
 		}
 	}
 	in.reportFraming(in.decoder.format)
+	r.envelopes[in.member].end(in.decoder.format)
 	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
 		in.warn(skippedRest(err))
 	} else if err != nil {

@@ -114,6 +114,10 @@ type Query struct {
 	// record. It may be called from several goroutines at once.
 	Format func(dst []byte, rec *Record) []byte
 
+	// Reads lists the fields that the caller takes from the results, as in Grouping.By. It only
+	// selects warnings: a [Framing] is suggested if these fields are inside an envelope.
+	Reads []string
+
 	// OnBad is the policy for records that cannot be read or parsed.
 	OnBad BadPolicy
 

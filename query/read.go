@@ -95,6 +95,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	}
 	id.Offset = rec.Offset
 	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
+	r.envelopes[out.Source].stored(rec.Data)
 	out.kind, out.err = r.classify(rec.Data, false, nil)
 	return emit(out)
 }

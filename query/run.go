@@ -64,6 +64,8 @@ type run struct {
 	inputs []*input
 	words  func() *words.Need // neededWords, computed once
 
+	envelopes []*envelopeWatch // for each member of the source; nil where none is needed
+
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
 
@@ -120,6 +122,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err := r.openInputs(); err != nil {
 		return Stats{}, err
 	}
+	r.watchEnvelopes()
 	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
 	if r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()

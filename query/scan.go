@@ -217,6 +217,7 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid = lines.Valid || r.Filter != nil
 	t.scanned += int64(len(block))
+	r.envelopes[t.rec.Source].stored(block)
 	if lines.Changed && t.changed.To == 0 {
 		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
 	}

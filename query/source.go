@@ -46,7 +46,7 @@ type Options struct {
 // may run on it concurrently, but a FIFO or an io.Reader supports only one in total.
 type Source struct {
 	path  string
-	opts  *Options  // of a file or stream
+	opts  *Options  // nil if the log or topic is borrowed
 	owned io.Closer // nil if everything is borrowed
 
 	// A source has a topic, members, or else a single log.
@@ -87,7 +87,7 @@ func Open(path string, opts *Options) (*Source, error) {
 			return nil, err
 		}
 		s := FromTopic(t)
-		s.owned = t
+		s.opts, s.owned = new(*opts), t
 		return s, nil
 	}
 	if loc.Can(store.Segments) {
@@ -181,7 +181,7 @@ func (s *Source) narrow(r Range) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{path: p.Log().Path(), log: Input{Log: p.Log(), ID: *id}}, nil
+	return &Source{path: p.Log().Path(), opts: s.opts, log: Input{Log: p.Log(), ID: *id}}, nil
 }
 
 func (s *Source) pathOf(id topic.ID) string {

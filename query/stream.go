@@ -33,9 +33,16 @@ const (
 	Lines    Framing = "lines"    // one record per line
 	CR       Framing = "cr"       // lines that end with a carriage return
 	Values   Framing = "values"   // concatenated or indented JSON values, or RFC 7464
-	Array    Framing = "array"    // the elements of a top-level array
+	Array    Framing = "array"    // the elements of a top-level array, or of the list in an object
 	Prefixed Framing = "prefixed" // lines with text before the JSON, as from docker compose
 	CRI      Framing = "cri"      // the container log format of Kubernetes nodes
+
+	// These framings yield the records inside an envelope, as 'jlq help input' describes. They are
+	// never detected, but a query reports a [Warning] if one of them could change its result.
+	Docker   Framing = "docker"   // the files of Docker's json-file driver
+	Journald Framing = "journald" // the JSON output of journalctl
+	OTLP     Framing = "otlp"     // batches of OpenTelemetry logs in JSON
+	Logfmt   Framing = "logfmt"   // lines of key=value pairs
 )
 
 func (f Framing) validate() error {
@@ -145,7 +152,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 			return nil, err
 		}
 		cleanup = append(cleanup, log.Close)
-		sources[i] = &Source{path: from.path, plain: true, log: Input{Log: log, ID: from.log.ID}}
+		sources[i] = &Source{path: from.path, plain: true, opts: from.opts, log: Input{Log: log, ID: from.log.ID}}
 	}
 	spooled := Union(sources...)
 	spooled.owned = &cleanup

@@ -140,6 +140,9 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 	if p.Path = s.path; p.Layout.Raw() && p.Prefix == nil {
 		return s.Copy(ctx, q, p.Console.Out)
 	}
+	if q.JQ == nil && q.Reads == nil {
+		q.Reads = p.Layout.Reads()
+	}
 	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
 		if rec.Gap && q.Grep == nil {
 			if err := p.Separate(); err != nil {

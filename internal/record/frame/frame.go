@@ -26,13 +26,25 @@ const (
 	Lines    Kind = "lines"    // one record per line
 	CR       Kind = "cr"       // lines that end in a carriage return
 	Values   Kind = "values"   // concatenated, indented or RFC 7464 values
-	Array    Kind = "array"    // the elements of a top-level array, or of an object's only member
+	Array    Kind = "array"    // the elements of a top-level array, or of the list in an object
 	Prefixed Kind = "prefixed" // lines with text before a JSON object
 	CRI      Kind = "cri"      // the log files of containerd and CRI-O
+
+	// These kinds wrap the records in an envelope. They are never detected; see [Examine].
+	Docker   Kind = "docker"   // the files of Docker's json-file driver
+	Journald Kind = "journald" // journalctl -o json, json-pretty or json-seq
+	OTLP     Kind = "otlp"     // batches of OpenTelemetry logs
+	Logfmt   Kind = "logfmt"   // key=value pairs
 )
 
+// Envelope reports whether k is Docker, Journald, OTLP or Logfmt.
+func (k Kind) Envelope() bool { return k == Docker || k == Journald || k == OTLP || k == Logfmt }
+
 // Kinds lists the names of all kinds, beginning with "auto". It must not be modified.
-var Kinds = []string{"auto", string(Lines), string(CR), string(Values), string(Array), string(Prefixed), string(CRI)}
+var Kinds = []string{
+	"auto", string(Lines), string(CR), string(Values), string(Array), string(Prefixed), string(CRI),
+	string(Docker), string(Journald), string(OTLP), string(Logfmt),
+}
 
 // Format describes an input. The zero value is plain lines.
 type Format struct {
@@ -41,6 +53,17 @@ type Format struct {
 	Kind        Kind   // Auto for compressed and binary input
 	Maybe       Kind   // the input is read as Kind, but may be of this kind
 	Binary      string // a format that cannot be read, such as "zip"
+	Opaque      uint64 // entries that are records because Kind found none in them; set only by a Reader
+}
+
+// OpaqueText explains Opaque, which must be positive.
+func (f Format) OpaqueText() string {
+	text := map[Kind]string{
+		Array:    "objects without an array of records were read as one record each (%d); use --input values to silence this, or extract a nested array with jq -c '.KEY.KEY[]'",
+		Journald: "entries whose MESSAGE is null were kept without it (%d); run journalctl with --all, or it omits messages over 4096 bytes",
+		OTLP:     "lines that are not OTLP logs, such as batches of spans or metrics, were kept as one record each (%d)",
+	}[f.Kind]
+	return fmt.Sprintf(text, f.Opaque)
 }
 
 // Plain reports whether the stored lines are the records.
@@ -64,6 +87,10 @@ func (f Format) String() string {
 		Array:    "one JSON array",
 		Prefixed: "JSON with a prefix on each line",
 		CRI:      "a CRI container log",
+		Docker:   "a Docker container log",
+		Journald: "a journal in JSON",
+		OTLP:     "OpenTelemetry batches",
+		Logfmt:   "logfmt",
 	}[f.Kind]
 	if f.Encoding != "" {
 		text += ", encoded in " + f.Encoding
@@ -73,13 +100,20 @@ func (f Format) String() string {
 
 // AmbiguousError is a warning that input may have another framing than the one it was read with.
 type AmbiguousError struct {
-	Path  string
-	Maybe Kind
+	Path   string
+	Maybe  Kind
+	Reason string // if set, Error also names the flag
+	Stored bool   // Path is a partition, which has no framing
 }
 
 // Error names the other framing.
 func (e *AmbiguousError) Error() string {
-	if e.Maybe == Array {
+	switch {
+	case e.Stored:
+		return fmt.Sprintf("%s: %s; --input does not apply to a partition, so pipe 'jlq cat' into a command with --input %s", e.Path, e.Reason, e.Maybe)
+	case e.Reason != "":
+		return fmt.Sprintf("%s: %s; use --input %s to read the records in it, or --input lines to silence this warning", e.Path, e.Reason, e.Maybe)
+	case e.Maybe == Array:
 		return e.Path + ": a whole JSON array is read as a single record"
 	}
 	return fmt.Sprintf("%s: each line is read as one record, but the input may be %v", e.Path, Format{Kind: e.Maybe})

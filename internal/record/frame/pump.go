@@ -79,13 +79,13 @@ func (p *pump) peek() (data []byte, atEOF bool) {
 	return p.in[:min(len(p.in), window)], p.err == io.EOF && len(p.in) < window
 }
 
-// drain converts as much of the buffered input as possible.
+// drain converts the buffered input, or enough of it for a window of output.
 func (p *pump) drain() {
 	if p.convert == nil {
 		p.out, p.in = append(p.out, p.in...), p.in[len(p.in):]
 		return
 	}
-	for progress := true; progress; {
+	for progress := true; progress && len(p.out) < window; {
 		data, atEOF := p.peek()
 		out, n, err := p.convert(p.out, data, atEOF)
 		progress = n > 0 || len(out) > len(p.out)

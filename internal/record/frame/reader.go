@@ -23,6 +23,8 @@ type Options struct {
 	Stored       bool // the input never pauses, so a slow read must not cut detection short
 	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
 	Origins      bool // the caller takes [Reader.Marks] after each Read
+	AddTime      bool // a record without a time gets its envelope's as a member
+	MaxBytes     int  // of an envelope, if above jsonl.DefaultMaxBytes; negative means no limit
 }
 
 // Mark is the origin of one line of the output.
@@ -32,7 +34,7 @@ type Mark struct {
 }
 
 // Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
-// on the size of a record. It is not safe for concurrent use.
+// on the size of a record, except that it holds a whole envelope. It is not safe for concurrent use.
 //
 // Lines are copied unchanged, including a UTF-8 byte order mark. In the other kinds, text
 // stays on its own line, and an invalid value becomes one invalid line.
@@ -41,6 +43,7 @@ type Reader struct {
 	opts     Options
 	encoding string
 	detector detector
+	opaque   uint64
 	deadline <-chan time.Time // the end of the grace period, once it has begun
 
 	started, decided bool
@@ -61,7 +64,7 @@ func (r *Reader) Format() Format {
 	if f.Plain() {
 		f.Kind = cmp.Or(r.opts.Kind, Lines)
 	}
-	f.Encoding = r.encoding
+	f.Encoding, f.Opaque = r.encoding, r.opaque
 	return f
 }
 
@@ -149,7 +152,14 @@ func (r *Reader) begin() {
 	case CR:
 		p.convert = new(crLines).convert
 	case Values, Array:
-		p.convert = (&values{unwrap: f.Kind == Array}).convert
+		p.convert = (&values{unwrap: f.Kind == Array, opaque: &r.opaque}).convert
+	case Journald, OTLP: // these may be indented
+		lines := *p
+		lines.convert = new(values).convert
+		*p = pump{src: &lines}
+		fallthrough
+	case Docker, Logfmt:
+		p.convert = newEnvelopes(f.Kind, r.opts, mark, &r.opaque).convert
 	case Prefixed:
 		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
 	case CRI:

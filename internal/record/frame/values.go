@@ -11,10 +11,11 @@ import (
 
 // values puts each JSON value on its own line.
 type values struct {
-	unwrap     bool // the elements of top-level arrays are the records
-	inArray    bool
-	inEnvelope bool // in the object around such an array
-	bare       bool // an array had no envelope, so later objects are records
+	unwrap  bool // the elements of top-level arrays are the records
+	inArray bool
+	around  listTail // the objects around such an array
+	bare    bool     // an array had no object around it, so later objects are records
+	opaque  *uint64  // Format.Opaque; required with unwrap
 
 	midLine bool // past the indentation
 	indent  int  // of the current line, in bytes
@@ -24,10 +25,14 @@ type values struct {
 }
 
 func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
-	more := canGrow(data, atEOF)
+	more, listless := canGrow(data, atEOF), false
 	switch {
-	case len(data) == 0 && atEOF && (v.inArray || v.inEnvelope):
+	case len(data) == 0 && atEOF && (v.inArray || v.around.depth > 0):
 		return dst, 0, fmt.Errorf("%w: the JSON array is truncated (%w)", ErrMalformed, io.ErrUnexpectedEOF)
+	case len(data) > 0 && v.around.depth > 0 && !v.inArray:
+		n, err := v.around.skip(data, more)
+		v.midLine = true
+		return dst, n, err
 	case v.rough != nil:
 		dst, n, done := v.rough.copy(dst, data, atEOF)
 		if done || len(data) == 0 && atEOF {
@@ -55,12 +60,6 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	case c == '\n' || c == '\r' || c == jsonl.RS:
 		v.midLine = false
 		return dst, start + 1, nil
-	case v.inEnvelope && !v.inArray:
-		if c != '}' {
-			return dst, 0, fmt.Errorf("%w: the object around the JSON array has other members; extract the array first, as with jq -c '.KEY[]'", ErrMalformed)
-		}
-		v.midLine, v.inEnvelope = true, false
-		return dst, start + 1, nil
 	case c == ',' || c == ']' && v.inArray:
 		v.midLine, v.inArray = true, v.inArray && c == ','
 		return dst, start + 1, nil
@@ -68,10 +67,20 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		return dst, start + len(jsonl.BOM), nil
 	case c == jsonl.BOM[0] && len(rest) < len(jsonl.BOM) && more:
 		return dst, 0, nil
-	case v.unwrap && !v.inArray && !v.bare:
-		if _, array := envelope(rest); array > 0 {
-			v.midLine, v.inArray, v.inEnvelope = true, true, true
-			return dst, start + array + 1, nil
+	case v.unwrap && !v.inArray && !v.bare && c == '{':
+		lists, whole := findLists(rest, 0, 1)
+		_, leading := envelope(rest)
+		switch {
+		case !whole && more:
+			return dst, 0, nil
+		case lists == nil, *v.opaque > 0 && leading == 0: // the objects are records, and some have arrays
+			listless = true
+		case len(lists) > 1 && lists[0].rank > emptyList:
+			return dst, 0, severalLists(lists[0].key, lists[1].key)
+		default:
+			v.midLine, v.inArray, v.around.list = true, true, lists[0]
+			v.around.key = bytes.Clone(v.around.key)
+			return dst, start + lists[0].at + 1, nil
 		}
 	}
 
@@ -92,12 +101,16 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		v.midLine, v.inArray, v.bare = true, true, true
 		return dst, start + 1, nil
 	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
-		v.midLine = true
+		if v.midLine = true; listless {
+			*v.opaque++
+		}
 		return append(jsonl.AppendCompact(dst, rest[:n]), '\n'), start + n, nil
 	case n == len(rest) && more:
 		return dst, 0, nil
 	case isJSON && (c == '{' || c == '[' || c == '"'):
-		v.midLine = true
+		if v.midLine = true; listless {
+			*v.opaque++
+		}
 		rough := &roughValue{indent: v.indent, invalid: n < len(rest) || atEOF}
 		if rough.invalid {
 			if cut := nextRecord(rest, n, v.indent); cut > 0 {

@@ -3,7 +3,9 @@ package jsonl
 import (
 	"bytes"
 	"errors"
+	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -17,11 +19,12 @@ const (
 	causeArray    = "the start of an array that spans several lines"
 	causePrefix   = "a prefix precedes the JSON"
 	causeCRI      = "a CRI prefix precedes the JSON"
+	causeLogfmt   = "key=value pairs"
 )
 
 var inputForCause = map[string]string{
 	causeSeveral: "values", causeSequence: "values", causeIndented: "values",
-	causeCR: "cr", causeArray: "array", causePrefix: "prefixed", causeCRI: "cri",
+	causeCR: "cr", causeArray: "array", causePrefix: "prefixed", causeCRI: "cri", causeLogfmt: "logfmt",
 }
 
 // SuggestInput returns the kind of input, as named by the --input flag, that would
@@ -111,11 +114,24 @@ func likelyCause(d []byte, pos int, reason string) string {
 		}
 		return causePrefix
 	}
+	if ResemblesLogfmt(line) {
+		return causeLogfmt
+	}
 	first, _ := utf8.DecodeRune(line)
 	if (unicode.IsLetter(first) || bytes.ContainsAny(line, " \t")) && !bytes.Contains(line, []byte(`":`)) && utf8.Valid(line) {
 		return "plain text"
 	}
 	return ""
+}
+
+// logfmtStart matches two pairs, which may follow the prefix of docker compose or Heroku.
+var logfmtStart = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:[\w.-]+ +\| +|\d\S+ \S+\]: )?[\w.@-]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) [\w.@-]+=`)
+})
+
+// ResemblesLogfmt reports whether line begins with key=value pairs.
+func ResemblesLogfmt(line []byte) bool {
+	return bytes.IndexByte(line, '=') > 0 && logfmtStart().Match(line[:min(len(line), 1024)])
 }
 
 func inWord(r rune) bool {

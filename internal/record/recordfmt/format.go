@@ -171,6 +171,15 @@ func (l *Layout) Unmet() []string {
 	return nil
 }
 
+// Reads returns the fields that l shows by name or, for the log format, by detection. It must be
+// called before Append.
+func (l *Layout) Reads() []string {
+	if _, ok := l.form.(*logView); ok {
+		return []string{"level()", "msg"}
+	}
+	return l.Unmet()
+}
+
 // Append appends a record, after the heading if it is the first. On error, dst is unchanged.
 func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 	begin := len(dst)

@@ -122,7 +122,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || opts.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
-	in := &decoder{r: frame.NewReader(compress.NewReader(counted), frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText})}
+	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, MaxBytes: opts.MaxRecordBytes}
+	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
 	blanks := blankLines{validate: opts.Validate}
 	if a.WrapText {
@@ -140,6 +141,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			// Conversion drops prefixes, so it is reported.
 			if f := in.format.Load(); f.Maybe == frame.Array {
 				notice(opts, "%s: stored the JSON array as one record; --input array stores each element as a record", name)
+			} else if f.Opaque > 0 {
+				notice(opts, "%s: %s", name, f.OpaqueText())
 			} else if a.Input == frame.Auto && !f.Plain() {
 				notice(opts, "%s: the input is %v; converted it to JSON lines", name, f)
 			}

@@ -26,7 +26,7 @@ func (d *decoder) Read(p []byte) (int, error) {
 // reframed reports whether the lines that Read returns differ in number from those of the input.
 func (d *decoder) reframed() bool {
 	kind := d.format.Load().Kind
-	return kind == frame.Values || kind == frame.Array || kind == frame.CRI
+	return kind == frame.Values || kind == frame.Array || kind == frame.CRI || kind.Envelope()
 }
 
 // Lines splits data into records, which alias it. It drops a leading byte order mark and the

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -59,7 +58,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		}
 		for more := true; more; it.continued = true {
 			part := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
-			part.data, text = appendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
+			part.data, text = jsonl.AppendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
 			more = len(text) > 0
 			if part.more = more || it.more; part.more || it.cut {
 				part.data = append(part.data, wrapPartial...)
@@ -90,33 +89,6 @@ func (a *Appender) idsOfLines(items []item) []topic.ID {
 		}
 	}
 	return ids
-}
-
-// appendEscaped appends as much of text as fits in room bytes, as the content of a JSON
-// string, and returns the rest. A byte that is not UTF-8 becomes the four characters \xNN,
-// which unlike U+FFFD preserve its value.
-func appendEscaped(dst, text []byte, room int) (out, rest []byte) {
-	for start := len(dst); len(text) > 0; {
-		before := len(dst)
-		c, size := utf8.DecodeRune(text)
-		switch {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', byte(c))
-		case c == '\t':
-			dst = append(dst, `\t`...)
-		case c < ' ':
-			dst = fmt.Appendf(dst, `\u%04x`, c)
-		case c == utf8.RuneError && size == 1:
-			dst = fmt.Appendf(dst, `\\x%02x`, text[0])
-		default:
-			dst = append(dst, text[:size]...)
-		}
-		if len(dst)-start > room {
-			return dst[:before], text
-		}
-		text = text[size:]
-	}
-	return dst, nil
 }
 
 // incompleteRune returns the length of the unfinished UTF-8 sequence at the end of text.

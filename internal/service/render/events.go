@@ -29,14 +29,18 @@ type Events struct {
 	suggested      bool        // a hint has named --input
 	timer          *time.Timer // reports skipped early
 	skipped        []*skipped
+	doubts         map[frame.Kind]int // the number of logs that may need each --input
 }
+
+// maxDoubts is the most logs that are named as needing the same --input.
+const maxDoubts = 3
 
 // NewEvents starts a progress bar for reading the log at path. size returns the bytes
 // to read, or -1; it is called only if the bar is shown. If the query prints results as
 // it goes, and not to a file, the bar ends at the first result, because both may reach
 // the same screen. The caller must call Finish.
 func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *Events {
-	e := &Events{console: c, path: path, bar: c.Progress("read " + path)}
+	e := &Events{console: c, path: path, bar: c.Progress("read " + path), doubts: map[frame.Kind]int{}}
 	if e.bar != nil {
 		if e.total = size(); !streaming || !c.Out.IsFile() {
 			c.Out.BeforeWrite(e.bar.Finish)
@@ -68,8 +72,12 @@ func (e *Events) Notify(event query.Event) {
 		e.following = true
 		e.flush()
 	case query.Warning:
-		_, ambiguous := event.Err.(*frame.AmbiguousError)
-		e.suggested = e.suggested || ambiguous
+		if doubt, ok := event.Err.(*frame.AmbiguousError); ok {
+			e.suggested = true
+			if e.doubts[doubt.Maybe]++; e.doubts[doubt.Maybe] > maxDoubts {
+				break
+			}
+		}
 		Warn(e.console, event.Err)
 	case query.Trimmed:
 		next := event.ID.Offset + event.Records
@@ -102,7 +110,7 @@ func (e *Events) Notify(event query.Event) {
 // Warn prints the warning of a query, and the flag that addresses it.
 func Warn(c *ui.Console, warning error) {
 	c.Report("%v", warning)
-	if e, ok := errors.AsType[*frame.AmbiguousError](warning); ok {
+	if e, ok := errors.AsType[*frame.AmbiguousError](warning); ok && e.Reason == "" {
 		c.Hint(fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", e.Maybe))
 	}
 }
@@ -113,6 +121,11 @@ func (e *Events) Finish() {
 	defer e.mu.Unlock()
 	if e.flush(); e.failed > maxReports {
 		e.console.Report("%s: jq failed on %s", e.path, ui.Records(e.failed))
+	}
+	for _, kind := range frame.Kinds {
+		if n := e.doubts[frame.Kind(kind)] - maxDoubts; n > 0 {
+			e.console.Report("%s may need --input %s", ui.Count(n, "more log"), kind)
+		}
 	}
 }
 

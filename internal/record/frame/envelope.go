@@ -1,0 +1,154 @@
+package frame
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// minEnvelopeBytes is the lowest limit on an envelope, which may hold many small records.
+var minEnvelopeBytes = jsonl.DefaultMaxBytes
+
+// envelopes converts lines of the kinds Docker, Journald, OTLP and Logfmt to the records
+// that they hold. It omits blank lines, and copies those that are no envelope.
+type envelopes struct {
+	kind    Kind
+	mark    marker
+	addTime bool    // Options.AddTime
+	limit   int     // on a line, and on all unfinished messages together, in bytes
+	opaque  *uint64 // Format.Opaque
+
+	line       []byte     // so far; batch refers to it
+	text       []byte     // scratch space
+	unfinished []*message // oldest first
+	batch      otlpBatch
+}
+
+func newEnvelopes(kind Kind, opts Options, mark marker, opaque *uint64) *envelopes {
+	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), opaque: opaque}
+	if opts.MaxBytes < 0 {
+		e.limit = math.MaxInt
+	}
+	return e
+}
+
+func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
+	// A batch is written in steps, because each of its records repeats the resource.
+	if len(e.batch.entries) > 0 {
+		return e.appendOTLP(dst), 0, nil
+	}
+	line, _, ended := bytes.Cut(data, newline)
+	if !ended && canGrow(data, atEOF) {
+		return dst, 0, nil
+	}
+	if len(e.line)+len(line) > e.limit {
+		return dst, 0, e.tooLarge("an entry")
+	}
+	if e.line, n = append(e.line, line...), min(len(line)+1, len(data)); !ended && !atEOF {
+		return dst, n, nil
+	}
+	line, e.line = e.line, e.line[:0]
+
+	switch entry := bytes.Trim(jsonl.SkipBOM(line), blanks); {
+	case len(entry) == 0:
+		for len(data) == 0 && len(e.unfinished) > 0 {
+			dst = e.finish(dst, 0)
+		}
+		return dst, n, nil
+	case e.kind == Logfmt:
+		return e.appendLogfmt(dst, bytes.TrimRight(jsonl.SkipBOM(line), blanks)), n, nil
+	case e.kind == OTLP:
+		if e.batch.parse(entry) {
+			return e.appendOTLP(dst), n, nil
+		}
+		*e.opaque++
+	default:
+		if m, ok := parseMessage(e.kind, entry, e.text[:0]); ok {
+			e.text = m.text
+			dst, err = e.join(dst, &m)
+			return dst, n, err
+		} else if m.omitted {
+			*e.opaque++
+			e.mark(dst, m.origin)
+		}
+	}
+	return append(append(dst, line...), '\n'), n, nil
+}
+
+func (e *envelopes) tooLarge(what string) error {
+	return fmt.Errorf("%w: %s of the %s input is larger than the limit of %d bytes; raise it with --max-record", ErrMalformed, what, e.kind, e.limit)
+}
+
+// appendRecord appends a valid object that an envelope held, and its newline.
+func (e *envelopes) appendRecord(dst, object []byte, origin jsonl.Origin) []byte {
+	e.mark(dst, origin)
+	if bytes.IndexByte(object, '\n') >= 0 {
+		object = jsonl.AppendCompact(nil, object)
+	}
+	if e.addTime && !origin.Time.IsZero() {
+		if _, timed := jsonl.Time(object, ""); !timed {
+			for _, key := range [...]string{"time", "@timestamp", "logged_at"} {
+				if _, taken := jsonl.Field(object, key); !taken {
+					dst = append(dst, bytes.TrimRight(object[:len(object)-1], blanks)...)
+					return append(appendTime(appendKey(dst, key), origin.Time), "}\n"...)
+				}
+			}
+		}
+	}
+	return append(append(dst, object...), '\n')
+}
+
+// asObject returns text without the white space around it if it is a JSON object, or else nil.
+func asObject(text []byte) []byte {
+	if text = bytes.Trim(text, blanks+"\n"); hasPrefix(text, "{") && text[len(text)-1] == '}' {
+		if jsonl.CheckStrict(text, -1) == nil {
+			return text
+		} else if n, ok := jsonl.FirstValue(text); ok && n == len(text) && bytes.IndexByte(text, '\n') >= 0 {
+			return text
+		}
+	}
+	return nil
+}
+
+// appendKey begins a member of the object that dst ends in. key is already escaped.
+func appendKey[T string | []byte](dst []byte, key T) []byte {
+	return append(append(append(separate(dst), '"'), key...), `":`...)
+}
+
+// separate appends a comma, unless dst ends in the start of an object or array.
+func separate(dst []byte) []byte {
+	if last := dst[len(dst)-1]; last == '{' || last == '[' {
+		return dst
+	}
+	return append(dst, ',')
+}
+
+func appendText(dst, text []byte) []byte {
+	dst, _ = jsonl.AppendEscaped(append(dst, '"'), text, math.MaxInt)
+	return append(dst, '"')
+}
+
+func appendTime(dst []byte, t time.Time) []byte {
+	return append(t.AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
+}
+
+// unquote returns the contents of a raw string, with its escapes, or any other value unchanged.
+func unquote(raw []byte) []byte {
+	if len(raw) > 1 && raw[0] == '"' {
+		return raw[1 : len(raw)-1]
+	}
+	return raw
+}
+
+// firstName returns the first of the raw values that is a string with content.
+func firstName(values ...[]byte) string {
+	for _, raw := range values {
+		if len(raw) > len(`""`) && raw[0] == '"' {
+			return string(jsonl.AppendUnescaped(nil, unquote(raw)))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,132 @@
+package frame
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// listKeys are the names under which APIs return a list of results, in lower case.
+var listKeys = []string{"items", "records", "events", "logevents", "value", "hits", "entries", "logs", "results", "data"}
+
+// list is an array among the members of an object, which may hold the records.
+type list struct {
+	key   []byte // with its quotes
+	at    int    // the position of the bracket
+	depth int    // the number of objects around it
+	rank  int    // the list with the highest holds the records; 0 for none
+}
+
+const (
+	emptyList = iota + 1
+	objectList
+	namedList // one of listKeys
+)
+
+// nextMember parses the key that follows the brace or comma at data[i]. It returns the position
+// of the value, which is len(data) if data ends too early to rank it, or -1 if there is no member.
+func nextMember(data []byte, i int) (l list, value int) {
+	start := jsonl.SkipSpace(data, i+1)
+	if start < len(data) && data[start] != '"' {
+		return l, -1
+	} else if start == len(data) {
+		return l, len(data)
+	}
+	end := jsonl.SkipString(data, start)
+	colon := jsonl.SkipSpace(data, end)
+	if colon < len(data) && data[colon] != ':' {
+		return l, -1
+	}
+	value = jsonl.SkipSpace(data, min(colon+1, len(data)))
+	if !hasPrefix(data[value:], "[") {
+		return l, value
+	}
+	l = list{key: data[start:end], at: value}
+	switch first := jsonl.SkipSpace(data, value+1); {
+	case first == len(data):
+		return list{}, len(data)
+	case data[first] != '{' && data[first] != ']':
+	case slices.Contains(listKeys, strings.ToLower(string(unquote(l.key)))):
+		l.rank = namedList
+	case data[first] == '{':
+		l.rank = objectList
+	default:
+		l.rank = emptyList
+	}
+	return l, value
+}
+
+// findLists returns the best lists in the object at data[i], and whether data holds all of that
+// object. It looks inside a member, as for Elasticsearch's hits.hits, if depth is 1.
+func findLists(data []byte, i, depth int) (best []list, whole bool) {
+	for first := true; first || hasPrefix(data[i:], ","); first = false {
+		l, value := nextMember(data, i)
+		if value < 0 || value == len(data) {
+			return best, value < 0
+		}
+		i = jsonl.SkipSpace(data, jsonl.SkipValue(data, value))
+		if l.depth = depth; l.at > 0 && first && depth == 1 && !hasPrefix(data[i:], ",") {
+			l.rank = max(l.rank, objectList) // the only member may hold any values
+		}
+		found := []list{l}
+		if data[value] == '{' && depth == 1 {
+			found, _ = findLists(data, value, 2)
+			found = slices.DeleteFunc(found, func(l list) bool { return l.rank != namedList })
+		}
+		for _, l := range found {
+			if l.rank > 0 && (best == nil || l.rank > best[0].rank) {
+				best = []list{l}
+			} else if l.rank > 0 && l.rank == best[0].rank {
+				best = append(best, l)
+			}
+		}
+	}
+	return best, i < len(data)
+}
+
+func severalLists(a, b []byte) error {
+	return fmt.Errorf("%w: the object has several arrays, such as %.40q and %.40q; extract one first, as with jq -c '.KEY[]'", ErrMalformed, unquote(a), unquote(b))
+}
+
+// listTail skips what follows a list in the objects around it.
+type listTail struct {
+	list                    // depth counts the objects that are still open
+	inValue *jsonl.Brackets // of the member that is being skipped
+}
+
+// skip consumes n bytes of data, which is not empty. It returns 0 to wait for more.
+func (t *listTail) skip(data []byte, more bool) (n int, err error) {
+	if t.inValue != nil {
+		for i, c := range data {
+			if t.inValue.Step(c); t.inValue.Closed() {
+				t.inValue = nil
+				return i + 1, nil
+			}
+		}
+		return len(data), nil
+	}
+	if n = jsonl.SkipSpace(data, 0); n > 0 {
+		return n, nil
+	}
+	if data[0] == '}' {
+		t.depth--
+		return 1, nil
+	}
+	l, value := nextMember(data, 0)
+	switch {
+	case data[0] != ',' || value < 0:
+	case l.rank >= t.rank && l.rank > emptyList:
+		return 0, severalLists(t.key, l.key)
+	case value < len(data) && bytes.IndexByte([]byte(`{["`), data[value]) >= 0:
+		t.inValue = new(jsonl.Brackets)
+		return value, nil
+	case value < len(data) && jsonl.SkipValue(data, value) < len(data):
+		return jsonl.SkipValue(data, value), nil
+	case more:
+		return 0, nil
+	}
+	return 0, fmt.Errorf("%w: the object around the JSON array is invalid or truncated after the array", ErrMalformed)
+}

@@ -1,0 +1,210 @@
+package frame
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+const (
+	dockerPartBytes = 16 << 10
+	maxUnfinished   = 256 // messages; a stream that ends in a part never finishes its message
+)
+
+// message is a line of a program's output, or a part of one, in Docker's or journald's envelope.
+type message struct {
+	entry   []byte // the envelope; of the first part
+	text    []byte // decoded
+	origin  jsonl.Origin
+	stream  string // the same for all parts
+	partial bool   // the stream's next entry continues text
+	short   bool   // the latest part may instead be the last output of a container
+	omitted bool   // journalctl printed null for the text
+}
+
+// parseMessage reports whether entry is an envelope of the kind. It appends the text to buf.
+func parseMessage(kind Kind, entry, buf []byte) (message, bool) {
+	if kind == Docker {
+		return parseDocker(entry, buf)
+	}
+	return parseJournal(entry, buf)
+}
+
+func parseDocker(entry, buf []byte) (m message, ok bool) {
+	var log, stream []byte
+	shipped := false // a collector has added members, and removed the newline
+	ok = jsonl.Members(entry, func(key, value []byte) {
+		switch string(key) {
+		case "log":
+			log = value
+		case "stream":
+			stream = value
+		case "time":
+			m.origin.Time, _ = jsonl.ValueTime(value)
+		case "attrs":
+			service, _ := jsonl.Field(value, "com.docker.compose.service")
+			tag, _ := jsonl.Field(value, "tag")
+			m.origin.Name = firstName(service, tag)
+		default:
+			shipped = true
+		}
+	})
+	if !ok || !hasPrefix(log, `"`) || stream == nil {
+		return m, false
+	}
+	text, ended := bytes.CutSuffix(jsonl.AppendUnescaped(buf, unquote(log)), newline)
+	m.entry, m.text, m.stream = entry, text, string(stream)
+	m.partial, m.short = !ended && !shipped, len(text) < dockerPartBytes
+	return m, true
+}
+
+func parseJournal(entry, buf []byte) (m message, ok bool) {
+	var text, container, userUnit, unit, identifier, partialID, streamID, pid, priority []byte
+	ok = jsonl.Members(entry, func(key, value []byte) {
+		switch string(key) {
+		case "MESSAGE":
+			text = value
+		case "__REALTIME_TIMESTAMP":
+			m.origin.Time, _ = jsonl.ValueTime(value)
+		case "CONTAINER_NAME":
+			container = firstValue(value)
+		case "_SYSTEMD_USER_UNIT":
+			userUnit = value
+		case "_SYSTEMD_UNIT":
+			unit = value
+		case "SYSLOG_IDENTIFIER":
+			identifier = firstValue(value)
+		case "_LINE_BREAK":
+			m.partial = m.partial || string(value) == `"line-max"`
+		case "CONTAINER_PARTIAL_MESSAGE": // from the journald drivers of Docker and Podman
+			m.partial = m.partial || string(value) == `"true"`
+		case "CONTAINER_PARTIAL_ID":
+			partialID = value
+		case "_STREAM_ID":
+			streamID = value
+		case "_PID":
+			pid = value
+		case "PRIORITY":
+			priority = value
+		}
+	})
+	if !ok || text == nil {
+		return m, false
+	}
+	m.entry, m.origin.Name = entry, firstName(container, userUnit, unit, identifier)
+	// Without an ID, only the priority tells a container's stdout from its stderr.
+	if m.stream = cmp.Or(string(partialID), string(streamID)); m.stream == "" {
+		m.stream = string(container) + string(pid) + string(priority)
+	}
+	m.text, ok = appendJournalValue(buf, text, true)
+	m.omitted = string(text) == "null"
+	return m, ok
+}
+
+// appendJournalValue decodes a string, an array of bytes or, if repeats is set, the array of
+// these that stands for a repeated field. It puts each value on its own line.
+func appendJournalValue(dst, value []byte, repeats bool) (_ []byte, ok bool) {
+	if value[0] != '[' {
+		return jsonl.AppendUnescaped(dst, unquote(value)), value[0] == '"'
+	}
+	start := len(dst)
+	for element := range jsonl.Elements(value) {
+		if c, err := strconv.ParseUint(string(element), 10, 8); err == nil {
+			dst = append(dst, byte(c))
+			continue
+		}
+		if !repeats {
+			return dst, false
+		}
+		if len(dst) > start {
+			dst = append(dst, '\n')
+		}
+		if dst, ok = appendJournalValue(dst, element, false); !ok {
+			return dst, false
+		}
+	}
+	return dst, true
+}
+
+// firstValue returns the first value of a journal field that may be repeated.
+func firstValue(value []byte) []byte {
+	if hasPrefix(value, `["`) {
+		return value[1:jsonl.SkipString(value, 1)]
+	}
+	return value
+}
+
+// join appends the record that m completes, if any.
+func (e *envelopes) join(dst []byte, m *message) ([]byte, error) {
+	i := slices.IndexFunc(e.unfinished, func(u *message) bool { return u.stream == m.stream })
+	if i >= 0 && !e.unfinished[i].continuesIn(m) {
+		dst, i = e.finish(dst, i), -1
+	}
+	switch {
+	case i >= 0:
+		u := e.unfinished[i]
+		u.text, u.short = append(u.text, m.text...), m.short
+	case !m.partial:
+		return e.appendMessage(dst, m), nil
+	default:
+		if len(e.unfinished) == maxUnfinished {
+			dst = e.finish(dst, 0)
+		}
+		u := *m
+		u.entry, u.text = bytes.Clone(m.entry), bytes.Clone(m.text)
+		e.unfinished = append(e.unfinished, &u)
+	}
+	size := 0
+	for _, u := range e.unfinished {
+		size += len(u.entry) + len(u.text)
+	}
+	if size > e.limit {
+		return dst, e.tooLarge("a split message")
+	}
+	if !m.partial {
+		dst = e.finish(dst, i)
+	}
+	return dst, nil
+}
+
+// continuesIn reports whether next, of the same stream, is the rest of m. The rest is missing
+// after a restart, under journalctl --reverse, and if journald has dropped it for being empty.
+func (m *message) continuesIn(next *message) bool {
+	if asObject(m.text) != nil {
+		return len(bytes.Trim(next.text, blanks)) == 0
+	}
+	whole := !next.partial && asObject(next.text) != nil
+	return !whole || !m.short && !next.origin.Time.Before(m.origin.Time)
+}
+
+// finish appends and forgets e.unfinished[i].
+func (e *envelopes) finish(dst []byte, i int) []byte {
+	dst = e.appendMessage(dst, e.unfinished[i])
+	e.unfinished = slices.Delete(e.unfinished, i, i+1)
+	return dst
+}
+
+// appendMessage appends the object in m, or else its envelope with the whole text.
+func (e *envelopes) appendMessage(dst []byte, m *message) []byte {
+	if object := asObject(m.text); object != nil {
+		return e.appendRecord(dst, object, m.origin)
+	}
+	e.mark(dst, m.origin)
+	dst = append(dst, '{')
+	jsonl.Members(m.entry, func(key, value []byte) {
+		switch name := string(key); {
+		case name == "log" && e.kind == Docker:
+			dst = appendText(appendKey(dst, "message"), bytes.TrimSuffix(m.text, []byte("\r")))
+		case name == "MESSAGE" && e.kind == Journald:
+			dst = appendText(appendKey(dst, key), m.text)
+		case name == "PRIORITY":
+			dst = append(appendKey(dst, key), firstValue(value)...)
+		default:
+			dst = append(appendKey(dst, key), value...)
+		}
+	})
+	return append(dst, "}\n"...)
+}

@@ -1,0 +1,172 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+)
+
+// envelopeWatch warns once if a [Framing] that yields the records inside an envelope could
+// change the result for one source. It is safe for concurrent use, except for list.
+type envelopeWatch struct {
+	run    *run
+	source *Source
+	uses   map[frame.Kind]frame.Use
+
+	patience atomic.Int32 // the lines to examine before the source counts as having no envelope
+	found    atomic.Bool  // a line was an envelope
+	warned   atomic.Bool
+	list     string // why the only record so far may be a list of records
+}
+
+// watchEnvelopes prepares r.envelopes, and examines the start of each log. The query examines
+// the rest as it reads it.
+func (r *run) watchEnvelopes() {
+	uses := map[frame.Kind]frame.Use{}
+	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
+		if use := r.envelopeUse(kind); use != 0 && r.Notify != nil {
+			uses[kind] = use
+		}
+	}
+	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
+	for _, in := range r.inputs {
+		s := in.source
+		framing := frame.Kind(cmp.Or(s.opts, &Options{}).Framing)
+		ignored := !s.plain && framing.Envelope()
+		if len(uses) == 0 || r.envelopes[in.member] != nil || framing != frame.Auto && !ignored {
+			continue
+		}
+		w := &envelopeWatch{run: r, source: s, uses: uses}
+		w.patience.Store(64)
+		if r.envelopes[in.member] = w; !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
+			w.probe(in)
+		}
+	}
+}
+
+// envelopeUse returns what the query takes from the records in an envelope. A query that
+// names a field of the envelope itself asks about the envelopes.
+func (r *run) envelopeUse(kind frame.Kind) (use frame.Use) {
+	if r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime {
+		use |= frame.UseTime
+	}
+	keys := make([]string, len(r.Reads))
+	for i, field := range r.Reads {
+		keys[i] = filter.FirstKey(field)
+	}
+	if r.Filter != nil {
+		keys = append(keys, r.Filter.compiled.FirstKeys()...)
+	}
+	counts := (r.countOnly || r.newPartial != nil) && (r.Grep == nil || kind == frame.OTLP)
+	for _, key := range keys {
+		switch {
+		case key == filter.LevelField:
+			use |= frame.UseLevel
+		case key == "", key == filter.SourceField:
+		case kind.Owns(key):
+			counts = false
+		default:
+			use |= frame.UseFields
+		}
+	}
+	if counts {
+		use |= frame.UseCount
+	}
+	return use
+}
+
+// probe examines a log that the query may answer without reading: by a search, or by counting.
+// It leaves errors to the query, which reports those that affect it.
+func (w *envelopeWatch) probe(in *input) {
+	log := in.log.View(in.ctx, reader.ViewOptions{}) // without the policy, which reports damage
+	if !in.source.plain {
+		if start, next, err := log.Bounds(in.ctx); err == nil && start < next {
+			if record, err := log.GetInto(nil, start); err == nil {
+				w.examine(record)
+			}
+		}
+		return
+	}
+	// Only such a count would otherwise see no record, and it has to read the whole file anyway.
+	r := in.run
+	all := r.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
+	first := true
+	for lines, err := range log.Blocks(0, unlimited) {
+		if err != nil {
+			return
+		}
+		if w.block(lines, first); w.list == "" && !(all && w.found.Load() && w.patience.Load() > 0) {
+			return
+		}
+		first = false
+	}
+	w.end(in.source.format)
+}
+
+// block examines the next block of a file or stream. w may be nil.
+func (w *envelopeWatch) block(lines reader.Lines, first bool) {
+	if w == nil {
+		return
+	}
+	w.examine(lines.Data)
+	switch w.list = ""; {
+	case !first || lines.Count > 1 || w.found.Load() || w.uses[frame.Array] == 0:
+	case lines.Large != nil:
+		w.list = "the input is one large value, which may hold an array of records"
+	default:
+		if key := frame.ListKey(lines.Data); key != "" {
+			w.list = fmt.Sprintf("the object around the array %.40q is read as a single record", key)
+		}
+	}
+}
+
+// end follows the last block. w may be nil.
+func (w *envelopeWatch) end(f frame.Format) {
+	if w != nil && w.list != "" && f.Maybe == frame.Auto {
+		w.warn(frame.Array, w.list)
+	}
+}
+
+// stored examines the whole lines that a query matches, unless block has seen them. w may be nil.
+func (w *envelopeWatch) stored(lines []byte) {
+	if w != nil && !w.source.streamed {
+		w.examine(lines)
+	}
+}
+
+func (w *envelopeWatch) examine(lines []byte) {
+	if w.patience.Load() <= 0 {
+		return
+	}
+	for line := range bytes.Lines(lines) {
+		kind, affected, reason := frame.Examine(line)
+		switch use := w.uses[kind]; {
+		case kind == frame.Auto:
+			if !w.found.Load() && w.patience.Add(-1) <= 0 {
+				return
+			}
+		case use == 0, kind == frame.Logfmt && use&affected == 0:
+			w.patience.Store(0)
+			return
+		case use&affected != 0:
+			w.warn(kind, reason)
+			return
+		case !w.found.Load():
+			w.found.Store(true)
+		}
+	}
+}
+
+func (w *envelopeWatch) warn(kind frame.Kind, reason string) {
+	w.patience.Store(0)
+	if path := w.source.path; !w.warned.Swap(true) {
+		w.run.notify(Event{Kind: Warning, Path: path, Err: &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}})
+	}
+}
