@@ -85,7 +85,8 @@ func (r *run) envelopeUse(kind frame.Kind) (use frame.Use) {
 // probe examines a log that the query may answer without reading: by a search, or by counting.
 // It leaves errors to the query, which reports those that affect it.
 func (w *envelopeWatch) probe(in *input) {
-	log := in.log.View(in.ctx, reader.ViewOptions{}) // without the policy, which reports damage
+	// The view lacks the policy of the query, which would report damage twice.
+	log := in.log.View(in.ctx, reader.ViewOptions{SkipLarge: func(reader.Damage) error { return nil }})
 	if !in.source.plain {
 		if start, next, err := log.Bounds(in.ctx); err == nil && start < next {
 			if record, err := log.GetInto(nil, start); err == nil {
@@ -107,7 +108,9 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		first = false
 	}
-	w.end(in.source.format)
+	if !in.indexed() { // jlq has written or indexed it as lines
+		w.end(in.source.format)
+	}
 }
 
 // block examines the next block of a file or stream. w may be nil.
@@ -117,7 +120,7 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	}
 	w.examine(lines.Data)
 	switch w.list = ""; {
-	case !first || lines.Count > 1 || w.found.Load() || w.uses[frame.Array] == 0:
+	case !first || lines.Count > 1 || w.found.Load() || w.uses[frame.Array] == 0 || w.run.Follow:
 	case lines.Large != nil:
 		w.list = "the input is one large value, which may hold an array of records"
 	default:

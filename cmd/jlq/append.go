@@ -32,6 +32,8 @@ Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With 
 --wrap-text, --validate frame or an --on-bad other than fail, the framing is not detected:
 pass --input. An array on one line is one record unless you pass --input array. Where records
 are not lines, messages count records from 1, and an --on-bad FILE gets the converted record.
+--input docker, journald, otlp and logfmt store the records without their envelopes. A record
+that has no time gets the envelope's as an added member.
 
 If LOG does not exist, append creates it. A name that ends in .jsonl, .ndjson or
 .records becomes a plain file. Any other name becomes a partition directory.

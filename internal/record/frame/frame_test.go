@@ -73,6 +73,10 @@ var cases = map[string]struct {
 	"envelopes":        {in: "{\"a\":[@,{\"b\":[]}]}{\n \"a\" : [@]\n}\n{\"a\":[]}", want: "@\n{\"b\":[]}\n@\n", opts: Options{Kind: Array}},
 	"after an array":   {in: `[@]{"a":[1]}`, want: "@\n{\"a\":[1]}\n", opts: Options{Kind: Array}},
 
+	"kubectl":          {in: `{"v":"1","tags":[],"x":[{}],"items":[@,@],"m":{"a":"]}"},"n":12,"s":"}"}`, want: "@\n@\n", opts: Options{Kind: Array}},
+	"pages of objects": {in: `{"a":[@],"next":"x"} {"n":0,"events":[]} {"n":1, "a":[@] }`, want: "@\n@\n", opts: Options{Kind: Array}},
+	"Elasticsearch":    {in: `{"took":1,"hits":{"total":{},"hits":[@],"n":1},"more":[{}]}`, want: "@\n", opts: Options{Kind: Array}},
+
 	"explicit array":    {in: "[1,@]", want: "1\n@\n", opts: Options{Kind: Array}},
 	"explicit lines":    {in: "@@@", opts: Options{Kind: Lines}},
 	"explicit values":   {in: ":1}@@", want: ":1}\n@\n@\n", opts: Options{Kind: Values}},
@@ -121,7 +125,7 @@ func TestReader(t *testing.T) {
 }
 
 func TestMalformedEnvelope(t *testing.T) {
-	for in, want := range map[string]string{`{"a":[@],"b":1}`: "other members", `{"a":[@]`: "truncated"} {
+	for in, want := range map[string]string{`{"a":[@],"b":1`: "truncated", `{"a":[@]`: "truncated", `{"a":[@] x}`: "invalid"} {
 		got, _, err := read(t, expand(in), Options{Kind: Array}, 1)
 		require.ErrorIs(t, err, ErrMalformed)
 		require.ErrorContains(t, err, want)
@@ -334,7 +338,7 @@ func TestRandomInput(t *testing.T) {
 		for range rng.IntN(14) {
 			in += tokens[rng.IntN(len(tokens))]
 		}
-		checkAnyInput(t, in, uint8(rng.IntN(10)), uint8(rng.IntN(3)))
+		checkAnyInput(t, in, uint8(rng.IntN(14)), uint8(rng.IntN(3)))
 	}
 }
 

@@ -1,7 +1,6 @@
 package frame
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,9 +20,8 @@ type list struct {
 }
 
 const (
-	emptyList = iota + 1
-	objectList
-	namedList // one of listKeys
+	objectList = iota + 1
+	namedList  // one of listKeys, which may also be empty
 )
 
 // nextMember parses the key that follows the brace or comma at data[i]. It returns the position
@@ -53,8 +51,6 @@ func nextMember(data []byte, i int) (l list, value int) {
 		l.rank = namedList
 	case data[first] == '{':
 		l.rank = objectList
-	default:
-		l.rank = emptyList
 	}
 	return l, value
 }
@@ -85,6 +81,13 @@ func findLists(data []byte, i, depth int) (best []list, whole bool) {
 		}
 	}
 	return best, i < len(data)
+}
+
+// isEvent reports whether the object that begins data is a logger's record, whatever arrays it has.
+func isEvent(data []byte) bool {
+	object := data[:jsonl.SkipValue(data, 0)]
+	_, timed := jsonl.Time(object, "")
+	return timed && jsonl.Detect(object).Level != 0
 }
 
 func severalLists(a, b []byte) error {
@@ -118,9 +121,9 @@ func (t *listTail) skip(data []byte, more bool) (n int, err error) {
 	l, value := nextMember(data, 0)
 	switch {
 	case data[0] != ',' || value < 0:
-	case l.rank >= t.rank && l.rank > emptyList:
+	case l.rank >= t.rank:
 		return 0, severalLists(t.key, l.key)
-	case value < len(data) && bytes.IndexByte([]byte(`{["`), data[value]) >= 0:
+	case value < len(data) && strings.IndexByte(`{["`, data[value]) >= 0:
 		t.inValue = new(jsonl.Brackets)
 		return value, nil
 	case value < len(data) && jsonl.SkipValue(data, value) < len(data):

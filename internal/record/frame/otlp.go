@@ -35,7 +35,7 @@ func (b *otlpBatch) parse(line []byte) bool {
 	}
 	jsonl.Members(line, func(key, _ []byte) { ok = ok && string(key) == "resourceLogs" })
 	each(line, "resourceLogs", func(logs []byte) {
-		ok = member(logs, "instrumentationLibraryLogs") == nil // the layout before OTLP 0.15
+		ok = ok && member(logs, "instrumentationLibraryLogs") == nil // the layout before OTLP 0.15
 		resource := appendAttributes(nil, member(member(logs, "resource"), "attributes"))
 		service := firstName(member(resource, "service.name"), member(resource, "k8s.pod.name"))
 		each(logs, "scopeLogs", func(logs []byte) {

@@ -73,9 +73,9 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		switch {
 		case !whole && more:
 			return dst, 0, nil
-		case lists == nil, *v.opaque > 0 && leading == 0: // the objects are records, and some have arrays
+		case lists == nil, leading == 0 && (*v.opaque > 0 || isEvent(rest)): // records may have arrays too
 			listless = true
-		case len(lists) > 1 && lists[0].rank > emptyList:
+		case len(lists) > 1:
 			return dst, 0, severalLists(lists[0].key, lists[1].key)
 		default:
 			v.midLine, v.inArray, v.around.list = true, true, lists[0]
