@@ -30,7 +30,12 @@ var inputForCause = map[string]string{
 // SuggestInput returns the kind of input, as named by the --input flag, that would
 // read the line that caused err. It returns "" if there is none, or if err does not
 // wrap a [*SyntaxError].
-func SuggestInput(err error) string { return inputForCause[Cause(err)] }
+func SuggestInput(err error) string {
+	if syntax, ok := errors.AsType[*SyntaxError](err); ok && strings.HasSuffix(syntax.Reason, wantEnd.where(false)+" (trailing comma)") {
+		return "values" // unlike a comma inside the record
+	}
+	return inputForCause[Cause(err)]
+}
 
 // Cause returns the short cause of a syntax error, such as "trailing comma", or else its
 // Reason. It returns "" if err does not wrap a [*SyntaxError].

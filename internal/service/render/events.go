@@ -140,6 +140,9 @@ func (e *Events) flush() {
 		if kind := jsonl.SuggestInput(s.Err); kind != "" && !e.suggested && s.ID.Topic == "" {
 			e.console.Hint("--input " + kind + " may read such records (see 'jlq help input')")
 			e.suggested = true
+		} else if errors.Is(s.Err, jsonl.ErrEmpty) && !e.suggested && s.ID.Topic == "" {
+			e.console.Hint("--input values omits the blank lines of a file or pipe")
+			e.suggested = true
 		}
 	}
 	if e.timer != nil {
