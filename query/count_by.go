@@ -129,6 +129,10 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
+	scan.Reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
+	if g.Share != nil {
+		scan.Reads = append(scan.Reads, g.Share.compiled.FirstKeys()...)
+	}
 	warnOf := func(path, layout string, args ...any) {
 		if scan.Notify != nil {
 			scan.Notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, fmt.Sprintf(layout, args...))})

@@ -72,6 +72,7 @@ type run struct {
 	sorter      *sorter                // nil without Sort
 	relation    *relation              // nil without Related
 	ends        map[logKey]reader.Span // the bounds of each log, if two passes must agree on them
+	envelopes   []*envelopeWatch       // for each member of the source; nil where none is needed
 
 	sequential bool           // some input is sequential; set by resolve
 	background sync.WaitGroup // goroutines that exit when ctx ends
@@ -136,6 +137,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 			return r.stats, err
 		}
 	}
+	r.watchEnvelopes()
 	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
 	if r.Order == ByTime && r.source.members != nil {
 		r.sortOldestFirst()

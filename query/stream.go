@@ -34,9 +34,16 @@ const (
 	Lines    Framing = "lines"    // one record per line
 	CR       Framing = "cr"       // lines that end with a carriage return
 	Values   Framing = "values"   // concatenated or indented JSON values, or RFC 7464
-	Array    Framing = "array"    // the elements of a top-level array
+	Array    Framing = "array"    // the elements of a top-level array, or of the list in an object
 	Prefixed Framing = "prefixed" // lines with text before the JSON, as from docker compose
 	CRI      Framing = "cri"      // the container log format of Kubernetes nodes
+
+	// These framings yield the records inside an envelope, as 'jlq help input' describes. They are
+	// never detected, but a query reports a [Warning] if one of them could change its result.
+	Docker   Framing = "docker"   // the files of Docker's json-file driver
+	Journald Framing = "journald" // the JSON output of journalctl
+	OTLP     Framing = "otlp"     // batches of OpenTelemetry logs in JSON
+	Logfmt   Framing = "logfmt"   // lines of key=value pairs
 )
 
 func (f Framing) validate() error {
@@ -141,7 +148,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 			return nil, err
 		}
 		opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
-		sources[i] = &Source{path: from.path, plain: true}
+		sources[i] = &Source{path: from.path, plain: true, opts: from.opts}
 		if private.Of(opts).SetName(from.path); origins.file != nil {
 			private.Of(opts).SetOrigins(origins.at)
 			sources[i].origins = origins
