@@ -1,0 +1,225 @@
+package vfs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+)
+
+// ErrGone is matched by the error of a file of [Rationed] that cannot be opened again.
+var ErrGone = errors.New("the file was removed or rewritten before it was read to its end")
+
+// Rationed returns a file system in which any number of files can be open for reading. It
+// returns fsys itself unless that is [OS].
+//
+// Files keep their descriptors until they have used half of [OpenLimit]. Further files share a
+// few descriptors, and are opened again when they are read. Such a file is found after a rename
+// within its directory. If it was removed or rewritten, reads fail with [ErrGone].
+func Rationed(fsys FS) FS {
+	if fsys != OS {
+		return fsys
+	}
+	return descriptors
+}
+
+var descriptors = newRation(OpenLimit())
+
+type ration struct {
+	urlFS
+	most  int64        // files that may keep their descriptors
+	kept  atomic.Int64 // files that do
+	turn  atomic.Uint32
+	seats []seat
+
+	mu      sync.Mutex
+	renamed map[[2]uint64]string // the directory that was searched last, by device and inode
+}
+
+// seat is a descriptor that several files use in turn.
+type seat struct {
+	sync.Mutex
+	owner *rationedFile
+	file  File
+}
+
+func newRation(limit int) *ration {
+	limit = cmp.Or(limit, math.MaxInt32)
+	return &ration{most: int64(limit / 2), seats: make([]seat, min(limit/16+1, 32))}
+}
+
+// Open implements [FS].
+func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
+	file, err := r.urlFS.Open(name, flag, perm)
+	if err != nil || flag != os.O_RDONLY {
+		return file, err
+	}
+	f := &rationedFile{File: file, ration: r}
+	if r.kept.Add(1) <= r.most {
+		f.own.Store(&file)
+		return f, nil
+	}
+	r.kept.Add(-1)
+	if f.info, err = file.Stat(); err == nil && f.info.Mode.IsRegular() {
+		f.born = BirthTime(name, f.info.Ino)
+		f.head, err = headSum(file, f.info.Size)
+	}
+	f.seat = &r.seats[r.turn.Add(1)%uint32(len(r.seats))]
+	return f, errors.Join(err, file.Close())
+}
+
+// rationedFile is a file that is open for reading.
+type rationedFile struct {
+	File   // as first opened, and perhaps closed; serves Name, and refuses writes
+	ration *ration
+	own    atomic.Pointer[File] // nil if the file has to use its seat
+	closed atomic.Bool
+	seat   *seat
+
+	// A new file often gets the inode number of a removed one, so that is not enough.
+	info Info
+	born int64
+	head uint32
+}
+
+// headSum returns the checksum of the start of a file that had the given size.
+func headSum(f File, size int64) (uint32, error) {
+	head := make([]byte, min(size, 1<<10))
+	n, err := f.ReadAt(head, 0)
+	if err == io.EOF {
+		err = nil
+	}
+	return crc32.ChecksumIEEE(head[:n]), err
+}
+
+func (f *rationedFile) ReadAt(p []byte, off int64) (n int, err error) {
+	err = f.use(func(file File) (err error) { n, err = file.ReadAt(p, off); return err })
+	return n, err
+}
+
+func (f *rationedFile) Stat() (info Info, err error) {
+	err = f.use(func(file File) (err error) { info, err = file.Stat(); return err })
+	return info, err
+}
+
+// use calls do with a descriptor of the file.
+func (f *rationedFile) use(do func(File) error) error {
+	if own := f.own.Load(); own != nil {
+		return do(*own)
+	}
+	s := f.seat
+	s.Lock()
+	defer s.Unlock()
+	if f.closed.Load() {
+		return do(f.File) // reports that it is closed
+	}
+	if s.owner != f {
+		s.vacate()
+		file, err := f.reopen()
+		if err != nil {
+			return err
+		}
+		s.owner, s.file = f, file
+	}
+	return do(s.file)
+}
+
+func (s *seat) vacate() {
+	if s.owner != nil {
+		_ = s.file.Close() // it was only read
+		s.owner, s.file = nil, nil
+	}
+}
+
+// Keep gives a file of [Rationed] a descriptor of its own, so that it stays readable whatever
+// happens to its name. It does nothing for any other value.
+func Keep(file any) error {
+	f, ok := file.(*rationedFile)
+	if !ok {
+		return nil
+	}
+	return f.use(func(file File) error {
+		if !f.closed.Load() && f.own.CompareAndSwap(nil, &file) {
+			f.seat.owner, f.seat.file = nil, nil
+			f.ration.kept.Add(1)
+		}
+		return nil
+	})
+}
+
+func (f *rationedFile) Close() error {
+	if s := f.seat; s != nil {
+		s.Lock()
+		defer s.Unlock()
+		if s.owner == f {
+			s.vacate()
+		}
+	}
+	if f.closed.Swap(true) {
+		return &fs.PathError{Op: "close", Path: f.Name(), Err: fs.ErrClosed}
+	}
+	if own := f.own.Load(); own != nil {
+		f.ration.kept.Add(-1)
+		return (*own).Close()
+	}
+	return nil
+}
+
+// reopen opens the file under its old name, or under a new one in the same directory.
+func (f *rationedFile) reopen() (File, error) {
+	if file, err := f.openIfSame(f.Name()); file != nil || err != nil {
+		return file, err
+	}
+	// One search serves all the files of a rotation.
+	r, id := f.ration, [2]uint64{f.info.Dev, f.info.Ino}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if file, err := f.openIfSame(r.renamed[id]); file != nil || err != nil {
+		return file, err
+	}
+	dir := filepath.Dir(f.Name())
+	if target, err := filepath.EvalSymlinks(f.Name()); err == nil {
+		dir = filepath.Dir(target)
+	}
+	names, err := r.List(dir)
+	if Exhausted(err) { // after other errors, the file counts as gone
+		return nil, err
+	}
+	r.renamed = map[[2]uint64]string{}
+	for _, name := range names {
+		if info, err := r.Stat(filepath.Join(dir, name)); err == nil {
+			r.renamed[[2]uint64{info.Dev, info.Ino}] = filepath.Join(dir, name)
+		}
+	}
+	if file, err := f.openIfSame(r.renamed[id]); file != nil || err != nil {
+		return file, err
+	}
+	return nil, &fs.PathError{Op: "read", Path: f.Name(), Err: fmt.Errorf("%w, and too many files were in use to keep it open; try again, or %s", ErrGone, RaiseLimit())}
+}
+
+// openIfSame returns nil and no error if name is missing or is another file.
+func (f *rationedFile) openIfSame(name string) (File, error) {
+	file, info, err := OpenRegular(OS, name)
+	if name == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	same := info.Same(f.info)
+	if same && (info.Size != f.info.Size || !info.ModTime.Equal(f.info.ModTime)) {
+		var head uint32
+		head, err = headSum(file, f.info.Size)
+		same = err == nil && head == f.head && BirthTime(name, info.Ino) == f.born
+	}
+	if !same {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
