@@ -93,6 +93,9 @@ func (r *reader) open() (io.Reader, error) {
 		member, err := gzip.NewReader(in)
 		return &gzipReader{in: in, member: member}, err
 	case "zstd":
+		if z, ok := zstdDecoders.Get().(*zstd.Decoder); ok {
+			return z, z.Reset(in)
+		}
 		return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
 	case "bzip2":
 		return bzip2.NewReader(in), nil

@@ -35,6 +35,19 @@ func (x *xzInput) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// shrinkDictionary makes the first block of an xz file declare a dictionary of 128 KiB.
+func shrinkDictionary(file []byte) {
+	const start, code = 12, 10 // the size of the stream header; 128 KiB
+	if len(file) <= start || file[start] == 0 || len(file) < start+4*int(file[start])+4 {
+		return
+	}
+	header := file[start:][:4*int(file[start])+4]
+	if fields := header[:len(header)-4]; dictionarySize(header[0], header[1:]) > 0 {
+		fields[bytes.LastIndex(fields[:len(fields)-1], []byte{0x21, 1})+2] = code
+		binary.LittleEndian.PutUint32(header[len(fields):], crc32.ChecksumIEEE(fields))
+	}
+}
+
 // dictionarySize returns the bytes that a block header declares, or 0 for other data.
 func dictionarySize(sizeByte byte, rest []byte) int64 {
 	fields, sum := rest[:len(rest)-4], rest[len(rest)-4:]
