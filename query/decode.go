@@ -36,6 +36,7 @@ type decoder struct {
 	ctx       context.Context
 	source    *Source
 	limit     int  // of one record, in bytes
+	readBytes int  // as in input
 	trimBlank bool // drop blank lines at the end
 	follow    bool // wait at the end of the file
 	warn      func(error)
@@ -74,6 +75,13 @@ func (d *decoder) decode(raw io.Reader) error {
 	if d.follow {
 		// Detection could hold back records until the file grows.
 		opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""
+	} else if s.file != nil {
+		// A regular file ends at its current size, even if the results are appended to it.
+		info, err := s.file.Stat()
+		if err != nil {
+			return err
+		}
+		raw = io.NewSectionReader(s.file, 0, info.Size)
 	} else if raw == nil {
 		file, err := os.Open(s.path)
 		if err != nil {
@@ -83,17 +91,19 @@ func (d *decoder) decode(raw io.Reader) error {
 		defer context.AfterFunc(d.ctx, func() { file.Close() })() // interrupts a read from a FIFO
 		raw = file
 	} else if file, ok := raw.(*os.File); ok {
-		// A regular file ends at its current size, even if the results are appended to it.
 		switch info, err := file.Stat(); {
 		case err != nil:
 			return err
-		case !s.pipe():
-			raw = io.NewSectionReader(file, 0, info.Size())
 		case info.Mode().IsRegular() && info.Size() > 0:
 			raw, opts.Stored = io.LimitReader(file, info.Size()), true
 		}
 	}
-	text := frame.NewReader(compress.NewReader(raw), opts)
+	if file, ok := raw.(*io.SectionReader); ok && d.readBytes > 0 {
+		raw = compress.Preload(file)
+	} else {
+		raw = compress.NewReader(raw)
+	}
+	text := frame.NewReader(raw, opts)
 	err := d.split(text)
 	d.format = text.Format()
 	return err
@@ -105,9 +115,9 @@ func (d *decoder) split(r io.Reader) error {
 	complete := 0         // buf[:complete] is whole lines
 	discarding := false   // inside an oversized line
 	for d.ctx.Err() == nil {
-		old := len(buf)
-		buf = slices.Grow(buf, chunkBytes)
-		n, err := r.Read(buf[old : old+chunkBytes])
+		old, size := len(buf), cmp.Or(d.readBytes, chunkBytes)
+		buf = slices.Grow(buf, size)
+		n, err := r.Read(buf[old : old+size])
 		if buf = buf[:old+n]; discarding {
 			_, rest, ended := bytes.Cut(buf, newline)
 			d.next.position += int64(len(buf) - len(rest))
@@ -178,10 +188,16 @@ func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, blankBytes)) ==
 func (in *input) decoded(yield func(chunk, error) bool) {
 	r, s := in.run, in.source
 	if in.decoder == nil {
+		ctx := r.ctx
+		if !r.Follow { // a stream that is left early must not hold its buffers while others are read
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithCancel(ctx)
+			defer cancel()
+		}
 		in.decoder = &decoder{
-			ctx: r.ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
+			ctx: ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
 			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.rotating,
-			chunks: make(chan chunk),
+			chunks: make(chan chunk), readBytes: in.readBytes,
 		}
 		if in.decoder.limit < 0 {
 			in.decoder.limit = math.MaxInt

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/skipindex"
@@ -23,6 +24,7 @@ type input struct {
 	member int // the index of source in a union
 	path   string
 	id     topic.ID
+	begins time.Time // of the first record of source; zero if that is unknown
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
 	// ascending ranges of bytes. At most one of the two is set.
@@ -37,6 +39,7 @@ type input struct {
 	live       records  // the new records of a single log that is followed
 	window     *window  // set if the input is sequential
 	decoder    *decoder // set once a stream is being read
+	readBytes  int      // the size of the decoder's reads in a wide merge, or else 0
 	disordered bool     // a warning has reported that the log is not in time order
 	changed    bool     // a warning has reported a checksum mismatch
 	noTime     error    // the query selects by time, but no record has a timestamp

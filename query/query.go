@@ -34,6 +34,10 @@
 // If a trim overtakes a forward read, the query fails with a *partition.RangeError.
 // A query that follows the log reports a [Trimmed] event instead and continues.
 //
+// Unless it follows them, a query reads the plain files that their paths name when it starts,
+// even if they are rotated meanwhile. A last line without a newline is a record only if it is a
+// complete object or array. Otherwise a query that reaches it reports a [Warning] event.
+//
 // # Streams
 //
 // A stream is a FIFO, an io.Reader, or a file that must be decoded: one that is

@@ -16,6 +16,8 @@ import (
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 )
@@ -92,6 +94,11 @@ func newRun(q *Query) *run {
 
 // execute plans the query, runs the plan and passes the results to deliver.
 func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
+	defer func() {
+		if vfs.Exhausted(err) {
+			err = fmt.Errorf("%w; name fewer logs, or %s", err, vfs.RaiseLimit())
+		}
+	}()
 	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
 		return Stats{}, err
 	}
@@ -100,6 +107,13 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	}
 	if r.source, err = s.narrow(r.Range); err != nil {
 		return Stats{}, err
+	}
+	if r.source.plain && !r.Follow {
+		var release func()
+		if r.source, release, err = r.source.pin(); err != nil {
+			return Stats{}, err
+		}
+		defer release()
 	}
 	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd {
 		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
@@ -148,6 +162,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		}
 		return deliver(row)
 	})
+	if err == nil && !r.Follow {
+		err = r.reportUnread()
+	}
 	r.cancel(nil)
 	r.background.Wait()
 	if errors.Is(err, idle.ErrTimeout) {
@@ -245,13 +262,25 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
 	cursors := make([]struct {
 		next func() (*row, bool)
-		row  *row
+		stop func()
+		row  *row // nil while the input waits for its first time
 		err  error
+		wait time.Time
 	}, len(inputs))
-	for i, in := range inputs {
-		next, stop := iter.Pull(open(in).all(&cursors[i].err))
-		defer stop()
-		cursors[i].next = next
+	defer func() {
+		for _, c := range cursors {
+			if c.stop != nil {
+				c.stop()
+			}
+		}
+	}()
+	// A wide merge starts each input when it reaches its time, so that logs that do not
+	// overlap need no memory together.
+	wide, active := len(inputs) > maxReadAhead, 0
+	if wide {
+		for i, in := range inputs {
+			cursors[i].wait = in.firstTime(reverse)
+		}
 	}
 	var quotas []quota // of each member; nil without FirstOfEach
 	if r.Take.each {
@@ -259,13 +288,27 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
 	}
 	advance := func(i int, at *time.Time) error {
+		c := &cursors[i]
 		if quotas != nil && quotas[inputs[i].member].spent() {
+			if c.stop != nil {
+				c.stop()
+			}
 			return io.EOF
 		}
-		c := &cursors[i]
+		if !c.wait.IsZero() {
+			*at, c.wait = c.wait, time.Time{}
+			return nil
+		}
+		if c.next == nil {
+			if active++; wide {
+				inputs[i].shrinkBuffers(active)
+			}
+			c.next, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
+		}
 		var ok bool
 		switch c.row, ok = c.next(); {
 		case !ok:
+			active--
 			return cmp.Or(c.err, io.EOF)
 		case at == nil:
 		case !c.row.key.IsZero():
@@ -278,7 +321,7 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		return nil
 	}
 	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
-		if inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
+		if cursors[i].row == nil || inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
 			return nil
 		}
 		if quotas != nil {
@@ -286,6 +329,27 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		}
 		return emit(cursors[i].row)
 	})
+}
+
+// firstTime returns the timestamp of the record that a merge of the whole log would read first,
+// or zero if it is unknown.
+func (in *input) firstTime(reverse bool) (t time.Time) {
+	if !reverse {
+		return in.begins
+	}
+	if last, ok := in.lastLine(); ok {
+		t, _ = jsonl.Time(last.Data, in.run.Times.Field)
+	}
+	return t
+}
+
+// shrinkBuffers prepares to read an input while the given number of inputs hold their buffers.
+func (in *input) shrinkBuffers(active int) {
+	if in.source.streamed {
+		in.readBytes = min(max(4*chunkBytes/active, 2<<10), chunkBytes)
+	} else if active > maxReadAhead {
+		private.Of(in.log).UseSmallBlocks()
+	}
 }
 
 // all adapts s to an iterator, which stores the error of s in *err.

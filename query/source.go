@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
@@ -57,7 +58,8 @@ type Source struct {
 	format  frame.Format // of a regular file
 
 	streamed bool
-	reader   io.Reader    // nil for a FIFO, which the query opens
+	file     vfs.File     // nil for a pipe
+	reader   io.Reader    // of a pipe; nil for a FIFO, which the query opens
 	consumed *atomic.Bool // a query has started to read the pipe
 }
 
@@ -194,6 +196,10 @@ func (s *Source) pathOf(id topic.ID) string {
 // Union returns a source that borrows several sources and reads them as one log, in the
 // order that Query.Order selects. A source that is itself a union contributes its
 // members. Each log keeps its own offsets, so a Range on several logs can only use times.
+//
+// The limit on open files does not limit the number of sources, except with Query.Follow.
+// Beyond half of that limit, files are opened again for reading, and a query fails if one was
+// removed or rewritten.
 func Union(sources ...*Source) *Source {
 	var members []*Source
 	u := &Source{members: &members}
@@ -223,19 +229,21 @@ func (s *Source) sources() []*Source {
 func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	never := time.Unix(1<<60, 0)
-	begins := map[*Source]time.Time{}
+	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
 	for _, s := range r.source.sources() {
 		if begins[s] = never; s.pipe() {
 			continue
 		}
 		var last time.Time
 		trend := 0 // rising steps minus falling ones
+		first := true
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
 			if t, ok := jsonl.Time(rec.Data, r.Times.Field); ok && begins[s].Equal(never) {
-				begins[s], last = t, t
+				begins[s], last, exact[s] = t, t, first
 			} else if ok {
 				trend, last = trend+t.Compare(last), t
 			}
+			first = false
 			return nil
 		})
 		switch {
@@ -244,6 +252,11 @@ func (r *run) sortOldestFirst() {
 			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
 		case trend < 0:
 			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
+		}
+	}
+	for _, in := range r.inputs {
+		if exact[in.source] {
+			in.begins = begins[in.source]
 		}
 	}
 	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/reader"
 )
@@ -60,7 +61,7 @@ func FromReader(name string, r io.Reader, opts *Options) (*Source, error) {
 
 // detectFormat makes a file a stream unless its stored lines are its records.
 func (s *Source) detectFormat() error {
-	file, err := os.Open(s.path)
+	file, info, err := vfs.OpenRegular(vfs.Rationed(vfs.OS), s.path)
 	if err != nil {
 		return err
 	}
@@ -70,13 +71,9 @@ func (s *Source) detectFormat() error {
 			return
 		}
 		// The file stays open, so that a rotation cannot substitute another one.
-		s.reader, s.owned = file, &closers{s.owned.Close, file.Close}
+		s.file, s.owned = file, &closers{s.owned.Close, file.Close}
 	}()
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	f, err := frame.Detect(file, info.Size())
+	f, err := frame.Detect(file, info.Size)
 	switch {
 	case s.opts.Framing != "":
 		f.Kind, f.Maybe, f.Binary = frame.Kind(s.opts.Framing), frame.Auto, ""

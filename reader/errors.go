@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -82,7 +83,7 @@ func isIOError(err error) bool {
 
 // mayBeStale reports whether err may come from files that were replaced.
 func mayBeStale(err error) bool {
-	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || segment.Undecodable(err) != nil
+	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || errors.Is(err, vfs.ErrGone) || segment.Undecodable(err) != nil
 }
 
 // ignoreEOF treats the end of a file, which may have been truncated, as no error.

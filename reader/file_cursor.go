@@ -81,7 +81,7 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	seg, n := r.lease.seg, min(n, r.limit-r.next)
 	size := int64(blockBytes)
-	if r.following {
+	if r.following || r.log.opts.smallBlocks {
 		n, size = min(n, followEntries), followBytes
 	}
 	var positions []int64

@@ -50,6 +50,7 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 	set := &all.set
 	set.store, set.bare, set.foreign = place.Segments(opts.FS), place.Bare, place.Bare && live == nil
 	if live == nil {
+		set.store.FS = vfs.Rationed(opts.FS)
 		set.metaPath = filepath.Join(place.Path, filename.Partition)
 	}
 	var source blockSource = &all.segments
@@ -145,6 +146,10 @@ func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 	if l.ended.Load() {
 		return nil, ErrClosed
 	}
+	if l.pin != nil {
+		l.pin.seg.refs.Add(1)
+		return l.pin.seg, nil
+	}
 	if seg := s.retain(); seg != nil {
 		return seg, nil
 	}
@@ -167,12 +172,14 @@ func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 // acquireFresh is like acquire, but reopens files that were replaced or rewritten.
 func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	seg, err := l.acquire(s)
-	if err != nil {
-		return nil, err
+	if err != nil || l.pin != nil {
+		return seg, err
 	}
 	fresh, err := l.store.Fresh(seg.Handle)
 	if err == nil && fresh && l.foreign {
-		fresh, err = seg.matchesIndex()
+		if fresh, err = seg.matchesIndex(); errors.Is(err, vfs.ErrGone) {
+			err = nil // it was rewritten
+		}
 	}
 	if err == nil && !fresh {
 		err = l.replace(seg)

@@ -104,6 +104,10 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 	defer seg.release()
 	info.HasIndex = seg.useIndex
 	last := &info.Segments[len(info.Segments)-1]
+	if l.pin != nil { // the path may name another file
+		last.Bytes, err = seg.size()
+		info.note(err)
+	}
 	switch {
 	case !seg.useIndex:
 		last.Count = 0

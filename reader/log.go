@@ -20,6 +20,7 @@ type Log struct {
 	opts   Options
 	ctx    context.Context // life, or the context of a view
 	isView bool
+	pin    *pin // nil: a plain file is whichever file has the path
 
 	unordered func(reason error) error // ViewOptions.Unordered
 	onMissed  func(reason error)       // ViewOptions.Missed
@@ -145,7 +146,7 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
 	return l.source.view(v)

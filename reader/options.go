@@ -92,7 +92,8 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	name string // takes precedence over Name
+	name        string // takes precedence over Name
+	smallBlocks bool   // read as little at once as a follower does
 }
 
 var discard = slog.New(slog.DiscardHandler)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -116,6 +117,10 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 		return rec, err
 	}
 	if g.file == nil {
+		// A follower must be able to finish a file that is removed.
+		if failed := errors.Join(vfs.Keep(seg.Rec), vfs.Keep(seg.Idx)); failed != nil {
+			return Record{}, failed
+		}
 		seg.refs.Add(1)
 		file, failed := rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, true)
 		if failed != nil {

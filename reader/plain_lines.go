@@ -137,7 +137,7 @@ func (r *plainCursor) firstRead() int64 {
 	if r.short {
 		return 4 * smallRead
 	}
-	if r.following {
+	if r.following || r.log.opts.smallBlocks {
 		return followBytes
 	}
 	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {

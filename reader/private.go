@@ -30,6 +30,9 @@ func (o *privateOptions) Attach(loc store.Location, place segment.Place, live *s
 	return openFileSource(loc, place, live, pairs, (*Options)(o).filled())
 }
 
+// UseSmallBlocks makes a new view read less at once, because many logs are read together.
+func (l *privateLog) UseSmallBlocks() { l.opts.smallBlocks = true }
+
 // Location returns where the log is stored.
 func (l *privateLog) Location() store.Location { return l.loc }
 

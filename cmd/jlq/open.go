@@ -233,9 +233,13 @@ func (a *app) orStdin(logs []string) []string {
 
 // withoutIndexes drops the index files that a pattern such as app.jsonl* matches.
 func withoutIndexes(logs []string) []string {
+	named := map[string]bool{}
+	for _, path := range logs {
+		named[path] = true
+	}
 	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
 		ext := filepath.Ext(path)
-		return (ext == filename.IndexExt || skipindex.IsSidecar(path)) && slices.Contains(logs, strings.TrimSuffix(path, ext))
+		return (ext == filename.IndexExt || skipindex.IsSidecar(path)) && named[strings.TrimSuffix(path, ext)]
 	})
 }
 

@@ -2,6 +2,7 @@ package jsonl
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 )
 
@@ -76,6 +77,9 @@ func checkFrame(rec []byte) error {
 	}
 	return nil
 }
+
+// ErrUnterminated is matched by the warning about a last line that is not [Complete].
+var ErrUnterminated = errors.New("did not read the last line, which has no newline and may be unfinished")
 
 // Complete reports whether rec is one JSON object or array of any size, so that a last
 // line without a newline is not torn. A number or keyword could have been truncated.

@@ -25,6 +25,7 @@ type Events struct {
 	mu             sync.Mutex
 	scanned, total int64
 	failed         int
+	unterminated   int // logs whose last line was not read
 	following      bool
 	suggested      bool        // a hint has named --input
 	timer          *time.Timer // reports skipped early
@@ -44,6 +45,9 @@ func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *E
 	}
 	return e
 }
+
+// maxUnterminated is the number of logs whose unread last line is shown.
+const maxUnterminated = 5
 
 var skipReasons = map[query.EventKind]string{
 	query.Damaged:  "damaged",
@@ -68,6 +72,11 @@ func (e *Events) Notify(event query.Event) {
 		e.following = true
 		e.flush()
 	case query.Warning:
+		if errors.Is(event.Err, jsonl.ErrUnterminated) {
+			if e.unterminated++; e.unterminated > maxUnterminated {
+				return
+			}
+		}
 		_, ambiguous := event.Err.(*frame.AmbiguousError)
 		e.suggested = e.suggested || ambiguous
 		Warn(e.console, event.Err)
@@ -113,6 +122,9 @@ func (e *Events) Finish() {
 	defer e.mu.Unlock()
 	if e.flush(); e.failed > maxReports {
 		e.console.Report("%s: jq failed on %s", e.path, ui.Records(e.failed))
+	}
+	if more := e.unterminated - maxUnterminated; more > 0 {
+		e.console.Report("%s: did not read the unfinished last line of %s", e.path, ui.Count(more, "more log"))
 	}
 }
 

@@ -1,0 +1,95 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/partition"
+)
+
+// This file deals with what another program does to its plain file during a query.
+
+// pin returns a source that reads the plain files that s names now, even if they are rotated
+// before the query reaches them. The caller must call release.
+func (s *Source) pin() (_ *Source, release func(), err error) {
+	var pins []func()
+	release = func() {
+		for _, unpin := range pins {
+			unpin()
+		}
+	}
+	members := slices.Clone(s.sources())
+	for i, m := range members {
+		if !m.plain || m.streamed {
+			continue
+		}
+		log, unpin, err := private.Of(m.log.Log).Pin()
+		if err != nil {
+			release()
+			return nil, nil, err
+		}
+		members[i], pins = new(*m), append(pins, unpin)
+		members[i].log.Log = log
+	}
+	return Union(members...), release, nil
+}
+
+// reportUnread warns of each file whose last line is not a record yet. That is never an error,
+// because the result for a live log would then depend on when its writer flushes.
+func (r *run) reportUnread() error {
+	for _, in := range r.inputs {
+		if !in.source.plain || in.source.streamed || in.stopped {
+			continue
+		}
+		size, start, err := private.Of(in.log).Unread()
+		if err != nil {
+			return err
+		}
+		if size > 0 && in.includesEnd() {
+			in.warn(fmt.Errorf("%s: %w: %s; to read it anyway, pipe the file to jlq", in.path, jsonl.ErrUnterminated, describeLine(size, start)))
+		}
+	}
+	return nil
+}
+
+func describeLine(size int64, start []byte) string {
+	const excerpt = 60 // characters
+	more, unit := "", "bytes"
+	if len([]rune(string(start))) > excerpt {
+		more = "…"
+	}
+	if size == 1 {
+		unit = "byte"
+	}
+	return fmt.Sprintf("%d %s, %#.*q%s", size, unit, excerpt, start, more)
+}
+
+// includesEnd reports whether the range could include one more record at the end of a plain file.
+func (in *input) includesEnd() bool {
+	r := in.run
+	missing := func(offset uint64) bool {
+		_, _, _, err := in.log.Locate(offset)
+		return errors.As(err, new(*partition.RangeError))
+	}
+	if page, ok := r.Spans[in.id.Partition]; ok && !missing(page.To) {
+		return false
+	}
+	until := r.Times.Until
+	switch to := r.Range.To; to.Kind {
+	case AtStart, BeforeEnd:
+		return false
+	case AtOffset:
+		return to.N > 0 && missing(to.N-1)
+	case AtTime:
+		until = to.Time
+	}
+	if until.IsZero() {
+		return true
+	}
+	last, _ := in.lastLine()
+	at, ok := jsonl.Time(last.Data, r.Times.Field)
+	return !ok || at.Before(until) || in.disordered
+}

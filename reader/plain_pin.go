@@ -1,0 +1,59 @@
+package reader
+
+import (
+	"bytes"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// pin is the file that the path of a plain file named at some time, and its size then.
+type pin struct {
+	seg  *openSegment
+	size int64
+}
+
+// Pin returns a view of a plain file that keeps reading the current file after a rotation, as
+// do the views of that view. They must not follow the log, nor be used after release. Any other
+// log is returned as it is.
+func (l *privateLog) Pin() (view *Log, release func(), err error) {
+	plain, ok := l.source.(*plainSource)
+	if !ok || l.pin != nil {
+		return (*Log)(l), func() {}, nil
+	}
+	seg, size, err := plain.openFile()
+	if err != nil {
+		return nil, nil, err
+	}
+	base := plain.Log
+	base.isView, base.pin = true, &pin{seg, size}
+	return plain.view(base), seg.release, nil
+}
+
+// Unread returns the size and the first bytes of the last line of a pinned file, if that line
+// is not a record because it has no newline. The size is 0 if the line is blank, or if the file
+// has changed in size since it was pinned, which shows that its writer is at work.
+func (l *privateLog) Unread() (size int64, start []byte, err error) {
+	if l.pin == nil || l.pin.size == 0 {
+		return 0, nil, nil
+	}
+	files, seg, end := l.source.files(), l.pin.seg, l.pin.size
+	if ends, err := seg.lineEnds(uint64(end)); ends || err != nil {
+		return 0, nil, err
+	}
+	if now, err := seg.size(); now != end || err != nil {
+		return 0, nil, err
+	}
+	from, err := files.lineStart(seg, end, 0, 1)
+	if err != nil {
+		return 0, nil, err
+	}
+	if record, err := files.complete(seg, from, end); record && !l.opts.WholeLines || err != nil {
+		return 0, nil, err
+	}
+	start = make([]byte, min(end-from, smallRead))
+	n, err := seg.readAt(start, from)
+	if start = bytes.TrimSpace(jsonl.SkipBOM(start[:n])); len(start) == 0 && end-from <= smallRead {
+		return 0, nil, err
+	}
+	return end - from, start, err
+}
