@@ -129,9 +129,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
-	scan.Reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
+	scan.reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
 	if g.Share != nil {
-		scan.Reads = append(scan.Reads, g.Share.compiled.FirstKeys()...)
+		scan.reads = append(scan.reads, g.Share.compiled.FirstKeys()...)
 	}
 	warnOf := func(path, layout string, args ...any) {
 		if scan.Notify != nil {

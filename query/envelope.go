@@ -57,8 +57,8 @@ func (r *run) envelopeUse(kind frame.Kind) (use frame.Use) {
 	if r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime {
 		use |= frame.UseTime
 	}
-	keys := make([]string, len(r.Reads))
-	for i, field := range r.Reads {
+	keys := make([]string, len(r.reads))
+	for i, field := range r.reads {
 		keys[i] = filter.FirstKey(field)
 	}
 	if r.Filter != nil {

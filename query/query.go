@@ -34,6 +34,10 @@
 // If a trim overtakes a forward read, the query fails with a *partition.RangeError.
 // A query that follows the log reports a [Trimmed] event instead and continues.
 //
+// Unless it follows them, a query reads the plain files that their paths name when it starts,
+// even if they are rotated meanwhile. A last line without a newline is a record only if it is a
+// complete object or array. Otherwise a query that reaches it reports a [Warning] event.
+//
 // # Streams
 //
 // A stream is a FIFO, an io.Reader, or a file that must be decoded: one that is
@@ -55,6 +59,8 @@ import (
 // Query describes the records to read. The zero value and nil select every
 // retained record. Running a query does not modify it.
 type Query struct {
+	queryKey //lint:ignore U1000 private.Of uses it
+
 	// Range limits the query to a contiguous part of the log.
 	Range Range
 
@@ -135,10 +141,6 @@ type Query struct {
 	// record. It may be called from several goroutines at once.
 	Format func(dst []byte, rec *Record) []byte
 
-	// Reads lists the fields that the caller takes from the results, as in Grouping.By. It only
-	// selects warnings: a [Framing] is suggested if these fields are inside an envelope.
-	Reads []string
-
 	// OnBad is the policy for records that cannot be read or parsed.
 	OnBad BadPolicy
 
@@ -166,6 +168,8 @@ type Query struct {
 	// Notify, if not nil, receives progress and problems. Calls do not overlap, but
 	// they can come from any goroutine and run ahead of the results.
 	Notify func(Event)
+
+	reads []string // see privateQuery.SetReads
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"math"
 	"runtime"
@@ -15,7 +14,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/idle"
-	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
@@ -103,6 +102,11 @@ func newRun(q *Query) *run {
 
 // execute plans the query, runs the plan and passes the results to deliver.
 func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
+	defer func() {
+		if vfs.Exhausted(err) {
+			err = fmt.Errorf("%w; name fewer logs, or %s", err, vfs.RaiseLimit())
+		}
+	}()
 	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
 		return Stats{}, err
 	}
@@ -111,6 +115,13 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	}
 	if r.source, err = s.narrow(r.Range); err != nil {
 		return Stats{}, err
+	}
+	if r.source.plain && !r.Follow {
+		var release func()
+		if r.source, release, err = r.source.pin(); err != nil {
+			return Stats{}, err
+		}
+		defer release()
 	}
 	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd {
 		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
@@ -166,6 +177,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		}
 		return deliver(row)
 	})
+	if err == nil && !r.Follow {
+		err = r.reportUnread()
+	}
 	r.cancel(nil)
 	r.background.Wait()
 	if errors.Is(err, idle.ErrTimeout) {
@@ -233,79 +247,6 @@ func (r *run) countAll(emit func(*row) error) error {
 		return emit(&row{count: n})
 	}
 	return nil
-}
-
-// groups divides the inputs into the sets that are merged by time.
-func (r *run) groups() (groups [][]*input) {
-	for i, in := range r.inputs {
-		if i == 0 || r.Order == ByPartition || r.Order == BySource && in.member != r.inputs[i-1].member {
-			groups = append(groups, nil)
-		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], in)
-	}
-	return groups
-}
-
-// combine concatenates or merges one stream per input.
-func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
-	groups := r.groups()
-	if reverse {
-		slices.Reverse(groups)
-	}
-	for i := 0; i < len(groups) && err == nil; i++ {
-		if r.merged {
-			err = r.merge(groups[i], open, reverse, emit)
-		} else {
-			err = open(groups[i][0])(emit)
-		}
-	}
-	return err
-}
-
-func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
-	cursors := make([]struct {
-		next func() (*row, bool)
-		row  *row
-		err  error
-	}, len(inputs))
-	for i, in := range inputs {
-		next, stop := iter.Pull(open(in).all(&cursors[i].err))
-		defer stop()
-		cursors[i].next = next
-	}
-	var quotas []quota // of each member; nil without FirstOfEach
-	if r.Take.each {
-		each := quota{matches: r.Take.n, after: cmp.Or(r.Context, &Context{}).After}
-		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
-	}
-	advance := func(i int, at *time.Time) error {
-		if quotas != nil && quotas[inputs[i].member].spent() {
-			return io.EOF
-		}
-		c := &cursors[i]
-		var ok bool
-		switch c.row, ok = c.next(); {
-		case !ok:
-			return cmp.Or(c.err, io.EOF)
-		case at == nil:
-		case !c.row.key.IsZero():
-			*at = c.row.key
-		default:
-			if t, ok := r.timeOf(&c.row.Record); ok {
-				*at = t
-			}
-		}
-		return nil
-	}
-	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
-		if inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
-			return nil
-		}
-		if quotas != nil {
-			return quotas[inputs[i].member].pass(cursors[i].row, emit)
-		}
-		return emit(cursors[i].row)
-	})
 }
 
 // all adapts s to an iterator, which stores the error of s in *err.

@@ -8,15 +8,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -59,7 +57,8 @@ type Source struct {
 	origins *originFile // of a spooled stream that had prefixes or envelopes
 
 	streamed bool
-	reader   io.Reader    // nil for a FIFO, which the query opens
+	file     vfs.File     // nil for a pipe
+	reader   io.Reader    // of a pipe; nil for a FIFO, which the query opens
 	consumed *atomic.Bool // a query has started to read the pipe
 }
 
@@ -196,6 +195,10 @@ func (s *Source) pathOf(id topic.ID) string {
 // Union returns a source that borrows several sources and reads them as one log, in the
 // order that Query.Order selects. A source that is itself a union contributes its
 // members. Each log keeps its own offsets, so a Range on several logs can only use times.
+//
+// The limit on open files does not limit the number of sources, except with Query.Follow.
+// Beyond half of that limit, files are opened again for reading, and a query fails if one was
+// removed or rewritten.
 func Union(sources ...*Source) *Source {
 	var members []*Source
 	u := &Source{members: &members}
@@ -216,42 +219,4 @@ func (s *Source) sources() []*Source {
 		return *s.members
 	}
 	return []*Source{s}
-}
-
-// sortOldestFirst orders the inputs by the first timestamp of their sources, which
-// decides ties in a merge. A rotation usually falls between records with the same
-// timestamp, and app.log* lists the newer file first. It warns of sources that a merge
-// cannot put in order.
-func (r *run) sortOldestFirst() {
-	const sampleRecords = 1000
-	never := time.Unix(1<<60, 0)
-	begins := map[*Source]time.Time{}
-	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
-	for member, s := range r.source.sources() {
-		if begins[s] = never; s.pipe() {
-			continue
-		}
-		var last time.Time
-		tally := timesearch.NewTally(0)
-		trend := 0 // rising steps minus falling ones
-		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			t, ok := r.timeOf(rec)
-			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
-				begins[s], last = t, t
-			} else if ok {
-				trend, last = trend+t.Compare(last), t
-			}
-			return nil
-		})
-		switch {
-		case err != nil: // the query itself reports any error that affects it
-		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
-			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
-		case trend < 0:
-			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
-		}
-		r.mergeDoubts[member] = tally.Doubt()
-		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords
-	}
-	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })
 }

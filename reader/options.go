@@ -92,9 +92,9 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	name string // takes precedence over Name
-
-	origins jsonl.Origins // nil unless the file is a decoded copy of a stream
+	name        string        // takes precedence over Name
+	smallBlocks bool          // read as little at once as a follower does
+	origins     jsonl.Origins // nil unless the file is a decoded copy of a stream
 }
 
 var discard = slog.New(slog.DiscardHandler)

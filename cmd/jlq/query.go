@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -65,6 +66,9 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	}
 	if q.Sort = f.sort; f.context.largest() > 0 && (q.Sort != nil || q.Related != "") {
 		return nil, nil, &usageError{errors.New("-A, -B and -C cannot be combined with --sort or --related"), "add --offsets, and print the records around one with 'jlq cat -o A:B'"}
+	}
+	if q.JQ == nil {
+		private.Of(q).SetReads(p.Layout.Reads())
 	}
 	p.Valid, p.RawText = (q.Filter != nil || q.Sort != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
 	q.Reverse, q.Step, q.TrimBlankLines = f.reverse, f.step, f.format.needsJSON()
@@ -144,9 +148,6 @@ func liveOutput(ctx context.Context, out *ui.Output, live bool) (context.Context
 func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (stats query.Stats, err error) {
 	if p.Path = s.path; p.Layout.Raw() && p.Prefix == nil {
 		return s.Copy(ctx, q, p.Console.Out)
-	}
-	if q.JQ == nil && q.Reads == nil {
-		q.Reads = p.Layout.Reads()
 	}
 	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
 		if rec.Gap && q.Grep == nil {

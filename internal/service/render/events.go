@@ -25,6 +25,7 @@ type Events struct {
 	mu             sync.Mutex
 	scanned, total int64
 	failed         int
+	unterminated   int // logs whose last line was not read
 	following      bool
 	suggested      bool        // a hint has named --input
 	timer          *time.Timer // reports skipped early
@@ -48,6 +49,9 @@ func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *E
 	}
 	return e
 }
+
+// maxUnterminated is the number of logs whose unread last line is shown.
+const maxUnterminated = 5
 
 var skipReasons = map[query.EventKind]string{
 	query.Damaged:  "damaged",
@@ -76,6 +80,11 @@ func (e *Events) Notify(event query.Event) {
 			e.suggested = true
 			if e.doubts[doubt.Maybe]++; e.doubts[doubt.Maybe] > maxDoubts {
 				break
+			}
+		}
+		if errors.Is(event.Err, jsonl.ErrUnterminated) {
+			if e.unterminated++; e.unterminated > maxUnterminated {
+				return
 			}
 		}
 		Warn(e.console, event.Err)
@@ -126,6 +135,9 @@ func (e *Events) Finish() {
 		if n := e.doubts[frame.Kind(kind)] - maxDoubts; n > 0 {
 			e.console.Report("%s may need --input %s", ui.Count(n, "more log"), kind)
 		}
+	}
+	if more := e.unterminated - maxUnterminated; more > 0 {
+		e.console.Report("%s: did not read the unfinished last line of %s", e.path, ui.Count(more, "more log"))
 	}
 }
 

@@ -1,0 +1,180 @@
+package query
+
+import (
+	"cmp"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/timesearch"
+)
+
+// groups divides the inputs into the sets that are merged by time.
+func (r *run) groups() (groups [][]*input) {
+	for i, in := range r.inputs {
+		if i == 0 || r.Order == ByPartition || r.Order == BySource && in.member != r.inputs[i-1].member {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], in)
+	}
+	return groups
+}
+
+// combine concatenates or merges one stream per input.
+func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
+	groups := r.groups()
+	if reverse {
+		slices.Reverse(groups)
+	}
+	for i := 0; i < len(groups) && err == nil; i++ {
+		if r.merged {
+			err = r.merge(groups[i], open, reverse, emit)
+		} else {
+			err = open(groups[i][0])(emit)
+		}
+	}
+	return err
+}
+
+func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
+	cursors := make([]struct {
+		next func() (*row, bool)
+		stop func()
+		row  *row // nil while the input waits for its first time
+		err  error
+		wait time.Time
+	}, len(inputs))
+	defer func() {
+		for _, c := range cursors {
+			if c.stop != nil {
+				c.stop()
+			}
+		}
+	}()
+	// A wide merge starts each input when it reaches its time, so that logs that do not
+	// overlap need no memory together.
+	wide, active := len(inputs) > maxReadAhead, 0
+	if wide {
+		for i, in := range inputs {
+			cursors[i].wait = in.firstTime(reverse)
+		}
+	}
+	var quotas []quota // of each member; nil without FirstOfEach
+	if r.Take.each {
+		each := quota{matches: r.Take.n, after: cmp.Or(r.Context, &Context{}).After}
+		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
+	}
+	advance := func(i int, at *time.Time) error {
+		c := &cursors[i]
+		if quotas != nil && quotas[inputs[i].member].spent() {
+			if c.stop != nil {
+				c.stop()
+			}
+			return io.EOF
+		}
+		if !c.wait.IsZero() {
+			*at, c.wait = c.wait, time.Time{}
+			return nil
+		}
+		if c.next == nil {
+			if active++; wide {
+				inputs[i].shrinkBuffers(active)
+			}
+			c.next, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
+		}
+		var ok bool
+		switch c.row, ok = c.next(); {
+		case !ok:
+			active--
+			return cmp.Or(c.err, io.EOF)
+		case at == nil:
+		case !c.row.key.IsZero():
+			*at = c.row.key
+		default:
+			if t, ok := r.timeOf(&c.row.Record); ok {
+				*at = t
+			}
+		}
+		return nil
+	}
+	return merge.ByTime(len(cursors), reverse, advance, func(i int) error {
+		if cursors[i].row == nil || inputs[i].betweenSpans(cursors[i].row.ID.Offset) {
+			return nil
+		}
+		if quotas != nil {
+			return quotas[inputs[i].member].pass(cursors[i].row, emit)
+		}
+		return emit(cursors[i].row)
+	})
+}
+
+// firstTime returns the timestamp of the record that a merge of the whole log would read first,
+// or zero if it is unknown.
+func (in *input) firstTime(reverse bool) (t time.Time) {
+	if !reverse {
+		return in.begins
+	}
+	if last, ok := in.lastLine(); ok {
+		if origin, err := in.originAt(last.Position); err == nil { // the read reports the error
+			t, _ = in.run.timeOf(&Record{Data: last.Data, Origin: origin})
+		}
+	}
+	return t
+}
+
+// shrinkBuffers prepares to read an input while the given number of inputs hold their buffers.
+func (in *input) shrinkBuffers(active int) {
+	if in.source.streamed {
+		in.readBytes = min(max(4*chunkBytes/active, 2<<10), chunkBytes)
+	} else if active > maxReadAhead {
+		private.Of(in.log).UseSmallBlocks()
+	}
+}
+
+// sortOldestFirst orders the inputs by the first timestamp of their sources, which
+// decides ties in a merge. A rotation usually falls between records with the same
+// timestamp, and app.log* lists the newer file first. It warns of sources that a merge
+// cannot put in order.
+func (r *run) sortOldestFirst() {
+	const sampleRecords = 1000
+	never := time.Unix(1<<60, 0)
+	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
+	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
+	for member, s := range r.source.sources() {
+		if begins[s] = never; s.pipe() {
+			continue
+		}
+		var last time.Time
+		tally := timesearch.NewTally(0)
+		trend := 0 // rising steps minus falling ones
+		first := true
+		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+			t, ok := r.timeOf(rec)
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
+				begins[s], last, exact[s] = t, t, first
+			} else if ok {
+				trend, last = trend+t.Compare(last), t
+			}
+			first = false
+			return nil
+		})
+		switch {
+		case err != nil: // the query itself reports any error that affects it
+		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
+			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
+		case trend < 0:
+			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
+		}
+		r.mergeDoubts[member] = tally.Doubt()
+		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords
+	}
+	for _, in := range r.inputs {
+		if exact[in.source] {
+			in.begins = begins[in.source]
+		}
+	}
+	slices.SortStableFunc(r.inputs, func(a, b *input) int { return begins[a.source].Compare(begins[b.source]) })
+}

@@ -1,0 +1,15 @@
+package query
+
+import "example.com/jlq/internal/base/private"
+
+// The view that the other packages of this module reach with [private.Of].
+type (
+	privateQuery Query
+	queryKey     = private.Key[*privateQuery]
+)
+
+func (*privateQuery) Bind(q *Query) *privateQuery { return (*privateQuery)(q) }
+
+// SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
+// warning suggests a [Framing] if they are inside an envelope.
+func (q *privateQuery) SetReads(fields []string) { q.reads = fields }
