@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 const seekLong = `seek prints the offset of the first record at or after TIME. For a topic it prints a record
@@ -111,7 +112,7 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 			if span.From >= next {
 				c.report("%s: no record at or after %s", in.Path, stamp(r.From.Time))
 			} else if result = nil; c.verbose {
-				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(in.Log, span.From))
+				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(cmd.Context(), s, in.ID, span.From))
 			}
 			if c.verbose && r.To.Kind == query.AtTime {
 				c.report("%s: up to %s, offset %d", in.Path, stampIn(r.To.Time, now.Location()), span.To)
@@ -139,12 +140,12 @@ func stampIn(t time.Time, zone *time.Location) string {
 	return stamp(t)
 }
 
-func (c *seekCommand) timestampAt(log *reader.Log, offset uint64) string {
-	data, err := log.Get(offset)
+func (c *seekCommand) timestampAt(ctx context.Context, s *source, id topic.ID, offset uint64) string {
+	rec, err := s.Get(ctx, &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtOffset, N: offset}, Partition: &id}}, nil)
 	if err != nil {
 		return "no readable timestamp: " + err.Error()
 	}
-	if t, ok := jsonl.Time(data, string(c.field)); ok {
+	if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, string(c.field)); ok {
 		return stamp(t)
 	}
 	return "no timestamp"
