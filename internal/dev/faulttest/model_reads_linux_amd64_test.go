@@ -85,6 +85,9 @@ func (m *model) checkReads() {
 	agree(errorLines, "cat", "--where", `.level == "error"`)
 	agree(recent, "cat", "--since", since)
 	agree(joined(all, func(e entry) bool { return e.serial == serial }), "grep", "-w", fmt.Sprint("r", serial))
+	agree(joined(reversed[:min(n, len(all))], nil), "cat", "--sort", "ts:desc", "-n", strconv.Itoa(n))
+	agree(errorLines, "cat", "--level", "error", "--related", "id")
+	agree(fmt.Sprintf("%d\t%d\n", len(all), len(levels)), "count", "--distinct", "level")
 
 	counted := map[string]int{}
 	for line := range strings.Lines(m.read("count", "--by", "level", m.log)) {
