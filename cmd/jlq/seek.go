@@ -86,11 +86,11 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	if err != nil {
 		return err
 	}
-	var noTime error // every partition needs an offset
+	noTime := map[int]error{} // by partition, each of which needs an offset
 	said := map[string]bool{}
 	q := &query.Query{Times: c.times(), Notify: func(e query.Event) {
 		if errors.Is(e.Err, reader.ErrNoTime) {
-			noTime = cmp.Or(noTime, errors.Unwrap(e.Err))
+			noTime[e.ID.Partition] = errors.Unwrap(e.Err)
 		} else if !said[e.Err.Error()] {
 			said[e.Err.Error()] = true
 			c.report("%v", e.Err)
@@ -100,13 +100,13 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	for i, r := range ranges {
 		q.Range = r
 		spans, err := s.Spans(cmd.Context(), q)
-		if err = cmp.Or(noTime, err); err != nil {
+		if err != nil && !errors.Is(err, reader.ErrNoTime) {
 			return s.finish(err)
 		}
 		for _, in := range s.inputs {
 			span := spans[in.ID.Partition]
 			_, next, err := in.Log.Bounds(cmd.Context())
-			if err != nil {
+			if err = cmp.Or(noTime[in.ID.Partition], err); err != nil {
 				return s.finish(err)
 			}
 			if span.From >= next {
