@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -49,22 +50,10 @@ func (r *run) reportUnread() error {
 			return err
 		}
 		if size > 0 && in.includesEnd() {
-			in.warn(fmt.Errorf("%s: %w: %s; to read it anyway, pipe the file to jlq", in.path, jsonl.ErrUnterminated, describeLine(size, start)))
+			in.warn(fmt.Errorf("%s: %w: %s, `%s`; to read it anyway, pipe the file to jlq", in.path, jsonl.ErrUnterminated, human.Count(size, "byte"), human.Excerpt(start)))
 		}
 	}
 	return nil
-}
-
-func describeLine(size int64, start []byte) string {
-	const excerpt = 60 // characters
-	more, unit := "", "bytes"
-	if len([]rune(string(start))) > excerpt {
-		more = "…"
-	}
-	if size == 1 {
-		unit = "byte"
-	}
-	return fmt.Sprintf("%d %s, %#.*q%s", size, unit, excerpt, start, more)
 }
 
 // includesEnd reports whether the range could include one more record at the end of a plain file.

@@ -45,7 +45,7 @@ func TestUnreadLastLine(t *testing.T) {
 	for _, text := range []string{"", whole, whole + `{"a":1}`, whole + " \r", jsonl.BOM} {
 		require.Empty(t, warnings(fileSource(t, text), Query{}, func() {}), text)
 	}
-	require.Contains(t, warnings(fileSource(t, "text \x1b"+strings.Repeat("x", 99)), Query{}, func() {})[0], `105 bytes, "text \x1bxxx`)
+	require.Contains(t, warnings(fileSource(t, "text \x1b"+strings.Repeat("x", 99)), Query{}, func() {})[0], "105 bytes, `text \\x1bxxx")
 	require.Empty(t, warnings(torn, Query{}, func() { extendFile(t, torn.path, "1") }), "the writer is at work")
 }
 

@@ -181,7 +181,7 @@ func similarField(field string, samples [][]byte) string {
 	if _, err := filter.ParsePath(similar); err != nil {
 		return ""
 	}
-	return "; did you mean " + human.ShellQuote(similar) + "?"
+	return human.DidYouMean(human.ShellQuote(similar))
 }
 
 // reportOtherNames warns if some members of a union seem to have another name for a field,

@@ -1,3 +1,3 @@
 // Package human parses and formats what people type and read: sizes, durations, shell
-// words and spelling suggestions.
+// words, spelling suggestions and the parts of messages.
 package human

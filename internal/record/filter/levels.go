@@ -107,31 +107,24 @@ func (w *Watch) finishLevels() {
 			var parts []string
 			for i, n := range t.counts {
 				if n > 0 {
-					parts = append(parts, plural(n, "record")+" with "+levelProblems[i])
+					parts = append(parts, human.Count(n, "record")+" with "+levelProblems[i])
 				}
 			}
 			w.warnLevels(log, strings.Join(parts, " and "))
 		}
 	}
 	if logs > 0 {
-		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", plural(records, "record"), plural(logs, "other log")))
+		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", human.Count(records, "record"), human.Count(logs, "other log")))
 	}
-}
-
-func plural(n uint64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // levelAdvice shows a record with an uncertain level, and the filters that settle the matter.
 func (f *Filter) levelAdvice(line []byte) string {
 	_, rival, raw := jsonl.ReadLevel(line, nil)
 	path, value := findLevelField(nil, line, raw)
-	field, example := formatPath(path), abbreviate(line)
+	field, example := formatPath(path), human.Excerpt(line)
 	if value != nil {
-		example = printable(field) + " is " + abbreviate(value)
+		example = human.Excerpt([]byte(field)) + " is " + human.Excerpt(value)
 	}
 	purpose := "to include them"
 	var edits []edit
@@ -156,14 +149,14 @@ func (f *Filter) levelAdvice(line []byte) string {
 			}
 		case u.negated != e.test(new(doc), nil, e.right.raw):
 			text = "" // they are already included
-		case value != nil && abbreviate(value) == string(value) && !u.negated:
+		case value != nil && human.Excerpt(value) == string(value) && !u.negated:
 			text += field + " == " + string(value)
 		case !u.negated:
 			text += "level() == null"
 		default:
 			text = ""
 		}
-		if text == "" || printable(field) != field || rival != 0 && value == nil {
+		if text == "" || !human.Printable(field) || rival != 0 && value == nil {
 			edits = nil
 			break
 		}

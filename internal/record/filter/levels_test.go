@@ -16,7 +16,7 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		{`level() != "info"`, `{}`, `(example: {}); to omit them`},
 		{`level() >= "error"`, `{"level":20} {"level":40} {"level":50}`, `1 record with a level number that pino and Python read differently could change the result (example: .level is 40); if Python wrote them, use the filter '.level >= 40'`},
 		{`level() < "warn"`, `{"level":"30"}`, `'number(.level) in [10, 20]'`},
-		{`level() >= "warn"`, "{\"level\":\"\u009b\"}", `"�"); to include them, use the filter 'level() >= "warn" || level() == null'`},
+		{`level() >= "warn"`, "{\"level\":\"\u009b\"}", `"\u009b"); to include them, use the filter 'level() >= "warn" || level() == null'`},
 		{`level() >= "warn" && .a`, `{} {"a":1,"level":"info"}`, ``},
 		{`level() >= "warn" || .a`, `{"a":1}`, ``},
 		{`level() != null && level() >= "warn"`, `{} {"level":30}`, ``},

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
@@ -190,25 +189,4 @@ func (f *Filter) edited(edits []edit) string {
 func isMoment(literal []byte) bool {
 	_, err := jsonl.ParseMoment(string(literal), time.Time{})
 	return err == nil && kindOf(literal) == kindNumber
-}
-
-// abbreviate shortens a raw JSON value for a message, and makes it safe for a terminal.
-func abbreviate(raw []byte) string {
-	const limit = 60 // bytes
-	text := string(raw[:min(len(raw), limit)])
-	if len(raw) > limit {
-		if text = strings.ToValidUTF8(text, "") + "..."; raw[0] == '"' {
-			text += `"`
-		}
-	}
-	return printable(text)
-}
-
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
 }

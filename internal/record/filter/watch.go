@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"unicode"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/rare"
 )
@@ -221,7 +222,7 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 			if d.without == textDoubts && sameBytes(v.example, jsonl.Detect(d.line()).RawLevel) {
 				v.doubts[holdsLevel] = v.doubts[textOrder]
 			}
-			n.add(note{position: n.position, facts: v.doubts, example: abbreviate(v.example)})
+			n.add(note{position: n.position, facts: v.doubts, example: human.Excerpt(v.example)})
 		}
 	}
 	d.without = 0

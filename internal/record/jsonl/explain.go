@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/jlq/internal/base/human"
 )
 
 const (
@@ -64,8 +65,7 @@ func ExplainNoTime(sample []byte, field string) string {
 	var badValue []byte
 	suggest := func(name, layout string) {
 		flags := TimeFlags(name + layoutMark + layout)
-		printable := !strings.ContainsFunc(flags, func(r rune) bool { return !strconv.IsPrint(r) })
-		if printable && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, flags) {
+		if human.Printable(flags) && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, flags) {
 			candidates = append(candidates, flags)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -97,9 +98,7 @@ type Misfits struct {
 
 func (m *Misfits) add(raw []byte) {
 	if m.Count++; m.Example == "" {
-		if m.Example = fmt.Sprintf("%.40s", raw); len(m.Example) < len(raw) {
-			m.Example += "…"
-		}
+		m.Example = human.Excerpt(raw)
 	}
 }
 

@@ -6,31 +6,23 @@ import (
 	"strconv"
 	"unicode"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/recordfmt"
 )
 
-type integer interface {
-	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64
-}
-
 // Int formats n in decimal.
-func Int[N integer](n N) string {
+func Int[N human.Integer](n N) string {
 	if n < 0 {
 		return strconv.FormatInt(int64(n), 10)
 	}
 	return strconv.FormatUint(uint64(n), 10)
 }
 
-// Count formats n with a noun whose plural ends in s: "1 segment", "2 segments".
-func Count[N integer](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return Int(n) + " " + noun + "s"
-}
+// Count is [human.Count].
+func Count[N human.Integer](n N, noun string) string { return human.Count(n, noun) }
 
 // Records is Count(n, "record").
-func Records[N integer](n N) string { return Count(n, "record") }
+func Records[N human.Integer](n N) string { return Count(n, "record") }
 
 // Visible escapes the characters of text that could control a terminal.
 func Visible(text string) string { return string(recordfmt.AppendVisible(nil, []byte(text))) }

@@ -1,6 +1,10 @@
 package segment
 
-import "fmt"
+import (
+	"fmt"
+
+	"example.com/jlq/internal/base/human"
+)
 
 // Report describes what recovery found and did. The zero value means that nothing
 // was needed.
@@ -105,13 +109,8 @@ func span(from, to uint64) string {
 	return fmt.Sprintf("records %d to %d", from, to-1)
 }
 
-// Plural formats a count with its noun, as in "2 records".
-func Plural(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+// Plural is [human.Count].
+func Plural(n uint64, noun string) string { return human.Count(n, noun) }
 
 // add merges the report of the next segment into r.
 func (r *Report) add(next Report) {

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -165,22 +165,10 @@ func (d Doubt) Describe(field string) string {
 // Explain quotes a line that has no usable time, and says why and what to do. The text is safe
 // to print on a terminal.
 func Explain(line []byte, field string) string {
-	quote := func(text []byte) string {
-		short := fmt.Sprintf("%.60s", text)
-		if len(short) < len(text) {
-			short += "…"
-		}
-		return strings.Map(func(r rune) rune {
-			if !strconv.IsPrint(r) {
-				return '?'
-			}
-			return r
-		}, short)
-	}
-	example := quote(bytes.TrimSpace(jsonl.SkipBOM(line)))
+	example := human.Excerpt(bytes.TrimSpace(jsonl.SkipBOM(line)))
 	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil) {
 	case Number:
-		return fmt.Sprintf("for example, %s has only %s, which is read as %s; use --time-field FIELD to name the timestamp field", example, quote(raw), formatTime(t))
+		return fmt.Sprintf("for example, %s has only %s, which is read as %s; use --time-field FIELD to name the timestamp field", example, human.Excerpt(raw), formatTime(t))
 	case Text:
 		return "for example, this line is not a JSON object: " + example
 	}
