@@ -70,10 +70,10 @@ func TestLevelWarningsOfEachLog(t *testing.T) {
 	}
 
 	var many []*Source
-	for i := range 13 {
+	for i := range 8 {
 		many = append(many, write(fmt.Sprint(i), ""))
 	}
 	got := run(Union(many...), Query{})
-	require.Len(t, got, 11)
-	require.Equal(t, "13 logs: 15 records", got[10])
+	require.Len(t, got, 6)
+	require.Equal(t, "8 logs: 15 records", got[5])
 }

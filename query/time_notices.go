@@ -12,9 +12,6 @@ import (
 
 // This file says what a selection by time had to assume.
 
-// maxTimeNotices is the most logs of a query whose records without a time are described.
-const maxTimeNotices = 10
-
 // reportTimes warns once if the order of any log was assumed, and once for each log or topic
 // in which records without a usable time could change the answer.
 func (r *run) reportTimes() {
@@ -45,7 +42,7 @@ func (r *run) reportTimes() {
 	if len(assumed) > 0 {
 		path, others, index := assumed[0].path, "", ""
 		if len(assumed) > 1 {
-			others = fmt.Sprintf(" here and in %d more", len(assumed)-1)
+			others = " here and in " + human.Count(len(assumed)-1, "more log")
 		}
 		if indexable && !r.NoSearchIndex {
 			if r.Times.Field != "" {
@@ -61,13 +58,13 @@ func (r *run) reportTimes() {
 			d = r.mergeDoubts[i]
 		}
 		if d.Matters && r.firstDoubt(i) {
-			if logs++; logs <= maxTimeNotices {
+			if logs++; logs <= human.MaxNamedLogs {
 				r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))
 			}
 		}
 	}
-	if more := logs - maxTimeNotices; more > 0 {
-		r.warn(r.source.path, fmt.Sprintf("records without a usable time could change the result in %d more of these logs", more))
+	if more := logs - human.MaxNamedLogs; more > 0 {
+		r.warn(r.source.path, "records without a usable time could change the result in "+human.Count(more, "more log"))
 	}
 }
 

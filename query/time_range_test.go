@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
@@ -215,13 +216,13 @@ func TestUnusableTimeInPipe(t *testing.T) {
 
 func TestUnusableTimeInManyLogs(t *testing.T) {
 	var logs []*Source
-	for range maxTimeNotices + 2 {
+	for range human.MaxNamedLogs + 2 {
 		logs = append(logs, open(t, writeFile(t, string(bytes.Join(modelLines([]int{5, unreadableTime, 7}), newline))+"\n")))
 	}
 	for _, q := range []Query{{Times: reader.TimeRange{Since: at(1)}}, {Order: ByTime}, {Times: reader.TimeRange{Since: at(1)}, Order: ByTime}} {
 		_, warnings := timeWarnings(t, Union(logs...), q)
-		require.Len(t, warnings, maxTimeNotices+1)
+		require.Len(t, warnings, human.MaxNamedLogs+1)
 		require.Contains(t, warnings[0], "no usable time in 1 of 3 records")
-		require.Contains(t, warnings[maxTimeNotices], "in 2 more")
+		require.Contains(t, warnings[human.MaxNamedLogs], "in 2 more")
 	}
 }

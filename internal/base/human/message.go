@@ -7,7 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// Integer is the types that [Count] accepts.
+// MaxNamedLogs is the most logs of a query that get a warning of one kind. One more
+// warning sums up the rest.
+const MaxNamedLogs = 5
+
+// Integer holds the types that [Count] accepts.
 type Integer interface {
 	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64
 }

@@ -61,9 +61,6 @@ func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	}
 }
 
-// maxLevelWarnings is the number of logs that get a warning of their own.
-const maxLevelWarnings = 10
-
 func (w *Watch) observeLevels(notes *Notes) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,7 +72,7 @@ func (w *Watch) observeLevels(notes *Notes) {
 	for i, n := range notes.levels.counts {
 		t.counts[i] += n
 	}
-	if w.live && !t.warned && w.levelWarnings < maxLevelWarnings {
+	if w.live && !t.warned && w.levelWarnings < human.MaxNamedLogs {
 		// How many records have arrived together is an accident, so the warning has no count.
 		problem := slices.IndexFunc(t.counts[:], func(n uint64) bool { return n > 0 })
 		w.warnLevels(notes.Log, "records with "+levelProblems[problem])
@@ -101,7 +98,7 @@ func (w *Watch) finishLevels() {
 		t := w.levels[log]
 		switch {
 		case t.warned:
-		case w.levelWarnings >= maxLevelWarnings:
+		case w.levelWarnings >= human.MaxNamedLogs:
 			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]
 		default:
 			var parts []string
@@ -114,7 +111,7 @@ func (w *Watch) finishLevels() {
 		}
 	}
 	if logs > 0 {
-		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", human.Count(records, "record"), human.Count(logs, "other log")))
+		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", human.Count(records, "record"), human.Count(logs, "more log")))
 	}
 }
 

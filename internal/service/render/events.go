@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
@@ -25,23 +27,19 @@ type Events struct {
 	mu             sync.Mutex
 	scanned, total int64
 	failed         int
-	unterminated   int // logs whose last line was not read
 	following      bool
 	suggested      bool        // a hint has named --input
 	timer          *time.Timer // reports skipped early
 	skipped        []*skipped
-	doubts         map[frame.Kind]int // the number of logs that may need each --input
+	repeats        map[string]int // the logs with each kind of warning, by the format of its summary
 }
-
-// maxDoubts is the most logs that are named as needing the same --input.
-const maxDoubts = 3
 
 // NewEvents starts a progress bar for reading the log at path. size returns the bytes
 // to read, or -1; it is called only if the bar is shown. If the query prints results as
 // it goes, and not to a file, the bar ends at the first result, because both may reach
 // the same screen. The caller must call Finish.
 func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *Events {
-	e := &Events{console: c, path: path, bar: c.Progress("read " + path), doubts: map[frame.Kind]int{}}
+	e := &Events{console: c, path: path, bar: c.Progress("read " + path), repeats: map[string]int{}}
 	if e.bar != nil {
 		if e.total = size(); !streaming || !c.Out.IsFile() {
 			c.Out.BeforeWrite(e.bar.Finish)
@@ -49,9 +47,6 @@ func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *E
 	}
 	return e
 }
-
-// maxUnterminated is the number of logs whose unread last line is shown.
-const maxUnterminated = 5
 
 var skipReasons = map[query.EventKind]string{
 	query.Damaged:  "damaged",
@@ -76,18 +71,18 @@ func (e *Events) Notify(event query.Event) {
 		e.following = true
 		e.flush()
 	case query.Warning:
+		summary := ""
 		if doubt, ok := event.Err.(*frame.AmbiguousError); ok {
-			e.suggested = true
-			if e.doubts[doubt.Maybe]++; e.doubts[doubt.Maybe] > maxDoubts {
-				break
-			}
+			e.suggested, summary = true, "%s may need --input "+string(doubt.Maybe)
+		} else if errors.Is(event.Err, jsonl.ErrUnterminated) {
+			summary = "did not read the unfinished last line of %s"
 		}
-		if errors.Is(event.Err, jsonl.ErrUnterminated) {
-			if e.unterminated++; e.unterminated > maxUnterminated {
-				return
-			}
+		if summary != "" {
+			e.repeats[summary]++
 		}
-		Warn(e.console, event.Err)
+		if e.repeats[summary] <= human.MaxNamedLogs {
+			Warn(e.console, event.Err)
+		}
 	case query.Trimmed:
 		next := event.ID.Offset + event.Records
 		e.console.Report("%s: offsets %d to %d were trimmed before they were read; continuing at offset %d", event.Path, event.ID.Offset, next-1, next)
@@ -131,13 +126,10 @@ func (e *Events) Finish() {
 	if e.flush(); e.failed > maxReports {
 		e.console.Report("%s: jq failed on %s", e.path, ui.Records(e.failed))
 	}
-	for _, kind := range frame.Kinds {
-		if n := e.doubts[frame.Kind(kind)] - maxDoubts; n > 0 {
-			e.console.Report("%s may need --input %s", ui.Count(n, "more log"), kind)
+	for _, summary := range slices.Sorted(maps.Keys(e.repeats)) {
+		if more := e.repeats[summary] - human.MaxNamedLogs; more > 0 {
+			e.console.Report("%s: "+summary, e.path, ui.Count(more, "more log"))
 		}
-	}
-	if more := e.unterminated - maxUnterminated; more > 0 {
-		e.console.Report("%s: did not read the unfinished last line of %s", e.path, ui.Count(more, "more log"))
 	}
 }
 
