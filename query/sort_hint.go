@@ -80,7 +80,7 @@ func (p *keyProfile) classify(raw, rec []byte) {
 	var scratch [96]byte
 	p.previous = append(p.previous[:0], raw...)
 	p.how = asNumber
-	for p.how < asLevel && len(p.how.append(scratch[:0], raw)) == 0 {
+	for p.how < asLevel && (p.how == asVersion && !filter.SuggestsVersion(raw) || len(p.how.append(scratch[:0], raw)) == 0) {
 		p.how++
 	}
 	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
@@ -141,7 +141,7 @@ func (p *keyProfile) doubt(key SortKey, samples [][]byte) string {
 	case p.values > 0:
 	case field == "":
 		return "no selected record has a time, so time() does not sort them; name the field with --time-field"
-	case how == asStored || how == asLevel:
+	case how == asStored || field == filter.LevelField:
 		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
 	default:
 		return fmt.Sprintf("no selected record has a %s in %s, so it does not sort them%s", readingNames[how], field, similarField(field, samples))

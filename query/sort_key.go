@@ -1,7 +1,6 @@
 package query
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,12 +18,15 @@ type SortKey struct {
 	// Field is named as in Grouping.By, or is one of these:
 	//
 	//	level()          the detected level, by severity
+	//	level(FIELD)     the severity that a string names
 	//	time()           the detected time, or that of Query.Times.Field
 	//	time(FIELD)      a timestamp in any zone and precision
 	//	number(FIELD)    a number, even if it is in a string
 	//	duration(FIELD)  a string such as "1.5s" or "20ms"
+	//	size(FIELD)      a string such as "10MB" or "4 KiB"
+	//	version(FIELD)   a string such as "v1.10.2"
 	//
-	// A value that such a function cannot read counts as missing.
+	// A function reads the same values as in a filter. Any other value counts as missing.
 	Field      string
 	Descending bool
 }
@@ -44,25 +46,27 @@ func ParseSort(text string) (keys []SortKey, err error) {
 	return keys, nil
 }
 
-// reading is a way to read a value for its order.
+// reading is a way to read a value for its order. A hint suggests the first that fits.
 type reading uint8
 
 const (
 	asStored reading = iota
 	asNumber
 	asDuration
+	asSize
 	asTime
+	asVersion
 	asLevel
 )
 
-var readingNames = [...]string{asNumber: "number", asDuration: "duration", asTime: "time", asLevel: "level"}
+var readingNames = [...]string{asNumber: "number", asDuration: "duration", asSize: "size", asTime: "time", asVersion: "version", asLevel: "level"}
 
 // reading returns how the key is read, and from which field. The detected time has none.
 func (k SortKey) reading() (_ reading, field string) {
 	if k.Field == filter.LevelField {
 		return asLevel, k.Field
 	}
-	for how := asNumber; how <= asTime; how++ {
+	for how := asNumber; how <= asLevel; how++ {
 		if rest, ok := strings.CutPrefix(k.Field, readingNames[how]+"("); ok && strings.HasSuffix(rest, ")") {
 			return how, strings.TrimSpace(rest[:len(rest)-1])
 		}
@@ -76,21 +80,13 @@ func (how reading) append(dst, raw []byte) []byte {
 	switch how {
 	case asStored:
 		return filter.AppendOrder(dst, raw)
-	case asNumber:
-		if number := filter.Number(raw); number != nil {
-			return filter.AppendOrder(dst, number)
-		}
-	case asDuration:
-		if d, err := time.ParseDuration(string(jsonl.AppendUnescaped(make([]byte, 0, 32), bytes.Trim(raw, `"`)))); err == nil {
-			return binary.BigEndian.AppendUint64(append(dst, 1), uint64(d)^1<<63)
-		}
 	case asTime:
 		if t, ok := jsonl.ValueTime(raw); ok {
 			return appendTimeOrder(dst, t)
 		}
-	case asLevel:
-		if level, err := jsonl.ParseLevel(string(raw[1 : len(raw)-1])); err == nil {
-			return append(dst, byte(level))
+	default:
+		if number := filter.Convert(readingNames[how], raw); number != nil {
+			return filter.AppendOrder(dst, number)
 		}
 	}
 	return dst

@@ -28,6 +28,7 @@ Sorting precedes -n, --step and --jq. Besides a field, a key can be:
   time(.field)     timestamps in any zone and precision
   number(.field)   numbers, also those in strings such as "900"
   duration(.field) strings such as "1.5s" and "20ms"
+  size(.field), version(.field) or level(.field), as in 'jlq help filter'
 
 With -n N, cat holds about 2N records. It fails if the records need more than 1 GiB.
 

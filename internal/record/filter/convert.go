@@ -118,6 +118,15 @@ func (c conversion) apply(value []byte) []byte {
 	return c.quantity(value)
 }
 
+// Convert returns the JSON number by which a filter orders function(PATH) if PATH has the raw
+// value, or nil if the function cannot read it. The result may be part of value.
+func Convert(function string, value []byte) []byte {
+	if function == "level" {
+		return toNamedLevel.apply(value)
+	}
+	return conversions[function].apply(value)
+}
+
 func levelNumber(l jsonl.Level) []byte {
 	if l == 0 {
 		return nil

@@ -53,7 +53,7 @@ func TestWarningsAboutMeaning(t *testing.T) {
 func TestQuantityOrder(t *testing.T) {
 	for function, list := range map[string]string{
 		"level":    "Trace debug INFO warning err CRITICAL",
-		"duration": "0 5ns 7µs 900ms 1s 1m30s 2h 1d",
+		"duration": "-2s 0 5ns 7µs 900ms 1s 1m30s 2h 1d",
 		"size":     "0B 999b 1kB 1KiB 1.5M 2Gi 1TB",
 		"version":  "0.9 v1.0.0-alpha 1.0.0-alpha.2 1.0.0-alpha.10 1.0.0-rc1 1 1.9 1.10+build 1.10.0.1",
 	} {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -27,7 +28,12 @@ func (c conversion) quantity(value []byte) []byte {
 	text := string(jsonl.AppendUnescaped(nil, inside(value)))
 	switch c {
 	case toDuration:
-		if d, err := jsonl.ParseAge(strings.ReplaceAll(text, " ", "")); err == nil {
+		text = strings.ReplaceAll(text, " ", "")
+		d, err := time.ParseDuration(text) // unlike an age, it may be negative
+		if err != nil && strings.ContainsAny(text, "wd") {
+			d, err = jsonl.ParseAge(text)
+		}
+		if err == nil {
 			return strconv.AppendInt(nil, int64(d), 10)
 		}
 	case toSize:
@@ -89,13 +95,16 @@ func (e *expr) findReadings() (all []reading) {
 		slices.Reverse(likely)
 	}
 	for _, c := range likely {
-		// A version has a point or a v, unlike "500" or "2026-03".
-		if number := c.apply(literal.raw); number != nil && (c != toVersion || bytes.ContainsAny(literal.raw, ".vV")) {
+		if number := c.apply(literal.raw); number != nil && (c != toVersion || SuggestsVersion(literal.raw)) {
 			all = append(all, reading{c, number})
 		}
 	}
 	return all
 }
+
+// SuggestsVersion reports whether a raw string that version() can read is worth a hint. It
+// needs a point or a v, which "500" and "2026-03" lack.
+func SuggestsVersion(raw []byte) bool { return bytes.ContainsAny(raw, ".vV") }
 
 // meantOrder compares value with the literal of e under the first reading that fits both. It
 // returns asIs if there is none.
