@@ -183,7 +183,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		advice := ""
 		if similar := filter.Suggest(field, table.Samples); similar != "" {
-			advice = "; did you mean " + human.ShellQuote(similar) + "?"
+			advice = human.DidYouMean(human.ShellQuote(similar))
 		}
 		warn("no counted record has the field %s%s", field, advice)
 	}

@@ -140,11 +140,10 @@ func (in *input) shrinkBuffers(active int) {
 // cannot put in order.
 func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
-	never := time.Unix(1<<60, 0)
 	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
 	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
-		if begins[s] = never; s.pipe() {
+		if begins[s] = timesearch.Never; s.pipe() {
 			continue
 		}
 		var last time.Time
@@ -153,7 +152,7 @@ func (r *run) sortOldestFirst() {
 		first := true
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
 			t, ok := r.timeOf(rec)
-			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
 				trend, last = trend+t.Compare(last), t
@@ -163,7 +162,7 @@ func (r *run) sortOldestFirst() {
 		})
 		switch {
 		case err != nil: // the query itself reports any error that affects it
-		case stats.Results > 0 && begins[s].Equal(never) && !r.timed():
+		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
 			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
 		case trend < 0:
 			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")

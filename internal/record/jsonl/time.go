@@ -93,10 +93,13 @@ func parseDotNet(text []byte) (time.Time, bool) {
 	return d.unix(d.point - 3), true
 }
 
+// Year1990 is the start of that year in Unix time. A smaller number is probably a duration.
+const Year1990 = 631152000
+
 // unixKind classifies a time that was written as a number.
 func unixKind(t time.Time) timeKind {
-	const year1990, year2100 = 631152000, 4102444800
-	if s := t.Unix(); s < year1990 || s >= year2100 {
+	const year2100 = 4102444800
+	if s := t.Unix(); s < Year1990 || s >= year2100 {
 		return anyNumber
 	}
 	return timestamp

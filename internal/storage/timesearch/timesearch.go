@@ -178,7 +178,7 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if p.time, p.timed, err = s.Origins.TimeOf(p.data, s.Field, positions[i]); err != nil {
 				return err
 			}
-			if s.untimed = s.untimed || p.time.Unix() < year1990; !visit(p) {
+			if s.untimed = s.untimed || p.time.Unix() < jsonl.Year1990; !visit(p) {
 				return nil
 			}
 		}

@@ -25,11 +25,9 @@ const (
 	blank
 )
 
-const year1990 = 631152000 // in Unix time
-
 // KindOf classifies a line, given the results of [jsonl.Time] for it.
 func KindOf(line []byte, field string, t time.Time, timed bool) Kind {
-	if timed && t.Unix() >= year1990 {
+	if timed && t.Unix() >= jsonl.Year1990 {
 		return Dated
 	}
 	if timed {
