@@ -35,9 +35,9 @@ type Grouping struct {
 	// In a name such as items[].name, [] stands for each element of an array. The groups then
 	// count elements, and a record whose array is missing or empty is in no group. Fields in
 	// the same array are paired by element. Fields outside it, the time and the result of
-	// Share are repeated for each element. Arrays may be nested, but it is an error if By,
-	// Stats and Distinct name two that are not. A [] that only Stats or Distinct has adds the
-	// values of all elements, and does not change what is counted.
+	// Share are repeated for each element. Arrays may be nested, but By, Stats and Distinct
+	// must not name two unrelated arrays. If only Stats or Distinct has [], it takes the values
+	// of all elements, and the groups still count records.
 	By []string
 
 	// Every, if positive, also groups by time, which is read from Query.Times.Field.
@@ -103,7 +103,7 @@ type Group struct {
 	Matches   uint64 // the part of Count that matches Grouping.Share
 }
 
-// estimatedKey labels an estimate in JSON. It is no column, so that all rows have one shape.
+// estimatedKey labels an estimate in JSON. It is not a column, so that all rows have one shape.
 const estimatedKey = "distinct_estimated"
 
 // Summary describes the numbers of a group. Sum, Min and Max are exact. The other results

@@ -142,7 +142,7 @@ func (w *envelopeWatch) end(f frame.Format) {
 	}
 }
 
-// stored examines the whole lines that a query matches, unless block has seen them. w may be nil.
+// stored examines whole lines that the query has read, unless block has seen them. w may be nil.
 func (w *envelopeWatch) stored(lines []byte) {
 	if w != nil && !w.source.streamed {
 		w.examine(lines)

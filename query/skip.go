@@ -23,7 +23,7 @@ var trialRecords uint64 = 1000
 // noWords explains why neededWords is nil.
 func (r *run) noWords() string {
 	if r.relation != nil {
-		return "the related values are none or too many, are computed, or include one without a word"
+		return "the related values cannot be looked up: there are none or too many, a function computes them, or one has no word"
 	}
 	return "the query requires no whole word, as == and grep -w do"
 }

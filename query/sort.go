@@ -19,7 +19,7 @@ import (
 // Query.MaxBytes. The query has delivered no result.
 var ErrMemoryLimit = errors.New("the memory limit is reached")
 
-// sortSlack is how many bytes a sort with a limit collects, at least, before it drops the
+// sortSlack is the fewest bytes that a sort with a limit collects before it drops the
 // records that cannot be results.
 var sortSlack int64 = 128 << 10
 

@@ -214,7 +214,7 @@ func (r *run) reportOtherNames(field string) {
 		}
 	}
 	if others > 0 {
-		r.warn(r.source.path, fmt.Sprintf("%s seems to have another name in %d of them (%s), so it counts as missing there; rename it with --jq and pipe the records in", field, others, example))
+		r.warn(r.source.path, fmt.Sprintf("%s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in", field, human.Count(others, "log"), example))
 	}
 }
 

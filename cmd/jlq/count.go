@@ -50,9 +50,9 @@ quoted value, <str>. A pattern is cut after about 240 bytes.
 
 --by 'items[].name' counts the elements of an array. A record whose array is missing or empty
 adds nothing. Fields in the same array are paired by element, and other fields are repeated
-for each element. --where and --share test the whole record. A [] that only --stats or
---distinct has adds all the values, and does not change the count. Arrays may be nested, but
-two unrelated arrays are an error.
+for each element. --where and --share test the whole record. If only --stats or --distinct
+has [], it takes the values of all elements, and the count is still of records. Arrays may be
+nested, but two unrelated arrays are an error.
 
 --every counts in time buckets, in time order. Buckets follow the clock in --zone: days start
 at midnight and weeks on Monday. A duration that does not divide a day is counted from

@@ -39,7 +39,7 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
 		err = ambiguousOffset(s.path, f.offsets.text)
 	} else if errors.Is(err, query.ErrMemoryLimit) {
-		err = &usageError{err, "narrow the query with --where or --since; --sort also needs less with -n; for more, use DuckDB"}
+		err = &usageError{err, "narrow the query with --where or --since, limit --sort with -n, or use DuckDB"}
 	}
 	events.Finish()
 	return s.finish(err)

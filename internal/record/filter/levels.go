@@ -30,8 +30,14 @@ func (d *doc) readLevel(scanned *jsonl.Structure) {
 	d.levelRead, d.hasRawLevel = true, raw != nil
 }
 
-// levelProblems names the ways in which a level is uncertain.
-var levelProblems = [...]string{"no level", "an unknown level", "a level number that pino and Python read differently"}
+// The ways in which a level is uncertain.
+const (
+	noLevel = iota
+	unknownLevel
+	ambiguousLevel
+)
+
+var levelProblems = [...]string{noLevel: "no level", unknownLevel: "an unknown level", ambiguousLevel: "a level number that pino and Python read differently"}
 
 type levelTally struct {
 	counts [len(levelProblems)]uint64
@@ -42,11 +48,11 @@ type levelTally struct {
 
 // addLevel counts an evaluated record if another level would change its result.
 func (n *Notes) addLevel(root *expr, d *doc, result bool) {
-	problem, lowest, highest := 0, jsonl.LevelTrace, jsonl.LevelFatal
+	problem, lowest, highest := noLevel, jsonl.LevelTrace, jsonl.LevelFatal
 	if d.rival != 0 {
-		problem, lowest, highest = 2, d.rival, d.rival
+		problem, lowest, highest = ambiguousLevel, d.rival, d.rival
 	} else if d.hasRawLevel {
-		problem = 1
+		problem = unknownLevel
 	}
 	for d.found = highest; root.eval(d) == result; d.found-- {
 		if d.found == lowest {
@@ -99,7 +105,7 @@ func (w *Watch) finishLevels() {
 		switch {
 		case t.warned:
 		case w.levelWarnings >= human.MaxNamedLogs:
-			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]
+			logs, records = logs+1, records+t.counts[noLevel]+t.counts[unknownLevel]+t.counts[ambiguousLevel]
 		default:
 			var parts []string
 			for i, n := range t.counts {

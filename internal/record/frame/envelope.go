@@ -13,7 +13,7 @@ import (
 var minEnvelopeBytes = jsonl.DefaultMaxBytes
 
 // envelopes converts lines of the kinds Docker, Journald, OTLP and Logfmt to the records
-// that they hold. It omits blank lines, and copies those that are no envelope.
+// that they hold. It omits blank lines, and copies those that are not envelopes.
 type envelopes struct {
 	kind    Kind
 	mark    marker

@@ -29,12 +29,13 @@ func Examine(line []byte) (kind Kind, affected Use, reason string) {
 			return Logfmt, all &^ UseCount, "lines of key=value pairs are not JSON"
 		}
 	case bytes.Contains(line[:min(len(line), 24)], []byte(`"resourceLogs"`)):
+		const batched = "each line is an OpenTelemetry batch, and is read as one record"
 		var b otlpBatch
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
 			// A search by time may never see the larger batches.
-			return OTLP, UseTime | UseFields, "each line is an OpenTelemetry batch, and is read as one record"
+			return OTLP, UseTime | UseFields, batched
 		} else if b.parse(line) {
-			return OTLP, all, "each line is an OpenTelemetry batch, and is read as one record"
+			return OTLP, all, batched
 		}
 	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):
 		if !bytes.Contains(line, []byte(`\n","stream":"`)) {

@@ -93,7 +93,7 @@ func appendLogfmtString(dst, token []byte) []byte {
 	return appendText(dst, token)
 }
 
-// isLiteral reports whether a value is a JSON number, boolean or null, and no hexadecimal ID.
+// isLiteral reports whether a value is a JSON number, boolean or null, and not a hexadecimal ID.
 // Loggers write an exponent with its sign, and a trace or span ID may happen to lack letters.
 func isLiteral(key, value []byte) bool {
 	if !isNumber(value) {

@@ -7,7 +7,7 @@ import (
 
 // AppendEscaped appends as much of text as fits in room bytes, as the content of a JSON
 // string, and returns the rest. A byte that is not UTF-8 becomes the four characters \xNN,
-// which unlike U+FFFD preserve its value.
+// which unlike U+FFFD preserve its value. [AppendQuoted] copies such a byte instead.
 func AppendEscaped(dst, text []byte, room int) (out, rest []byte) {
 	for start := len(dst); len(text) > 0; {
 		plain := 0
