@@ -30,8 +30,14 @@ func (d *doc) readLevel(scanned *jsonl.Structure) {
 	d.levelRead, d.hasRawLevel = true, raw != nil
 }
 
-// levelProblems names the ways in which a level is uncertain.
-var levelProblems = [...]string{"no level", "an unknown level", "a level number that pino and Python read differently"}
+// The ways in which a level is uncertain.
+const (
+	noLevel = iota
+	unknownLevel
+	ambiguousLevel
+)
+
+var levelProblems = [...]string{noLevel: "no level", unknownLevel: "an unknown level", ambiguousLevel: "a level number that pino and Python read differently"}
 
 type levelTally struct {
 	counts [len(levelProblems)]uint64
@@ -42,11 +48,11 @@ type levelTally struct {
 
 // addLevel counts an evaluated record if another level would change its result.
 func (n *Notes) addLevel(root *expr, d *doc, result bool) {
-	problem, lowest, highest := 0, jsonl.LevelTrace, jsonl.LevelFatal
+	problem, lowest, highest := noLevel, jsonl.LevelTrace, jsonl.LevelFatal
 	if d.rival != 0 {
-		problem, lowest, highest = 2, d.rival, d.rival
+		problem, lowest, highest = ambiguousLevel, d.rival, d.rival
 	} else if d.hasRawLevel {
-		problem = 1
+		problem = unknownLevel
 	}
 	for d.found = highest; root.eval(d) == result; d.found-- {
 		if d.found == lowest {
@@ -61,9 +67,6 @@ func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	}
 }
 
-// maxLevelWarnings is the number of logs that get a warning of their own.
-const maxLevelWarnings = 10
-
 func (w *Watch) observeLevels(notes *Notes) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,7 +78,7 @@ func (w *Watch) observeLevels(notes *Notes) {
 	for i, n := range notes.levels.counts {
 		t.counts[i] += n
 	}
-	if w.live && !t.warned && w.levelWarnings < maxLevelWarnings {
+	if w.live && !t.warned && w.levelWarnings < human.MaxNamedLogs {
 		// How many records have arrived together is an accident, so the warning has no count.
 		problem := slices.IndexFunc(t.counts[:], func(n uint64) bool { return n > 0 })
 		w.warnLevels(notes.Log, "records with "+levelProblems[problem])
@@ -101,37 +104,30 @@ func (w *Watch) finishLevels() {
 		t := w.levels[log]
 		switch {
 		case t.warned:
-		case w.levelWarnings >= maxLevelWarnings:
-			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]
+		case w.levelWarnings >= human.MaxNamedLogs:
+			logs, records = logs+1, records+t.counts[noLevel]+t.counts[unknownLevel]+t.counts[ambiguousLevel]
 		default:
 			var parts []string
 			for i, n := range t.counts {
 				if n > 0 {
-					parts = append(parts, plural(n, "record")+" with "+levelProblems[i])
+					parts = append(parts, human.Count(n, "record")+" with "+levelProblems[i])
 				}
 			}
 			w.warnLevels(log, strings.Join(parts, " and "))
 		}
 	}
 	if logs > 0 {
-		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", plural(records, "record"), plural(logs, "other log")))
+		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", human.Count(records, "record"), human.Count(logs, "more log")))
 	}
-}
-
-func plural(n uint64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // levelAdvice shows a record with an uncertain level, and the filters that settle the matter.
 func (f *Filter) levelAdvice(line []byte) string {
 	_, rival, raw := jsonl.ReadLevel(line, nil)
 	path, value := findLevelField(nil, line, raw)
-	field, example := formatPath(path), abbreviate(line)
+	field, example := formatPath(path), human.Excerpt(line)
 	if value != nil {
-		example = printable(field) + " is " + abbreviate(value)
+		example = human.Excerpt([]byte(field)) + " is " + human.Excerpt(value)
 	}
 	purpose := "to include them"
 	var edits []edit
@@ -156,14 +152,14 @@ func (f *Filter) levelAdvice(line []byte) string {
 			}
 		case u.negated != e.test(new(doc), nil, e.right.raw):
 			text = "" // they are already included
-		case value != nil && abbreviate(value) == string(value) && !u.negated:
+		case value != nil && human.Excerpt(value) == string(value) && !u.negated:
 			text += field + " == " + string(value)
 		case !u.negated:
 			text += "level() == null"
 		default:
 			text = ""
 		}
-		if text == "" || printable(field) != field || rival != 0 && value == nil {
+		if text == "" || !human.Printable(field) || rival != 0 && value == nil {
 			edits = nil
 			break
 		}

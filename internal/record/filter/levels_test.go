@@ -16,7 +16,7 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		{`level() != "info"`, `{}`, `(example: {}); to omit them`},
 		{`level() >= "error"`, `{"level":20} {"level":40} {"level":50}`, `1 record with a level number that pino and Python read differently could change the result (example: .level is 40); if Python wrote them, use the filter '.level >= 40'`},
 		{`level() < "warn"`, `{"level":"30"}`, `'number(.level) in [10, 20]'`},
-		{`level() >= "warn"`, "{\"level\":\"\u009b\"}", `"�"); to include them, use the filter 'level() >= "warn" || level() == null'`},
+		{`level() >= "warn"`, "{\"level\":\"\u009b\"}", `"\u009b"); to include them, use the filter 'level() >= "warn" || level() == null'`},
 		{`level() >= "warn" && .a`, `{} {"a":1,"level":"info"}`, ``},
 		{`level() >= "warn" || .a`, `{"a":1}`, ``},
 		{`level() != null && level() >= "warn"`, `{} {"level":30}`, ``},
@@ -53,7 +53,7 @@ func TestWarningsAboutMeaning(t *testing.T) {
 func TestQuantityOrder(t *testing.T) {
 	for function, list := range map[string]string{
 		"level":    "Trace debug INFO warning err CRITICAL",
-		"duration": "0 5ns 7µs 900ms 1s 1m30s 2h 1d",
+		"duration": "-2s 0 5ns 7µs 900ms 1s 1m30s 2h 1d",
 		"size":     "0B 999b 1kB 1KiB 1.5M 2Gi 1TB",
 		"version":  "0.9 v1.0.0-alpha 1.0.0-alpha.2 1.0.0-alpha.10 1.0.0-rc1 1 1.9 1.10+build 1.10.0.1",
 	} {
