@@ -187,6 +187,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		warn("no counted record has the field %s%s", field, advice)
 	}
+	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
+		s.reportOtherNames(ctx, g.Distinct, scan.Notify) // unlike By, it has no group null to show it
+	}
 	if table.Whole && table.Empty > 0 {
 		warn(`some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}

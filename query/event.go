@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -161,6 +162,22 @@ func (r *run) warn(path, text string) {
 	r.notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, text)})
 }
 
+// cappedWarnings gives a warning of one kind to the first few logs of a query.
+type cappedWarnings struct{ logs int }
+
+// allows counts a log, and reports whether it gets its own warning.
+func (c *cappedWarnings) allows() bool {
+	c.logs++
+	return c.logs <= human.MaxNamedLogs
+}
+
+// sumUp warns of the other logs. layout has one %s for their number.
+func (c *cappedWarnings) sumUp(r *run, layout string) {
+	if more := c.logs - human.MaxNamedLogs; more > 0 {
+		r.warn(r.source.path, fmt.Sprintf(layout, human.Count(more, "more log")))
+	}
+}
+
 // reportFraming warns if the detected format may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	switch opts := in.source.opts; {
@@ -168,8 +185,8 @@ func (in *input) reportFraming(f frame.Format) {
 		in.run.warn(in.path, f.OpaqueText())
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
-	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI) && in.run.Grep != nil && opts.Framing == "":
-		in.run.warn(in.path, "line prefixes were removed before the search; to match them, run a plain text search first and pipe its output")
+	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || in.source.origins != nil) && in.run.Grep != nil && opts.Framing == "":
+		in.run.warn(in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
 	}
 }
 

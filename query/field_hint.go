@@ -3,17 +3,22 @@ package query
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
+	"strings"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
 )
 
-// This file suggests the field that Query.Sort or Query.Related probably means.
+// This file suggests the field that Query.Sort, Query.Related or Grouping.Distinct probably means.
 
 // similarField returns the end of a message that names the field in samples that an absent
 // one probably means, or "".
 func similarField(field string, samples [][]byte) string {
+	if strings.Contains(field, "[]") {
+		return "; [] works only in filters and counts, so use [0]"
+	}
 	similar := filter.Suggest(field, samples)
 	if _, err := filter.ParsePath(similar); err != nil {
 		return ""
@@ -21,37 +26,35 @@ func similarField(field string, samples [][]byte) string {
 	return human.DidYouMean(human.ShellQuote(similar))
 }
 
-// reportOtherNames warns if some members of a union seem to have another name for a field,
-// such as traceId for trace_id. Their records would be missing from the results unnoticed.
-func (r *run) reportOtherNames(field string) {
+// reportOtherNames warns if the first records of a log seem to have another name for a field,
+// such as traceId for trace_id. Such records would be missing from the results unnoticed.
+func (s *Source) reportOtherNames(ctx context.Context, field string, notify func(Event)) {
 	const sampleRecords = 200
-	if r.source.members == nil || r.Notify == nil {
-		return
-	}
+	letters := strings.NewReplacer("_", "", "-", "", ".", "", `"`, "").Replace
 	var example string
 	others := 0
-	for _, s := range r.source.sources() {
+	for _, log := range s.sources() {
 		v, err := newValueReader(field)
-		if err != nil || s.pipe() {
+		if err != nil || log.pipe() || strings.ContainsAny(field, "[(") {
 			continue
 		}
-		var samples fieldSamples
-		_, err = s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			if _, err := v.read(rec, false); err != nil {
-				return nil
-			} else if v.fields.Unmet() == nil {
-				return errDone
+		var lacking fieldSamples
+		_, err = log.Run(ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+			if found, err := v.fields.Find(rec.Data, false); err == nil && found[0] == nil {
+				lacking.add(rec.Data)
 			}
-			samples.add(rec.Data)
 			return nil
 		})
-		// The query itself reports any error that affects it.
-		if err == nil && similarField(field, samples.records) != "" {
-			others, example = others+1, cmp.Or(example, s.path+" has "+filter.Suggest(field, samples.records))
+		// The query itself reports any error that affects it. In a log that also has the field,
+		// a name that only resembles it is likely to mean something else.
+		similar := filter.Suggest(field, lacking.records)
+		if err == nil && similar != "" && (s.members != nil && v.fields.Unmet() != nil || strings.EqualFold(letters(similar), letters(field))) {
+			others, example = others+1, cmp.Or(example, log.path+" has "+human.Excerpt([]byte(similar)))
 		}
 	}
 	if others > 0 {
-		r.warn(r.source.path, fmt.Sprintf("%s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in", field, human.Count(others, "log"), example))
+		notify(Event{Kind: Warning, Path: s.path, Err: fmt.Errorf("%s: %s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in",
+			s.path, field, human.Count(others, "log"), example)})
 	}
 }
 

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"iter"
@@ -141,6 +142,9 @@ func (in *input) shrinkBuffers(active int) {
 func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
+	var untimed, reversed cappedWarnings
+	defer untimed.sumUp(r, "the first records have no timestamp in %s")
+	defer reversed.sumUp(r, "the newest records come first in %s")
 	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
 		if begins[s] = timesearch.Never; s.pipe() {
@@ -150,6 +154,7 @@ func (r *run) sortOldestFirst() {
 		tally := timesearch.NewTally(0)
 		trend := 0 // rising steps minus falling ones
 		first := true
+		var example []byte
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
 			t, ok := r.timeOf(rec)
 			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
@@ -157,15 +162,20 @@ func (r *run) sortOldestFirst() {
 			} else if ok {
 				trend, last = trend+t.Compare(last), t
 			}
+			if first && !ok {
+				example = bytes.Clone(rec.Data)
+			}
 			first = false
 			return nil
 		})
 		switch {
 		case err != nil: // the query itself reports any error that affects it
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
-			r.warn(s.path, "the first records have no timestamp, so they are ordered before all others")
-		case trend < 0:
-			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first")
+			if untimed.allows() {
+				r.warn(s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
+			}
+		case trend < 0 && reversed.allows():
+			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
 		}
 		r.mergeDoubts[member] = tally.Doubt()
 		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords

@@ -101,8 +101,9 @@ type Query struct {
 	Grep   *Grep
 
 	// Related, if not empty, names a field as in Grouping.By. The matches are then replaced by
-	// all records in which that field has the value of some match. A missing field, null and ""
-	// relate to nothing, and a [Warning] event counts the matches that are left out for that reason.
+	// all records in which that field has the value of some match. A positive integer equals the
+	// string of its digits. A missing field, null and "" relate to nothing, and a [Warning]
+	// event counts the matches that are left out for that reason.
 	// The query reads the log twice, up to the same end, and so spools a stream. Range and Times
 	// limit both passes. Spans and Take limit only the second, so pages share their values.
 	// Related requires Filter or Grep, and cannot be combined with Follow or Context.

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/human"
@@ -47,7 +48,12 @@ func (v *valueReader) read(rec *Record, checked bool) ([]byte, error) {
 	if err != nil || found[0] == nil || found[0][0] == 'n' || string(found[0]) == `""` {
 		return nil, err
 	}
-	v.key = filter.AppendOrder(v.key[:0], found[0])
+	raw := found[0]
+	// One service logs an ID as a number, and another as a string.
+	if text := raw[1:max(len(raw)-1, 1)]; raw[0] == '"' && text[0] != '0' && !slices.ContainsFunc(text, func(c byte) bool { return c-'0' > 9 }) {
+		raw = text
+	}
+	v.key = filter.AppendOrder(v.key[:0], raw)
 	return found[0], nil
 }
 
@@ -136,8 +142,8 @@ func (r *run) relate() (err error) {
 		}
 		r.warn(r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
 	}
-	if len(rel.values) > 0 {
-		r.reportOtherNames(r.Related)
+	if len(rel.values) > 0 && r.Notify != nil {
+		r.source.reportOtherNames(r.ctx, r.Related, r.notify)
 	}
 	r.Filter, r.Grep, rel.collected = validRecords, nil, true
 	return nil

@@ -54,12 +54,12 @@ func TestRelatedValues(t *testing.T) {
 	s := valuesLog(t, "trace", `1|"A"|null|""|1.0|"1"|"\u0041"|null|""|"a"`)
 	q := Query{Filter: must(CompileFilter(".i < 4", noon)), Related: "trace"}
 	got, warnings := resultsOf(t, s, q)
-	require.Equal(t, "0146", offsetsOf(got))
+	require.Equal(t, "01456", offsetsOf(got))
 	require.Contains(t, warnings, "left out 2 of 4 selected records")
 
 	q.Sort, q.Take = must(ParseSort("i:desc")), First(2)
 	got, _ = resultsOf(t, s, q)
-	require.Equal(t, "64", offsetsOf(got))
+	require.Equal(t, "65", offsetsOf(got))
 
 	got, warnings = resultsOf(t, s, Query{Filter: q.Filter, Related: "tracee"})
 	require.Empty(t, got)
@@ -128,4 +128,23 @@ func TestRelatedUsesTheSearchIndex(t *testing.T) {
 		}
 		require.True(t, skipping, kind)
 	}
+}
+
+func TestOtherNameOfAField(t *testing.T) {
+	const want = "trace_id seems to have another name in 1 log"
+	mixed := fileSource(t, `api | {"level":"error","trace_id":"a"}`+"\n"+`db  | {"level":"info","traceId":"a"}`+"\n")
+	isError := must(CompileFilter(`level() == "error"`, noon))
+	_, warnings := resultsOf(t, mixed, Query{Filter: isError, Related: "trace_id"})
+	require.Contains(t, warnings, want)
+
+	warnings = ""
+	must(mixed.CountBy(t.Context(), &Query{Notify: func(e Event) { warnings += fmt.Sprint(e.Err) }}, &Grouping{Distinct: "trace_id"}))
+	require.Contains(t, warnings, want)
+
+	clean := fileSource(t, `{"level":"error","trace_id":"a"}`+"\n"+`{"level":"info","trace_ids":[],"span_id":"b"}`+"\n")
+	_, warnings = resultsOf(t, clean, Query{Filter: isError, Related: "trace_id"})
+	require.Empty(t, warnings)
+
+	_, warnings = resultsOf(t, mixed, Query{Grep: must(CompileGrep([]string{"db"}, nil)), Related: "level"})
+	require.Contains(t, warnings, "line prefixes were removed")
 }

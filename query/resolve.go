@@ -74,6 +74,8 @@ func (r *run) reportUntimed() error {
 	timed := func(in *input) bool {
 		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
 	}
+	var untimed cappedWarnings
+	defer untimed.sumUp(r, "no record has a timestamp in %s")
 	for _, in := range r.inputs {
 		if in.noTime == nil {
 			continue
@@ -87,7 +89,9 @@ func (r *run) reportUntimed() error {
 		} else if in.source.topic != nil {
 			outcome = "skipping this partition"
 		}
-		in.warn(fmt.Errorf("%w; %s", in.noTime, outcome))
+		if untimed.allows() {
+			in.warn(fmt.Errorf("%w; %s", in.noTime, outcome))
+		}
 	}
 	return nil
 }

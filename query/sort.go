@@ -242,10 +242,10 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 		for _, profiles := range s.profiles {
 			all.merge(&profiles[i])
 		}
-		if text := all.doubt(key, samples); text != "" && len(samples) > 0 {
+		if text := all.doubt(key, s.run.Times.Field, samples); text != "" && len(samples) > 0 {
 			s.run.warn(s.run.source.path, text)
-		} else if _, field := key.reading(); field != "" && all.values > 0 {
-			s.run.reportOtherNames(field)
+		} else if _, field := key.reading(); field != "" && all.values > 0 && s.run.Notify != nil {
+			s.run.source.reportOtherNames(s.run.ctx, field, s.run.notify)
 		}
 	}
 }

@@ -8,13 +8,15 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // keyProfile describes the values of one sort key, to notice an order that the user
 // does not mean.
 type keyProfile struct {
 	values, numbers uint64
-	blanks          uint64                     // the strings "" and "-", which loggers write for a missing value
+	blanks          uint64                     // strings that are placeholders
+	unread          stringProfile              // values or records that the key's function cannot read
 	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
 
 	previous []byte  // the string that was last classified
@@ -33,6 +35,9 @@ type stringProfile struct {
 func (p *keyProfile) add(c *keyColumn, rec []byte) {
 	const maxLength, enoughText = 64, 1000
 	raw := c.value
+	if c.unread != nil {
+		p.unread.add(c.unread[:min(len(c.unread), 64<<10)])
+	}
 	if raw == nil {
 		return
 	}
@@ -42,7 +47,7 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		}
 		return
 	}
-	if string(raw) == `"-"` || string(raw) == `""` {
+	if isPlaceholder(raw) {
 		p.blanks++
 	}
 	// Parsing every string would take longer than the sort. One that differs from the
@@ -53,10 +58,29 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 	} else if !alike(raw, p.previous) {
 		p.classify(raw, rec)
 	}
-	s := &p.strings[p.how]
-	if s.count++; s.count == 1 || string(raw) < string(s.example) {
-		s.example = append(s.example[:0], raw[:min(len(raw), maxLength)]...)
+	p.strings[p.how].add(raw[:min(len(raw), maxLength)])
+}
+
+func (s *stringProfile) add(example []byte) {
+	if s.count++; s.count == 1 || bytes.Compare(example, s.example) < 0 {
+		s.example = append(s.example[:0], example...)
 	}
+}
+
+func (s *stringProfile) merge(from stringProfile) {
+	if s.count == 0 {
+		*s = from
+	} else if from.count > 0 {
+		if s.count += from.count; bytes.Compare(from.example, s.example) < 0 {
+			s.example = from.example
+		}
+		s.mixed = s.mixed || from.mixed || s.shape != from.shape
+	}
+}
+
+// isPlaceholder reports whether a raw value is one that loggers write for a missing one.
+func isPlaceholder(raw []byte) bool {
+	return raw == nil || raw[0] == 'n' || string(raw) == `"-"` || string(raw) == `""`
 }
 
 // alike reports whether a and b differ only in digits, and not in a final time zone.
@@ -120,30 +144,27 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 
 func (p *keyProfile) merge(other *keyProfile) {
 	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
+	p.unread.merge(other.unread)
 	for how, from := range other.strings {
-		if s := &p.strings[how]; s.count == 0 {
-			*s = from
-		} else if from.count > 0 {
-			if s.count += from.count; bytes.Compare(from.example, s.example) < 0 {
-				s.example = from.example
-			}
-			s.mixed = s.mixed || from.mixed || s.shape != from.shape
-		}
+		p.strings[how].merge(from)
 	}
 }
 
 // doubt returns a warning if the key does not fit the records, or else "". samples are the
 // first records.
-func (p *keyProfile) doubt(key SortKey, samples [][]byte) string {
+func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) string {
 	how, field := key.reading()
-	switch {
-	case p.values > 0:
-	case field == "":
-		return "no selected record has a time, so time() does not sort them; name the field with --time-field"
-	case how == asStored || field == filter.LevelField:
-		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
+	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])
+	switch example := p.unread.example; {
+	case field == "" && p.unread.count > 0:
+		return unread + "; " + timesearch.Explain(example, timeField)
+	case field == filter.LevelField && p.unread.count > 0:
+		return fmt.Sprintf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
+	case p.unread.count > 0:
+		return fmt.Sprintf("%s (example: %s is %s); to sort the values as they are, use --sort %s", unread, field, human.Excerpt(example), human.ShellQuote(field))
+	case p.values > 0, field == "":
 	default:
-		return fmt.Sprintf("no selected record has a %s in %s, so it does not sort them%s", readingNames[how], field, similarField(field, samples))
+		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
 	}
 
 	how, most := asStored, p.strings[asStored].count-p.blanks

@@ -26,7 +26,8 @@ type SortKey struct {
 	//	size(FIELD)      a string such as "10MB" or "4 KiB"
 	//	version(FIELD)   a string such as "v1.10.2"
 	//
-	// A function reads the same values as in a filter. Any other value counts as missing.
+	// A function reads the same values as in a filter. Any other value counts as missing,
+	// and a [Warning] event counts those.
 	Field      string
 	Descending bool
 }
@@ -108,16 +109,18 @@ type keyReader struct {
 
 type keyColumn struct {
 	descending bool
+	detected   bool // the key is time() or level()
 	how        reading
 	field      int    // in keyReader.fields, or -1 for the detected time
 	value      []byte // of the latest record; nil if it counts as missing
+	unread     []byte // in its place, the value or, for time() and level(), the record that could not be read
 }
 
 func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 	k := &keyReader{timeField: timeField}
 	for _, key := range keys {
 		how, field := key.reading()
-		c := keyColumn{descending: key.Descending, how: how, field: -1}
+		c := keyColumn{descending: key.Descending, detected: field == "" || field == filter.LevelField, how: how, field: -1}
 		if field == "" && how != asTime {
 			return nil, errors.New("expected the name of a field, such as latency_ms or number(.status):desc")
 		} else if field != "" {
@@ -148,7 +151,12 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 		} else if c.value = values[c.field]; c.value != nil && c.value[0] != 'n' {
 			k.key = c.how.append(k.key, c.value)
 		}
-		if len(k.key) == start {
+		if c.unread = nil; len(k.key) == start {
+			if c.detected {
+				c.unread = rec.Data
+			} else if c.how != asStored && !isPlaceholder(c.value) {
+				c.unread = c.value
+			}
 			c.value, k.key = nil, append(k.key, missing)
 		} else if c.descending {
 			filter.ReverseOrder(k.key[start:])

@@ -52,20 +52,16 @@ func (r *run) reportTimes() {
 		}
 		r.warn(path, fmt.Sprintf("time order was assumed%s, because the log is too large to check; for an exact result, add --scan%s", others, index))
 	}
-	logs := 0
+	var doubtful cappedWarnings
 	for i, d := range doubts {
 		if !d.Matters && r.mergeDoubts != nil {
 			d = r.mergeDoubts[i]
 		}
-		if d.Matters && r.firstDoubt(i) {
-			if logs++; logs <= human.MaxNamedLogs {
-				r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))
-			}
+		if d.Matters && r.firstDoubt(i) && doubtful.allows() {
+			r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))
 		}
 	}
-	if more := logs - human.MaxNamedLogs; more > 0 {
-		r.warn(r.source.path, "records without a usable time could change the result in "+human.Count(more, "more log"))
-	}
+	doubtful.sumUp(r, "records without a usable time could change the result in %s")
 }
 
 // explainUntimed explains the first of samples that has no time.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -224,5 +225,17 @@ func TestUnusableTimeInManyLogs(t *testing.T) {
 		require.Len(t, warnings, human.MaxNamedLogs+1)
 		require.Contains(t, warnings[0], "no usable time in 1 of 3 records")
 		require.Contains(t, warnings[human.MaxNamedLogs], "in 2 more")
+	}
+}
+
+func TestManyLogsWithoutTimes(t *testing.T) {
+	logs := []*Source{fileSource(t, `{"ts":1772438400}`+"\n")}
+	for range human.MaxNamedLogs + 3 {
+		logs = append(logs, fileSource(t, "{}\n"))
+	}
+	for _, q := range []Query{{}, {Times: reader.TimeRange{Since: time.Unix(1, 0)}}} {
+		_, warnings := resultsOf(t, Union(logs...), q)
+		require.Equal(t, human.MaxNamedLogs, strings.Count(warnings, "--time-field"))
+		require.Contains(t, warnings, "in 3 more logs")
 	}
 }

@@ -30,11 +30,12 @@ Sorting precedes -n, --step and --jq. Besides a field, a key can be:
   duration(.field) strings such as "1.5s" and "20ms"
   size(.field), version(.field) or level(.field), as in 'jlq help filter'
 
-With -n N, cat holds about 2N records. It fails if the records need more than 1 GiB.
+With -n N, cat holds about 2N records, unless both --step and --jq are given.
+It fails if the records need more than 1 GiB.
 
 --related FIELD prints each record whose FIELD has the same value as in a match of --where or
---level, in any of the LOGs. Values compare as in 'count --by'. A missing field, null and ""
-relate to nothing, and a warning counts the matches that are left out for that reason.
+--level, in any of the LOGs. Values compare as in 'count --by', except that 123 equals "123".
+A missing field, null and "" relate to nothing, and a warning counts such matches.
 -o, --since and --until limit both the matches and the related records. -n limits the output.
 cat reads the logs twice, and first copies a pipe or compressed file to $TMPDIR. It fails if
 the values need more than 256 MiB.

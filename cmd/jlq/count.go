@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -115,12 +116,15 @@ count. For a topic it prints a record ID for each partition, including hidden on
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	g := &c.groups.Grouping
 	g.Zone = zoneOf(cmd).Location
-	// These variables belong to 'group reset --by' and 'group watch --every'.
+	// These variables belong to 'group reset --by', 'group watch --every' and 'sample --share'.
 	if slices.Contains(c.fromEnv, envPrefix+"BY") {
 		g.By = nil
 	}
 	if slices.Contains(c.fromEnv, envPrefix+"EVERY") {
 		g.Every = 0
+	}
+	if slices.Contains(c.fromEnv, envPrefix+"SHARE") {
+		c.groups.share = whereFlag{}
 	}
 	divided := g.By != nil || g.Every > 0
 	grouped := divided || g.Stats != "" || g.Distinct != "" || c.groups.share.Given()
@@ -157,8 +161,11 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 			counts, err := s.CountBy(cmd.Context(), q, g)
 			switch {
 			case errors.Is(err, query.ErrTooManyGroups):
-				return &usageError{fmt.Errorf("%s: %w", s.path, err), "use fewer --by fields or a longer --every, or select fewer records with --where or --since; " +
-					"to count on disk instead, run: jlq cat --fields FIELDS LOG | sort | uniq -c"}
+				hint := "use fewer --by fields or a longer --every, or select fewer records with --where or --since"
+				if g.Distinct == "" && !strings.Contains(strings.Join(g.By, ","), "[]") {
+					hint += "; to count on disk instead, run: jlq cat --fields FIELDS LOG | sort | uniq -c"
+				}
+				return &usageError{fmt.Errorf("%s: %w", s.path, err), hint}
 			case counts == nil:
 				return err
 			case c.json:

@@ -39,7 +39,11 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
 		err = ambiguousOffset(s.path, f.offsets.text)
 	} else if errors.Is(err, query.ErrMemoryLimit) {
-		err = &usageError{err, "narrow the query with --where or --since, limit --sort with -n, or use DuckDB"}
+		limit := ""
+		if q.Sort != nil && q.Take == (query.Take{}) {
+			limit = "limit --sort with -n, "
+		}
+		err = &usageError{err, "narrow the query with --where or --since, " + limit + "or use DuckDB"}
 	}
 	events.Finish()
 	return s.finish(err)
