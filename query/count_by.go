@@ -130,6 +130,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
 	scan.reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
+	if g.Every > 0 {
+		scan.reads = append(scan.reads, timeKey)
+	}
 	if g.Share != nil {
 		scan.reads = append(scan.reads, g.Share.compiled.FirstKeys()...)
 	}

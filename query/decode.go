@@ -60,6 +60,9 @@ func (d *decoder) run() {
 		defer file.close()
 		for d.err == nil {
 			d.err = d.decode(file)
+			for _, text := range d.format.Warnings() {
+				d.warn(fmt.Errorf("%s: %s", d.source.path, text))
+			}
 		}
 	}
 	if _, named := errors.AsType[*os.PathError](d.err); d.err != nil && !named {

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/private"
@@ -13,12 +16,15 @@ import (
 	"example.com/jlq/reader"
 )
 
+const timeKey = "time()"
+
 // envelopeWatch warns once if a [Framing] that yields the records inside an envelope could
 // change the result for one source. It is safe for concurrent use, except for list.
 type envelopeWatch struct {
 	run    *run
 	source *Source
 	uses   map[frame.Kind]frame.Use
+	keys   []string // that the query names
 
 	patience atomic.Int32 // the lines to examine before the source counts as having no envelope
 	found    atomic.Bool  // a line was an envelope
@@ -29,21 +35,19 @@ type envelopeWatch struct {
 // watchEnvelopes prepares r.envelopes, and examines the start of each log. The query examines
 // the rest as it reads it.
 func (r *run) watchEnvelopes() {
-	uses := map[frame.Kind]frame.Use{}
+	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
-		if use := r.envelopeUse(kind); use != 0 && r.Notify != nil {
+		if use := r.envelopeUse(kind, keys); use != 0 && r.Notify != nil {
 			uses[kind] = use
 		}
 	}
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
 	for _, in := range r.inputs {
 		s := in.source
-		framing := frame.Kind(cmp.Or(s.opts, &Options{}).Framing)
-		ignored := !s.plain && framing.Envelope()
-		if len(uses) == 0 || r.envelopes[in.member] != nil || framing != frame.Auto && !ignored {
+		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
 			continue
 		}
-		w := &envelopeWatch{run: r, source: s, uses: uses}
+		w := &envelopeWatch{run: r, source: s, uses: uses, keys: keys}
 		w.patience.Store(64)
 		if r.envelopes[in.member] = w; !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			w.probe(in)
@@ -51,15 +55,10 @@ func (r *run) watchEnvelopes() {
 	}
 }
 
-// envelopeUse returns what the query takes from the records in an envelope. A query that
-// names a field of the envelope itself asks about the envelopes.
-func (r *run) envelopeUse(kind frame.Kind) (use frame.Use) {
-	if r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime {
-		use |= frame.UseTime
-	}
-	keys := make([]string, len(r.reads))
-	for i, field := range r.reads {
-		keys[i] = filter.FirstKey(field)
+// firstKeys returns the top-level keys and the functions that the query names.
+func (r *run) firstKeys() (keys []string) {
+	for _, field := range r.reads {
+		keys = append(keys, filter.FirstKey(field))
 	}
 	if r.Filter != nil {
 		keys = append(keys, r.Filter.compiled.FirstKeys()...)
@@ -68,13 +67,33 @@ func (r *run) envelopeUse(kind frame.Kind) (use frame.Use) {
 		_, field := key.reading()
 		keys = append(keys, filter.FirstKey(field))
 	}
-	keys = append(keys, filter.FirstKey(r.Related))
-	counts := (r.countOnly || r.newPartial != nil) && (r.Grep == nil || kind == frame.OTLP)
+	if r.JQ != nil {
+		keys = append(keys, r.JQ.program.Keys()...)
+	}
+	for _, pattern := range cmp.Or(r.Grep, &Grep{source: new(grepSource)}).source.patterns {
+		// A pattern such as "n":1 cannot match the escaped text in an envelope.
+		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
+			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
+		}
+	}
+	return append(keys, filter.FirstKey(r.Related))
+}
+
+// envelopeUse returns what the query takes from the records in an envelope. A query that
+// names a field of the envelope itself asks about the envelopes.
+func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
+	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
+	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
+		use |= frame.UseTime
+	}
+	counts := r.countOnly || r.newPartial != nil
 	for _, key := range keys {
 		switch {
 		case key == filter.LevelField:
 			use |= frame.UseLevel
-		case key == "", key == filter.SourceField:
+		case key == filter.SourceField:
+			use |= frame.UseSource
+		case key == "", key == timeKey:
 		case kind.Owns(key):
 			counts = false
 		default:
@@ -125,11 +144,16 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	}
 	w.examine(lines.Data)
 	switch w.list = ""; {
-	case !first || lines.Count > 1 || w.found.Load() || w.uses[frame.Array] == 0 || w.run.Follow:
+	case !first || w.found.Load() || w.uses[frame.Array] == 0 || w.run.Follow:
 	case lines.Large != nil:
 		w.list = "the input is one large value, which may hold an array of records"
 	default:
-		if key := frame.ListKey(lines.Data); key != "" {
+		record, _, _ := bytes.Cut(lines.Data, newline)
+		switch key := frame.ListKey(record, lines.Count == 1); {
+		case key == "" || slices.Contains(w.keys, key):
+		case lines.Count > 1:
+			w.warn(frame.Array, fmt.Sprintf("each object around an array %.40q is read as a single record", key))
+		default:
 			w.list = fmt.Sprintf("the object around the array %.40q is read as a single record", key)
 		}
 	}
@@ -154,16 +178,15 @@ func (w *envelopeWatch) examine(lines []byte) {
 		return
 	}
 	for line := range bytes.Lines(lines) {
-		kind, affected, reason := frame.Examine(line)
-		switch use := w.uses[kind]; {
+		switch kind, reason := frame.Examine(line, w.uses); {
 		case kind == frame.Auto:
 			if !w.found.Load() && w.patience.Add(-1) <= 0 {
 				return
 			}
-		case use == 0, kind == frame.Logfmt && use&affected == 0:
+		case w.uses[kind] == 0, kind == frame.Logfmt && reason == "":
 			w.patience.Store(0)
 			return
-		case use&affected != 0:
+		case reason != "":
 			w.warn(kind, reason)
 			return
 		case !w.found.Load():

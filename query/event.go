@@ -163,9 +163,10 @@ func (r *run) warn(path, text string) {
 
 // reportFraming warns if the detected format may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
+	for _, text := range f.Warnings() {
+		in.run.warn(in.path, text)
+	}
 	switch opts := in.source.opts; {
-	case f.Opaque > 0:
-		in.run.warn(in.path, f.OpaqueText())
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI) && in.run.Grep != nil && opts.Framing == "":

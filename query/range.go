@@ -281,6 +281,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	r.ctx, r.source = ctx, s
 	for _, in := range inputs {
 		bounds := &input{run: r, source: s}
+		bounds.ctx = ctx
 		bounds.setLog(in.Log)
 		r.inputs = append(r.inputs, bounds)
 		span, err := bounds.span(r.Range)
@@ -294,6 +295,9 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		if spans[in.ID.Partition] = span; err != nil {
 			return nil, err
 		}
+	}
+	if r.Range.From.Kind == AtTime {
+		r.watchEnvelopes()
 	}
 	if r.reportTimes(); timed {
 		return spans, nil

@@ -15,6 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/skipindex"
@@ -88,6 +91,12 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 	}
 	if s.inputs, err = s.Inputs(); err != nil {
 		return nil, s.explain(err)
+	}
+	if kind := frame.Kind(f.input.value); kind.Envelope() || kind == frame.Array {
+		if i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare }); i >= 0 {
+			path := s.names[s.inputs[i].Source]
+			a.report("%s: ignoring --input, which does not apply to partitions and topics; use: jlq cat %s | jlq ... --input %s", path, human.ShellQuote(path), kind)
+		}
 	}
 	for _, in := range s.inputs {
 		if !s.opened[in.Source].Streamed() {

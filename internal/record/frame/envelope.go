@@ -19,7 +19,7 @@ type envelopes struct {
 	mark    marker
 	addTime bool    // Options.AddTime
 	limit   int     // on a line, and on all unfinished messages together, in bytes
-	opaque  *uint64 // Format.Opaque
+	found   *Format // for Opaque and Unfinished
 
 	line       []byte     // so far; batch refers to it
 	text       []byte     // scratch space
@@ -27,8 +27,8 @@ type envelopes struct {
 	batch      otlpBatch
 }
 
-func newEnvelopes(kind Kind, opts Options, mark marker, opaque *uint64) *envelopes {
-	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), opaque: opaque}
+func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelopes {
+	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), found: found}
 	if opts.MaxBytes < 0 {
 		e.limit = math.MaxInt
 	}
@@ -41,6 +41,11 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 		return e.appendOTLP(dst), 0, nil
 	}
 	line, _, ended := bytes.Cut(data, newline)
+	if e.kind == Logfmt && len(e.line) == 0 {
+		if i := bytes.IndexByte(line, '\r'); i >= 0 && parseCRI(line).length == 0 {
+			line, ended = line[:i], true
+		}
+	}
 	if !ended && canGrow(data, atEOF) {
 		return dst, 0, nil
 	}
@@ -55,23 +60,28 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 	switch entry := bytes.Trim(jsonl.SkipBOM(line), blanks); {
 	case len(entry) == 0:
 		for len(data) == 0 && len(e.unfinished) > 0 {
+			if e.unfinished[0].split() && asObject(e.unfinished[0].text) == nil {
+				e.found.Unfinished++
+			}
 			dst = e.finish(dst, 0)
 		}
 		return dst, n, nil
 	case e.kind == Logfmt:
-		return e.appendLogfmt(dst, bytes.TrimRight(jsonl.SkipBOM(line), blanks)), n, nil
+		m := criMessage(jsonl.SkipBOM(line))
+		dst, err = e.join(dst, &m)
+		return dst, n, err
 	case e.kind == OTLP:
 		if e.batch.parse(entry) {
 			return e.appendOTLP(dst), n, nil
 		}
-		*e.opaque++
+		e.found.Opaque++
 	default:
 		if m, ok := parseMessage(e.kind, entry, e.text[:0]); ok {
 			e.text = m.text
 			dst, err = e.join(dst, &m)
 			return dst, n, err
 		} else if m.omitted {
-			*e.opaque++
+			e.found.Opaque++
 			e.mark(dst, m.origin)
 		}
 	}

@@ -37,9 +37,10 @@ func otlp(records ...string) string {
 const lineMax = `"_STREAM_ID":"a","_LINE_BREAK":"line-max",`
 
 var envelopeCases = map[string]struct {
-	kind     Kind
-	in, want string // want defaults to in
-	opaque   uint64
+	kind               Kind
+	in, want           string // want defaults to in
+	opaque, unfinished uint64
+	omitted            string
 }{
 	"docker object":      {kind: Docker, in: docker("stdout", `{"a": "\u00e9"}`+"\r\n"), want: `{"a": "\u00e9"}` + "\n"},
 	"docker text":        {kind: Docker, in: docker("stderr", "{oh\r\n"), want: `{"message":"{oh","stream":"stderr","time":` + eight + "}\n"},
@@ -78,8 +79,24 @@ var envelopeCases = map[string]struct {
 	"logfmt others": {kind: Logfmt, in: "\tlisten on port=80\n" + rec + "\n{\"torn\n", want: `{"message":"\tlisten on port=80"}` + "\n" + rec + "\n{\"torn\n"},
 	"logfmt Heroku": {kind: Logfmt, in: "2026-03-02T08:00:00+00:00 heroku[router]: at=info\n", want: `{"at":"info"}` + "\n"},
 
-	"no list":     {kind: Array, in: `{"a":1,"tags":[]}` + "\n" + `{"a":1,"items":[{}]}` + "\n", opaque: 2},
-	"event lists": {kind: Array, in: `{"ts":` + eight + `,"level":"info","items":[{}]}` + "\n", opaque: 1},
+	"logfmt CRI": {kind: Logfmt, want: rec + "\n" + `{"a":"x y"}` + "\n" + `{"message":"up"}` + "\n",
+		in: "2026-03-02T08:00:00Z stdout P a=\"x \n2026-03-02T08:00:00Z stderr F " + rec + "\n2026-03-02T08:00:00Z stdout F y\"\r\n2026-03-02T08:00:00Z stdout F up\n"},
+	"logfmt prefixes": {kind: Logfmt, want: strings.Repeat(rec+"\n", 7),
+		in: "\r\x1b[K\x1b[36mw-1  |\x1b[0m a=1\x1b[0m\nMar  2 08:00:00 host dockerd[1]: a=1\n[pod/a/b] 2026-03-02T08:00:00Z a=1\n" +
+			"w | 2026/03/02 08:00:00 a=1\nw |\n2026-03-02T08:00:00Z host kernel: a=1\na=1\ra=1\r"},
+	"logfmt like a prefix": {kind: Logfmt, in: "2026-03-02T08:00:00Z ERROR failed: x\n", want: `{"message":"ERROR failed: x"}` + "\n"},
+	"docker logfmt": {kind: Docker, in: docker("s", "a=1 b=2\r\n") + docker("s", "a=1 b=2 is odd\n"),
+		want: `{"a":1,"b":2}` + "\n" + `{"message":"a=1 b=2 is odd","stream":"s","time":` + eight + "}\n"},
+	"docker rotated": {kind: Docker, in: docker("s", `{"a`) + docker("t", "bye"), unfinished: 1,
+		want: `{"message":"{\"a","stream":"s","time":` + eight + "}\n" + `{"message":"bye","stream":"t","time":` + eight + "}\n"},
+	"journal logfmt":  {kind: Journald, in: journal(`"level=error a=1"`, "") + journal(`"a=1 b=2"`, ""), want: `{"level":"error","a":1}` + "\n" + journal(`"a=1 b=2"`, "")},
+	"journal rotated": {kind: Journald, in: journal(`"x"`, lineMax), unfinished: 1},
+	"otlp observed": {kind: OTLP, in: otlp(`{"observedTimeUnixNano":"1772438400000000000","body":{"stringValue":"{\"time\":\"2026-01-01T00:00:00Z\"}"}}`),
+		want: `{"observed_time":` + eight + `,"time":"2026-01-01T00:00:00Z","service.name":"web"}` + "\n"},
+
+	"beside a list": {kind: Array, in: `{"a":{"b":{"c":[1]},"o":{ }},"items":[{}],"e":[ ],"d":{"e":{"logs":[{}]}}}`, want: "{}\n", omitted: ` "c" "logs"`},
+	"no list":       {kind: Array, in: `{"a":1,"tags":[]}` + "\n" + `{"a":1,"items":[{}]}` + "\n", opaque: 2},
+	"event lists":   {kind: Array, in: `{"ts":` + eight + `,"level":"info","items":[{}]}` + "\n", opaque: 1},
 }
 
 func TestEnvelopes(t *testing.T) {
@@ -88,8 +105,19 @@ func TestEnvelopes(t *testing.T) {
 			got, f, err := read(t, c.in, Options{Kind: c.kind}, 1)
 			require.NoError(t, err)
 			require.Equal(t, cmp.Or(c.want, c.in), got)
-			require.Equal(t, Format{Kind: c.kind, Opaque: c.opaque}, f)
+			require.Equal(t, Format{Kind: c.kind, Opaque: c.opaque, Unfinished: c.unfinished, Omitted: c.omitted}, f)
 		})
+	}
+}
+
+func TestUnclearList(t *testing.T) {
+	for _, in := range []string{
+		`{"features":[{}],"events":[]}`, `{"features":[{}],"meta":{"logs":[]}}`,
+		`{"data":{"users":[{}]},"errors":[{}]}`, `{"results":["a"],"links":[{}]}`,
+	} {
+		got, _, err := read(t, in, Options{Kind: Array}, 1)
+		require.ErrorContains(t, err, "several arrays", in)
+		require.Empty(t, got)
 	}
 }
 
@@ -189,8 +217,8 @@ func FuzzEnvelopes(f *testing.F) {
 		f.Add(c.in)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		Examine([]byte(in))
-		ListKey([]byte(in))
+		Examine([]byte(in), map[Kind]Use{Docker: ^Use(0), Journald: UseTime})
+		ListKey([]byte(in), false)
 		for _, kind := range []Kind{Docker, Journald, OTLP, Logfmt, Array} {
 			got, _, err := read(t, in, Options{Kind: kind, AddTime: true}, 3)
 			if err != nil {

@@ -2,7 +2,10 @@ package frame
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
+	"sync"
+	"time"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -16,49 +19,72 @@ const (
 	UseTime                   // their times
 	UseLevel                  // their levels
 	UseFields                 // members that the envelope does not have
+	UseSource                 // their source()
 )
 
-// Examine returns the kind of envelope that line is, or Auto. affected are the uses that
-// get another result if the line is read as that kind, and reason says why.
-func Examine(line []byte) (kind Kind, affected Use, reason string) {
-	const split, all = UseCount | UseLevel | UseFields, UseCount | UseTime | UseLevel | UseFields
+// Examine returns the kind of envelope that line is, or Auto. reason, if not empty, says why one of
+// the uses for that kind gets another result if the line is read as that kind.
+func Examine(line []byte, uses map[Kind]Use) (kind Kind, reason string) {
 	// Text searches come first, because every line of a log in an envelope is examined.
 	switch line = bytes.Trim(jsonl.SkipBOM(line), blanks+"\n"); {
 	case !hasPrefix(line, "{"):
 		if jsonl.ResemblesLogfmt(line) {
-			return Logfmt, all &^ UseCount, "lines of key=value pairs are not JSON"
+			return Logfmt, uses[Logfmt].reason(^UseCount, "lines of key=value pairs are not JSON")
 		}
 	case bytes.Contains(line[:min(len(line), 24)], []byte(`"resourceLogs"`)):
-		var b otlpBatch
+		const batch = "each line is an OpenTelemetry batch, and is read as one record"
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
 			// A search by time may never see the larger batches.
-			return OTLP, UseTime | UseFields, "each line is an OpenTelemetry batch, and is read as one record"
-		} else if b.parse(line) {
-			return OTLP, all, "each line is an OpenTelemetry batch, and is read as one record"
+			return OTLP, uses[OTLP].reason(UseTime|UseFields|UseSource, batch)
+		} else if new(otlpBatch).parse(line) {
+			return OTLP, uses[OTLP].reason(^Use(0), batch)
 		}
 	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):
-		if !bytes.Contains(line, []byte(`\n","stream":"`)) {
-			if m, ok := parseDocker(line, nil); ok && m.partial && (!m.short || beginsObject(m.text) && asObject(m.text) == nil) {
-				return Docker, split, "Docker has split long records, and each part is read as one record"
-			}
-		}
-		if hasPrefix(line[skip(line, len(`{"log"`), ": "):], `"{\"`) {
-			return Docker, UseFields, `the application's records are strings in Docker's "log" field`
-		}
-		return Docker, 0, ""
+		mayBeSplit := !bytes.Contains(line, []byte(`\n","stream":"`))
+		return Docker, examineMessage(Docker, uses[Docker], line, line[skip(line, len(`{"log"`), `: "`):], mayBeSplit)
 	case bytes.Contains(line, []byte(`"__REALTIME_TIMESTAMP"`)):
-		_, rest, _ := bytes.Cut(line, []byte(`"MESSAGE"`))
-		rest = rest[skip(rest, 0, `: "[`):]
-		if hasPrefix(rest, "{") || hasPrefix(rest, "123") || bytes.Contains(line, []byte(`"line-max"`)) || bytes.Contains(line, []byte(`_PARTIAL_MESSAGE"`)) {
-			if m, ok := parseJournal(line, nil); ok && m.partial {
-				return Journald, split, "a long MESSAGE is split, and each part is read as one record"
-			} else if ok && asObject(m.text) != nil {
-				return Journald, UseLevel | UseFields, "MESSAGE holds JSON, whose level and fields are not read"
-			}
-		}
-		return Journald, 0, ""
+		_, text, _ := bytes.Cut(line, []byte(`"MESSAGE"`))
+		mayBeSplit := bytes.Contains(line, []byte(`"line-max"`)) || bytes.Contains(line, []byte(`_PARTIAL_MESSAGE"`))
+		return Journald, examineMessage(Journald, uses[Journald], line, text[skip(text, 0, `: "[`):], mayBeSplit)
 	}
-	return Auto, 0, ""
+	return Auto, ""
+}
+
+// reason returns text if u has one of the affected uses.
+func (u Use) reason(affected Use, text string) string {
+	if u&affected == 0 {
+		return ""
+	}
+	return text
+}
+
+// examineMessage is Examine for an entry of Docker or journald. text begins with its raw message.
+func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) string {
+	hidden, reason := UseLevel|UseFields, "MESSAGE holds JSON or logfmt, whose level and fields are not read"
+	if kind == Docker {
+		if reason = `the application's records are strings in Docker's "log" field`; hasPrefix(text, "{") {
+			hidden = UseFields // the level is detected in the string
+		}
+	}
+	structured := hasPrefix(text, "{") || hasPrefix(text, "123") || beginsPair(text)
+	if !mayBeSplit && use&UseSource == 0 && (!structured || use&(hidden|UseTime) == 0) {
+		return ""
+	}
+	m, ok := parseMessage(kind, entry, nil)
+	record := m.record(kind, nil)
+	own, timed := jsonl.Time(record, "")
+	switch {
+	case !ok:
+	case m.split() && use&(UseCount|UseLevel|UseFields) != 0:
+		return map[Kind]string{Docker: "Docker has split long records", Journald: "a long MESSAGE is split"}[kind] + ", and each part is read as one record"
+	case m.origin.Name != "" && use&UseSource != 0:
+		return "source() is the name of the log, not the unit or service of each entry"
+	case record != nil && use&hidden != 0:
+		return reason
+	case timed && !m.origin.Replaces(own, timed, "") && own.Sub(m.origin.Time).Abs() >= time.Minute:
+		return use.reason(UseTime, "the time of an entry differs from that of the application's record in it")
+	}
+	return ""
 }
 
 // soleLogRecord reports whether the first list of records in a batch has one element.
@@ -82,19 +108,26 @@ func (k Kind) Owns(key string) bool {
 	return k == OTLP && key == "resourceLogs"
 }
 
+// pageKey matches the members that an API puts beside each page of a list.
+var pageKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)next|token|cursor|more|^(?:kind|apiVersion|metadata)$`)
+})
+
 // ListKey returns the key of the array that Array reads in record, if record resembles the
-// response of an API more than an event that has an array. Otherwise it returns "".
-func ListKey(record []byte) string {
+// response of an API more than an event that has an array. Otherwise it returns "". Unless
+// record is alone in its input, it must have nothing else but the members of a page.
+func ListKey(record []byte, alone bool) string {
 	record = bytes.TrimSpace(jsonl.SkipBOM(record))
 	if !hasPrefix(record, "{") {
 		return ""
 	}
 	lists, _ := findLists(record, 0, 1)
-	if len(lists) != 1 || !beginsObjectArray(record[lists[0].at:]) {
+	if len(lists) != 1 || lists[0].weak || !beginsObjectArray(record[lists[0].at:]) {
 		return ""
 	}
-	entry := jsonl.Detect(record)
-	if _, timed := jsonl.Time(record, ""); timed || entry.Level != 0 || entry.Message != nil {
+	entry, page := jsonl.Detect(record), lists[0].rank == namedList
+	jsonl.Members(record, func(key, _ []byte) { page = page && (bytes.Equal(key, unquote(lists[0].key)) || pageKey().Match(key)) })
+	if _, timed := jsonl.Time(record, ""); timed || entry.Level != 0 || entry.Message != nil || !alone && !page {
 		return ""
 	}
 	return string(unquote(lists[0].key))

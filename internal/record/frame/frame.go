@@ -53,17 +53,29 @@ type Format struct {
 	Kind        Kind   // Auto for compressed and binary input
 	Maybe       Kind   // the input is read as Kind, but may be of this kind
 	Binary      string // a format that cannot be read, such as "zip"
-	Opaque      uint64 // entries that are records because Kind found none in them; set only by a Reader
+
+	// Only a Reader sets these.
+	Opaque     uint64 // entries that are records because Kind found none in them
+	Unfinished uint64 // split messages whose last part was missing at the end
+	Omitted    string // the first keys of the non-empty arrays beside a list, each quoted after a space
 }
 
-// OpaqueText explains Opaque, which must be positive.
-func (f Format) OpaqueText() string {
-	text := map[Kind]string{
-		Array:    "objects without an array of records were read as one record each (%d); use --input values to silence this, or extract a nested array with jq -c '.KEY.KEY[]'",
-		Journald: "entries whose MESSAGE is null were kept without it (%d); run journalctl with --all, or it omits messages over 4096 bytes",
-		OTLP:     "lines that are not OTLP logs, such as batches of spans or metrics, were kept as one record each (%d)",
-	}[f.Kind]
-	return fmt.Sprintf(text, f.Opaque)
+// Warnings explains Opaque, Unfinished and Omitted.
+func (f Format) Warnings() (texts []string) {
+	if f.Opaque > 0 {
+		texts = append(texts, fmt.Sprintf(map[Kind]string{
+			Array:    "objects without an array of records were read as one record each (%d); use --input values to silence this, or extract a nested array with jq -c '.KEY.KEY[]'",
+			Journald: "entries whose MESSAGE is null were kept without it (%d); run journalctl with --all, or it omits messages over 4096 bytes",
+			OTLP:     "lines that are not OTLP logs, such as batches of spans or metrics, were kept as one record each (%d)",
+		}[f.Kind], f.Opaque))
+	}
+	if f.Unfinished > 0 {
+		texts = append(texts, fmt.Sprintf("split messages that are unfinished at the end were read without their rest (%d); if it is in the next file, join the files, as in 'cat a.log.1 a.log | jlq ... --input %s'", f.Unfinished, f.Kind))
+	}
+	if f.Omitted != "" {
+		texts = append(texts, "left out the arrays beside the list of records, such as"+f.Omitted+"; to choose one, extract it first, as with jq -c '.KEY[]'")
+	}
+	return texts
 }
 
 // Plain reports whether the stored lines are the records.

@@ -118,6 +118,7 @@ func TestReader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, f, err := read(t, expand(c.in), c.opts, 1)
 			require.NoError(t, err)
+			f.Omitted = "" // TestEnvelopes checks it
 			require.Equal(t, Format{Kind: cmp.Or(c.kind, c.opts.Kind, Lines), Maybe: c.maybe}, f)
 			require.Equal(t, expand(cmp.Or(c.want, c.in)), got)
 		})

@@ -74,9 +74,9 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 }
 
 func (l *prefixedLines) markLine(dst, line []byte) {
-	origin := prefixOrigin(line, l.name)
+	origin, _ := prefixOrigin(line, l.name)
 	if origin.Name == "" && l.anyText {
-		if other := otherOrigin(line); other != (jsonl.Origin{}) {
+		if other, _ := otherOrigin(line); other != (jsonl.Origin{}) {
 			origin = other
 		}
 	}

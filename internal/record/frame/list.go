@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,27 +12,32 @@ import (
 // listKeys are the names under which APIs return a list of results, in lower case.
 var listKeys = []string{"items", "records", "events", "logevents", "value", "hits", "entries", "logs", "results", "data"}
 
+func isListKey(key []byte) bool {
+	return slices.Contains(listKeys, strings.ToLower(string(unquote(key))))
+}
+
 // list is an array among the members of an object, which may hold the records.
 type list struct {
 	key   []byte // with its quotes
 	at    int    // the position of the bracket
 	depth int    // the number of objects around it
 	rank  int    // the list with the highest holds the records; 0 for none
+	weak  bool   // it can make the choice unclear, but is never chosen
 }
 
 const (
-	objectList = iota + 1
-	namedList  // one of listKeys, which may also be empty
+	possibleList = iota + 1 // it holds objects, or has one of listKeys
+	namedList               // both
 )
 
 // nextMember parses the key that follows the brace or comma at data[i]. It returns the position
 // of the value, which is len(data) if data ends too early to rank it, or -1 if there is no member.
 func nextMember(data []byte, i int) (l list, value int) {
 	start := jsonl.SkipSpace(data, i+1)
-	if start < len(data) && data[start] != '"' {
-		return l, -1
-	} else if start == len(data) {
+	if start >= len(data) {
 		return l, len(data)
+	} else if data[start] != '"' {
+		return l, -1
 	}
 	end := jsonl.SkipString(data, start)
 	colon := jsonl.SkipSpace(data, end)
@@ -43,14 +49,15 @@ func nextMember(data []byte, i int) (l list, value int) {
 		return l, value
 	}
 	l = list{key: data[start:end], at: value}
-	switch first := jsonl.SkipSpace(data, value+1); {
-	case first == len(data):
+	first := jsonl.SkipSpace(data, value+1)
+	if first == len(data) {
 		return list{}, len(data)
-	case data[first] != '{' && data[first] != ']':
-	case slices.Contains(listKeys, strings.ToLower(string(unquote(l.key)))):
-		l.rank = namedList
-	case data[first] == '{':
-		l.rank = objectList
+	}
+	if isListKey(l.key) {
+		l.rank, l.weak = possibleList, data[first] != '{' && data[first] != ']'
+	}
+	if data[first] == '{' {
+		l.rank++
 	}
 	return l, value
 }
@@ -65,12 +72,12 @@ func findLists(data []byte, i, depth int) (best []list, whole bool) {
 		}
 		i = jsonl.SkipSpace(data, jsonl.SkipValue(data, value))
 		if l.depth = depth; l.at > 0 && first && depth == 1 && !hasPrefix(data[i:], ",") {
-			l.rank = max(l.rank, objectList) // the only member may hold any values
+			l.rank, l.weak = max(l.rank, possibleList), false // the only member may hold any values
 		}
+		l.weak = l.weak || depth > 1 && !isListKey(l.key)
 		found := []list{l}
 		if data[value] == '{' && depth == 1 {
 			found, _ = findLists(data, value, 2)
-			found = slices.DeleteFunc(found, func(l list) bool { return l.rank != namedList })
 		}
 		for _, l := range found {
 			if l.rank > 0 && (best == nil || l.rank > best[0].rank) {
@@ -94,10 +101,21 @@ func severalLists(a, b []byte) error {
 	return fmt.Errorf("%w: the object has several arrays, such as %.40q and %.40q; extract one first, as with jq -c '.KEY[]'", ErrMalformed, unquote(a), unquote(b))
 }
 
-// listTail skips what follows a list in the objects around it.
+// listTail skips what surrounds a list, and notes the arrays there.
 type listTail struct {
 	list                    // depth counts the objects that are still open
 	inValue *jsonl.Brackets // of the member that is being skipped
+	omitted *string         // Format.Omitted
+}
+
+// begin skips the part of object that precedes l.
+func (t *listTail) begin(object []byte, l list) (err error) {
+	t.list = list{key: bytes.Clone(l.key), rank: l.rank}
+	for head, n := object[:l.at], 1; n > 0 && len(head) > 0 && err == nil; head = head[n:] {
+		n, err = t.skip(head, true)
+	}
+	t.depth = l.depth
+	return err
 }
 
 // skip consumes n bytes of data, which is not empty. It returns 0 to wait for more.
@@ -119,17 +137,31 @@ func (t *listTail) skip(data []byte, more bool) (n int, err error) {
 		return 1, nil
 	}
 	l, value := nextMember(data, 0)
+	depth := t.depth + bytes.Count(data[:1], []byte("{"))
 	switch {
-	case data[0] != ',' || value < 0:
-	case l.rank >= t.rank:
+	case depth > t.depth && hasPrefix(data[jsonl.SkipSpace(data, 1):], "}"):
+		n = 1
+	case depth == t.depth && data[0] != ',' || value < 0:
+		more = false
+	case l.rank >= t.rank && depth <= 2:
 		return 0, severalLists(t.key, l.key)
-	case value < len(data) && strings.IndexByte(`{["`, data[value]) >= 0:
-		t.inValue = new(jsonl.Brackets)
-		return value, nil
-	case value < len(data) && jsonl.SkipValue(data, value) < len(data):
-		return jsonl.SkipValue(data, value), nil
-	case more:
-		return 0, nil
+	case value == len(data):
+	case data[value] == '{':
+		n = value
+	case data[value] == '[' || data[value] == '"':
+		n, t.inValue = value, new(jsonl.Brackets)
+		if l.at > 0 && data[jsonl.SkipSpace(data, value+1)] != ']' {
+			if name := fmt.Sprintf(" %.40q", unquote(l.key)); len(*t.omitted) < 200 && !strings.Contains(*t.omitted, name) {
+				*t.omitted += name
+			}
+		}
+	case jsonl.SkipValue(data, value) < len(data):
+		n = jsonl.SkipValue(data, value)
 	}
-	return 0, fmt.Errorf("%w: the object around the JSON array is invalid or truncated after the array", ErrMalformed)
+	if n > 0 {
+		t.depth = depth
+	} else if !more {
+		err = fmt.Errorf("%w: the object around the JSON array is invalid or truncated", ErrMalformed)
+	}
+	return n, err
 }

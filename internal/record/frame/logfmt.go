@@ -2,68 +2,71 @@ package frame
 
 import (
 	"bytes"
-	"regexp"
+	"cmp"
 	"strconv"
-	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// logfmtPrefix matches what docker compose, kubectl, Heroku and syslog put before a line.
-var logfmtPrefix = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:(\w[\w.@-]*) +\| +|\[pod/([\w.-]+)/[\w.-]+\] )?` +
-		`(?:(\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)) (?:(?:[\w.-]+ )?([\w.-]+)\[([\w.-]+)\]: )?)?`)
-})
-
-// appendLogfmt appends the record for a line of pairs, JSON or text.
-func (e *envelopes) appendLogfmt(dst, line []byte) []byte {
-	var origin jsonl.Origin
-	content := line
-	if end := bytes.IndexAny(line, ` ={`); end > 0 && line[end] == ' ' {
-		m := logfmtPrefix().FindSubmatch(line[:min(len(line), 512)])
-		content, origin.Name = line[len(m[0]):], string(m[1])+string(m[2])
-		if program, process := m[4], m[5]; origin.Name == "" && isNumber(process) {
-			origin.Name = string(program)
-		} else if origin.Name == "" {
-			origin.Name = string(process) // Heroku's dyno
+// appendLogfmt appends the record for a line of pairs, JSON or text, which may have a prefix.
+func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
+	known, text := prefixOrigin(line, "")
+	if known == (jsonl.Origin{}) {
+		text = line // with its indentation
+	}
+	content, from := text, line
+	if known.Name != "" {
+		from = text
+	}
+	other, n := otherOrigin(from)
+	if n > 0 {
+		// Text keeps a doubtful prefix, which may be its own start.
+		if content = from[n:]; bytes.HasSuffix(from[:n], []byte("]: ")) {
+			text = content
 		}
-		origin.Time, _ = jsonl.ValueTime(jsonl.AppendQuoted(nil, string(m[3])))
 	}
-	if object := asObject(content); object != nil {
+	origin = jsonl.Origin{Name: cmp.Or(known.Name, other.Name), Time: cmp.Or(origin.Time, known.Time, other.Time)}
+	if content = trimLineEnd(content); len(skipGap(content)) == 0 {
+		return dst
+	} else if object := asObject(content); object != nil {
 		return e.appendRecord(dst, object, origin)
-	}
-	if beginsObject(content) || bytes.IndexByte(line, 0) >= 0 {
+	} else if beginsObject(content) || bytes.IndexByte(line, 0) >= 0 {
 		return append(append(dst, line...), '\n') // damage must be reported, not hidden in a message
 	}
-	var ok bool
-	if e.text, ok = appendPairs(e.text[:0], content); !ok {
-		e.text = append(appendText(append(e.text[:0], `{"message":`...), content), '}')
+	// Any words are valid as bare keys, so a line is text unless it begins with a pair or is mostly pairs.
+	var pairs, bare int
+	if e.text, pairs, bare = appendPairs(e.text[:0], content); pairs <= bare && (pairs == 0 || !beginsPair(skipGap(content))) {
+		e.text = append(appendText(append(e.text[:0], `{"message":`...), trimLineEnd(text)), '}')
 	}
 	return e.appendRecord(dst, e.text, origin)
 }
 
-// appendPairs converts a line of logfmt to an object. Any words are valid as bare keys, so
-// a line counts as text unless it begins with a pair or consists mostly of pairs.
-func appendPairs(dst, line []byte) (_ []byte, ok bool) {
+func beginsPair(text []byte) bool {
+	key := logfmtToken(text, true)
+	return len(key) > 0 && hasPrefix(text[len(key):], "=")
+}
+
+// appendPairs converts a line of logfmt to an object, and counts the keys with and without a
+// value. Both counts are 0 if the line is invalid.
+func appendPairs(dst, line []byte) (_ []byte, pairs, bare int) {
 	dst = append(dst, '{')
-	pairs, bare, leading := 0, 0, false
 	for i := skip(line, 0, blanks); i < len(line); i = skip(line, i, blanks) {
 		key := logfmtToken(line[i:], true)
 		if i += len(key); len(key) == 0 {
-			return dst, false
+			return dst, 0, 0
 		}
 		if dst = append(appendLogfmtString(separate(dst), key), ':'); !hasPrefix(line[i:], "=") {
 			dst, bare = append(dst, "true"...), bare+1
 			continue
 		}
 		value := logfmtToken(line[i+1:], false)
-		if i, pairs, leading = i+1+len(value), pairs+1, leading || bare == 0; isLiteral(key, value) {
+		if i, pairs = i+1+len(value), pairs+1; isLiteral(key, value) {
 			dst = append(dst, value...)
 		} else {
 			dst = appendLogfmtString(dst, value)
 		}
 	}
-	return append(dst, '}'), leading || pairs > bare
+	return append(dst, '}'), pairs, bare
 }
 
 // logfmtToken returns the key or value that begins data, with any quotes.

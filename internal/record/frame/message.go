@@ -14,7 +14,7 @@ const (
 	maxUnfinished   = 256 // messages; a stream that ends in a part never finishes its message
 )
 
-// message is a line of a program's output, or a part of one, in Docker's or journald's envelope.
+// message is a line of a program's output, or a part of one, in the envelope of Docker, journald or CRI.
 type message struct {
 	entry   []byte // the envelope; of the first part
 	text    []byte // decoded
@@ -23,6 +23,34 @@ type message struct {
 	partial bool   // the stream's next entry continues text
 	short   bool   // the latest part may instead be the last output of a container
 	omitted bool   // journalctl printed null for the text
+}
+
+// split reports whether m is a part of a longer message, and not just a line without its newline.
+func (m *message) split() bool {
+	return m.partial && (!m.short || beginsObject(m.text) && asObject(m.text) == nil)
+}
+
+// record returns the JSON object in m, or else its pairs appended to buf, or else nil. Pairs must be
+// unmistakable, and must have a level to replace the PRIORITY of a journal.
+func (m *message) record(kind Kind, buf []byte) []byte {
+	if object := asObject(m.text); object != nil || !beginsPair(m.text) {
+		return object
+	}
+	object, pairs, bare := appendPairs(buf, bytes.TrimRight(m.text, blanks+"\n"))
+	if pairs < 2 || bare > 0 || kind == Journald && jsonl.Detect(object).Level == 0 {
+		return nil
+	}
+	return object
+}
+
+// criMessage parses a line that may have a CRI header.
+func criMessage(line []byte) message {
+	h := parseCRI(line)
+	m := message{text: bytes.TrimSuffix(line[h.length:], []byte("\r")), stream: strconv.Itoa(h.stream), partial: h.partial}
+	if h.length > 0 {
+		m.origin.Time = stampTime(line[:bytes.IndexByte(line, ' ')])
+	}
+	return m
 }
 
 // parseMessage reports whether entry is an envelope of the kind. It appends the text to buf.
@@ -187,9 +215,11 @@ func (e *envelopes) finish(dst []byte, i int) []byte {
 	return dst
 }
 
-// appendMessage appends the object in m, or else its envelope with the whole text.
+// appendMessage appends the record in m, or else its envelope with the whole text.
 func (e *envelopes) appendMessage(dst []byte, m *message) []byte {
-	if object := asObject(m.text); object != nil {
+	if e.kind == Logfmt {
+		return e.appendLogfmt(dst, m.text, m.origin)
+	} else if object := m.record(e.kind, nil); object != nil {
 		return e.appendRecord(dst, object, m.origin)
 	}
 	e.mark(dst, m.origin)

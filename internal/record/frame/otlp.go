@@ -2,6 +2,7 @@ package frame
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -112,28 +113,30 @@ func (e *envelopes) appendOTLP(dst []byte) []byte {
 	})
 	e.text = append(others, '}')
 
-	origin := jsonl.Origin{Name: entry.service, Time: unixNano(stamp)}
-	observedAt := unixNano(observed)
-	if origin.Time.IsZero() {
-		origin.Time, observedAt = observedAt, time.Time{}
+	fields := body // of a structured body
+	if hasPrefix(body, `"`) {
+		fields = jsonl.AppendCompact(nil, asObject(jsonl.AppendUnescaped(nil, unquote(body))))
+	}
+	at, observedAt := unixNano(stamp), unixNano(observed)
+	origin := jsonl.Origin{Name: entry.service, Time: cmp.Or(at, observedAt)}
+	untimed := func(object []byte) bool {
+		t, ok := jsonl.Time(object, "")
+		return origin.Replaces(t, ok, "")
+	}
+	if at.IsZero() && untimed(fields) && untimed(attributes) {
+		at, observedAt = observedAt, time.Time{}
 	}
 	e.mark(dst, origin)
-	if dst = append(dst, '{'); !origin.Time.IsZero() {
-		add("time", appendTime(nil, origin.Time), "ts")
+	if dst = append(dst, '{'); !at.IsZero() {
+		add("time", appendTime(nil, at), "ts")
 	}
 	if !hasPrefix(level, `"`) || len(level) == len(`""`) {
 		level = severityName(number)
 	}
 	add("level", level, "@l", "levelname", "level_name", "LevelDisplayName", "levelno")
-	var fields []byte // of a structured body
-	if hasPrefix(body, `"`) {
-		if fields = asObject(jsonl.AppendUnescaped(nil, unquote(body))); fields == nil {
-			add("message", body, "msg", "formattedMessage")
-		}
-		fields = jsonl.AppendCompact(nil, fields)
-	} else if hasPrefix(body, "{") {
-		fields = body
-	} else if string(body) != "null" {
+	if hasPrefix(body, `"`) && len(fields) == 0 {
+		add("message", body, "msg", "formattedMessage")
+	} else if !hasPrefix(fields, "{") && string(body) != "null" {
 		add("body", body)
 	}
 	add("severity_number", number)

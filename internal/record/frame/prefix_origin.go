@@ -10,25 +10,27 @@ import (
 )
 
 // prefixOrigin returns the time and the pod or service at the start of a line, as Docker and
-// kubectl print them. The line may be text. name is the previous line's, to reuse its memory.
-func prefixOrigin(line []byte, name string) (o jsonl.Origin) {
+// kubectl print them, and what follows. The line may be text. name is the previous line's, to
+// reuse its memory.
+func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
 	for rest := skipGap(line); ; {
+		content = rest
 		end := bytes.IndexAny(rest, " \x1b")
 		if end <= 0 {
-			return o
+			return o, content
 		}
 		word, named := rest[:end], []byte(nil)
 		rest = skipGap(rest[end:])
 		if pod, ok := bytes.CutPrefix(word, []byte("[pod/")); ok {
 			named, _, _ = bytes.Cut(pod, []byte("/"))
-		} else if hasPrefix(rest, "|") && !bytes.ContainsAny(word, `{":`) {
+		} else if hasPrefix(rest, "|") && !bytes.ContainsAny(word, `{":=`) {
 			named, rest = word, skipGap(rest[1:])
 		} else if at := stampTime(word); !at.IsZero() && o.Time.IsZero() {
 			o.Time = at
 			continue
 		}
 		if named == nil || o.Name != "" {
-			return o
+			return o, content
 		}
 		if o.Name = name; name != string(named) {
 			o.Name = string(named)
@@ -54,16 +56,17 @@ func stampTime(text []byte) time.Time {
 	return time.Time{}
 }
 
-// otherPrefix matches a date and time, and the host and tag that syslog writes after them.
+// otherPrefix matches a date and time, and the host and tag that syslog or Heroku writes after them.
 // Syslog's traditional date has no year, and so gives no time.
 var otherPrefix = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:\[?(\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,]+(?:Z| ?[+-]\d\d:?\d\d)?)\]?|\w{3} [ \d]\d [\d:.]+) (?:\S+ ([\w./@-]+)(?:\[\d+\])?: )?`)
+	return regexp.MustCompile(`^(?:\[?(\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,]+(?:Z| ?[+-]\d\d:?\d\d)?)\]?|\w{3} [ \d]\d [\d:.]+) ` +
+		`(?:[^ =]+ ([\w./@-]+): |(?:[^ =]+ )?(?:([\w./@-]+)\[\d+\]|[\w.-]+\[([\w.-]+)\]): )?`)
 })
 
-// otherOrigin is like prefixOrigin for the prefixes that need --input prefixed.
-func otherOrigin(line []byte) (o jsonl.Origin) {
+// otherOrigin is like prefixOrigin for the prefixes that need --input prefixed. n is the length.
+func otherOrigin(line []byte) (o jsonl.Origin, n int) {
 	if m := otherPrefix().FindSubmatch(line); m != nil {
-		o = jsonl.Origin{Name: string(m[2]), Time: stampTime(m[1])}
+		o, n = jsonl.Origin{Name: string(m[2]) + string(m[3]) + string(m[4]), Time: stampTime(m[1])}, len(m[0])
 	}
-	return o
+	return o, n
 }

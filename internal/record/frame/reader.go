@@ -44,7 +44,7 @@ type Reader struct {
 	opts     Options
 	encoding string
 	detector detector
-	opaque   uint64
+	found    Format           // the members that converters set
 	deadline <-chan time.Time // the end of the grace period, once it has begun
 
 	started, decided bool
@@ -65,7 +65,7 @@ func (r *Reader) Format() Format {
 	if f.Plain() {
 		f.Kind = cmp.Or(r.opts.Kind, Lines)
 	}
-	f.Encoding, f.Opaque = r.encoding, r.opaque
+	f.Encoding, f.Opaque, f.Unfinished, f.Omitted = r.encoding, r.found.Opaque, r.found.Unfinished, r.found.Omitted
 	return f
 }
 
@@ -158,14 +158,14 @@ func (r *Reader) begin() {
 	case CR:
 		p.convert = new(crLines).convert
 	case Values, Array:
-		p.convert = (&values{unwrap: f.Kind == Array, opaque: &r.opaque}).convert
+		p.convert = (&values{unwrap: f.Kind == Array, found: &r.found, around: listTail{omitted: &r.found.Omitted}}).convert
 	case Journald, OTLP: // these may be indented
 		lines := *p
 		lines.convert = new(values).convert
 		*p = pump{src: &lines}
 		fallthrough
 	case Docker, Logfmt:
-		p.convert = newEnvelopes(f.Kind, r.opts, mark, &r.opaque).convert
+		p.convert = newEnvelopes(f.Kind, r.opts, mark, &r.found).convert
 	case Prefixed:
 		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
 	case CRI:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -15,7 +16,7 @@ type values struct {
 	inArray bool
 	around  listTail // the objects around such an array
 	bare    bool     // an array had no object around it, so later objects are records
-	opaque  *uint64  // Format.Opaque; required with unwrap
+	found   *Format  // for Opaque; required with unwrap
 
 	midLine bool // past the indentation
 	indent  int  // of the current line, in bytes
@@ -69,18 +70,18 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		return dst, 0, nil
 	case v.unwrap && !v.inArray && !v.bare && c == '{':
 		lists, whole := findLists(rest, 0, 1)
-		_, leading := envelope(rest)
+		leading, _ := nextMember(rest, 0)
 		switch {
 		case !whole && more:
 			return dst, 0, nil
-		case lists == nil, leading == 0 && (*v.opaque > 0 || isEvent(rest)): // records may have arrays too
+		case !slices.ContainsFunc(lists, func(l list) bool { return !l.weak }),
+			leading.at == 0 && (v.found.Opaque > 0 || isEvent(rest)): // records may have arrays too
 			listless = true
 		case len(lists) > 1:
 			return dst, 0, severalLists(lists[0].key, lists[1].key)
 		default:
-			v.midLine, v.inArray, v.around.list = true, true, lists[0]
-			v.around.key = bytes.Clone(v.around.key)
-			return dst, start + lists[0].at + 1, nil
+			v.midLine, v.inArray = true, true
+			return dst, start + lists[0].at + 1, v.around.begin(rest, lists[0])
 		}
 	}
 
@@ -102,14 +103,14 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		return dst, start + 1, nil
 	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
 		if v.midLine = true; listless {
-			*v.opaque++
+			v.found.Opaque++
 		}
 		return append(jsonl.AppendCompact(dst, rest[:n]), '\n'), start + n, nil
 	case n == len(rest) && more:
 		return dst, 0, nil
 	case isJSON && (c == '{' || c == '[' || c == '"'):
 		if v.midLine = true; listless {
-			*v.opaque++
+			v.found.Opaque++
 		}
 		rough := &roughValue{indent: v.indent, invalid: n < len(rest) || atEOF}
 		if rough.invalid {

@@ -57,6 +57,9 @@ func Compile(text string, memory int64) (*Program, error) {
 // String returns the source text of the program.
 func (p *Program) String() string { return p.text }
 
+// Keys returns top-level keys that the program reads. It may read others too.
+func (p *Program) Keys() []string { return p.projection.names }
+
 // Speaks reports whether the program calls debug or stderr.
 func (p *Program) Speaks() bool { return p.uses.logs }
 

@@ -129,9 +129,10 @@ func likelyCause(d []byte, pos int, reason string) string {
 	return ""
 }
 
-// logfmtStart matches two pairs, which may follow the prefix of docker compose or Heroku.
+// logfmtStart matches two pairs, which may follow the prefix of Docker, kubectl, CRI, syslog or Heroku.
 var logfmtStart = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:[\w.-]+ +\| +|\d\S+ \S+\]: )?[\w.@-]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) [\w.@-]+=`)
+	return regexp.MustCompile(`^(?:[^={]*(?:\||\[pod/\S+\]|:\d\d[\d.,+Z-]*(?: std(?:out|err) [FP]| [^ =]+ [^ =]+:)?|\]:)(?: |\x1b\[[\d;]*m)+)?` +
+		`[\w.@-]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) [\w.@-]+=`)
 })
 
 // ResemblesLogfmt reports whether line begins with key=value pairs.

@@ -122,7 +122,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || opts.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
-	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, MaxBytes: opts.MaxRecordBytes}
+	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, Origins: true, MaxBytes: opts.MaxRecordBytes}
 	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
 	blanks := blankLines{validate: opts.Validate}
@@ -131,6 +131,13 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
 	s.fullBatches = size >= 0
+	untimed, list := uint64(0), false // list: the only record is an indented object around one
+	defer func() {
+		if untimed > 0 {
+			notice(opts, `%s: dropped the prefix with the only time of %s; to keep it, append the output of: `+
+				`jlq cat --input %s -F '{"time":"%%t","r":%%v}\n' FILE | jlq cat --jq '{time}+.r'`, name, segment.Plural(untimed, "record"), in.format.Load().Kind)
+		}
+	}()
 	for first := true; ; first = false {
 		items, err := s.next(ctx)
 		a.reframed = in.reframed()
@@ -139,10 +146,12 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		}
 		if err == io.EOF {
 			// Conversion drops prefixes, so it is reported.
-			if f := in.format.Load(); f.Maybe == frame.Array {
+			f := in.format.Load()
+			for _, text := range f.Warnings() {
+				notice(opts, "%s: %s", name, text)
+			}
+			if f.Maybe == frame.Array || list {
 				notice(opts, "%s: stored the JSON array as one record; --input array stores each element as a record", name)
-			} else if f.Opaque > 0 {
-				notice(opts, "%s: %s", name, f.OpaqueText())
 			} else if a.Input == frame.Auto && !f.Plain() {
 				notice(opts, "%s: the input is %v; converted it to JSON lines", name, f)
 			}
@@ -152,9 +161,11 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			err = fmt.Errorf("%s: %w", location(name, s.line, a.reframed), err)
 			return cmp.Or(a.storeUnterminated(name, s, &blanks), err)
 		}
+		list = first && len(items) == 1 && a.Input == frame.Auto && a.reframed && frame.ListKey(items[0].data, true) != ""
 		if err := a.store(name, blanks.filter(items)); err != nil {
 			return err
 		}
+		untimed += in.untimed(items)
 		if progress != nil {
 			progress(counted.n.Load(), size)
 		}

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bytes"
+	"slices"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/frame"
@@ -11,12 +12,16 @@ import (
 
 // decoder converts an input to UTF-8 lines. The read-ahead goroutine calls Read.
 type decoder struct {
-	r      *frame.Reader
-	format atomic.Pointer[frame.Format]
+	r       *frame.Reader
+	format  atomic.Pointer[frame.Format]
+	stamped atomic.Bool // a prefix or envelope had a time
 }
 
 func (d *decoder) Read(p []byte) (int, error) {
 	n, err := d.r.Read(p)
+	if slices.ContainsFunc(d.r.Marks(nil, 0), func(m frame.Mark) bool { return !m.Time.IsZero() }) {
+		d.stamped.Store(true)
+	}
 	if f := d.r.Format(); f != *d.format.Load() {
 		d.format.Store(new(f))
 	}
@@ -27,6 +32,19 @@ func (d *decoder) Read(p []byte) (int, error) {
 func (d *decoder) reframed() bool {
 	kind := d.format.Load().Kind
 	return kind == frame.Values || kind == frame.Array || kind == frame.CRI || kind.Envelope()
+}
+
+// untimed counts the objects among items that lose their only time with their prefix.
+func (d *decoder) untimed(items []item) (n uint64) {
+	if !d.stamped.Load() || d.format.Load().Kind.Envelope() {
+		return 0
+	}
+	for _, it := range items {
+		if _, timed := jsonl.Time(it.data, ""); !timed && bytes.HasPrefix(it.data, []byte("{")) && jsonl.Complete(it.data) {
+			n++
+		}
+	}
+	return n
 }
 
 // Lines splits data into records, which alias it. It drops a leading byte order mark and the
