@@ -46,7 +46,7 @@ func (s *Server) count(c *call) error {
 	c.reject("by", checkGrouping(&query.Grouping{By: g.By}))
 	c.reject("stats", checkGrouping(&query.Grouping{By: g.By, Every: g.Every, Stats: g.Stats}))
 	c.reject("distinct", checkGrouping(g))
-	l, err := c.openRange(q.Range)
+	_, source, err := c.openInput(q.Range)
 	if err != nil {
 		return err
 	}
@@ -60,12 +60,12 @@ func (s *Server) count(c *call) error {
 		*notes
 	}{notes: &q.notes}
 	if g.By == nil && g.Every == 0 && g.Stats == "" && g.Distinct == "" && g.Share == nil {
-		if reply.Count, err = l.source.Count(c.ctx, &q.Query); err != nil {
+		if reply.Count, err = source.Count(c.ctx, &q.Query); err != nil {
 			return err
 		}
 		return c.reply(reply)
 	}
-	counts, err := l.source.CountBy(c.ctx, &q.Query, g)
+	counts, err := source.CountBy(c.ctx, &q.Query, g)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func checkGrouping(g *query.Grouping) error {
 func (s *Server) fields(c *call) (err error) {
 	q := c.selection()
 	q.Take = query.Last(c.number("limit", 2000, 0, 100_000))
-	l, err := c.openRange(q.Range)
+	name, source, err := c.openInput(q.Range)
 	if err != nil {
 		return err
 	}
@@ -95,11 +95,11 @@ func (s *Server) fields(c *call) (err error) {
 			return err
 		}
 	}
-	fields, _, err := query.Aggregate(c.ctx, l.source, &q.Query, func() *fieldstats.Profile { return fieldstats.New(fieldstats.MaxPaths) })
+	fields, _, err := query.Aggregate(c.ctx, source, &q.Query, func() *fieldstats.Profile { return fieldstats.New(fieldstats.MaxPaths) })
 	if err != nil {
 		return err
 	}
-	report := render.NewFieldsReport(l.name, fields)
+	report := render.NewFieldsReport(name, fields)
 	report.Invalid = q.notes.Skipped
 	return c.reply(report)
 }

@@ -69,7 +69,7 @@ func classify(err error) *apiError {
 		return with(http.StatusNotFound, "GET /v1/logs lists the topics, partitions and JSON-lines files")
 	case errors.Is(err, errLink):
 		e.status = http.StatusForbidden
-	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines):
+	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines), errors.Is(err, query.ErrMalformed):
 		e.status = http.StatusUnprocessableEntity
 	case errors.Is(err, store.ErrTooLarge):
 		e.status = http.StatusRequestEntityTooLarge

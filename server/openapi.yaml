@@ -118,6 +118,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/input"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
         - {$ref: "#/components/parameters/sort"}
@@ -214,6 +215,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/input"}
         - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`, `pattern()` or `items[].name`.", schema: {type: string}}
         - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
         - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
@@ -258,6 +260,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/input"}
         - {name: limit, in: query, description: The number of records to examine., schema: {type: integer, minimum: 0, maximum: 100000, default: 2000}}
       responses:
         "200": {description: The output of `jlq stat --fields --json`., content: {application/json: {schema: {type: object, required: [records, fields]}}}}
@@ -534,6 +537,7 @@ components:
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning.", schema: {type: string, enum: [fail, skip], default: fail}}
+    input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt], default: auto}}
     order: {name: order, in: query, description: How to combine the partitions of a topic., schema: {type: string, enum: [time, partition], default: time}}
     reverse: {name: reverse, in: query, description: Read the last record first., schema: {type: boolean}}
     sort:

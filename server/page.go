@@ -227,6 +227,7 @@ func (s *Server) readRecords(c *call) error {
 	q.Follow = c.flag("follow") || strings.Contains(c.req.Header.Get("Accept"), "text/event-stream")
 	t := &tail{call: c, selection: q, resume: parsed(&c.params, "cursor", nil, parseCursor), entries: c.flag("entries"), truncate: c.truncate()}
 	if q.Follow {
+		c.param("input", func(string) error { return errors.New("the parameter cannot be combined with follow") })
 		return t.run()
 	}
 	for _, name := range []string{"cursor", "entries", "truncate"} {
@@ -237,7 +238,7 @@ func (s *Server) readRecords(c *call) error {
 	if err := c.reserve(&s.queries, 1); err != nil {
 		return err
 	}
-	l, err := c.openRange(q.Range)
+	_, source, err := c.openInput(q.Range)
 	if err != nil {
 		return err
 	}
@@ -249,7 +250,7 @@ func (s *Server) readRecords(c *call) error {
 
 	// Blocks bypass the buffer. It saves the deadlines and the chunk of each single record.
 	out := bufio.NewWriterSize(c, 32<<10)
-	_, err = l.source.Copy(c.ctx, &q.Query, out)
+	_, err = source.Copy(c.ctx, &q.Query, out)
 	if err == nil || c.status != 0 { // otherwise the error can still have its status
 		err = cmp.Or(err, out.Flush())
 	}

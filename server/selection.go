@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
@@ -43,8 +46,17 @@ func (n *notes) add(e query.Event) {
 
 // eventText describes an event that has an error.
 func eventText(e query.Event) string {
+	text := e.Err.Error()
+	if doubt, ok := errors.AsType[*frame.AmbiguousError](e.Err); ok {
+		advice := "pass input=%s to the count, fields or records route to read the records in it, or input=lines to silence this warning"
+		if doubt.Stored || doubt.Maybe == frame.Prefixed {
+			advice = "pipe the records into a jlq command with --input %s"
+		}
+		text = fmt.Sprintf("%s: %s; "+advice, doubt.Path, cmp.Or(doubt.Reason, "the records may be inside the lines"), doubt.Maybe)
+	}
 	if e.Kind == query.Warning || e.Kind == query.Trimmed || e.ID.Offset == reader.UnknownOffset {
-		return e.Err.Error()
+		dir, _ := filepath.Split(e.Path) // it means nothing to a client
+		return strings.TrimPrefix(text, dir)
 	}
 	return fmt.Sprintf("skipped %s at %v: %v", ui.Records(e.Records), e.ID, e.Err)
 }
@@ -108,6 +120,26 @@ func (p *params) order(q *selection) {
 		q.Order = query.ByPartition
 	}
 	q.Sort = parsed(p, "sort", nil, query.ParseSort)
+}
+
+// openInput is like openRange, but returns the records that the parameter input finds in a file.
+func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) {
+	framing := query.Framing(c.choice("input", "auto", "lines", "array", "docker", "journald", "otlp", "logfmt"))
+	l, err := c.openRange(r)
+	switch {
+	case err != nil:
+		return "", nil, err
+	case framing == "auto":
+		return l.name, l.source, nil
+	case l.kind != inspect.KindFile:
+		c.reject("input", errors.New("the parameter applies only to files, not to partitions and topics"))
+		return "", nil, c.checkParams()
+	}
+	source, err := query.Open(l.loc.Path(), &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing})
+	if err == nil {
+		c.onReturn(func() { _ = source.Close() }) // it was only read
+	}
+	return l.name, source, err
 }
 
 // openRange is like openLog, and also checks that a record ID in r belongs to that log.

@@ -85,6 +85,9 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	call(400, "POST ledger/records", "x")
 	call(200, "POST orders/records?key=msg", records+"null")
 	call(400, "GET orders/count?where=.a==", "")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "docker.jsonl"), []byte(`{"log":"{}\n","stream":"stdout"}`+"\n"), 0o600))
+	ok("GET docker.jsonl/count?input=docker", "GET docker.jsonl/fields?input=docker", "GET docker.jsonl/records?input=docker")
+	call(400, "GET orders/count?input=docker", "")
 	call(400, "GET orders/count?share=.a==", "")
 
 	const g = "orders/groups/g"
